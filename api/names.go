@@ -55,7 +55,7 @@ const (
 	// and its externalTrafficPolicy.
 	AnnotationWithoutEndpoints = GroupHerald + "/announce-without-endpoints"
 
-	// AnnotationHealthChecks, if "false", turns the health checks off for the Service: it gets no data path probes, and
+	// AnnotationHealthChecks, if "false", turns the health checks off for the Service: its clients are not watched, and
 	// no health check moves its VIPs or withdraws its routes.
 	AnnotationHealthChecks = GroupHerald + "/health-checks"
 )
@@ -192,4 +192,11 @@ const (
 const (
 	EventNodeAssigned   = "nodeAssigned"
 	EventAnnounceFailed = "announceFailed"
+)
+
+// The metrics of a speaker that heraldctl reads.
+const (
+	MetricAnswered     = "herald_client_connections_answered_total"
+	MetricUnanswered   = "herald_client_connections_unanswered_total"
+	MetricLastAnswered = "herald_client_last_answered_timestamp_seconds"
 )

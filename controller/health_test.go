@@ -38,23 +38,23 @@ func (s *stage) healthEvents() (out []string) {
 	return out
 }
 
-// failing returns a health with one failed probe. Unless change says otherwise, it is a verified fault of the owner.
-func failing(change func(*v1beta1.FailedProbe)) *v1beta1.HealthStatus {
-	p := v1beta1.FailedProbe{
-		Service: "shop/web", Target: "192.0.2.1:80", Owned: true, PassesThrough: "b", Verified: true,
+// failing returns a health with one failed VIP. Unless change says otherwise, it is a fault of the owner.
+func failing(change func(*v1beta1.FailedVIP)) *v1beta1.HealthStatus {
+	p := v1beta1.FailedVIP{
+		Service: "shop/web", Target: "192.0.2.1:80", Announced: true, PassesThrough: "b",
 	}
 	if change != nil {
 		change(&p)
 	}
-	return &v1beta1.HealthStatus{FailedProbes: []v1beta1.FailedProbe{p}, FailedProbeCount: 1}
+	return &v1beta1.HealthStatus{FailedVIPs: []v1beta1.FailedVIP{p}, FailedVIPCount: 1}
 }
 
 // What the owner reports about its health decides the reasons of the Service and of the Node's event.
 func TestHealthOfOwner(t *testing.T) {
 	t.Parallel()
-	type probe = v1beta1.FailedProbe
-	sharerFails := func(p *probe) { p.Service = "shop/other" }
-	podsOfSharerFail := func(p *probe) {
+	type failure = v1beta1.FailedVIP
+	sharerFails := func(p *failure) { p.Service = "shop/other" }
+	podsOfSharerFail := func(p *failure) {
 		sharerFails(p)
 		p.PassesThrough = ""
 	}
@@ -64,17 +64,13 @@ func TestHealthOfOwner(t *testing.T) {
 		service, node string
 	}{
 		{"on this node", failing(nil), "DataPathFailed", "DataPathFailed"},
-		{"everywhere", failing(func(p *probe) { p.PassesThrough = "" }), "EndpointsUnreachable", ""},
+		{"everywhere", failing(func(p *failure) { p.PassesThrough = "" }), "ConnectionsUnanswered", ""},
 		{"a Service with the same VIP, on this node", failing(sharerFails), "DataPathFailed", "DataPathFailed"},
 		{"a Service with the same VIP, everywhere", failing(podsOfSharerFail), "", ""},
-		{"another VIP", failing(func(p *probe) { p.Target = "192.0.2.2:80" }), "", "DataPathFailed"},
-		{"given up", failing(func(p *probe) { p.Owned = false }), "", "DataPathFailed"},
-		{"unverified", failing(func(p *probe) { p.Verified = false }), "", "ProbesUnverified"},
+		{"another VIP", failing(func(p *failure) { p.Target = "192.0.2.2:80" }), "", "DataPathFailed"},
+		{"given up", failing(func(p *failure) { p.Announced = false }), "", "DataPathFailed"},
 		{"kube-proxy restarts", &v1beta1.HealthStatus{KubeProxy: "Down"}, "", "KubeProxyDown"},
-		{
-			"kube-proxy hangs", &v1beta1.HealthStatus{KubeProxy: "Hung", KubeProxyFailed: true},
-			"KubeProxyFailed", "KubeProxyFailed",
-		},
+		{"kube-proxy hangs", &v1beta1.HealthStatus{KubeProxy: "Hung"}, "", "KubeProxyDown"},
 		{"a sysctl", &v1beta1.HealthStatus{ForwardingOff: []string{"net.ipv4.ip_forward"}}, "", "ForwardingOff"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -118,7 +114,7 @@ func TestHealthChecksOffForService(t *testing.T) {
 	t.Parallel()
 	s := ownedByA(t)
 	s.objs.Services[0].Annotations[api.AnnotationHealthChecks] = "false"
-	s.state("a").Health = &v1beta1.HealthStatus{KubeProxy: "Hung", KubeProxyFailed: true}
+	s.state("b").Hung = []string{"a"}
 	s.wantFailure("")
 }
 
@@ -152,7 +148,7 @@ func TestHealthCheckFailoverEvent(t *testing.T) {
 		time.Minute:     {fault},
 	} {
 		s := ownedByA(t)
-		givenUp := failing(func(p *v1beta1.FailedProbe) { p.Owned = false })
+		givenUp := failing(func(p *v1beta1.FailedVIP) { p.Announced = false })
 		if lag == 0 {
 			s.state("a").Health = givenUp
 		}

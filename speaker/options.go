@@ -76,8 +76,8 @@ type Options struct {
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
-	// BGPAnnounceDelay is how long a route is delayed after its endpoint was seen, so that kube-proxy can program it.
-	BGPAnnounceDelay time.Duration
+	// AnnounceDelay is how long a route is delayed after its endpoint was seen, so that kube-proxy can program it.
+	AnnounceDelay time.Duration
 	// BGPDrainWait is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
 	BGPDrainWait time.Duration
 	// BGPConflictHoldDown is how long a BGP session is left to another program on the node after its last connection.
@@ -170,8 +170,8 @@ func (o *Options) validateL2(v *validation) {
 func (o *Options) validateBGP(v *validation) {
 	v.require(o.BGPDrainWait >= 0 && o.BGPDrainWait <= maxDrainWait,
 		"--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
-	v.require(o.BGPAnnounceDelay >= 0 && o.BGPAnnounceDelay <= maxAnnounceDelay,
-		"--bgp-announce-delay %v is not between 0 and %v", o.BGPAnnounceDelay, maxAnnounceDelay)
+	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
+		"--announce-delay %v is not between 0 and %v", o.AnnounceDelay, maxAnnounceDelay)
 	v.require(o.BGPConflictHoldDown >= 0,
 		"--bgp-conflict-hold-down %v is negative (chart: speaker.bgpConflictHoldDown)", o.BGPConflictHoldDown)
 	v.require(o.BGPStatusLimit >= 0,

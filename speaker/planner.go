@@ -7,7 +7,9 @@ package speaker
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +68,7 @@ type planReconciler struct {
 	opts     Options
 	log      *slog.Logger
 	engine   *failover.Engine
-	router   router
+	gate     *gate
 	rules    *datapath.Reconciler // nil without NET_ADMIN
 	prefixes *dynamicpools.Prefixes
 	leases   *dynamicpools.Leases
@@ -194,12 +196,14 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 	if r.ping != nil {
 		r.ping.Set(r.pingIPs(p))
 	}
+	vips := p.plan.LocalVIPs()
 	r.engine.SetPlan(failover.Plan{
-		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
+		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers, Directory: &p.plan},
 		Leaving: input.Leaving,
+		VIPs:    slices.Collect(maps.Keys(vips)),
 	})
 	r.planned.Store(p)
-	r.router.Set(p.snapshot, p.plan.BGP)
+	r.gate.set(p, vips)
 }
 
 // pingIPs returns the VIPs that answer ping. Leased IPs always do, because a DHCP server pings an IP before it offers

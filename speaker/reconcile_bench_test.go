@@ -109,8 +109,9 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 	}
 	s, err := newSpeaker(o, mgr, objects, drivers{
 		readSysctls: netlink.ReadSysctls,
+		nodePorts:   servingPorts{},
 		Drivers: failover.Drivers{
-			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),
+			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"),
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
 		router: &worldRoutes{

@@ -73,6 +73,7 @@ type reportReconciler struct {
 	notify  signals
 	planned *atomic.Pointer[planned]
 	engine  *failover.Engine
+	gate    *gate
 	drivers drivers
 	metrics *telemetry.Metrics
 	// sysctls is the reading that the last report was made from. It holds nil before the first one.
@@ -151,7 +152,9 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	})
 	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
-	n.HasKubeProxy = r.engine.HasKubeProxy()
+	gated := r.gate.status.Load()
+	n.HasKubeProxy = gated.hasKubeProxy
+	n.KubeProxyFault = gated.kubeProxyFault
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
 	r.sysctls.Store(new(n.Sysctls))
 	n.State.Rules = r.drivers.rules.Status()
@@ -172,7 +175,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	}
 	bgpState := r.drivers.router.State()
 	n.Routes = bgpState.Desired
-	n.Sessions = status.Sessions{States: bgpState.Sessions, BFD: bgpState.BFD, Waiting: bgpState.Waiting}
+	n.Sessions = status.Sessions{States: bgpState.Sessions, BFD: bgpState.BFD, Waiting: gated.waiting}
 	n.Sessions.Withdrawn = bgpState.Withdrawn
 	return n, ok
 }

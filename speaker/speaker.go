@@ -8,7 +8,7 @@
 //	                 cache                         gossip     netlink
 //	                   |                              \       /
 //	planReconciler:  read -> snapshot -> announce.Plan -> engine -> ARP, NDP
-//	                            |                           |
+//	                            |         +-> gate -> BGP   |
 //	saveReconciler:  file  <----+                           |
 //	reportReconciler: ServiceL2Status, BGPSession, ...  <---+
 //
@@ -41,10 +41,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
@@ -99,6 +101,9 @@ func newSignals() signals {
 type drivers struct {
 	failover.Drivers
 	router router
+	// dataPlane and nodePorts are the inputs of the readiness gate.
+	dataPlane <-chan readiness.Node
+	nodePorts nodePorts
 	// rules programs nftables and policy routing. It is nil without NET_ADMIN.
 	rules *datapath.Reconciler
 	// prefixes discovers IPv6 prefixes, and leases obtains DHCP leases, for dynamic pools.
@@ -121,6 +126,7 @@ type speaker struct {
 	opts     Options
 	drivers  drivers
 	engine   *failover.Engine
+	gate     *gate
 	planner  *planReconciler
 	reporter *reportReconciler
 }
@@ -136,7 +142,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		return err
 	}
 	notify := newSignals()
-	d, err := newDrivers(o, mgr.GetAPIReader(), notify, log)
+	d, err := newDrivers(o, cfg.Host, mgr.GetAPIReader(), notify, log)
 	if err != nil {
 		return err
 	}
@@ -193,8 +199,10 @@ func withComponent(log *slog.Logger, component string) *slog.Logger {
 	return log.With(telemetry.KeyComponent, component)
 }
 
-// newDrivers creates the real drivers. It starts none of their tasks.
-func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Logger) (drivers, error) {
+// newDrivers creates the real drivers. It starts none of their tasks. apiServer is the URL of the API server.
+func newDrivers(
+	o Options, apiServer string, apiReader client.Reader, notify signals, log *slog.Logger,
+) (drivers, error) {
 	key, err := o.gossipKey()
 	if err != nil {
 		return drivers{}, err
@@ -216,10 +224,10 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 	notifyPrefixes := latest.NewSignal()
 	watcher := netlink.NewWatcher(withComponent(log, "netlink"), notifyRoutes, notifyDatapath, notifyPrefixes)
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
-	proxy := healthcheck.NewKubeProxy(healthcheck.KubeProxyURL)
+	dataPlane := healthcheck.NewDataPlane(healthcheck.KubeProxyURL, apiServer)
+	ports := healthcheck.NewNodePorts()
 	routers := routes.New(routes.Config{
 		Node:               self,
-		AnnounceDelay:      o.BGPAnnounceDelay,
 		DrainWait:          o.BGPDrainWait,
 		NoBFD:              o.NoBFD,
 		ConnectionDraining: o.drainTimeout() > 0,
@@ -237,7 +245,9 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 		},
 	})
 	d := drivers{
-		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Interfaces: watcher, Proxy: proxy},
+		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Interfaces: watcher},
+		dataPlane:    dataPlane.State(),
+		nodePorts:    ports,
 		router:       routers,
 		controlPlane: &atomic.Pointer[controlplane.Status]{},
 		readSysctls:  netlink.ReadSysctls,
@@ -261,7 +271,8 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 	}
 	d.ping = arpndp.NewPing(responder)
 	d.tasks = []task{
-		transport.Run, watcher.Run, responder.Run, proxy.Run, d.prefixes.Run, d.leases.Run, d.ping.Run,
+		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run,
+		d.prefixes.Run, d.leases.Run, d.ping.Run,
 		forward(responder.Changed(), notify.report, d.leases.Trigger),
 	}
 	if o.NetAdmin {
@@ -289,10 +300,12 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 	if o.HealthChecks {
 		userSpace := healthcheck.NewUserSpace(healthcheck.NodeDaemons())
 		dataPath := healthcheck.NewDataPath(withComponent(log, "health"))
+		tap := healthcheck.NewTap(withComponent(log, "health"))
 		d.UserSpace = userSpace
+		d.Tap = tap
 		d.DataPath = dataPath
 		d.Routes = routers
-		d.tasks = append(d.tasks, userSpace.Run, dataPath.Run)
+		d.tasks = append(d.tasks, userSpace.Run, tap.Run, dataPath.Run)
 	}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
@@ -334,13 +347,14 @@ func newSpeaker(
 		return nil, err
 	}
 	metrics := newMetrics(objects, d, engine)
+	g := newGate(o.AnnounceDelay, d, engine, notify.report, withComponent(log, "readiness"))
 	p := &planReconciler{
 		client:   mgr.GetClient(),
 		cache:    objects,
 		opts:     o,
 		log:      log,
 		engine:   engine,
-		router:   d.router,
+		gate:     g,
 		rules:    d.rules,
 		prefixes: d.prefixes,
 		leases:   d.leases,
@@ -356,11 +370,12 @@ func newSpeaker(
 		notify:  notify,
 		planned: &p.planned,
 		engine:  engine,
+		gate:    g,
 		drivers: d,
 		metrics: metrics,
 		budget:  pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
 	}
-	return &speaker{opts: o, drivers: d, engine: engine, planner: p, reporter: r}, nil
+	return &speaker{opts: o, drivers: d, engine: engine, gate: g, planner: p, reporter: r}, nil
 }
 
 // newEngine creates the failover engine. It fails if the file with excluded interfaces cannot be loaded.
@@ -383,6 +398,7 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 			Rules:        o.NetAdmin,
 			DrainTimeout: o.drainTimeout(),
 			HealthChecks: o.HealthChecks,
+			Gated:        true,
 			Liveness: liveness.Config{
 				DeadInterval:   o.FailoverAfter,
 				Clock:          1 + rand.Uint64()>>2,
@@ -401,6 +417,10 @@ func newMetrics(objects *kube.Cache, d drivers, engine *failover.Engine) *teleme
 	sources.Speakers = func() (views []liveness.View) {
 		engine.Query(func(m *election.Machine) { views = append(views, m.Liveness()) })
 		return views
+	}
+	sources.Clients = func() (counts []health.Counts) {
+		engine.Query(func(m *election.Machine) { counts = m.ClientCounts() })
+		return counts
 	}
 	sources.Stale = objects.Stale
 	return telemetry.NewSpeakerMetrics(sources)
@@ -442,8 +462,8 @@ func (s *speaker) followControlPlane(ctx context.Context) error {
 	})
 }
 
-// runEngine runs the failover engine, BGP and the drivers. The drivers stop last, because the engine needs them for the
-// handover at shutdown.
+// runEngine runs the failover engine, the readiness gate, BGP and the drivers. The drivers stop last, because the
+// engine needs them for the handover at shutdown.
 func (s *speaker) runEngine(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
@@ -455,6 +475,7 @@ func (s *speaker) runEngine(ctx context.Context) error {
 		defer stopDrivers()
 		return s.engine.Run(ctx)
 	})
+	g.Go(func() error { return s.gate.run(ctx) })
 	g.Go(func() error { return s.drivers.router.Run(ctx) })
 	return g.Wait()
 }
@@ -490,7 +511,7 @@ func (s *speaker) view() telemetry.PlanView {
 	s.engine.Query(func(m *election.Machine) {
 		state["claims"] = m.Claims()
 		state["speakers"] = m.Liveness()
-		state["dataPath"] = m.DataPath()
+		state["failures"] = m.Status().Failures
 	})
 	return telemetry.PlanView{At: p.at, Snapshot: p.snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

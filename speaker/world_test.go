@@ -294,13 +294,13 @@ func (w *world) start(name model.NodeName) {
 		Gossip:     w.network.Join(name),
 		Interfaces: n.interfaces,
 		Responder:  n.answers,
-		Proxy:      fake.Proxy(nil),
 	}
 	s, err := newSpeaker(
 		o,
 		mgr,
 		objects,
 		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
+			dataPlane: withRules(), nodePorts: servingPorts{},
 			prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}, readSysctls: n.readSysctls},
 		notify,
 		log,

@@ -100,8 +100,8 @@ type BGPSessionStatus struct {
 	// +kubebuilder:validation:MaxItems=1000
 	Waiting []string `json:"waiting,omitempty"`
 
-	// withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Its
-	// kube-proxy has failed, and healthy nodes announce these routes.
+	// withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Their
+	// clients fail on this node, and healthy nodes advertise these routes.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000

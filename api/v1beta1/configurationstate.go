@@ -20,7 +20,7 @@ import (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Hung",type=string,JSONPath=`.status.hung`,priority=1
 // +kubebuilder:printcolumn:name="KubeProxy",type=string,JSONPath=`.status.health.kubeProxy`,priority=1
-// +kubebuilder:printcolumn:name="FailedProbes",type=integer,JSONPath=`.status.health.failedProbeCount`,priority=1
+// +kubebuilder:printcolumn:name="FailedVIPs",type=integer,JSONPath=`.status.health.failedVIPCount`,priority=1
 type ConfigurationState struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard metadata of an object.
@@ -168,8 +168,8 @@ type ConfigurationStateStatus struct {
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
 }
 
-// MaxFailedProbes is the most entries that HealthStatus.FailedProbes has.
-const MaxFailedProbes = 100
+// MaxFailedVIPs is the most entries that HealthStatus.FailedVIPs has.
+const MaxFailedVIPs = 100
 
 // FailoverStatus has the parts of a node's failover time.
 type FailoverStatus struct {
@@ -218,21 +218,16 @@ type HealthStatus struct {
 	// +optional
 	KubeProxy string `json:"kubeProxy,omitempty"`
 
-	// kubeProxyFailed means that this has lasted so long that the node gives its VIPs to healthy
-	// nodes.
-	// +optional
-	KubeProxyFailed bool `json:"kubeProxyFailed,omitempty"`
-
-	// failedProbes lists the ports of VIPs that TCP probes do not reach through this node. Verified
-	// failures of the VIPs that the node owns come first.
+	// failedVIPs lists the VIPs whose clients fail on this node. Those that it still announces come
+	// first.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=100
-	FailedProbes []FailedProbe `json:"failedProbes,omitempty"`
+	FailedVIPs []FailedVIP `json:"failedVIPs,omitempty"`
 
-	// failedProbeCount is the number of such ports, including those that do not fit in the list.
+	// failedVIPCount is the number of such VIPs, including those that do not fit in the list.
 	// +optional
-	FailedProbeCount int32 `json:"failedProbeCount,omitempty"`
+	FailedVIPCount int32 `json:"failedVIPCount,omitempty"`
 
 	// forwardingOff lists the sysctls that are 0 and must be 1, because this node may have to
 	// forward the traffic of a VIP to a Pod, sorted. It is only reported where kube-proxy runs.
@@ -241,32 +236,28 @@ type HealthStatus struct {
 	ForwardingOff []string `json:"forwardingOff,omitempty"`
 
 	// conntrackFull means that the node's conntrack table has reached net.netfilter.nf_conntrack_max,
-	// so the kernel drops new connections. It is only reported together with failedProbes.
+	// so the kernel drops new connections. It is only reported together with failedVIPs.
 	// +optional
 	ConntrackFull bool `json:"conntrackFull,omitempty"`
 }
 
-// FailedProbe is a port of a VIP that TCP probes do not reach through one node.
-type FailedProbe struct {
+// FailedVIP is a VIP whose clients get no answer through one node.
+type FailedVIP struct {
 	// service is the Service that has the port, as namespace/name.
 	Service string `json:"service"`
 
-	// target is the VIP and the port, such as 192.0.2.1:80 or [2001:db8::1]:80.
+	// target is the VIP and a port on which clients fail, such as 192.0.2.1:80 or [2001:db8::1]:80.
 	Target string `json:"target"`
 
-	// owned means that this node owns the VIP. Otherwise it has given the VIP up, or is its backup.
+	// announced means that this node still announces the VIP. Otherwise it has handed the VIP over,
+	// or has withdrawn its route.
 	// +optional
-	Owned bool `json:"owned,omitempty"`
+	Announced bool `json:"announced,omitempty"`
 
-	// passesThrough is another node, through which the same probes pass. So the fault is on this
-	// node. If it is absent, they pass through no node that was tried.
+	// passesThrough is another node, through which probes pass while they fail through this one. So
+	// the fault is on this node. If it is absent, no node is known to do better.
 	// +optional
 	PassesThrough string `json:"passesThrough,omitempty"`
-
-	// verified means that probes have passed through this interface of the node before. Otherwise
-	// a firewall may drop just the probes, and the failure moves no VIP.
-	// +optional
-	Verified bool `json:"verified,omitempty"`
 }
 
 // RulesStatus is the state of the nftables and routing rules of one node.

@@ -365,7 +365,7 @@ speaker:
   l2AnswerPing: false
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the
   # health check node port. Empty: 25ms.
-  bgpAnnounceDelay: ""
+  announceDelay: ""
   # -- How long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes
   # (GRACEFUL_SHUTDOWN). Empty: 2s.
   bgpDrainWait: ""

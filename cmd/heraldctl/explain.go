@@ -3,10 +3,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/ctl"
 )
@@ -34,7 +38,8 @@ func explainCommand(s *source) *cobra.Command {
 
 const explainServiceLong = `Shows whether a Service has a LoadBalancer IP, and which nodes announce it. If something is
 wrong, it says why, and what to do. Then come the details: what the Service requests, its IPs,
-and the nodes that could announce them.
+the nodes that could announce them, and when a client last connected. For the latter, it reads the
+metrics of the speakers through the API server, which needs the permission to get pods/proxy.
 
 The command compares the configuration with what the controller and the speakers report, so it also
 shows what they have not done yet. docs/reference/reasons.md explains every reason.`
@@ -69,5 +74,33 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 	if err != nil {
 		return err
 	}
-	return ctl.NewView(c).Explain(cmd.OutOrStdout(), key)
+	view := ctl.NewView(c)
+	if s.from == "" {
+		metrics, err := s.speakerMetrics(c.Namespace)
+		if err != nil {
+			return err
+		}
+		view.AskSpeakers(cmd.Context(), key, metrics)
+	}
+	return view.Explain(cmd.OutOrStdout(), key)
+}
+
+// speakerMetrics returns a function that reads the metrics of a Pod through the API server's proxy. That uses the Pod's
+// first port, which is the metrics port.
+func (s *source) speakerMetrics(namespace string) (ctl.MetricsReader, error) {
+	cfg, err := s.restConfig()
+	if err != nil {
+		return nil, err
+	}
+	cfg.APIPath = "/api"
+	cfg.GroupVersion = &corev1.SchemeGroupVersion
+	cfg.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
+	core, err := rest.RESTClientFor(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, pod string) ([]byte, error) {
+		request := core.Get().Namespace(namespace).Resource("pods").Name(pod)
+		return request.SubResource("proxy").Suffix("metrics").Do(ctx).Raw()
+	}, nil
 }

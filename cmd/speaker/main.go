@@ -143,7 +143,7 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
-	f.DurationVar(&o.BGPAnnounceDelay, "bgp-announce-delay", 25*time.Millisecond,
+	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
 		"how long a new route waits for kube-proxy; "+
 			"with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second,

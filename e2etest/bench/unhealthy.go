@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// checksPassed is how long an owner is left alone before a fault. A health check counts only after it has passed,
-	// and a VIP that has come back is on probation. Both take 10 s (docs/protocol.md, sections 4.5 and 6.12).
+	// checksPassed is how long an owner is left alone before it hangs. The check of its user space counts only after it
+	// has passed, which takes 10 s (docs/protocol.md, section 4.5).
 	checksPassed = 12 * time.Second
+	// probation is how long a VIP must work after a failure until the next one moves it (section 6.12).
+	probation = 30 * time.Second
 	// responsesInARow is how many requests must get a response one after the other, until none counts as failing.
 	responsesInARow = 100
 	// shortestOutage is less than any health check needs to find a fault.
@@ -168,6 +170,13 @@ func (c *cluster) whileFrozen(
 func (t *twoPods) flushRules(ctx context.Context) (time.Duration, error) {
 	owner, err := t.prepare(ctx, "Cluster")
 	if err != nil {
+		return 0, err
+	}
+	clients, stopClients := context.WithCancel(ctx)
+	defer stopClients()
+	onClient := func(fn func() error) error { return t.Do("client1", fn) }
+	probe.Start(clients, probe.NewClients(netip.AddrPortFrom(t.address, 80), onClient))
+	if err := wait.Sleep(ctx, probation-checksPassed); err != nil {
 		return 0, err
 	}
 	// A node without rules routes packets for the VIP on. It may still know the MAC address of an earlier owner, which

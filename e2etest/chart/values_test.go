@@ -45,7 +45,7 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.l2Probe=never", "/speaker/l2Probe"},
 		{"speaker.l2Probe=300", "/speaker/l2Probe"},
 		{"speaker.l2Refresh=soon", "/speaker/l2Refresh"},
-		{"speaker.bgpAnnounceDelay=5", "/speaker/bgpAnnounceDelay"},
+		{"speaker.announceDelay=5", "/speaker/announceDelay"},
 		{"prometheus.metricsPort=http", "/prometheus/metricsPort"},
 		{"loadBalancerClass=a b", "/loadBalancerClass"},
 		{"crds.enable=false", "additional properties 'enable' not allowed"},

@@ -49,6 +49,12 @@ func NewTCP(target netip.AddrPort, every time.Duration, do func(func() error) er
 	return &TCP{targets: append([]netip.AddrPort{target}, more...), every: every, timeout: connectTimeout, do: do}
 }
 
+// NewClients returns a prober that behaves like ordinary clients: it opens five connections a second, and lets each
+// retransmit its SYN for five seconds.
+func NewClients(target netip.AddrPort, do func(func() error) error) *TCP {
+	return &TCP{targets: []netip.AddrPort{target}, every: 200 * time.Millisecond, timeout: 5 * time.Second, do: do}
+}
+
 // Counts returns how many connections were begun, accepted and refused.
 func (p *TCP) Counts() (tried, accepted, refused int) {
 	p.mu.Lock()

@@ -24,6 +24,12 @@ func measureCommands() map[string]command {
 				"for the first ones to be accepted.",
 			run: measure,
 		},
+		"clients": {
+			usage: "[-from WHERE] IP:PORT...",
+			help: "Until the scenario ends, open five connections a second from client1 to each target. Unlike those " +
+				"of measure, they retransmit an unanswered SYN, as the health checks need.",
+			run: clients,
+		},
 		"wait-accepted": {
 			usage: "[-from WHERE] [-for TIME] [N]",
 			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
@@ -62,13 +68,9 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 	if s.measured[from] != nil {
 		return "", errors.New("measure is running already: end it with gap")
 	}
-	var targets []netip.AddrPort
-	for _, text := range rest {
-		target, err := netip.ParseAddrPort(text)
-		if err != nil {
-			return "", fmt.Errorf("target: %w", err)
-		}
-		targets = append(targets, target)
+	targets, err := parseTargets(rest)
+	if err != nil {
+		return "", err
 	}
 	every := measureEvery
 	if v, ok := f["every"]; ok {
@@ -79,6 +81,30 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 	inClient := func(fn func() error) error { return s.lab.Do(from, fn) }
 	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, inClient, targets[1:]...))
 	return "", s.waitAnswers(ctx, from, defaultWait, firstAnswers)
+}
+
+func parseTargets(args []string) (targets []netip.AddrPort, err error) {
+	for _, text := range args {
+		target, err := netip.ParseAddrPort(text)
+		if err != nil {
+			return nil, fmt.Errorf("target: %w", err)
+		}
+		targets = append(targets, target)
+	}
+	return targets, nil
+}
+
+func clients(_ context.Context, s *session, args []string) (string, error) {
+	f, rest, err := parseFlags(args, "from")
+	if err != nil || len(rest) == 0 {
+		return "", errors.Join(err, fmt.Errorf("want IP:PORT, got %q", rest))
+	}
+	targets, err := parseTargets(rest)
+	inClient := func(fn func() error) error { return s.lab.Do(cmp.Or(f["from"], defaultClient), fn) }
+	for _, target := range targets {
+		probe.Start(s.ctx, probe.NewClients(target, inClient))
+	}
+	return "", err
 }
 
 func (s *session) waitAnswers(ctx context.Context, from string, limit time.Duration, n int) error {

@@ -198,7 +198,7 @@ func (v *View) explainSession(
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
 	case v.hasWithdrawn(node.Name, svc.Key):
 		why = reason.New(reason.NodeWithdrawn,
-			"the session is up, but kube-proxy has failed, so the speaker leaves the Service to healthy nodes")
+			"the session is up, but clients fail on the node, so the speaker leaves the Service to healthy nodes")
 		return why, fixOf(why.Code)
 	case v.holdsBack(node.Name, svc.Key):
 		return whyHeldBack(svc)
@@ -240,7 +240,7 @@ func (v *View) holdsBack(node model.NodeName, key model.ServiceKey) bool {
 	return p != nil && p.Waiting
 }
 
-// hasWithdrawn reports whether a node has withdrawn routes of a Service because its kube-proxy has failed.
+// hasWithdrawn reports whether a node has withdrawn routes of a Service because its clients fail there.
 func (v *View) hasWithdrawn(node model.NodeName, key model.ServiceKey) bool {
 	p := announce.PathOf(v.bgpPaths[key], node)
 	return p != nil && p.Withdrawn

@@ -87,6 +87,8 @@ type ComponentPod struct {
 	Ready     bool   `json:"ready"`
 	// Version is the tag of the image.
 	Version string `json:"version,omitempty"`
+	// NoHealthChecks means that it runs with --health-checks=false.
+	NoHealthChecks bool `json:"noHealthChecks,omitempty"`
 }
 
 // KubeProxy is the part of kube-proxy's configuration that affects Herald.

@@ -151,6 +151,7 @@ func (e *explanation) explainServed() {
 	}
 	e.addSection("Reserved for it", e.reservationLines())
 	e.explainAnnouncement()
+	e.addSection("Clients", e.clientLines())
 	e.addSection("Failover time", e.failoverLines())
 	e.addSection("Rules in the kernel", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
@@ -280,7 +281,7 @@ func (e *explanation) describeState(a announcement) string {
 	case a.code == reason.ReversePathFilter && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but drops the requests: %s", ips, a.summary, a.code)
 	case announce.FailsHealthCheck(a.code) && a.summary != "":
-		return fmt.Sprintf("has %s. %s, but a health check fails: %s", ips, a.summary, a.code)
+		return fmt.Sprintf("has %s. %s, but its clients fail: %s", ips, a.summary, a.code)
 	case a.code == "":
 		return fmt.Sprintf("has %s, but no node reports that it announces it", ips)
 	}

@@ -278,12 +278,14 @@ func (r *reader) addPod(p *corev1.Pod) {
 		return
 	}
 	container := &p.Spec.Containers[i]
+	healthChecks, _ := flagValue(container.Args, "--health-checks")
 	c.Pods = append(c.Pods, ComponentPod{
-		Component: component,
-		Pod:       p.Name,
-		Node:      p.Spec.NodeName,
-		Ready:     podReady(p),
-		Version:   imageTag(container.Image),
+		Component:      component,
+		Pod:            p.Name,
+		Node:           p.Spec.NodeName,
+		Ready:          podReady(p),
+		Version:        imageTag(container.Image),
+		NoHealthChecks: healthChecks == "false",
 	})
 	if class, ok := flagValue(container.Args, "--lb-class"); ok {
 		c.LBClass = class

@@ -44,6 +44,8 @@ type View struct {
 	faults map[model.NodeName]announce.Fault
 	// proxiedOwners has the owner of each Service whose owner is a key of proxies.
 	proxiedOwners map[model.ServiceKey]model.NodeName
+	// clients is the result of AskSpeakers.
+	clients []clientReport
 
 	// Indexes of the cluster's objects.
 	objects        map[model.ServiceKey]*corev1.Service

@@ -8,10 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
@@ -59,6 +61,8 @@ type Sources struct {
 	BFD func() []bfd.Status
 	// Speakers returns one element: the liveness of the peers as this speaker sees it.
 	Speakers func() []liveness.View
+	// Clients returns the connections that clients have opened through this node.
+	Clients func() []health.Counts
 	// Takeovers returns one element: how often this node has taken over VIPs.
 	Takeovers func() []uint64
 	// LongestStep returns one element: the duration of the longest iteration of the failover loop.
@@ -123,8 +127,8 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		metrics: []metric[Unreachable]{
 			{
 				name: "herald_service_unreachable", kind: gauge,
-				help: "1 for each Service that has no LoadBalancer IP, that no node announces, or that fails a " +
-					"health check on its owner. The reason is that of its condition.",
+				help: "1 for each Service that has no LoadBalancer IP, that no node announces, or whose " +
+					"clients get no answer. The reason is that of its condition.",
 				value: func(*Unreachable) float64 { return 1 },
 			},
 		},
@@ -203,12 +207,40 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 			},
 		},
 	})
+	addClients(m, from.Clients)
 	addL2(m, from.L2)
 	addBGP(m, from.BGP)
 	addBFD(m, from.BFD)
 	addSpeakers(m, from.Speakers)
 	addControlPlane(m, from.ControlPlane)
 	return m
+}
+
+func addClients(m *Metrics, state func() []health.Counts) {
+	type counts = health.Counts
+	addGroup(m, &group[counts]{
+		state:  state,
+		labels: []string{"service"},
+		values: func(c *counts) []string { return []string{c.Service.String()} },
+		metrics: []metric[counts]{
+			{
+				name: api.MetricAnswered, kind: counter,
+				help: "TCP connections of clients through this node whose SYN was not retransmitted. At most 1,000 " +
+					"SYNs per second and NIC are counted.",
+				value: func(c *counts) float64 { return float64(c.Answered) },
+			},
+			{
+				name: api.MetricUnanswered, kind: counter,
+				help:  "TCP connections of clients through this node whose first SYN got no answer.",
+				value: func(c *counts) float64 { return float64(c.Unanswered) },
+			},
+			{
+				name: api.MetricLastAnswered, kind: gauge,
+				help:  "When a client last opened a connection that was answered, as Unix time; 0 if none has.",
+				value: func(c *counts) float64 { return float64(max(0, c.LastAnswered.Unix())) },
+			},
+		},
+	})
 }
 
 func addControlPlane(m *Metrics, state func() *controlplane.Status) {

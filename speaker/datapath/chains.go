@@ -111,7 +111,7 @@ func (c *chains) resetTimer() {
 func (c *chains) startProbes(ctx context.Context) {
 	for _, probe := range c.dueProbes {
 		c.probes.Go(func() {
-			answered := healthcheck.KernelAnswers(ctx, probe.Addr, chain.ProbeInterval)
+			answered := healthcheck.KernelAnswers(ctx, probe.Addr.String(), chain.ProbeInterval)
 			select {
 			case c.probeResults <- probeResult{node: probe.Node, answered: answered}:
 			case <-ctx.Done():

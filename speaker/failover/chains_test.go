@@ -44,7 +44,6 @@ func startChainNode(ctx context.Context, network *fake.Network, nodes []model.No
 			Responder:  &fake.Responder{},
 			Gossip:     network.Join(name),
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, fmt.Sprintf("192.0.2.%d/24", 11+index))),
-			Proxy:      make(fake.Proxy),
 			Rules:      n,
 		},
 		Election: election.Config{

@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
@@ -22,45 +22,42 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// routesHealthInterval is the shortest time between two updates of Routes.SetHealth. Each one looks at all nodes.
-const routesHealthInterval = 50 * time.Millisecond
-
 // Engine runs the election's state machine in the goroutine of Run. Its methods are safe for concurrent use.
 type Engine struct {
-	cfg          Config
-	plans        latest.Value[Plan]
-	queries      chan func(*election.Machine)
-	ended        chan struct{} // closed when Run returns
-	takeovers    atomic.Uint64
-	longestStep  atomic.Int64 // a time.Duration
-	hasKubeProxy atomic.Bool
-	bonds        atomic.Pointer[[]bond.Bond]
+	cfg         Config
+	plans       latest.Value[Plan]
+	readiness   latest.Value[readiness.State]
+	queries     chan func(*election.Machine)
+	ended       chan struct{} // closed when Run returns
+	takeovers   atomic.Uint64
+	longestStep atomic.Int64 // a time.Duration
+	bonds       atomic.Pointer[[]bond.Bond]
 
 	// The rest belongs to the goroutine of Run.
 	machine *election.Machine
 	plan    Plan
-	warmup  election.Warmup
+	drain   election.EndpointDrain
+	// tap is what Config.Tap has got last.
+	tap healthcheck.TapConfig
 	// planIsNew means that the machine has not got plan yet.
 	planIsNew bool
-	// nextWarmup is when the warmup changes the present plan for the machine next. It is zero if it never does.
-	nextWarmup time.Time
-	// loggedPeers and loggedHealth are what logPeers and logHealth have logged last.
-	loggedPeers  []any
-	loggedHealth health.Report
-	// routesHealth is what Routes has got last. routesHealthChecked is when that was last compared with the machine.
-	routesHealth        bgp.NodeHealth
-	routesHealthChecked time.Time
+	// drainEnds is when drain changes the present plan for the machine next. It is zero if it never does.
+	drainEnds time.Time
+	// loggedPeers and loggedFailures are what logPeers and logFailures have logged last.
+	loggedPeers    []any
+	loggedFailures []health.Failure
 }
 
 // New returns an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg:     cfg,
-		plans:   latest.New[Plan](),
-		queries: make(chan func(*election.Machine)),
-		ended:   make(chan struct{}),
-		machine: election.New(cfg.Election),
-		warmup:  election.Warmup{Drain: cfg.Drain},
+		cfg:       cfg,
+		plans:     latest.New[Plan](),
+		queries:   make(chan func(*election.Machine)),
+		ended:     make(chan struct{}),
+		machine:   election.New(cfg.Election),
+		drain:     election.EndpointDrain{Limit: cfg.Drain},
+		readiness: latest.New[readiness.State](),
 	}
 }
 
@@ -70,6 +67,9 @@ func (e *Engine) SetPlan(p Plan) {
 	p.namedInterfaces = namedInterfaces(p.Groups, e.cfg.Election.Self)
 	e.plans.Put(p)
 }
+
+// SetReadiness gives the newest state of the readiness gate. It does not block.
+func (e *Engine) SetReadiness(s readiness.State) { e.readiness.Put(s) }
 
 // Query runs fn in the goroutine of Run, and waits for it. It returns false without running fn if Run has ended.
 func (e *Engine) Query(fn func(*election.Machine)) bool {
@@ -89,9 +89,6 @@ func (e *Engine) Query(fn func(*election.Machine)) bool {
 
 // Takeovers returns how often this node has taken over VIPs that another node announced before.
 func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
-
-// HasKubeProxy reports whether kube-proxy runs on this node, or has run there.
-func (e *Engine) HasKubeProxy() bool { return e.hasKubeProxy.Load() }
 
 // LongestStep returns the longest time that Run has needed for one step.
 func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestStep.Load()) }
@@ -115,8 +112,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(func() { e.receive(event) })
 		case packet := <-e.cfg.Responder.Received():
 			e.step(func() { e.machine.ReceivePacket(packet) })
-		case state := <-e.cfg.Proxy.State():
-			e.step(func() { e.setKubeProxy(state) })
+		case state := <-e.readiness:
+			e.step(func() { e.machine.SetReadiness(state) })
 		case checked := <-optional.userSpaceResults:
 			e.step(func() { e.machine.ReceiveUserSpaceResult(checked.Node, checked.Result) })
 		case outcome := <-optional.outcomes:
@@ -177,13 +174,12 @@ func (e *Engine) step(input func()) {
 	}
 	ready := e.machine.Ready()
 	e.execute(&ready)
-	e.updateRoutesHealth(now)
 	e.report(&ready)
 	e.longestStep.Store(max(e.longestStep.Load(), int64(time.Since(now))))
 }
 
-// receiveQueued gives the machine all messages and probe replies that are waiting. They must count before a dead
-// interval expires.
+// receiveQueued gives the machine all messages and packets that are waiting. They must count before a dead interval
+// expires.
 func (e *Engine) receiveQueued() {
 	events := e.cfg.Gossip.Events()
 	for range len(events) {
@@ -192,6 +188,10 @@ func (e *Engine) receiveQueued() {
 	packets := e.cfg.Responder.Received()
 	for range len(packets) {
 		e.machine.ReceivePacket(<-packets)
+	}
+	if e.cfg.Tap != nil {
+		traffic := e.cfg.Tap.Take()
+		e.machine.ReceiveTraffic(&traffic)
 	}
 }
 
@@ -225,20 +225,22 @@ func (e *Engine) setPlan(p Plan) {
 	e.plan = p
 	e.planIsNew = true
 	e.cfg.Gossip.SetPeers(p.Speakers)
+	e.tap.VIPs = p.VIPs
+	e.updateTap()
 	if namesChanged || e.machine.Interfaces() == nil {
 		e.updateInterfaces()
 	}
 }
 
-// applyPlan gives the machine the plan, filtered by the warmup, if either of them has changed.
+// applyPlan gives the machine the plan, with the candidates that drain adds, if either of them has changed.
 func (e *Engine) applyPlan(now time.Time) {
-	warmupDue := !e.nextWarmup.IsZero() && !now.Before(e.nextWarmup)
-	if !e.planIsNew && !warmupDue {
+	drainDue := !e.drainEnds.IsZero() && !now.Before(e.drainEnds)
+	if !e.planIsNew && !drainDue {
 		return
 	}
 	e.planIsNew = false
 	plan := e.plan.Plan
-	plan.Groups, e.nextWarmup = e.warmup.Apply(now, plan.Groups)
+	plan.Groups, e.drainEnds = e.drain.Apply(now, plan.Groups)
 	e.machine.SetPlan(plan)
 }
 
@@ -257,15 +259,16 @@ func (e *Engine) updateInterfaces() {
 	usable := selector.usable(all)
 	e.machine.SetInterfaces(usable)
 	e.setBonds(bondsBelow(usable, all))
+	e.tap.NICs = tappedNICs(usable, all)
+	e.updateTap()
 	e.cfg.Changed()
 }
 
-// setKubeProxy gives the machine the state of kube-proxy.
-func (e *Engine) setKubeProxy(state health.KubeProxyState) {
-	e.cfg.Logger.Info("the health of kube-proxy has changed", "state", state)
-	e.machine.SetKubeProxy(state)
-	e.hasKubeProxy.Store(state != health.KubeProxyAbsent)
-	e.cfg.Changed()
+// updateTap passes a change of e.tap on to the driver.
+func (e *Engine) updateTap() {
+	if e.cfg.Tap != nil {
+		e.cfg.Tap.Set(e.tap)
+	}
 }
 
 // execute carries out a batch of work, in the order that election.Ready requires.
@@ -289,7 +292,7 @@ func (e *Engine) execute(r *election.Ready) {
 	e.sendHealthChecks(r)
 }
 
-// sendHealthChecks begins the health checks of a batch of work.
+// sendHealthChecks carries out the health checks of a batch of work.
 func (e *Engine) sendHealthChecks(r *election.Ready) {
 	for _, node := range r.UserSpaceChecks {
 		if addr := e.plan.Speakers[node].Addr(); addr.IsValid() {
@@ -302,21 +305,12 @@ func (e *Engine) sendHealthChecks(r *election.Ready) {
 	for i := range r.HealthMessages {
 		e.cfg.Gossip.SendHealth(r.HealthMessages[i].To, &r.HealthMessages[i].Message)
 	}
-}
-
-// updateRoutesHealth gives Routes the health of this node and the others, if that has changed.
-func (e *Engine) updateRoutesHealth(now time.Time) {
-	if e.cfg.Routes == nil || now.Sub(e.routesHealthChecked) < routesHealthInterval {
-		return
+	if r.Watch != nil {
+		e.tap.Watch = *r.Watch
+		e.updateTap()
 	}
-	e.routesHealthChecked = now
-	current := bgp.NodeHealth{
-		KubeProxyFailed: e.machine.Status().Health.KubeProxyFailed,
-		Alternatives:    e.machine.BGPAlternatives(),
-	}
-	if !current.Equal(e.routesHealth) {
-		e.routesHealth = current
-		e.cfg.Routes.SetHealth(current)
+	if r.Withdrawn != nil {
+		e.cfg.Routes.SetWithdrawn(r.Withdrawn)
 	}
 }
 
@@ -327,10 +321,6 @@ func (e *Engine) setResponder(desired l2.Desired) {
 	}
 	e.cfg.Responder.Set(desired)
 	e.cfg.Changed()
-	if e.machine.Probing() {
-		// While it probes for conflicts, a node whose kube-proxy hangs can still give the new VIP away.
-		e.cfg.Proxy.Check()
-	}
 }
 
 // report counts and logs what has happened in a step, and notifies the rest of the speaker.
@@ -346,7 +336,7 @@ func (e *Engine) report(r *election.Ready) {
 	if r.Changed {
 		s := e.machine.Status()
 		e.logPeers(&s)
-		e.logHealth(&s.Health)
+		e.logFailures(s.Failures)
 		e.cfg.Changed()
 	}
 	if r.Alarm {
@@ -389,20 +379,17 @@ func (e *Engine) setBonds(bonds []bond.Bond) {
 	e.bonds.Store(&bonds)
 }
 
-// logHealth logs the report of the health checks, if it has changed.
-func (e *Engine) logHealth(report *health.Report) {
-	if report.Equal(&e.loggedHealth) {
+// logFailures logs the VIPs whose clients fail on this node, if they have changed.
+func (e *Engine) logFailures(failures []health.Failure) {
+	if slices.Equal(failures, e.loggedFailures) {
 		return
 	}
-	e.loggedHealth = *report
-	if report.Equal(&health.Report{}) {
-		e.cfg.Logger.Info("the health checks of this node pass again")
+	e.loggedFailures = failures
+	if len(failures) == 0 {
+		e.cfg.Logger.Info("clients no longer fail on this node")
 		return
 	}
-	attrs := []any{"kubeProxy", report.KubeProxy, "failedProbes", len(report.Failures)}
-	if len(report.Failures) > 0 {
-		first := &report.Failures[0]
-		attrs = append(attrs, "first", first.Addr, "passesThrough", first.PassesThrough)
-	}
-	e.cfg.Logger.Warn("health checks of this node fail", attrs...)
+	first := &failures[0]
+	e.cfg.Logger.Warn("clients fail on this node", "count", len(failures),
+		"first", first.Target, "announced", first.Announced, "passesThrough", first.PassesThrough)
 }

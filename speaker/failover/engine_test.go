@@ -118,7 +118,6 @@ func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 			Responder:  n,
 			Gossip:     n,
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "192.0.2.11/24")),
-			Proxy:      fake.Proxy(nil),
 		},
 		Election: election.Config{
 			Self:         name,

@@ -4,7 +4,7 @@
 //
 //	plan loop ---SetPlan-->  +--------+ <--Set, SendProbe, Received--> ARP and NDP (driver/arpndp)
 //	driver/netlink ------->  | Engine | <--Send, Events--------------> other speakers (driver/gossip)
-//	kube-proxy ----------->  |        | <--Check, Send, results------> health checks (driver/healthcheck)
+//	gate --SetReadiness--->  |        | <--Check, Send, results------> health checks (driver/healthcheck)
 //	                         +--------+ ---Changed-------------------> report loop
 //
 // core/election decides. The Engine gives it the time and its inputs, and carries out its work. The API server takes
@@ -16,7 +16,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
@@ -64,14 +63,6 @@ type Interfaces interface {
 	Changed() <-chan struct{}
 }
 
-// Proxy tells whether kube-proxy works on this node (internal/driver/healthcheck).
-type Proxy interface {
-	// Check brings the next health check forward. It does not block.
-	Check()
-	// State receives the state of kube-proxy when it changes.
-	State() <-chan health.KubeProxyState
-}
-
 // UserSpace checks whether any process runs on another node (internal/driver/healthcheck).
 type UserSpace interface {
 	// Check begins a check of the node with this IP. It does not block.
@@ -86,6 +77,14 @@ type DataPath interface {
 	Send(health.SYN)
 	// Outcomes is where their outcomes arrive.
 	Outcomes() <-chan health.Outcome
+}
+
+// Tap watches the traffic of clients (internal/driver/healthcheck). None of its methods blocks.
+type Tap interface {
+	// Set gives the whole desired state.
+	Set(healthcheck.TapConfig)
+	// Take returns what has been seen since the last call.
+	Take() health.Traffic
 }
 
 // Rules keeps the packet rules in the kernel (speaker/datapath). None of its methods blocks.
@@ -110,8 +109,8 @@ type ChainUpdate struct {
 
 // Routes announces VIPs with BGP (speaker/routes). None of its methods blocks.
 type Routes interface {
-	// SetHealth gives what the health checks say about this node and the others.
-	SetHealth(bgp.NodeHealth)
+	// SetWithdrawn gives the VIPs whose routes to leave to healthy nodes.
+	SetWithdrawn(map[netip.Addr]bool)
 	// EstablishedPeers receives the routers with which this node has a session.
 	EstablishedPeers() <-chan model.EstablishedPeers
 }
@@ -121,20 +120,20 @@ type Drivers struct {
 	Responder  Responder
 	Gossip     Gossip
 	Interfaces Interfaces
-	Proxy      Proxy
-	// These are nil unless election.Config has Rules, Liveness.CheckUserSpace and HealthChecks set, respectively.
+	// Rules is nil unless election.Config has Rules set, and UserSpace unless it has Liveness.CheckUserSpace.
 	Rules     Rules
 	UserSpace UserSpace
-	DataPath  DataPath
-	// Routes is nil if health checks withdraw no routes.
-	Routes Routes
+	// These are nil unless it has HealthChecks.
+	Tap      Tap
+	DataPath DataPath
+	Routes   Routes
 }
 
 // Config configures an Engine. All fields but Excluded and Drain are required.
 type Config struct {
 	Drivers
 	Election election.Config
-	// Drain is how long a node with only terminating endpoints of a Service stays a candidate (election.Warmup).
+	// Drain is how long a node with only terminating endpoints of a Service stays a candidate (election.EndpointDrain).
 	Drain time.Duration
 	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
@@ -151,6 +150,8 @@ type Plan struct {
 	election.Plan
 	// Leaving means that this node is about to leave the cluster. If its speaker stops now, it hands over its VIPs.
 	Leaving bool
+	// VIPs are those whose clients to watch.
+	VIPs []netip.Addr
 
 	namedInterfaces []string // those of this node that an advertisement names, sorted
 }

@@ -91,6 +91,20 @@ func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip
 	return out
 }
 
+// tappedNICs returns the indexes of the NICs on which to watch for clients: the usable ones, and the ports of those
+// that are bridges. With br_netfilter, a packet has lost its VIP by the time it reaches the bridge's own interface.
+func tappedNICs(usable []election.Interface, all []netlink.Interface) (indexes []int) {
+	for _, nic := range usable {
+		indexes = append(indexes, nic.Index)
+	}
+	for _, iface := range all {
+		if slices.Contains(indexes[:len(usable)], iface.Bridge) {
+			indexes = append(indexes, iface.Index)
+		}
+	}
+	return indexes[:min(len(indexes), replication.MaxInterfaces)]
+}
+
 // bondsBelow returns the bonds below the usable interfaces, each once, sorted by name.
 func bondsBelow(usable []election.Interface, all []netlink.Interface) (bonds []bond.Bond) {
 	for _, iface := range all {

@@ -6,116 +6,181 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
+	"github.com/heraldlb/herald/internal/core/tcpip"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
 
-// bgpNode is a speaker without L2 VIPs. It is the Routes and the Proxy of its own Engine.
-type bgpNode struct {
+var routedVIP = netip.MustParseAddrPort("198.51.100.1:80")
+
+// routedService is an election.Directory with one Service, which each node with a BGP session advertises.
+type routedService struct{}
+
+func (routedService) HasService(model.ServiceKey) bool { return true }
+
+func (routedService) ServicesAt(netip.Addr) []*model.Service {
+	return []*model.Service{{Ports: []model.Port{{Protocol: "TCP", Number: routedVIP.Port()}}}}
+}
+
+func (routedService) Advertises(_ model.NodeName, peers model.EstablishedPeers, _ netip.Addr) bool {
+	return len(peers[model.IPv4]) > 0
+}
+
+// checkedNode is one of two speakers with health checks. It is the Routes, the Tap and the DataPath of its own Engine.
+type checkedNode struct {
+	engine    *Engine
+	other     *checkedNode
+	broken    atomic.Bool // it forwards nothing, and a client keeps retransmitting
+	withdrawn atomic.Bool
 	peers     latest.Value[model.EstablishedPeers]
-	kubeProxy latest.Value[health.KubeProxyState]
-	updates   latest.Value[bgp.NodeHealth]
-	health    bgp.NodeHealth // the last of updates
+	outcomes  chan health.Outcome
 	stop      func()
 }
 
-func (n *bgpNode) SetHealth(h bgp.NodeHealth)                      { n.updates.Put(h) }
-func (n *bgpNode) EstablishedPeers() <-chan model.EstablishedPeers { return n.peers }
-func (n *bgpNode) State() <-chan health.KubeProxyState             { return n.kubeProxy }
-func (*bgpNode) Check()                                            {}
+func (n *checkedNode) SetWithdrawn(vips map[netip.Addr]bool) {
+	n.withdrawn.Store(vips[routedVIP.Addr()])
+}
+func (n *checkedNode) EstablishedPeers() <-chan model.EstablishedPeers { return n.peers }
+func (n *checkedNode) Outcomes() <-chan health.Outcome                 { return n.outcomes }
+func (*checkedNode) Set(healthcheck.TapConfig)                         {}
 
-func startBGPNode(t *testing.T, network *fake.Network, name, other model.NodeName) *bgpNode {
-	t.Helper()
-	n := &bgpNode{
-		peers:     latest.New[model.EstablishedPeers](),
-		kubeProxy: latest.New[health.KubeProxyState](),
-		updates:   latest.New[bgp.NodeHealth](),
+func (n *checkedNode) Take() (t health.Traffic) {
+	if n.broken.Load() {
+		t.SYNs = []health.ClientSYN{{Segment: tcpip.Segment{Destination: routedVIP}}}
 	}
-	engine := New(Config{
+	return t
+}
+
+func (n *checkedNode) Send(syn health.SYN) {
+	result := health.Result{ID: syn.ID, Passed: !n.other.broken.Load()}
+	n.outcomes <- health.Outcome{Result: result, Requester: syn.Requester}
+}
+
+// startCheckedNodes starts the speakers "a" and "b". Their readiness gates are closed.
+func startCheckedNodes(t *testing.T, groups ...announce.Group) (a, b *checkedNode) {
+	t.Helper()
+	var network fake.Network
+	a = &checkedNode{}
+	b = &checkedNode{other: a}
+	a.other = b
+	a.start(t, &network, "a", "192.0.2.11/24")
+	b.start(t, &network, "b", "192.0.2.12/24")
+	for n, other := range map[*checkedNode]model.NodeName{a: "b", b: "a"} {
+		n.engine.SetPlan(Plan{Plan: election.Plan{
+			Groups:    groups,
+			Nodes:     []model.NodeName{"a", "b"},
+			Speakers:  map[model.NodeName]netip.AddrPort{other: {}},
+			Directory: routedService{},
+		}})
+	}
+	return a, b
+}
+
+func (n *checkedNode) start(t *testing.T, network *fake.Network, name model.NodeName, address string) {
+	t.Helper()
+	n.peers = latest.New[model.EstablishedPeers]()
+	n.outcomes = make(chan health.Outcome, 100)
+	n.engine = New(Config{
 		Drivers: Drivers{
 			Responder:  &fake.Responder{},
 			Gossip:     network.Join(name),
-			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "192.0.2.11/24")),
-			Proxy:      n,
+			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, address)),
+			Tap:        n,
+			DataPath:   n,
 			Routes:     n,
 		},
 		Election: election.Config{
-			Self: name, HealthChecks: true, Liveness: liveness.Config{Clock: uint64(name[0]) << 50},
+			Self: name, HealthChecks: true, Gated: true, Liveness: liveness.Config{Clock: uint64(name[0]) << 50},
 		},
 		Changed: func() {},
 		Alarm:   func() {},
 		Logger:  slog.New(slog.DiscardHandler),
 	})
-	speakers := map[model.NodeName]netip.AddrPort{other: {}}
-	engine.SetPlan(Plan{Plan: election.Plan{Nodes: []model.NodeName{"a", "b"}, Speakers: speakers}})
 	ctx, cancel := context.WithCancel(t.Context())
-	go func() { _ = engine.Run(ctx) }()
+	go func() { _ = n.engine.Run(ctx) }()
 	n.stop = func() {
 		cancel()
-		<-engine.ended
+		<-n.engine.ended
 	}
-	return n
+	t.Cleanup(n.stop)
 }
 
-// expect checks what the node's Routes know after some time.
-func (n *bgpNode) expect(t *testing.T, after time.Duration, want bgp.NodeHealth) {
-	t.Helper()
-	time.Sleep(after)
-	synctest.Wait()
-	if len(n.updates) > 0 {
-		n.health = <-n.updates
-	}
-	if !n.health.Equal(want) {
-		t.Fatalf("got %+v, want %+v", n.health, want)
-	}
-}
-
-// A node whose kube-proxy has failed knows whether another one is alive, is healthy, and has a session.
-func TestHealthForRoutes(t *testing.T) {
+// A node on which clients fail withdraws its route for as long as a healthy node advertises the VIP.
+func TestWithdrawal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var network fake.Network
-		a := startBGPNode(t, &network, "a", "b")
-		defer a.stop()
-		b := startBGPNode(t, &network, "b", "a")
-		defer b.stop()
+		a, b := startCheckedNodes(t)
+		expect := func(after time.Duration, withdrawn bool, when string) {
+			t.Helper()
+			time.Sleep(after)
+			if a.withdrawn.Load() != withdrawn || b.withdrawn.Load() {
+				t.Fatalf("%s: a has withdrawn: %t, b: %t", when, a.withdrawn.Load(), b.withdrawn.Load())
+			}
+		}
 		tor := model.EstablishedPeers{model.IPv4: {"tor"}}
-		withB := map[model.NodeName]model.EstablishedPeers{"b": tor}
-		failedAlone := bgp.NodeHealth{KubeProxyFailed: true}
-		failedWithB := bgp.NodeHealth{KubeProxyFailed: true, Alternatives: withB}
 		a.peers.Put(tor)
 		b.peers.Put(tor)
-		a.expect(t, 5*time.Second, bgp.NodeHealth{})
+		a.engine.SetReadiness(readiness.State{Node: readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHung}})
+		expect(time.Minute, false, "kube-proxy hangs")
 
-		a.kubeProxy.Put(health.KubeProxyHung)
-		a.expect(t, time.Second, bgp.NodeHealth{Alternatives: withB})
-		a.expect(t, 10*time.Second, failedWithB)
-
+		a.broken.Store(true)
+		expect(5*time.Second, true, "clients fail")
 		b.peers.Put(model.EstablishedPeers{})
-		a.expect(t, time.Second, failedAlone)
+		expect(2*time.Second, false, "b has no session")
 		b.peers.Put(tor)
-		a.expect(t, time.Second, failedWithB)
+		expect(2*time.Second, true, "b has its session back")
+		a.broken.Store(false)
+		expect(3*time.Second, false, "a has recovered")
 
-		b.kubeProxy.Put(health.KubeProxyHung)
-		a.expect(t, time.Second, failedAlone)
-		b.expect(t, 10*time.Second, failedAlone)
-
-		// b has its routes back long before a relies on them.
-		b.kubeProxy.Put(health.KubeProxyHealthy)
-		b.expect(t, time.Second, bgp.NodeHealth{})
-		a.expect(t, 5*time.Second, failedAlone)
-		a.expect(t, 5*time.Second, failedWithB)
-
+		time.Sleep(time.Minute)
+		a.broken.Store(true)
+		expect(5*time.Second, true, "clients fail again")
 		b.stop()
-		a.expect(t, 200*time.Millisecond, failedAlone)
+		expect(2*time.Second, false, "b has stopped")
+	})
+}
+
+// A node takes a VIP only when its gate is open, even if it is preferred, and keeps it when the gate closes.
+func TestReadinessGate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		vip := netip.MustParseAddr("192.0.2.128")
+		a, b := startCheckedNodes(t, announce.Group{
+			Key:        vip,
+			Addresses:  []netip.Addr{vip},
+			IDs:        []uint64{1},
+			Candidates: []announce.Candidate{{Node: "a", Score: 1}, {Node: "b"}},
+		})
+		expect := func(owner *checkedNode, when string) {
+			t.Helper()
+			time.Sleep(2 * time.Minute)
+			for _, n := range []*checkedNode{a, b} {
+				var state election.State
+				n.engine.Query(func(m *election.Machine) { state = m.State(vip) })
+				if serves := state == election.Owner || state == election.Offering; serves != (n == owner) {
+					t.Fatalf("%s: %s is %v", when, n.engine.cfg.Election.Self, state)
+				}
+			}
+		}
+		open := readiness.State{Open: map[netip.Addr]bool{vip: true}, Node: readiness.Node{HasRules: true}}
+		expect(nil, "both gates are closed")
+		b.engine.SetReadiness(open)
+		expect(b, "the gate of b is open")
+		a.engine.SetReadiness(open)
+		expect(a, "both are open")
+		a.engine.SetReadiness(readiness.State{})
+		expect(a, "a is not ready any more")
 	})
 }

@@ -19,16 +19,15 @@ func healthStatus(p Plan, n *Node) *v1beta1.HealthStatus {
 		return nil
 	}
 	sysctls := ForwardingOff(p, n)
-	if n.Health.Equal(&health.Report{}) && len(sysctls) == 0 {
+	if len(n.Failures) == 0 && len(sysctls) == 0 && n.KubeProxyFault == "" {
 		return nil
 	}
 	return &v1beta1.HealthStatus{
-		KubeProxy:        string(n.Health.KubeProxy),
-		KubeProxyFailed:  n.Health.KubeProxyFailed,
-		FailedProbes:     failedProbes(n.Health.Failures),
-		FailedProbeCount: int32(len(n.Health.Failures)),
-		ForwardingOff:    sysctls,
-		ConntrackFull:    n.Sysctls.ConntrackFull && len(n.Health.Failures) > 0,
+		KubeProxy:      string(n.KubeProxyFault),
+		FailedVIPs:     failedVIPs(n.Failures),
+		FailedVIPCount: int32(len(n.Failures)),
+		ForwardingOff:  sysctls,
+		ConntrackFull:  n.Sysctls.ConntrackFull && len(n.Failures) > 0,
 	}
 }
 
@@ -111,24 +110,23 @@ func receivingInterfaces(usable []netlink.Interface, vip netip.Addr, named []str
 	return fallback
 }
 
-// failedProbes converts at most v1beta1.MaxFailedProbes failures. Those that affect clients now come first.
-func failedProbes(failures []health.Failure) []v1beta1.FailedProbe {
-	var urgent, others []v1beta1.FailedProbe
+// failedVIPs converts at most v1beta1.MaxFailedVIPs failures. Those that affect clients now come first.
+func failedVIPs(failures []health.Failure) []v1beta1.FailedVIP {
+	var urgent, others []v1beta1.FailedVIP
 	for i := range failures {
 		f := &failures[i]
-		probe := v1beta1.FailedProbe{
+		vip := v1beta1.FailedVIP{
 			Service:       f.Service.String(),
-			Target:        f.Addr.String(),
-			Owned:         f.Owned,
+			Target:        f.Target.String(),
+			Announced:     f.Announced,
 			PassesThrough: string(f.PassesThrough),
-			Verified:      f.Verified,
 		}
-		if f.Owned && f.Verified {
-			urgent = append(urgent, probe)
+		if f.Announced {
+			urgent = append(urgent, vip)
 		} else {
-			others = append(others, probe)
+			others = append(others, vip)
 		}
 	}
 	all := slices.Concat(urgent, others)
-	return all[:min(len(all), v1beta1.MaxFailedProbes)]
+	return all[:min(len(all), v1beta1.MaxFailedVIPs)]
 }

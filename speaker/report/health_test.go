@@ -41,25 +41,25 @@ func TestHungNodeIsUrgent(t *testing.T) {
 	}
 }
 
-// The list of failed probes is bounded, and keeps those that affect clients.
-func TestFailedProbes(t *testing.T) {
+// The list of failed VIPs is bounded, and keeps those that affect clients.
+func TestFailedVIPs(t *testing.T) {
 	t.Parallel()
 	n := &report.Node{HealthChecks: true, Sysctls: netlink.Sysctls{ConntrackFull: true}}
 	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {
 		t.Errorf("without a failure, it reports %+v", state.Health)
 	}
-	const last = v1beta1.MaxFailedProbes + 1
+	const last = v1beta1.MaxFailedVIPs + 1
 	for port := range uint16(last) {
-		target := health.Target{Addr: netip.AddrPortFrom(ip, port+1), Owned: port+1 == last}
-		n.Health.Failures = append(n.Health.Failures, health.Failure{Target: target, Verified: true})
+		failure := health.Failure{Target: netip.AddrPortFrom(ip, port+1), Announced: port+1 == last}
+		n.Failures = append(n.Failures, failure)
 	}
 	state, _ := stateOf(t, planOf("a"), n)
 	h := state.Health
-	if len(h.FailedProbes) != v1beta1.MaxFailedProbes || h.FailedProbeCount != last || !h.ConntrackFull {
-		t.Errorf("%d of %d probes, conntrack full: %t", len(h.FailedProbes), h.FailedProbeCount, h.ConntrackFull)
+	if len(h.FailedVIPs) != v1beta1.MaxFailedVIPs || h.FailedVIPCount != last || !h.ConntrackFull {
+		t.Errorf("%d of %d VIPs, conntrack full: %t", len(h.FailedVIPs), h.FailedVIPCount, h.ConntrackFull)
 	}
-	if !h.FailedProbes[0].Owned {
-		t.Errorf("the first is %+v", h.FailedProbes[0])
+	if !h.FailedVIPs[0].Announced {
+		t.Errorf("the first is %+v", h.FailedVIPs[0])
 	}
 	n.HealthChecks = false
 	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {

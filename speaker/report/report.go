@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -46,6 +47,8 @@ type Node struct {
 	HealthChecks bool
 	// HasKubeProxy means that kube-proxy runs on the node, or has run there.
 	HasKubeProxy bool
+	// KubeProxyFault is readiness.State.Fault.
+	KubeProxyFault readiness.KubeProxyState
 	// Sysctls are the settings of the kernel, and of the interfaces in State.
 	Sysctls netlink.Sysctls
 	// Reach tells where the IPv4 routes through each interface lead, by index. It is nil if that is unknown, and only

@@ -60,7 +60,7 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *side
 	t.Helper()
 	s := &side{objects: o}
 	s.routes = New(Config{
-		Node: churnNode, AnnounceDelay: 500 * time.Microsecond, ConflictHoldDown: holdDown,
+		Node: churnNode, ConflictHoldDown: holdDown,
 		ReadSecret: func(_ context.Context, name string) (*corev1.Secret, error) {
 			if found := o.secret(name); found != nil {
 				return found, nil

@@ -25,7 +25,7 @@ const pollInterval = 5 * time.Second
 
 // loop handles events until ctx ends. Each event that may change the desired state causes a full reconcile.
 func (r *Routes) loop(ctx context.Context) {
-	dueTimer := time.NewTimer(time.Hour) // fires when a route is due to be announced or withdrawn
+	dueTimer := time.NewTimer(time.Hour) // fires when a route is due to be announced
 	defer dueTimer.Stop()
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
@@ -41,11 +41,9 @@ func (r *Routes) loop(ctx context.Context) {
 			dirty = true
 		case c := <-r.controlPlanes:
 			dirty = r.updateControlPlane(c)
-		case r.health = <-r.healthUpdates:
+		case r.failedVIPs = <-r.withdrawals:
 			dirty = true
 		case r.announceable = <-r.announceables:
-			dirty = true
-		case <-r.ports.Changed():
 			dirty = true
 		case <-dueTimer.C:
 			dirty = true
@@ -123,65 +121,52 @@ func (r *Routes) pollGateways() bool {
 }
 
 // reconcile computes the desired state from the newest plan, and passes it to the drivers. It returns the time until
-// the next route is due to be announced or withdrawn, or 0 if none is.
+// the next route is due to be announced, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
-	due, nextDue := r.announcements()
+	due, nextDue := r.dueAnnouncements()
 	if r.drainGate.Starting() {
 		return nextDue
 	}
 	r.started = true
-	r.logWithdrawal()
-	r.ports.Set(r.healthCheckHosts(r.plan.snapshot), r.gate.Ports())
+	due, withdrawn := r.withoutFailed(due)
+	r.logWithdrawal(withdrawn)
 	r.peers.resolve(r.plan.snapshot, r.sessions.State())
 	inputs := bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}
 	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
 
 	r.mu.Lock()
 	r.desired = desired
-	r.waiting = r.gate.Waiting()
-	r.withdrawn = r.withdrawal.Withdrawn()
+	r.withdrawn = withdrawn
 	r.mu.Unlock()
 	r.sessions.Set(desired)
 	r.syncBFD()
 	return nextDue
 }
 
-// announcements returns those of the plan that the node makes now, and the time until that changes, or 0. The gates
-// come first, so that a withdrawn route need not pass them again: no other node may be announcing it by then.
-func (r *Routes) announcements() ([]announce.Announcement, time.Duration) {
-	now := time.Now()
-	due, nextDue := r.gate.Step(r.plan.announcements, now)
-	if r.cfg.ConnectionDraining {
-		var nextReady time.Duration
-		due, nextReady = r.drainGate.Step(due, r.announceable, now)
-		nextDue = bgp.Sooner(nextDue, nextReady)
+// dueAnnouncements returns those of the plan that need not wait for connection draining, and the time until that
+// changes, or 0.
+func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
+	if !r.cfg.ConnectionDraining {
+		return r.plan.announcements, 0
 	}
-	kept, nextWithdrawal := r.withdrawal.Step(r.plan.snapshot, due, r.health, now)
-	return kept, bgp.Sooner(nextDue, nextWithdrawal)
+	return r.drainGate.Step(r.plan.announcements, r.announceable, time.Now())
 }
 
-// logWithdrawal logs when the node begins to leave routes to healthy nodes, and when it has them all back.
-func (r *Routes) logWithdrawal() {
-	before := len(r.withdrawn)
-	after := len(r.withdrawal.Withdrawn())
+// withoutFailed removes the announcements that are left to healthy nodes, and returns their Services too.
+func (r *Routes) withoutFailed(all []announce.Announcement) ([]announce.Announcement, []model.ServiceKey) {
+	return announce.Partition(all, func(vip netip.Addr) bool { return !r.failedVIPs[vip] })
+}
+
+// logWithdrawal logs a change of the Services whose routes are left to healthy nodes.
+func (r *Routes) logWithdrawal(withdrawn []model.ServiceKey) {
 	switch {
-	case before == 0 && after > 0:
-		r.cfg.Logger.Warn("kube-proxy has failed: withdrawing the routes that healthy nodes announce", "count", after)
-	case before > 0 && after == 0:
-		r.cfg.Logger.Info("no routes are withdrawn any more", "kubeProxyFailed", r.health.KubeProxyFailed)
+	case slices.Equal(withdrawn, r.withdrawn):
+	case len(withdrawn) == 0:
+		r.cfg.Logger.Info("advertising all routes again")
+	default:
+		r.cfg.Logger.Warn("clients fail on this node: leaving their routes to healthy nodes",
+			"count", len(withdrawn), "first", withdrawn[0])
 	}
-}
-
-// healthCheckHosts returns the addresses at which kube-proxy on this node may listen: those of the Node, and 127.0.0.1
-// for --nodeport-addresses=127.0.0.0/8.
-func (r *Routes) healthCheckHosts(s *model.Snapshot) []netip.Addr {
-	var out []netip.Addr
-	for i := range s.Nodes {
-		if s.Nodes[i].Name == r.cfg.Node {
-			out = append(out, s.Nodes[i].Addresses...)
-		}
-	}
-	return append(out, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 }
 
 // syncBFD updates the BFD sessions from the BGP sessions, and calls Config.Changed.
@@ -198,7 +183,8 @@ func (r *Routes) drain() {
 	if !r.started {
 		return
 	}
-	due, _ := r.announcements()
+	due, _ := r.dueAnnouncements()
+	due, _ = r.withoutFailed(due)
 	inputs := bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane}
 	draining := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
 	needsDrain := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }

@@ -39,7 +39,7 @@ func TestGateways(t *testing.T) {
 		speak := func(s *model.Snapshot, later bool, wantLists int32, want ...string) {
 			t.Helper()
 			held := &fakeSessions{begun: time.Now()}
-			r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+			r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
 			ctx, cancel := context.WithCancel(t.Context())
 			go func() { _ = r.Run(ctx) }()
 			r.Set(s, nil)

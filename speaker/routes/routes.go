@@ -4,17 +4,15 @@
 
 // Package routes announces LoadBalancer IPs to routers with BGP.
 //
-//	plan loop ------Set-----> +--------+
+//	readiness gate --Set----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
-//	driver/healthcheck -----> |        | --Set--> driver/bfd: is each router alive?
-//	engine -----SetHealth---> |        | --EstablishedPeers--> engine, and so the other speakers
-//	datapath ---------------> +--------+
+//	engine ---SetWithdrawn--> |        | --Set--> driver/bfd: is each router alive?
+//	datapath ---------------> +--------+ --EstablishedPeers--> engine, and so the other speakers
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits until kube-proxy on this node is ready (core/bgp.ProxyGate), and for connection draining
-// (core/bgp.DrainGate). If kube-proxy fails, the routes are left to healthy nodes (core/bgp.Withdrawal). Routes has a
-// goroutine of its own, so it never waits for ARP, NDP or the API server, and these never wait for it.
+// A new route waits for connection draining (core/bgp.DrainGate). Routes has a goroutine of its own, so it never waits
+// for ARP, NDP or the API server, and these never wait for it.
 package routes
 
 import (
@@ -33,7 +31,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	bfddriver "github.com/heraldlb/herald/internal/driver/bfd"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
-	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/latest"
@@ -56,24 +53,10 @@ type bgpSessions interface {
 	Changed() <-chan struct{}
 }
 
-// healthPorts polls kube-proxy's health check node ports (internal/driver/healthcheck).
-type healthPorts interface {
-	// Run polls until ctx ends.
-	Run(ctx context.Context) error
-	// Set takes the node's addresses and the ports to poll. It does not block.
-	Set(hosts []netip.Addr, ports []uint16)
-	// Health returns the last answer at a port.
-	Health(port uint16) bgp.Health
-	// Changed is signalled when an answer has changed.
-	Changed() <-chan struct{}
-}
-
 // Config is the configuration of Routes. All fields but the durations, the booleans and the files are required.
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node model.NodeName
-	// AnnounceDelay is how long a new route is held back after its endpoint was seen.
-	AnnounceDelay time.Duration
 	// DrainWait is how long routers get to prefer other nodes before a speaker that shuts down withdraws its routes.
 	DrainWait time.Duration
 	// ConflictHoldDown is how long a session is left to another program on the node (bgp.Conflicts.HoldDown).
@@ -103,23 +86,20 @@ type Config struct {
 type Routes struct {
 	cfg           Config
 	sessions      bgpSessions
-	ports         healthPorts
 	detector      *detector
 	passwords     *passwords
 	plans         latest.Value[plan]                   // from Set to loop
 	controlPlanes latest.Value[bgp.ControlPlane]       // from SetControlPlane to loop
-	healthUpdates latest.Value[bgp.NodeHealth]         // from SetHealth to loop
+	withdrawals   latest.Value[map[netip.Addr]bool]    // from SetWithdrawn to loop
 	announceables latest.Value[map[netip.Addr]bool]    // from SetAnnounceable to loop
 	established   latest.Value[model.EstablishedPeers] // from loop to EstablishedPeers
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
-	gate         bgp.ProxyGate
 	drainGate    bgp.DrainGate
-	announceable map[netip.Addr]bool // the VIPs for which connection draining is ready
-	started      bool                // the sessions have got a desired state
-	withdrawal   bgp.Withdrawal
-	health       bgp.NodeHealth        // the newest health of this node and the others
+	announceable map[netip.Addr]bool   // the VIPs for which connection draining is ready
+	started      bool                  // the sessions have got a desired state
+	failedVIPs   map[netip.Addr]bool   // the argument of SetWithdrawn
 	plan         plan                  // the newest plan; its snapshot is nil before the first
 	secretNames  []string              // the Secrets that passwords polls
 	secrets      secrets               // their newest contents
@@ -129,7 +109,6 @@ type Routes struct {
 
 	mu        sync.Mutex // guards all below; only loop writes them
 	desired   bgp.Desired
-	waiting   []model.ServiceKey
 	withdrawn []model.ServiceKey
 }
 
@@ -145,8 +124,6 @@ type State struct {
 	Sessions []bgp.SessionState // sorted by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
-	// Waiting are the Services whose routes wait for kube-proxy, sorted.
-	Waiting []model.ServiceKey
 	// Withdrawn are the Services whose routes are left to healthy nodes, sorted.
 	Withdrawn []model.ServiceKey
 }
@@ -159,26 +136,23 @@ func New(cfg Config) *Routes {
 		Logger:        cfg.Logger.With(telemetry.KeyComponent, "bgp"),
 	})
 	bfdDriver := bfddriver.New(cfg.Logger.With(telemetry.KeyComponent, "bfd"))
-	return assemble(cfg, sessions, bfdDriver, healthcheck.NewNodePorts())
+	return assemble(cfg, sessions, bfdDriver)
 }
 
 // assemble returns Routes that use the given drivers.
-func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions, ports healthPorts) *Routes {
+func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions) *Routes {
 	bfdLog := cfg.Logger.With(telemetry.KeyComponent, "bfd")
 	return &Routes{
 		cfg:           cfg,
 		sessions:      sessions,
-		ports:         ports,
 		detector:      newDetector(bfdDriver, cfg.Interfaces, sessions.BFDDown, cfg.Changed, bfdLog),
 		passwords:     &passwords{read: cfg.ReadSecret, names: latest.New[[]string](), found: latest.New[secrets]()},
 		plans:         latest.New[plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),
-		healthUpdates: latest.New[bgp.NodeHealth](),
+		withdrawals:   latest.New[map[netip.Addr]bool](),
 		announceables: latest.New[map[netip.Addr]bool](),
 		established:   latest.New[model.EstablishedPeers](),
-		withdrawal:    bgp.Withdrawal{Node: cfg.Node},
 		peers:         newPeers(cfg),
-		gate:          bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health},
 	}
 }
 
@@ -196,8 +170,8 @@ func (r *Routes) Set(s *model.Snapshot, announcements []announce.Announcement) {
 // SetControlPlane takes the control-plane VIPs to announce, and their routers. It does not block.
 func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 
-// SetHealth takes what the health checks say about this node and the others. It does not block.
-func (r *Routes) SetHealth(h bgp.NodeHealth) { r.healthUpdates.Put(h) }
+// SetWithdrawn takes the VIPs whose routes to leave to healthy nodes. It does not block.
+func (r *Routes) SetWithdrawn(vips map[netip.Addr]bool) { r.withdrawals.Put(vips) }
 
 // SetAnnounceable takes the VIPs for which connection draining is ready on this node. It does not block.
 func (r *Routes) SetAnnounceable(vips map[netip.Addr]bool) { r.announceables.Put(vips) }
@@ -214,7 +188,6 @@ func (r *Routes) State() State {
 		Desired:   r.desired,
 		Sessions:  r.sessions.State(),
 		BFD:       r.detector.state(),
-		Waiting:   r.waiting,
 		Withdrawn: r.withdrawn,
 	}
 }
@@ -226,7 +199,6 @@ func (r *Routes) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.sessions.Run(driverCtx) })
 	g.Go(func() error { return r.detector.sessions.Run(driverCtx, r.detector.handle) })
-	g.Go(func() error { return r.ports.Run(driverCtx) })
 	g.Go(func() error { return r.passwords.run(ctx) })
 	g.Go(func() error {
 		defer stopDrivers()

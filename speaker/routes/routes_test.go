@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -71,54 +70,9 @@ func (f *fakeSessions) AddressesChanged()        { f.addressChanges.Add(1) }
 func (f *fakeSessions) BFDDown(string)           {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 
-// fakePorts are answered by a kube-proxy that a test plays.
-type fakePorts struct {
-	changed chan struct{}
-
-	mu     sync.Mutex // guards the rest
-	asked  map[uint16]bool
-	health map[uint16]bgp.Health
-}
-
-func newFakePorts() *fakePorts {
-	return &fakePorts{changed: make(chan struct{}, 1), asked: map[uint16]bool{}, health: map[uint16]bgp.Health{}}
-}
-
-func (f *fakePorts) Set(_ []netip.Addr, ports []uint16) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.asked = map[uint16]bool{}
-	for _, p := range ports {
-		f.asked[p] = true
-	}
-}
-
-func (f *fakePorts) Health(port uint16) bgp.Health {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.asked[port] {
-		return bgp.HealthUnknown
-	}
-	return f.health[port]
-}
-
-func (f *fakePorts) Run(ctx context.Context) error {
-	<-ctx.Done()
-	return nil
-}
-
-func (f *fakePorts) Changed() <-chan struct{} { return f.changed }
-
-func (f *fakePorts) answer(port uint16, h bgp.Health) {
-	f.mu.Lock()
-	f.health[port] = h
-	f.mu.Unlock()
-	f.changed <- struct{}{}
-}
-
 func testConfig() Config {
 	return Config{
-		Node: "n1", AnnounceDelay: 50 * time.Millisecond, DrainWait: 2 * time.Second,
+		Node: "n1", DrainWait: 2 * time.Second,
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
@@ -178,7 +132,7 @@ func TestReaddress(t *testing.T) {
 		cfg := testConfig()
 		cfg.InterfacesChanged = changed
 		cfg.Interfaces = func() []netlink.Interface { return <-read }
-		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
 			interfaces []netlink.Interface
@@ -198,14 +152,12 @@ func TestReaddress(t *testing.T) {
 	})
 }
 
-// TestRouter: the first plan is carried out at once, a new route waits for
-// kube-proxy, and the end is announced, except to routers that keep the routes.
+// TestRouter: a plan is carried out at once, and the end is announced, except to routers that keep the routes.
 func TestRouter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		ports := newFakePorts()
-		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)}, ports)
+		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
@@ -219,34 +171,15 @@ func TestRouter(t *testing.T) {
 		more.Services = append(more.Services, bgpService("b", "198.51.100.2"))
 		plan(more)
 		time.Sleep(400 * time.Millisecond)
-		last := bgpSnapshot()
-		local := bgpService("c", "198.51.100.3")
-		local.Local = true
-		local.HealthPort = 30000
-		last.Services = append(more.Services, local)
-		plan(last)
-		time.Sleep(100 * time.Millisecond)
-		ports.answer(30000, bgp.HealthNotServing)
-		time.Sleep(4 * time.Second) // longer than without an answer
-		ports.answer(30000, bgp.HealthServing)
-		time.Sleep(500 * time.Millisecond)
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		const (
-			two   = " keeps 198.51.100.1/32[] 198.51.100.2/32[] plain 198.51.100.1/32[] 198.51.100.2/32[]"
-			three = " keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain " +
-				"198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[]"
-		)
+		const kept = " keeps 198.51.100.1/32[] 198.51.100.2/32[] plain "
 		want := []string{
 			"0s keeps 198.51.100.1/32[] plain 198.51.100.1/32[]",
-			"100ms keeps 198.51.100.1/32[] plain 198.51.100.1/32[]",
-			"150ms" + two,
-			"500ms" + two, "600ms" + two, // kube-proxy says no
-			"4.6s" + three,
-			"5.1s keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain " +
-				"198.51.100.1/32[4294901760] 198.51.100.2/32[4294901760] 198.51.100.3/32[4294901760]",
+			"100ms" + kept + "198.51.100.1/32[] 198.51.100.2/32[]",
+			"500ms" + kept + "198.51.100.1/32[4294901760] 198.51.100.2/32[4294901760]",
 		}
 		if diff := cmp.Diff(want, held.sets); diff != "" {
 			t.Errorf("desired, over time (-want +got):\n%s", diff)
@@ -260,9 +193,8 @@ func TestRoutesWaitForConnectionDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
 		cfg := testConfig()
-		cfg.AnnounceDelay = 0
 		cfg.ConnectionDraining = true
-		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		plan := func(more ...model.Service) {
 			s := bgpSnapshot()
@@ -290,27 +222,12 @@ func TestRoutesWaitForConnectionDraining(t *testing.T) {
 	})
 }
 
-// TestHosts: kube-proxy may listen at addresses of the node, or only at the loopback.
-func TestHosts(t *testing.T) {
-	t.Parallel()
-	s := bgpSnapshot()
-	s.Nodes[0].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
-	s.Nodes[1].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
-	got := assemble(testConfig(), &fakeSessions{}, &fakeBFD{}, newFakePorts()).healthCheckHosts(s)
-	if want := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")}; !slices.Equal(
-		got,
-		want,
-	) {
-		t.Errorf("hosts %v, want %v", got, want)
-	}
-}
-
 // TestRouterWithoutPeers ends at once.
 func TestRouterWithoutPeers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
@@ -336,7 +253,7 @@ func TestNoBFD(t *testing.T) {
 			s := bgpSnapshot()
 			s.Peers[0].BFDProfile = "fast"
 			s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
-			r := assemble(cfg, &fakeSessions{changed: make(chan struct{})}, failures, newFakePorts())
+			r := assemble(cfg, &fakeSessions{changed: make(chan struct{})}, failures)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
@@ -362,7 +279,7 @@ func TestBFDProblem(t *testing.T) {
 		cfg := testConfig()
 		changes := new(atomic.Int64)
 		cfg.Changed = func() { changes.Add(1) }
-		r := assemble(cfg, held, failures, newFakePorts())
+		r := assemble(cfg, held, failures)
 		key := bfd.Key{Peer: netip.MustParseAddr("192.0.2.254")}
 		r.detector.peers[key] = []string{"tor"}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -411,7 +328,7 @@ func TestBFDStarts(t *testing.T) {
 			toldAt := new(atomic.Int64)
 			begun := time.Now()
 			cfg.Changed = func() { toldAt.Store(int64(time.Since(begun))) }
-			r := assemble(cfg, sessions(), failures, newFakePorts())
+			r := assemble(cfg, sessions(), failures)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
@@ -451,7 +368,7 @@ func TestBFDFollowsAddresses(t *testing.T) {
 			return []netlink.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
 		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
-		r := assemble(cfg, &fakeSessions{}, failures, newFakePorts())
+		r := assemble(cfg, &fakeSessions{}, failures)
 		go func() { _ = r.Run(t.Context()) }()
 		s := bgpSnapshot()
 		s.Peers[0].PeerASN = s.Peers[0].MyASN

@@ -25,20 +25,18 @@ func TestWithdrawal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
 		s := bgpSnapshot()
 		vip := netip.MustParseAddr("192.0.2.9")
 		r.SetControlPlane(bgp.ControlPlane{Addresses: []netip.Addr{vip}, Routers: []netip.Addr{s.Peers[0].Address}})
-		r.SetHealth(bgp.NodeHealth{
-			KubeProxyFailed: true,
-			Alternatives:    map[model.NodeName]model.EstablishedPeers{"n2": {model.IPv4: {"plain"}}},
-		})
 		synctest.Wait()
 		r.Set(s, announce.Plan(s, "n1").BGP)
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Second)
+		r.SetWithdrawn(map[netip.Addr]bool{s.Services[0].Assigned[0]: true})
+		time.Sleep(50 * time.Second)
 		if diff := cmp.Diff([]model.ServiceKey{s.Services[0].Key}, r.State().Withdrawn); diff != "" {
 			t.Errorf("withdrawn (-want +got):\n%s", diff)
 		}

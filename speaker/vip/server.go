@@ -18,7 +18,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
@@ -152,7 +151,6 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 			Responder:  s.responder,
 			Gossip:     peers,
 			Interfaces: s.watcher,
-			Proxy:      noProxy{},
 			UserSpace:  userSpace,
 		},
 		Election: election.Config{
@@ -181,15 +179,6 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 	})
 	return nil
 }
-
-// noProxy is a failover.Proxy without kube-proxy: the control-plane VIP does not need kube-proxy.
-type noProxy struct{}
-
-// Check implements failover.Proxy.
-func (noProxy) Check() {}
-
-// State implements failover.Proxy.
-func (noProxy) State() <-chan health.KubeProxyState { return nil }
 
 // loop steps the machine after each input. It returns nil when ctx ends, and an error when the node's IPs have changed.
 func (s *server) loop(ctx context.Context) error {

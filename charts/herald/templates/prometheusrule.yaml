@@ -31,8 +31,8 @@ spec:
         {{- end }}
         {{- if ($r.nodeUnhealthy).enabled }}
         - alert: HeraldNodeUnhealthy
-          # With these two reasons, clients may still get through the node.
-          expr: max by (node, reason) (herald_node_unhealthy{reason!~"KubeProxyDown|ProbesUnverified"}) == 1
+          # The rules of a kube-proxy that is down keep working.
+          expr: max by (node, reason) (herald_node_unhealthy{reason!="KubeProxyDown"}) == 1
           for: 1m
           {{- include "herald.alertLabels" $r.nodeUnhealthy | nindent 10 }}
           annotations:

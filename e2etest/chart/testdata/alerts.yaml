@@ -26,7 +26,7 @@ tests:
     input_series:
       - series: 'herald_node_unhealthy{node="n1",reason="DataPathFailed",pod="controller-0"}'
         values: '1x10'
-      - series: 'herald_node_unhealthy{node="n2",reason="ProbesUnverified",pod="controller-0"}'
+      - series: 'herald_node_unhealthy{node="n2",reason="KubeProxyDown",pod="controller-0"}'
         values: '1x10'
       - series: 'herald_node_unhealthy{node="n3",reason="NodeHung",pod="controller-0"}'
         values: '1 stale'

@@ -58,6 +58,40 @@ func (r *Result) service(key model.ServiceKey) *model.Service {
 	return &r.snapshot.Services[r.byKey[key]]
 }
 
+// HasService reports whether the snapshot has a Service.
+func (r *Result) HasService(key model.ServiceKey) bool {
+	_, ok := r.byKey[key]
+	return ok
+}
+
+// ServicesAt returns the Services that have an IP. They point into the snapshot.
+func (r *Result) ServicesAt(ip netip.Addr) (services []*model.Service) {
+	for _, i := range r.users[ip] {
+		services = append(services, &r.snapshot.Services[i])
+	}
+	return services
+}
+
+// LocalVIPs returns the VIPs that Self may own or advertises, each with the health check node port of its Service or 0.
+func (r *Result) LocalVIPs() map[netip.Addr]uint16 {
+	vips := make(map[netip.Addr]uint16, len(r.Groups)+len(r.BGP))
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		_, isCandidate := g.Candidate(r.Self)
+		_, isDraining := findCandidate(g.Draining, r.Self)
+		if !isCandidate && !isDraining {
+			continue
+		}
+		for _, vip := range g.Addresses {
+			vips[vip] = g.HealthPort
+		}
+	}
+	for _, a := range r.BGP {
+		vips[a.Address] = cmp.Or(vips[a.Address], a.HealthPort)
+	}
+	return vips
+}
+
 // Group is a set of VIPs with one owner. All VIPs of a Service are in one group, so that all its traffic arrives at
 // one node.
 type Group struct {
@@ -79,6 +113,8 @@ type Group struct {
 	Candidates []Candidate
 	// Local means that only nodes with endpoints are candidates (externalTrafficPolicy Local).
 	Local bool
+	// HealthPort is the healthCheckNodePort of the Service whose endpoints these are, or 0.
+	HealthPort uint16 `json:",omitempty"`
 	// Draining are the nodes whose endpoints are all terminating but still serving, while other nodes have ready ones.
 	// They are not candidates. Sorted by name.
 	Draining []Candidate
@@ -92,9 +128,6 @@ type Group struct {
 	ResetConnections bool `json:",omitempty"`
 	// NoHealthChecks means that a Service asks that no health check moves the group.
 	NoHealthChecks bool `json:",omitempty"`
-	// Probed is the Service whose ports the data path probes use: the oldest one that can be probed. It is nil if none
-	// can. It points into the snapshot.
-	Probed *model.Service `json:"-"`
 }
 
 // Has reports whether ip is one of the group's VIPs.

@@ -26,6 +26,20 @@ type Announcement struct {
 	HealthPort uint16
 }
 
+// Partition returns the announcements whose IP passes a test, and the Services of the others, sorted.
+func Partition(all []Announcement, keep func(netip.Addr) bool) (kept []Announcement, others []model.ServiceKey) {
+	kept = make([]Announcement, 0, len(all))
+	for _, a := range all {
+		if keep(a.Address) {
+			kept = append(kept, a)
+		} else {
+			others = append(others, a.Service)
+		}
+	}
+	slices.SortFunc(others, model.ServiceKey.Compare)
+	return kept, slices.Compact(others)
+}
+
 // planBGP fills in r.BGP. Unlike with ARP, any number of nodes may announce a VIP, so no node depends on another.
 func (r *Result) planBGP() {
 	if len(r.snapshot.BGPAdvertisements) == 0 {
@@ -67,22 +81,19 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 	}
 }
 
-// Announces reports whether a node announces an IP of a Service to one of the routers with which it has a session.
-func (r *Result) Announces(
-	name model.NodeName, peers model.EstablishedPeers, key model.ServiceKey, ip netip.Addr,
-) bool {
-	node, _ := r.eligibleNode(name)
-	if node == nil || !servesOn(r.service(key), name) {
+// Advertises reports whether a node advertises an IP to one of the routers with which it has a session.
+func (r *Result) Advertises(name model.NodeName, peers model.EstablishedPeers, ip netip.Addr) bool {
+	family := model.FamilyOf(ip)
+	if len(peers[family]) == 0 {
 		return false
 	}
-	family := model.FamilyOf(ip)
+	node, _ := r.eligibleNode(name)
+	served := func(i int) bool { return servesOn(&r.snapshot.Services[i], name) }
+	if node == nil || !slices.ContainsFunc(r.users[ip], served) {
+		return false
+	}
 	path, _ := r.path([]netip.Addr{ip}, node, Sessions{Up: peers[family]})
 	return path.Reached[family]
-}
-
-// HealthChecked reports whether health checks may withdraw the routes to an IP: no Service with that IP forbids it.
-func (r *Result) HealthChecked(ip netip.Addr) bool {
-	return !slices.ContainsFunc(r.users[ip], func(i int) bool { return r.snapshot.Services[i].NoHealthChecks })
 }
 
 // sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of

@@ -92,13 +92,8 @@ func (r *Outcomes) notServedByControlPlane(svc *model.Service, ip netip.Addr) re
 		return reason.New(reason.ControlPlaneNotServing, "but not %s: %s", ip, noReportText)
 	}
 	for _, node := range nodes {
-		speaker := r.reports.Speakers[node]
-		if why := speaker.ControlPlane.translatedPort(svc.Ports); why.Code != "" {
+		if why := r.reports.Speakers[node].ControlPlane.translatedPort(svc.Ports); why.Code != "" {
 			return why
-		}
-		if speaker.Health.KubeProxyFailed && !svc.NoHealthChecks {
-			return reason.New(reason.KubeProxyFailed, "but on node %q, %s; that does not move the control-plane VIP",
-				node, speaker.Health.kubeProxyText())
 		}
 	}
 	return reason.Reason{}

@@ -51,18 +51,16 @@ func TestControlPlaneOutcome(t *testing.T) {
 		name      string
 		change    func(*model.Snapshot)
 		serving   []model.NodeName
-		noProxy   bool
 		code, has string
 	}{
-		{"one node", port(80), []model.NodeName{"b"}, false, "Announcing", `from node "b"`},
-		{"with BGP", port(80), []model.NodeName{"a", "b"}, false, "Announcing", "the nodes a, b"},
-		{"no node", port(80), nil, false, "ControlPlaneNotServing", "no node serves 192.0.2.1"},
-		{"no Pods", noPods, []model.NodeName{"b"}, false, "NoEndpoints", ""},
-		{"the API port", port(8443), []model.NodeName{"b"}, false, "ControlPlaneNotServing", "reservedPorts"},
-		{"a NodePort", port(32400), []model.NodeName{"b"}, false, "ControlPlaneNotServing", "--node-ports"},
-		{"no kube-proxy", port(80), []model.NodeName{"b"}, true, "KubeProxyFailed", `on node "b"`},
-		{"and another IP", otherFamily, []model.NodeName{"b"}, false, "Announcing", `from node "a"`},
-		{"only the other IP", otherFamily, nil, false, "ControlPlaneNotServing", "but not 192.0.2.1"},
+		{"one node", port(80), []model.NodeName{"b"}, "Announcing", `from node "b"`},
+		{"with BGP", port(80), []model.NodeName{"a", "b"}, "Announcing", "the nodes a, b"},
+		{"no node", port(80), nil, "ControlPlaneNotServing", "no node serves 192.0.2.1"},
+		{"no Pods", noPods, []model.NodeName{"b"}, "NoEndpoints", ""},
+		{"the API port", port(8443), []model.NodeName{"b"}, "ControlPlaneNotServing", "reservedPorts"},
+		{"a NodePort", port(32400), []model.NodeName{"b"}, "ControlPlaneNotServing", "--node-ports"},
+		{"and another IP", otherFamily, []model.NodeName{"b"}, "Announcing", `from node "a"`},
+		{"only the other IP", otherFamily, nil, "ControlPlaneNotServing", "but not 192.0.2.1"},
 	} {
 		plan, key := outcomes(func(s *model.Snapshot) {
 			atControlPlane(s)
@@ -73,7 +71,6 @@ func TestControlPlaneOutcome(t *testing.T) {
 			reports.Services = map[model.ServiceKey][]announce.Report{key: {{Node: "a"}}}
 		}
 		for node, s := range reports.Speakers {
-			s.Health.KubeProxyFailed = tt.noProxy
 			s.ControlPlane = announce.ControlPlane{
 				VIPs:      []netip.Addr{vip},
 				Serving:   slices.Contains(tt.serving, node),

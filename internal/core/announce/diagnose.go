@@ -176,13 +176,13 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 		return fmt.Sprintf("node %q may announce the Service with BGP, but has no session with %s; "+
 			"see BGPSession objects", p.Node, list(p.Peers))
 	case p.Withdrawn:
-		return fmt.Sprintf("node %q has withdrawn the routes, because its kube-proxy has failed", p.Node)
+		return fmt.Sprintf("node %q has withdrawn the routes, because clients fail there", p.Node)
 	case svc.HealthPort != 0:
 		return fmt.Sprintf("node %q does not announce the Service yet: "+
 			"kube-proxy there does not say at port %d that it serves it", p.Node, svc.HealthPort)
 	}
 	return fmt.Sprintf("node %q does not announce the Service yet: "+
-		"new routes wait for kube-proxy, as long as --bgp-announce-delay says", p.Node)
+		"new routes wait for --announce-delay, and until kube-proxy on the node is healthy", p.Node)
 }
 
 // uncarriedIPs returns the IPs of a Service that a BGPAdvertisement covers, but whose family a path does not carry.

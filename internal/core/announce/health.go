@@ -10,6 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -17,8 +18,10 @@ import (
 
 // Health is what a speaker reports about the health of its own node. The zero value means that nothing is wrong.
 type Health struct {
-	// Report has the verdicts of the checks. Its Failures may be incomplete, are in any order, and have no Group.
-	health.Report
+	// Failures are the VIPs whose clients fail on the node. The list may be incomplete.
+	Failures []health.Failure
+	// KubeProxy is the state of the node's kube-proxy if that is broken, and otherwise empty.
+	KubeProxy readiness.KubeProxyState
 	// ForwardingOff are the sysctls that keep the node from forwarding the traffic of VIPs.
 	ForwardingOff []string
 	// ConntrackFull means that the node's conntrack table is full.
@@ -41,23 +44,21 @@ func Recovered(node model.NodeName) reason.Reason {
 
 // FailoverCodes returns the codes of the faults that move VIPs.
 func FailoverCodes() []reason.Code {
-	return []reason.Code{reason.NodeHung, reason.KubeProxyFailed, reason.DataPathFailed}
+	return []reason.Code{reason.NodeHung, reason.DataPathFailed}
 }
 
-// FailsHealthCheck reports whether a code of an Outcome means that the owner answers ARP and NDP, but that a health
-// check says that clients do not get through.
+// FailsHealthCheck reports whether a code of an Outcome means that a node announces the Service, but that its clients
+// fail.
 func FailsHealthCheck(code reason.Code) bool {
-	return code == reason.EndpointsUnreachable || slices.Contains(FailoverCodes(), code)
+	return code == reason.ConnectionsUnanswered || slices.Contains(FailoverCodes(), code)
 }
 
-// The likely causes of failed probes, for when the node's speaker sees none.
+// The likely causes of unanswered connections, for when the node's speaker sees none.
 const (
 	nodeCauses = "restart kube-proxy there if a firewall reload has removed its rules, " +
 		"and check the node's FORWARD policy and its Pod network"
-	endpointCauses = "check that the Pods listen on the targetPort, and that no NetworkPolicy or firewall drops " +
-		"the traffic"
-	// optOutHint ends the messages about a Service.
-	optOutHint = `if clients do get through, turn the check off with the annotation heraldlb.io/health-checks: "false"`
+	serviceCauses = "check that the Pods accept connections, that no NetworkPolicy or firewall drops them, " +
+		"and that the node can route the replies"
 )
 
 // Faults returns the nodes that fail a health check. It ignores what dead speakers have reported.
@@ -82,30 +83,17 @@ func (r *Reports) Faults() map[model.NodeName]Fault {
 	return faults
 }
 
-// fault returns what is wrong with the node that has this health, or the zero Reason. Probes that pass through no
-// node say nothing about this one.
+// fault returns what is wrong with the node that has this health, or the zero Reason. Clients that fail on all nodes
+// say nothing about this one.
 func (h *Health) fault(node model.NodeName) reason.Reason {
-	var verified, unverified []health.Failure
-	for _, f := range h.Failures {
-		if f.Local() && f.Verified {
-			verified = append(verified, f)
-		} else if f.Local() {
-			unverified = append(unverified, f)
-		}
-	}
+	local := slices.DeleteFunc(slices.Clone(h.Failures), func(f health.Failure) bool { return !f.Local() })
 	switch {
-	case h.KubeProxyFailed:
-		return reason.New(reason.KubeProxyFailed, "node %q: %s", node, h.kubeProxyText())
-	case len(verified) > 0:
-		return reason.New(reason.DataPathFailed, "node %q: %s; %s", node, localText(verified), h.causesOr(nodeCauses))
+	case len(local) > 0:
+		return reason.New(reason.DataPathFailed, "node %q: %s; %s", node, localText(local), h.causesOr(nodeCauses))
 	case len(h.ForwardingOff) > 0:
 		return reason.New(reason.ForwardingOff, "node %q: %s", node, h.forwardingText())
 	case h.KubeProxy.Broken():
 		return reason.New(reason.KubeProxyDown, "node %q: %s", node, h.kubeProxyText())
-	case len(unverified) > 0:
-		return reason.New(reason.ProbesUnverified,
-			"node %q: %s; none has ever passed there, so a firewall may drop only the probes; if clients fail too, %s",
-			node, localText(unverified), h.causesOr(nodeCauses))
 	}
 	return reason.Reason{}
 }
@@ -117,11 +105,11 @@ func localText(failures []health.Failure) string {
 	if len(failures) > 1 {
 		more = fmt.Sprintf(" and %d more", len(failures)-1)
 	}
-	return fmt.Sprintf("probes of %s (%s)%s fail there, but pass through node %q",
-		first.Addr, first.Service, more, first.PassesThrough)
+	return fmt.Sprintf("connections to %s (%s)%s fail there, but succeed through node %q",
+		first.Target, first.Service, more, first.PassesThrough)
 }
 
-// causesOr names the causes of failed probes that the node's speaker sees, each with its fix. If it sees none, it
+// causesOr names the causes of unanswered connections that the node's speaker sees, each with its fix. If it sees none, it
 // returns the likely ones.
 func (h *Health) causesOr(likely string) string {
 	var causes []string
@@ -145,68 +133,66 @@ func (h *Health) forwardingText() string {
 }
 
 func (h *Health) kubeProxyText() string {
-	if h.KubeProxy == health.KubeProxyDown {
-		return "kube-proxy does not run, so its rules get out of date: see why its Pod has ended"
+	if h.KubeProxy == readiness.KubeProxyDown {
+		return "kube-proxy is not running, so its rules are not updated: check why its Pod has exited"
 	}
-	return "kube-proxy hangs or says that it is unhealthy, so its rules get out of date: see its log, and restart it"
+	return "kube-proxy is unresponsive or unhealthy, so its rules are not updated: check its log, and restart it"
 }
 
-// failedHealthCheck explains why clients of a Service do not get through the node that answers for it. It returns the
-// zero Reason if no health check says so.
+// failedHealthCheck explains why clients of a Service fail on the node that owns it. It returns the zero Reason if they
+// are not known to.
 func (r *Outcomes) failedHealthCheck(key model.ServiceKey, owner model.NodeName) reason.Reason {
-	group, ok := r.Group(key)
-	if !ok || group.NoHealthChecks {
-		return reason.Reason{}
+	if fault := r.faults[owner]; fault.Code == reason.NodeHung && !r.service(key).NoHealthChecks {
+		return reason.New(fault.Code, "but %s", fault.Text)
 	}
-	why := r.faults[owner].Reason
-	switch why.Code {
-	case reason.NodeHung:
-	case reason.KubeProxyFailed:
-		why.Text = r.reports.Speakers[owner].Health.kubeProxyText()
-	default: // the other faults may spare this Service
-		why = r.failedProbe(key, owner)
-	}
-	if why.Code == "" {
-		return why
-	}
-	return reason.New(why.Code, "but %s; %s", why.Text, optOutHint)
+	return r.failedClients(key, owner)
 }
 
-// noHealthyRoute explains that kube-proxy has failed on a node that announces a Service with BGP, and on all others
-// that do. It returns the zero Reason if that is not so.
-func (r *Outcomes) noHealthyRoute(key model.ServiceKey, node model.NodeName) reason.Reason {
-	failed := func(name model.NodeName) bool { return r.faults[name].Code == reason.KubeProxyFailed }
-	healthy := func(p Path) bool { return p.Announces() && r.hasLiveSpeaker(p.Node) && !failed(p.Node) }
-	if !failed(node) || r.service(key).NoHealthChecks || slices.ContainsFunc(r.paths[key], healthy) {
-		return reason.Reason{}
+// failedRoute explains why clients of a Service fail on one of the nodes that advertise it with BGP. It returns the
+// zero Reason if they are not known to.
+func (r *Outcomes) failedRoute(key model.ServiceKey) reason.Reason {
+	for _, node := range r.failingNodes {
+		if why := r.failedClients(key, node); why.Code != "" {
+			return why
+		}
 	}
-	return reason.New(reason.KubeProxyFailed, "but %s; no healthy node announces the Service; %s",
-		r.reports.Speakers[node].Health.kubeProxyText(), optOutHint)
+	return reason.Reason{}
 }
 
-// failedProbe explains the first verified failure on the owner that concerns a Service, or returns the zero Reason. A
-// fault of the node concerns all Services that share the VIP. Otherwise the Pods of the others may be fine.
-func (r *Outcomes) failedProbe(key model.ServiceKey, owner model.NodeName) reason.Reason {
-	speaker := r.reports.Speakers[owner]
+// failedClients explains the first failure on a node that concerns a Service, or returns the zero Reason. A fault of
+// the node concerns all Services that share the VIP. Otherwise the Pods of the others may be fine.
+func (r *Outcomes) failedClients(key model.ServiceKey, node model.NodeName) reason.Reason {
+	speaker := r.reports.Speakers[node]
 	if speaker == nil {
 		return reason.Reason{}
 	}
 	h := &speaker.Health
-	vips := r.service(key).Assigned
 	for i := range h.Failures {
 		f := &h.Failures[i]
-		if !f.Owned || !f.Verified || !slices.Contains(vips, f.Addr.Addr()) {
+		if !f.Announced || !slices.Contains(r.service(key).Assigned, f.Target.Addr()) {
 			continue
 		}
 		if f.Local() {
-			return reason.New(reason.DataPathFailed, "probes of %s fail there, and pass through node %q; %s",
-				f.Addr, f.PassesThrough, h.causesOr(nodeCauses))
+			return reason.New(reason.DataPathFailed,
+				"but connections to %s fail on node %q, and succeed through node %q; %s",
+				f.Target, node, f.PassesThrough, h.causesOr(nodeCauses))
 		}
 		if f.Service == key {
-			return reason.New(reason.EndpointsUnreachable,
-				"probes of %s fail there, and through each node that it was compared with; %s",
-				f.Addr, h.causesOr(endpointCauses+"; if the Pods are fine, "+nodeCauses))
+			return reason.New(reason.ConnectionsUnanswered, "but connections to %s get no answer on node %q; %s",
+				f.Target, node, h.causesOr(serviceCauses))
 		}
 	}
 	return reason.Reason{}
+}
+
+// failingNodes returns the live nodes on which clients fail, sorted.
+func (r *Reports) failingNodes() (nodes []model.NodeName) {
+	dead := r.Dead()
+	for node, speaker := range r.Speakers { // sorted below
+		if len(speaker.Health.Failures) > 0 && !dead[node] {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }

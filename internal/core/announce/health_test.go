@@ -10,6 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -17,30 +18,27 @@ import (
 func TestHealthTexts(t *testing.T) {
 	t.Parallel()
 	plan, key := outcomes(func(*model.Snapshot) {})
-	probes := func(passesThrough model.NodeName, verified bool) health.Report {
-		target := health.Target{Addr: netip.MustParseAddrPort("192.0.2.1:80"), Service: key, Owned: true}
-		failure := health.Failure{Target: target, PassesThrough: passesThrough, Verified: verified}
-		return health.Report{Failures: []health.Failure{failure}}
+	failing := func(passesThrough model.NodeName) []health.Failure {
+		target := netip.MustParseAddrPort("192.0.2.1:80")
+		return []health.Failure{{Target: target, Service: key, Announced: true, PassesThrough: passesThrough}}
 	}
 	off := []string{"net.ipv4.ip_forward"}
-	down := health.Report{KubeProxy: health.KubeProxyDown}
 	for _, tt := range []struct {
 		health        announce.Health
 		node, service reason.Code
 		says          string
 	}{
-		{announce.Health{Report: probes("b", true)}, reason.DataPathFailed, reason.DataPathFailed, "FORWARD policy"},
+		{announce.Health{Failures: failing("b")}, reason.DataPathFailed, reason.DataPathFailed, "FORWARD policy"},
 		{
-			announce.Health{Report: probes("b", true), ConntrackFull: true},
+			announce.Health{Failures: failing("b"), ConntrackFull: true},
 			reason.DataPathFailed, reason.DataPathFailed, "raise net.netfilter.nf_conntrack_max",
 		},
-		{announce.Health{Report: probes("", true)}, "", reason.EndpointsUnreachable, "targetPort"},
+		{announce.Health{Failures: failing("")}, "", reason.ConnectionsUnanswered, "NetworkPolicy"},
 		{
-			announce.Health{Report: probes("", true), ForwardingOff: off},
-			reason.ForwardingOff, reason.EndpointsUnreachable, "set net.ipv4.ip_forward=1",
+			announce.Health{Failures: failing(""), ForwardingOff: off},
+			reason.ForwardingOff, reason.ConnectionsUnanswered, "set net.ipv4.ip_forward=1",
 		},
-		{announce.Health{Report: probes("b", false)}, reason.ProbesUnverified, reason.Announcing, "only the probes"},
-		{announce.Health{Report: down}, reason.KubeProxyDown, reason.Announcing, "does not run"},
+		{announce.Health{KubeProxy: readiness.KubeProxyDown}, reason.KubeProxyDown, reason.Announcing, "not running"},
 	} {
 		reports := &announce.Reports{
 			Speakers: speakers("a:", "b:"),
@@ -52,7 +50,7 @@ func TestHealthTexts(t *testing.T) {
 			t.Errorf("the node has %v, want %s with %q", fault, tt.node, tt.says)
 		}
 		why := plan.Outcomes(reports).Outcome(key, answeredBy("a")).Reason
-		advises := strings.Contains(why.Text, tt.says) && strings.Contains(why.Text, "heraldlb.io/health-checks")
+		advises := strings.Contains(why.Text, tt.says)
 		if why.Code != tt.service || advises == why.Good() {
 			t.Errorf("the Service has %v, want %s with %q", why, tt.service, tt.says)
 		}

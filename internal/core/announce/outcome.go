@@ -103,16 +103,19 @@ type Outcomes struct {
 	proxies map[model.NodeName]model.NodeName
 	// faults caches Reports.Faults.
 	faults map[model.NodeName]Fault
+	// failingNodes caches Reports.failingNodes.
+	failingNodes []model.NodeName
 }
 
 // Outcomes combines the plan with reports, which must not change afterwards.
 func (r *Result) Outcomes(reports *Reports) *Outcomes {
 	return &Outcomes{
-		Result:  r,
-		reports: reports,
-		paths:   r.Paths(reports),
-		proxies: reports.Proxies(),
-		faults:  reports.Faults(),
+		Result:       r,
+		reports:      reports,
+		paths:        r.Paths(reports),
+		proxies:      reports.Proxies(),
+		faults:       reports.Faults(),
+		failingNodes: reports.failingNodes(),
 	}
 }
 
@@ -222,7 +225,7 @@ func (r *Outcomes) routed(key model.ServiceKey, previous model.NodeName) Outcome
 	if why := r.unreachableIP(key, false); why.Code != "" {
 		return out.partial(why)
 	}
-	if why := r.noHealthyRoute(key, node); why.Code != "" {
+	if why := r.failedRoute(key); why.Code != "" {
 		return out.partial(why)
 	}
 	if previous != "" {

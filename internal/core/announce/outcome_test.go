@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -718,31 +719,20 @@ func TestOutcomeNamesNoNodeThatHasWithdrawn(t *testing.T) {
 	}
 }
 
-func TestOutcomeWithoutHealthyRoute(t *testing.T) {
+// With BGP, a Service fails while its clients fail on any node that advertises it.
+func TestOutcomeWithFailingRoute(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name           string
-		failed         []model.NodeName
-		noHealthChecks bool
-		want           reason.Code
-	}{
-		{"one node is healthy", []model.NodeName{"a"}, false, reason.Announcing},
-		{"none is", []model.NodeName{"a", "b"}, false, reason.KubeProxyFailed},
-		{"health checks are off", []model.NodeName{"a", "b"}, true, reason.Announcing},
-	} {
-		plan, key := outcomes(func(s *model.Snapshot) {
-			byBGP(s)
-			s.Services[0].NoHealthChecks = tt.noHealthChecks
-		})
+	for announced, want := range map[bool]reason.Code{true: reason.DataPathFailed, false: reason.Announcing} {
+		plan, key := outcomes(byBGP)
 		reports := announce.Reports{
 			Speakers: speakers("a:", "b:"),
 			Sessions: map[model.NodeName]announce.Sessions{"a": {Up: []string{"tor"}}, "b": {Up: []string{"tor"}}},
 		}
-		for _, node := range tt.failed {
-			reports.Speakers[node].Health.KubeProxyFailed = true
+		reports.Speakers["b"].Health.Failures = []health.Failure{
+			{Target: netip.MustParseAddrPort("192.0.2.1:80"), Service: key, Announced: announced, PassesThrough: "a"},
 		}
-		if out := plan.Outcomes(&reports).Outcome(key, routedBy("a")); out.Reason.Code != tt.want {
-			t.Errorf("%s: got %v, want %s", tt.name, out.Reason, tt.want)
+		if out := plan.Outcomes(&reports).Outcome(key, routedBy("a")); out.Reason.Code != want {
+			t.Errorf("b still advertises it: %t: got %v, want %s", announced, out.Reason, want)
 		}
 	}
 }

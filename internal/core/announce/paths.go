@@ -20,7 +20,7 @@ type Sessions struct {
 	Unsent [2][]string
 	// Waiting are the Services whose routes the node holds back until kube-proxy serves them.
 	Waiting []model.ServiceKey
-	// Withdrawn are the Services whose routes the node has withdrawn because its kube-proxy has failed.
+	// Withdrawn are the Services whose routes the node has withdrawn because their clients fail there.
 	Withdrawn []model.ServiceKey
 }
 
@@ -37,7 +37,7 @@ type Path struct {
 	Reached [2]bool
 	// Waiting means that the node holds the routes back until kube-proxy serves the Service.
 	Waiting bool
-	// Withdrawn means that the node leaves routes of the Service to healthy nodes, because its kube-proxy has failed.
+	// Withdrawn means that the node leaves routes of the Service to healthy nodes, because its clients fail there.
 	Withdrawn bool
 }
 

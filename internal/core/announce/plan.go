@@ -148,9 +148,6 @@ func (r *Result) addGroup(component []int) {
 		g.IDs = append(g.IDs, services[i].ID)
 		g.Owner = cmp.Or(g.Owner, services[i].Owner)
 		g.NoHealthChecks = g.NoHealthChecks || services[i].NoHealthChecks
-		if g.Probed == nil && canProbe(&services[i]) {
-			g.Probed = &services[i]
-		}
 		r.services[i].selected = selected
 	}
 	g.Move = r.requestedMove(g.Services)
@@ -159,6 +156,7 @@ func (r *Result) addGroup(component []int) {
 	switch {
 	case placing != nil:
 		g.Local = true
+		g.HealthPort = placing.HealthPort
 		g.Candidates, g.Draining = splitByEndpoints(selected, placing.Endpoints)
 	case served:
 		g.Candidates = selected
@@ -169,12 +167,6 @@ func (r *Result) addGroup(component []int) {
 		}
 	}
 	r.Groups = append(r.Groups, g)
-}
-
-// canProbe reports whether a TCP SYN from a node tells whether clients reach a Service.
-func canProbe(svc *model.Service) bool {
-	hasTCP := slices.ContainsFunc(svc.Ports, func(p model.Port) bool { return p.Protocol == "TCP" })
-	return hasTCP && serves(svc) && !svc.SourceDependent
 }
 
 // groupKey returns the IP that most Services of a component have; in a tie, the first one of the oldest Service. The

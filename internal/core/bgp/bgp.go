@@ -7,8 +7,7 @@
 //	                            v
 //	Message in, time --> Machine (one connection) --> messages out, or the end of the connection and its reason
 //
-// Before Plan, Resolver fills in the parts of BGPPeers that depend on the node, and ProxyGate holds back announcements
-// that kube-proxy cannot serve yet. Withdrawal takes out those that a node with a failed kube-proxy leaves to others.
+// Before Plan, Resolver fills in the parts of BGPPeers that depend on the node.
 //
 // Machine is the state machine of RFC 4271, section 8, reduced to what a speaker needs that only advertises: the driver
 // has made the TCP connection already, and routes from the peer are ignored. Whenever the desired routes differ from
@@ -219,4 +218,20 @@ type SessionState struct {
 	Closed int
 	// Sent and Received count the messages of all connections of the session.
 	Sent, Received MessageCounts
+}
+
+// EstablishedPeers returns the BGPPeers to which some sessions can send routes.
+func EstablishedPeers(states []SessionState) (peers model.EstablishedPeers) {
+	for family := range peers {
+		var names []string
+		for i := range states {
+			if s := &states[i]; s.State == Established && !s.Unsent[family] {
+				name, _ := SplitName(s.Peer)
+				names = append(names, name)
+			}
+		}
+		slices.Sort(names)
+		peers[family] = slices.Compact(names)
+	}
+	return peers
 }

@@ -45,7 +45,9 @@ func (g *DrainGate) Step(
 			continue
 		}
 		g.waitingSince[a.Address] = since
-		next = Sooner(next, remaining)
+		if next == 0 || remaining < next {
+			next = remaining
+		}
 	}
 	return due, next
 }

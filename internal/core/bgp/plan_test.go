@@ -374,26 +374,6 @@ func TestPasswordIsNotShown(t *testing.T) {
 	}
 }
 
-func TestProxyGateForgets(t *testing.T) {
-	t.Parallel()
-	one := announce.Announcement{Service: model.ServiceKey{Name: "a"}, Address: addr("198.51.100.1")}
-	two := announce.Announcement{Service: model.ServiceKey{Name: "b"}, Address: addr("198.51.100.2")}
-	s := bgp.ProxyGate{Delay: 50 * time.Millisecond}
-	step := func(after time.Duration, desired []announce.Announcement, due int, again time.Duration) {
-		t.Helper()
-		got, next := s.Step(desired, begin.Add(after))
-		if len(got) != due || next != again {
-			t.Errorf("at %v: %d due, again in %v; want %d, %v", after, len(got), next, due, again)
-		}
-	}
-	step(0, []announce.Announcement{one}, 1, 0) // known before the speaker started
-	step(10*time.Millisecond, []announce.Announcement{one, two}, 1, 50*time.Millisecond)
-	step(40*time.Millisecond, []announce.Announcement{one, two}, 1, 20*time.Millisecond)
-	step(60*time.Millisecond, []announce.Announcement{one, two}, 2, 0)
-	step(70*time.Millisecond, []announce.Announcement{one}, 1, 0)
-	step(80*time.Millisecond, []announce.Announcement{one, two}, 1, 50*time.Millisecond) // new again
-}
-
 // TestPlanRandom compares with the dumbest way to say the same, and asks for
 // the same bytes twice.
 func TestPlanRandom(t *testing.T) {
@@ -612,5 +592,18 @@ func TestUncarried(t *testing.T) {
 		if diff := cmp.Diff(fmt.Sprint(tt.addresses, tt.uncarried), got); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt, diff)
 		}
+	}
+}
+
+func TestEstablishedPeers(t *testing.T) {
+	t.Parallel()
+	got := bgp.EstablishedPeers([]bgp.SessionState{
+		{Peer: "down", State: bgp.Active},
+		{Peer: "four", State: bgp.Established, Unsent: [2]bool{model.IPv6: true}},
+		{Peer: bgp.SessionName("rack", "192.0.2.1%eth0"), State: bgp.Established},
+		{Peer: bgp.SessionName("rack", "192.0.2.2%eth1"), State: bgp.Established},
+	})
+	if want := (model.EstablishedPeers{{"four", "rack"}, {"rack"}}); !got.Equal(want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -77,7 +77,7 @@ func (m *Machine) actAsBackup(g *group, c replication.Claim) {
 		}
 		return
 	}
-	if g.monitor.proxyOnly {
+	if g.monitor.proxyOnly || !m.passesGate(g) {
 		return
 	}
 	if ownerMayServe {

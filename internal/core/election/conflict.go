@@ -128,7 +128,6 @@ func (m *Machine) yield(g *group, theirs replication.Claim) {
 	if g.serving.Announced {
 		m.requestAnnouncement(g, theirs) // clients may have learnt this node's MAC address last
 	}
-	g.health.recordHandover(m.now)
 	g.conflicts.winner = theirs.Owner
 	if m.takenByUnmonitoredNode(g, theirs) {
 		// No heartbeats have come from the winner yet. Do not take that for a failure.

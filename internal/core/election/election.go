@@ -65,9 +65,11 @@ type Config struct {
 	// DrainTimeout is how long after a move the previous owners keep serving their connections. 0 turns connection
 	// draining off, also for BGP. It needs Rules.
 	DrainTimeout time.Duration
-	// HealthChecks turns on the data path probes, and lets them and the state of kube-proxy move announced VIPs
-	// (section 6.12). The checks of a peer's user space have their own switch in Liveness.
+	// HealthChecks lets failing clients move VIPs and withdraw routes (section 6.12). It needs Plan.Directory. The
+	// checks of a peer's user space have their own switch in Liveness.
 	HealthChecks bool
+	// Gated means that the node takes only those VIPs for which SetReadiness has opened the gate.
+	Gated bool
 }
 
 // Plan is what the speaker has derived from the API server.
@@ -79,6 +81,18 @@ type Plan struct {
 	// Speakers has the other nodes that should run a speaker, with its gossip address. That is not valid until the Pod
 	// has an IP.
 	Speakers map[model.NodeName]netip.AddrPort
+	// Directory is required if Config.HealthChecks is set.
+	Directory Directory
+}
+
+// Directory describes all VIPs to the health checks, also those that only BGP announces. announce.Result implements it.
+type Directory interface {
+	// HasService reports whether a Service exists.
+	HasService(model.ServiceKey) bool
+	// ServicesAt returns the Services that have a VIP.
+	ServicesAt(vip netip.Addr) []*model.Service
+	// Advertises reports whether a node with these BGP sessions has a route to a VIP in its plan.
+	Advertises(node model.NodeName, peers model.EstablishedPeers, vip netip.Addr) bool
 }
 
 // Interface is a NIC on which this node may answer ARP and NDP.
@@ -113,6 +127,10 @@ type Ready struct {
 	SYNs []health.SYN
 	// HealthMessages are the messages about data path probes for other speakers.
 	HealthMessages []health.Envelope
+	// Watch says which outgoing packets ReceiveTraffic needs, or is nil if that is unchanged.
+	Watch *health.Watch
+	// Withdrawn has the VIPs whose BGP routes this node leaves to healthy nodes, or is nil if that is unchanged.
+	Withdrawn map[netip.Addr]bool
 	// Takeovers are the announced groups that this node has taken from other nodes, for logs and metrics.
 	Takeovers []Takeover
 	// Changed means that Machine.Status has changed.
@@ -167,6 +185,6 @@ type Status struct {
 	Hung []model.NodeName
 	// ChecksBlocked are the monitored nodes whose speakers run while all user space checks of them fail, sorted.
 	ChecksBlocked []model.NodeName
-	// Health is what the health checks have found wrong on this node.
-	Health health.Report
+	// Failures are the VIPs whose clients fail on this node.
+	Failures []health.Failure
 }

@@ -77,7 +77,7 @@ func TestInterfaceDisappears(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("192.0.2.128")
 	own := []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
-	cfg := election.Config{Self: "a", Addr: own[0].Addr(), Liveness: liveness.Config{Clock: 1}, HealthChecks: true}
+	cfg := election.Config{Self: "a", Addr: own[0].Addr(), Liveness: liveness.Config{Clock: 1}}
 	m := election.New(cfg)
 	now := time.Unix(1_800_000_000, 0)
 	m.Tick(now)

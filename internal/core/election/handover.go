@@ -53,10 +53,8 @@ func (p *offerPacing) resetBackoff() {
 // the node is no longer eligible, or is leaving the cluster.
 func (m *Machine) planHandover(g *group, c replication.Claim, canKeep bool) handover {
 	targets := m.handoverTargets(g, c, canKeep)
-	healthTarget := m.healthTarget(g, c)
-	g.health.offered = canKeep && healthTarget != ""
-	if g.health.offered {
-		targets = []model.NodeName{healthTarget}
+	if better := m.healthTarget(g, c); canKeep && better != "" {
+		targets = []model.NodeName{better}
 	}
 	h := handover{since: m.now}
 	if g.state == Offering {
@@ -129,7 +127,7 @@ func (m *Machine) rankAsOwner(g *group, c replication.Claim, canKeep bool) rank 
 	if c.Announced {
 		own.healthy = true // only healthTarget moves it for the sake of health
 	}
-	if own.score < 0 { // its endpoints are new or terminating; see Warmup
+	if own.score < 0 { // its endpoints are terminating; see EndpointDrain
 		own.score = math.MaxInt
 	}
 	return own
@@ -148,7 +146,7 @@ func (m *Machine) canAcceptOffer(g *group, c replication.Claim) bool {
 	if c.OfferedTo != m.cfg.Self || m.sync.state == resyncing {
 		return false
 	}
-	return g.hasService(c.ServiceID) && m.canOwn(g, m.cfg.Self)
+	return g.hasService(c.ServiceID) && m.canOwn(g, m.cfg.Self) && m.passesGate(g)
 }
 
 // acceptOffer takes a group that is offered to this node, as soon as it can drain the owner's connections.

@@ -3,129 +3,163 @@
 package election
 
 import (
+	"iter"
+	"maps"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// This file decides what the verdicts of package health move (section 6.12). healthprobes.go connects that package
-// with the cluster.
+// This file decides what the readiness gate holds back, and what the verdicts of package health move (section 6.12).
+// healthprobes.go connects that package with the cluster.
 
-// maxHoldDoublings bounds how often healthHoldTime doubles: up to about an hour.
-const maxHoldDoublings = 6
+// healthChecks is what a Machine knows about the health of its own node.
+type healthChecks struct {
+	checker   *health.Checker
+	directory Directory
+	// peerBudget limits the probes that this node sends for its peers, all together.
+	peerBudget pace.TokenBucket
+	// withdrawn is the last Ready.Withdrawn.
+	withdrawn map[netip.Addr]bool
 
-// healthHistory is what this node remembers of the moves of one group that health checks have caused.
-type healthHistory struct {
-	// givenUp counts how often this node has handed the group over because it failed here. lastGivenUp is when.
-	givenUp     int
-	lastGivenUp time.Time
-	// offered means that the current offer is made because the group fails here.
-	offered bool
-	// probationFrom is the previous owner, if this node has got the group in a way that could begin a circle: from a
-	// node on which it has failed, or back after it has failed here. Otherwise it is empty.
-	probationFrom model.NodeName
+	// openVIPs are those for which the readiness gate is open.
+	openVIPs map[netip.Addr]bool
+	// notReady means that the node lacks Service rules, or that its kube-proxy is broken.
+	notReady bool
+	// forwardingOff is the argument of SetForwardingOff.
+	forwardingOff bool
 }
 
-// SetKubeProxy sets the state of this node's kube-proxy.
-func (m *Machine) SetKubeProxy(state health.KubeProxyState) { m.health.checker.SetKubeProxy(state) }
-
-// SetForwardingOff tells whether a sysctl keeps this node from forwarding the traffic of a VIP that it may get.
-func (m *Machine) SetForwardingOff(off bool) { m.health.checker.SetForwardingOff(off) }
-
-// DataPath returns the state of each VIP and port that is probed through this node.
-func (m *Machine) DataPath() map[netip.AddrPort]health.TargetState { return m.health.checker.View() }
-
-// healthTarget returns the node that should get a group because clients do not get through this one, its owner. It is
-// empty if they do, or if no node is known to do better.
-func (m *Machine) healthTarget(g *group, c replication.Claim) model.NodeName {
-	if !m.checksHealth(g) || !c.Announced || m.health.checker.Healthy() {
-		return ""
+func newHealthChecks(m *Machine) healthChecks {
+	return healthChecks{
+		checker:    health.New(m.cfg.Self, healthCluster{m}, m.cfg.Liveness.Clock),
+		peerBudget: pace.TokenBucket{Rate: health.MaxRate, Size: health.MaxRate},
 	}
-	// If the previous owner has recovered by losing the group, the fault moves with the group, as overload does.
-	previous := g.health.probationFrom
-	onProbation := m.onProbation(g)
-	if m.onHold(g) {
-		m.scheduler.schedule(g, g.holdEnd())
-	}
-	if failure, found := m.health.checker.LocalFailure(g.Key, g.conflicts.takenAt); found {
-		followsGroup := onProbation && failure.PassesThrough == previous
-		if !followsGroup && m.canOwn(g, failure.PassesThrough) {
-			return failure.PassesThrough
+}
+
+// SetReadiness sets the state of the readiness gate.
+func (m *Machine) SetReadiness(s readiness.State) {
+	m.health.openVIPs = s.Open
+	m.health.notReady = !s.Node.HasRules || s.Node.KubeProxy.Broken()
+	m.health.checker.SetSymmetric(s.Node.KubeProxy != readiness.KubeProxyAbsent)
+	for _, g := range m.plan.groups {
+		if g.gated {
+			g.gated = false
+			m.scheduler.schedule(g, m.now)
 		}
 	}
-	// Probes may pass while the load starves kube-proxy, so only the hold time counts for that.
-	kubeProxyFailed := m.health.checker.KubeProxyFailed() && (!m.onHold(g) || m.unhealthy(previous))
-	if kubeProxyFailed || (!onProbation && m.pathFailed(g)) {
-		return m.bestHealthyBackup(g)
+}
+
+// passesGate reports whether this node is ready to begin announcing a group. If it is not, the group is reconciled
+// again when the gate changes. One open VIP is enough: a VIP that has just joined must not delay a failover.
+func (m *Machine) passesGate(g *group) bool {
+	isOpen := func(vip netip.Addr) bool { return m.health.openVIPs[vip] }
+	g.gated = m.cfg.Gated && !slices.ContainsFunc(g.Addresses, isOpen)
+	return !g.gated
+}
+
+// SetForwardingOff tells whether a sysctl keeps this node from forwarding the traffic of a VIP that it may get.
+func (m *Machine) SetForwardingOff(off bool) { m.health.forwardingOff = off }
+
+// setDirectory sets Plan.Directory.
+func (m *Machine) setDirectory(directory Directory) {
+	if m.cfg.HealthChecks {
+		m.health.directory = directory
+		m.health.checker.RetainCounts(directory.HasService)
+	}
+}
+
+// ClientCounts returns the connections that clients have opened through this node, sorted by Service.
+func (m *Machine) ClientCounts() []health.Counts { return m.health.checker.Counts() }
+
+// healthy reports whether this node should get new VIPs. That it should not is no reason to move those that it has.
+func (m *Machine) healthy() bool {
+	return !m.health.notReady && !m.health.forwardingOff && m.health.checker.Healthy()
+}
+
+// unhealthy reports whether the record of a node says that it should get no new VIPs.
+func (m *Machine) unhealthy(node model.NodeName) bool { return m.table.Record(node).Unhealthy }
+
+// healthTarget returns the node that should get a group because clients fail on this one, its owner. It is empty if
+// they do not, or if no node is known to do better.
+//
+// The VIP that fails must be one of all the group's Services. Otherwise a tenant could move the others with its own.
+func (m *Machine) healthTarget(g *group, c replication.Claim) model.NodeName {
+	if !c.Announced {
+		return ""
+	}
+	for _, vip := range g.Addresses {
+		better := m.health.checker.BetterNode(vip)
+		if better == "" || !m.canOwn(g, better) {
+			continue
+		}
+		if len(m.health.directory.ServicesAt(vip)) == len(g.Services) {
+			return better
+		}
 	}
 	return ""
 }
 
-// checksHealth reports whether health checks may move a group.
-func (m *Machine) checksHealth(g *group) bool { return m.cfg.HealthChecks && !g.NoHealthChecks }
-
-// pathFailed reports whether the probes for other groups show that one of a group's VIPs fails on this node.
-func (m *Machine) pathFailed(g *group) bool {
-	namespace := ""
-	if len(g.Services) > 0 {
-		namespace = g.Services[0].Namespace
+// resetHealth is called when this node takes a group from another one.
+func (m *Machine) resetHealth(g *group, from model.NodeName, cause Cause) {
+	var failedOn model.NodeName
+	if cause == CauseHandover && m.unhealthy(from) {
+		failedOn = from
 	}
-	return slices.ContainsFunc(g.Addresses, func(vip netip.Addr) bool {
-		return m.health.checker.PathFailed(vip, namespace)
-	})
-}
-
-// bestHealthyBackup returns the best backup of a group that this node owns, or the empty name if none is healthy.
-func (m *Machine) bestHealthyBackup(g *group) model.NodeName {
-	backups := slices.DeleteFunc(m.backups(g, m.cfg.Self), m.unhealthy)
-	if len(backups) == 0 {
-		return ""
-	}
-	m.sortByRank(g, backups)
-	return backups[0]
-}
-
-// unhealthy reports whether the record of a node says that it fails a health check.
-func (m *Machine) unhealthy(node model.NodeName) bool { return m.table.Record(node).Unhealthy }
-
-// beginProbation is called when this node takes a group. It notes whether health checks may be moving it in a circle.
-func (m *Machine) beginProbation(g *group, from model.NodeName, cause Cause) {
-	h := &g.health
-	if m.now.Sub(h.lastGivenUp) > 2*(healthHoldTime<<maxHoldDoublings) {
-		h.givenUp = 0
-	}
-	h.probationFrom = ""
-	requested := g.Move.To == m.cfg.Self && m.movePending(g)
-	mayCircle := m.unhealthy(from) || h.givenUp > 0
-	if cause == CauseHandover && mayCircle && !requested {
-		h.probationFrom = from
+	for _, vip := range g.Addresses {
+		m.health.checker.TakeOver(vip, failedOn)
 	}
 }
 
-// holdEnd returns when the hold time of a group ends. It doubles each time that this node gives the group up.
-func (g *group) holdEnd() time.Time {
-	return g.conflicts.takenAt.Add(healthHoldTime << min(g.health.givenUp, maxHoldDoublings))
-}
-
-// onHold reports whether this node has got a group in a way that could begin a circle, less than the hold time ago.
-func (m *Machine) onHold(g *group) bool {
-	return g.health.probationFrom != "" && m.now.Before(g.holdEnd())
-}
-
-// onProbation reports whether a group is on hold, and its probes have yet to show that it works on this node.
-func (m *Machine) onProbation(g *group) bool {
-	return m.onHold(g) && !m.health.checker.StableAfter(g.Key, g.conflicts.takenAt)
-}
-
-// recordHandover is called when another node has taken a group from this one.
-func (h *healthHistory) recordHandover(now time.Time) {
-	if h.offered {
-		h.givenUp++
-		h.lastGivenUp = now
+// updateWithdrawn decides which BGP routes this node leaves to others: those of the VIPs that fail here, for as long as
+// a healthy node advertises them. A node that has withdrawn a route is unhealthy, so two nodes never leave a VIP to
+// each other.
+func (m *Machine) updateWithdrawn() {
+	withdrawn := map[netip.Addr]bool{}
+	for _, failure := range m.health.checker.Failures() {
+		vip := failure.Target.Addr()
+		if m.health.checker.BetterNode(vip) == "" || !m.advertises(m.cfg.Self, vip) {
+			continue
+		}
+		for node := range m.otherAdvertisers(vip) {
+			if !m.unhealthy(node) {
+				withdrawn[vip] = true
+				break
+			}
+		}
 	}
-	h.offered = false
+	if !maps.Equal(withdrawn, m.health.withdrawn) {
+		m.health.withdrawn = withdrawn
+		m.ready.Withdrawn = withdrawn
+	}
+}
+
+// advertises reports whether a node has a route to a VIP in its plan, and a BGP session to send it on.
+func (m *Machine) advertises(node model.NodeName, vip netip.Addr) bool {
+	return m.health.directory.Advertises(node, m.table.Record(node).BGPPeers, vip)
+}
+
+// otherAdvertisers yields the other live nodes that advertise a VIP, nearest in the ring first.
+func (m *Machine) otherAdvertisers(vip netip.Addr) iter.Seq[model.NodeName] {
+	return func(yield func(model.NodeName) bool) {
+		for node := range m.cluster.speakers.Around(m.cfg.Self) {
+			runs := m.table.Record(node).Stage == replication.StageReady && m.alive(node)
+			if runs && m.advertises(node, vip) && !yield(node) {
+				return
+			}
+		}
+	}
+}
+
+// groupOf returns the group that has a VIP, or nil if no L2Advertisement covers the VIP.
+func (m *Machine) groupOf(vip netip.Addr) *group {
+	if g := m.plan.byVIP[vip]; g != nil && g.Has(vip) {
+		return g
+	}
+	return nil
 }

@@ -3,6 +3,7 @@
 package election
 
 import (
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -10,39 +11,16 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
-
-const (
-	// maxProbedPorts is the number of TCP ports of a Service that are probed. Some may be closed.
-	maxProbedPorts = 3
-	// maxStandbyGroups is the number of groups that a node is probed for although it is only their backup. So a broken
-	// node is known before it gets a VIP.
-	maxStandbyGroups = 3
-)
-
-// healthChecks is the machine's side of its exchange with package health.
-type healthChecks struct {
-	checker *health.Checker
-	// targetsStale means that the plan, or the state of a group, has changed since the checker got its targets.
-	targetsStale bool
-	// peerBudget limits the probes that this node sends for its peers, all together.
-	peerBudget pace.TokenBucket
-}
-
-func newHealthChecks(m *Machine) healthChecks {
-	return healthChecks{
-		checker:    health.New(m.cfg.Self, healthCluster{m}, m.cfg.Liveness.Clock),
-		peerBudget: pace.TokenBucket{Rate: health.MaxRate, Size: health.MaxRate},
-	}
-}
 
 // runHealthChecks steps the checker, and sends the probes that it asks for.
 func (m *Machine) runHealthChecks() {
 	checked := m.health.checker.Ready()
+	m.ready.Watch = checked.Watch
 	if checked.Changed {
 		m.scheduler.requestSweep()
+		m.updateWithdrawn()
 	}
 	for _, r := range checked.Requests {
 		if r.Prober == m.cfg.Self {
@@ -68,9 +46,16 @@ func (m *Machine) ReceiveHealthMessage(msg *health.Message) {
 		return
 	}
 	// A peer can only have VIPs probed, and only through itself.
-	isVIP := m.plan.byVIP[msg.Probe.Target.Addr()] != nil
+	isVIP := len(m.health.directory.ServicesAt(msg.Probe.Target.Addr())) > 0
 	if isVIP && m.health.peerBudget.Take(m.now, 1) {
 		m.sendSYN(*msg.Probe, msg.Sender, msg.Sender)
+	}
+}
+
+// ReceiveTraffic takes the SYNs that clients have sent to this node, and the packets that Ready.Watch has asked for.
+func (m *Machine) ReceiveTraffic(t *health.Traffic) {
+	if m.cfg.HealthChecks && m.running() {
+		m.health.checker.ReceiveTraffic(t)
 	}
 }
 
@@ -124,135 +109,94 @@ func probeSource(addrs []netip.Prefix, remote *replication.Interface, vip netip.
 	return netip.Addr{}, false
 }
 
-// updateHealthTargets tells the checker what to probe: all groups that this node owns, those that have failed here, and
-// a few that it is a backup of.
-func (m *Machine) updateHealthTargets() {
-	if !m.cfg.HealthChecks || !m.health.targetsStale {
-		return
-	}
-	m.health.targetsStale = false
-	var targets []health.Target
-	standby := 0
-	for _, g := range m.plan.groups {
-		if g.Probed == nil || g.NoHealthChecks {
-			continue
-		}
-		isBackup := g.monitor.owner != "" && !g.monitor.proxyOnly
-		switch {
-		case g.state == Owner || g.state == Offering:
-			targets = g.appendTargets(targets, true)
-		case m.health.checker.FailsLocally(g.Key) && m.canOwn(g, m.cfg.Self):
-			targets = g.appendTargets(targets, false)
-			standby++
-		case isBackup && standby < maxStandbyGroups:
-			targets = g.appendTargets(targets, false)
-			standby++
-		}
-	}
-	m.health.checker.SetTargets(targets)
-}
-
-// appendTargets appends the first TCP ports of each VIP of a group's probed Service.
-func (g *group) appendTargets(targets []health.Target, owned bool) []health.Target {
-	for _, vip := range g.Probed.Assigned {
-		if !g.Has(vip) {
-			continue
-		}
-		for _, port := range g.Probed.TCPPorts(maxProbedPorts) {
-			targets = append(targets, health.Target{
-				Addr:    netip.AddrPortFrom(vip, port),
-				Group:   g.Key,
-				Service: g.Probed.Key,
-				Owned:   owned,
-			})
-		}
-	}
-	return targets
-}
-
-// healthCluster implements health.Cluster. The checker's targets may lag behind the plan, so a VIP may be unknown.
+// healthCluster implements health.Cluster.
 type healthCluster struct{ m *Machine }
 
-// clientInterface returns the NIC on which a node would receive the traffic of a VIP, or nil if none is up.
-func (h healthCluster) clientInterface(vip netip.Addr, node model.NodeName) *replication.Interface {
-	g := h.m.plan.byVIP[vip]
-	if g == nil || !g.Has(vip) {
-		return nil
+// Services implements health.Cluster.
+func (h healthCluster) Services(vip netip.Addr) []*model.Service {
+	return h.m.health.directory.ServicesAt(vip)
+}
+
+// Role implements health.Cluster.
+func (h healthCluster) Role(vip netip.Addr) health.Role {
+	m := h.m
+	g := m.groupOf(vip)
+	if g != nil && g.state.owns() {
+		return health.Announcing
 	}
-	h.m.locateVIPs(g)
-	i := slices.Index(g.Addresses, vip)
-	nics := h.m.clientInterfaces(g, i, node)
-	if node == h.m.cfg.Self {
-		answering := h.m.answeringInterfaces(g, i)
-		nics = slices.DeleteFunc(nics, func(nic *replication.Interface) bool {
-			return !slices.ContainsFunc(answering, func(a l2.Interface) bool { return a.Name == nic.Name })
-		})
+	advertises := m.advertises(m.cfg.Self, vip)
+	if advertises && !m.health.withdrawn[vip] {
+		return health.Announcing
 	}
-	for _, nic := range nics {
-		if nic.Up {
-			return nic
+	if advertises {
+		return health.Standby
+	}
+	if g != nil {
+		if _, isCandidate := g.Candidate(m.cfg.Self); isCandidate {
+			return health.Standby
 		}
 	}
-	return nil
+	return health.Uninvolved
 }
 
-// ClientInterface implements health.Cluster.
-func (h healthCluster) ClientInterface(vip netip.Addr, node model.NodeName) (name string, ok bool) {
-	if nic := h.clientInterface(vip, node); nic != nil {
-		return nic.Name, true
-	}
-	return "", false
-}
-
-// Probers implements health.Cluster: the heartbeat peers that have a working NIC on the segment of the VIP's clients.
-func (h healthCluster) Probers(vip netip.Addr) []model.NodeName {
-	own := h.clientInterface(vip, h.m.cfg.Self)
-	if own == nil {
-		return nil
-	}
-	onSegment := func(nic replication.Interface) bool {
-		_, hasSource := probeSource(nic.Addrs, own, vip)
-		return nic.Up && hasSource
-	}
-	return slices.DeleteFunc(h.m.peers.HeartbeatPeers(), func(node model.NodeName) bool {
-		return !slices.ContainsFunc(h.m.table.Record(node).Interfaces, onSegment)
-	})
-}
-
-// Alternatives implements health.Cluster: the nodes that would get the VIP from this one, best first.
-func (h healthCluster) Alternatives(vip netip.Addr) []model.NodeName {
+// Peers implements health.Cluster: the nodes that would get the VIP from this one, or else those that advertise it.
+func (h healthCluster) Peers(vip netip.Addr, nic int) (peers []health.Peer) {
 	m := h.m
-	g := m.plan.byVIP[vip]
-	if g == nil || g.Probed == nil {
-		return nil
+	var nodes iter.Seq[model.NodeName]
+	var preferred []string // this node's NICs on which the clients arrive
+	if g := m.groupOf(vip); g != nil {
+		m.locateVIPs(g)
+		backups := m.backups(g, m.cfg.Self)
+		m.sortByRank(g, backups)
+		nodes = slices.Values(backups)
+		preferred = m.localClientInterfaces(g)
+	} else {
+		nodes = m.otherAdvertisers(vip)
 	}
-	m.locateVIPs(g)
-	nodes := slices.DeleteFunc(m.backups(g, m.cfg.Self), func(node model.NodeName) bool {
-		return !h.canProbe(vip, node)
-	})
-	m.sortByRank(g, nodes)
-
-	// A NetworkPolicy always admits a Pod's own node. So such a node proves nothing if one without Pods can be asked.
-	hasPods := func(node model.NodeName) bool { return g.Probed.EndpointsOn(node) > 0 }
-	if slices.ContainsFunc(nodes, func(node model.NodeName) bool { return !hasPods(node) && !m.unhealthy(node) }) {
-		nodes = slices.DeleteFunc(nodes, hasPods)
+	for _, local := range m.local.interfaces {
+		if local.Index == nic {
+			preferred = slices.Insert(preferred, 0, local.Name)
+		}
 	}
-
-	if previous := g.health.probationFrom; g.state.owns() && m.onProbation(g) && m.canOwn(g, previous) {
-		nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == previous })
-		nodes = slices.Insert(nodes, 0, previous)
+	for node := range nodes {
+		if peer, ok := h.onCommonSegment(node, vip, preferred); ok {
+			peers = append(peers, peer)
+		}
+		if len(peers) == maxBackups {
+			break
+		}
 	}
-	return nodes
+	return peers
 }
 
-// canProbe reports whether this node can send a probe for a VIP through another node.
-func (h healthCluster) canProbe(vip netip.Addr, node model.NodeName) bool {
-	remote := h.clientInterface(vip, node)
-	return remote != nil && slices.ContainsFunc(h.m.local.interfaces, func(nic *localInterface) bool {
-		_, hasSource := probeSource(nic.Assigned, remote, vip)
-		return hasSource && nic.usable()
-	})
+// onCommonSegment finds two NICs over which this node and another can probe a VIP through each other. It tries the
+// preferred NICs of this node first, and then all.
+func (h healthCluster) onCommonSegment(node model.NodeName, vip netip.Addr, preferred []string) (health.Peer, bool) {
+	names := slices.Clone(preferred)
+	for _, local := range h.m.local.interfaces {
+		names = append(names, local.Name)
+	}
+	remotes := h.m.table.Record(node).Interfaces
+	for _, name := range names {
+		local := h.m.local.interfaceNamed(name)
+		if local == nil || !local.usable() {
+			continue
+		}
+		for i := range remotes {
+			if _, shared := probeSource(local.Assigned, &remotes[i], vip); shared && remotes[i].Up {
+				return health.Peer{Node: node, RemoteNIC: remotes[i].Name, LocalNIC: name}, true
+			}
+		}
+	}
+	return health.Peer{}, false
 }
 
-// PeerWithMAC implements health.Cluster.
-func (h healthCluster) PeerWithMAC(mac l2.MAC) model.NodeName { return h.m.responder.peerMACs[mac] }
+// Unhealthy implements health.Cluster.
+func (h healthCluster) Unhealthy(node model.NodeName) bool { return h.m.unhealthy(node) }
+
+// IsLocalMAC implements health.Cluster.
+func (h healthCluster) IsLocalMAC(mac l2.MAC) bool {
+	return slices.ContainsFunc(h.m.local.interfaces, func(nic *localInterface) bool {
+		return nic.MAC == mac || slices.Contains(nic.MemberMACs, mac)
+	})
+}

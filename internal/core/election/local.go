@@ -148,7 +148,7 @@ func (m *Machine) publishRecord() {
 		})
 	}
 	m.local.scratch = nics
-	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: !m.health.checker.Healthy(), Interfaces: nics}
+	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: !m.healthy(), Interfaces: nics}
 	record.BGPPeers = m.local.bgpPeers
 	record.Membership = m.local.chains
 	if change, changed := m.replicator.Publish(record); changed {

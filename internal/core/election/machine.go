@@ -131,7 +131,7 @@ func (m *Machine) housekeeping() {
 		m.selectPeers()
 	}
 	m.replicator.Expire()
-	m.updateHealthTargets()
+	m.updateWithdrawn()
 }
 
 // selectPeers tells the failure detector which peers this node depends on, and updates what follows from its choice.

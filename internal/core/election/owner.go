@@ -37,7 +37,7 @@ func (m *Machine) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	}
 	g.invalidClaim.clear()
 	g.conflicts.recordTakeover(m.now, old.Owner, cause)
-	m.beginProbation(g, old.Owner, cause)
+	m.resetHealth(g, old.Owner, cause)
 	g.becomeProbing(m.claim(g), g.answers) // ends what went before; actAsOwner finds out whether there is any to probe
 	m.actAsOwner(g, m.claim(g))
 }

@@ -39,7 +39,7 @@ func (m *Machine) SetPlan(p Plan) {
 	m.assignRings(nodesChanged)
 	m.resetScopes()
 	m.reselectPeers = true
-	m.health.targetsStale = true
+	m.setDirectory(p.Directory)
 	if !nodesChanged {
 		return
 	}

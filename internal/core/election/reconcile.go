@@ -32,9 +32,6 @@ func (m *Machine) reconcile(g *group) {
 	if proxyingChanged || before.monitor.owner != g.monitor.owner {
 		m.reselectPeers = true
 	}
-	if before.state != g.state {
-		m.health.targetsStale = true
-	}
 	m.updateAssignment(g)
 }
 
@@ -74,7 +71,7 @@ func (m *Machine) applyRules(g *group, c replication.Claim) {
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
 // has claimTimeoutWithGrace to claim it first.
 func (m *Machine) elect(g *group, c replication.Claim) {
-	if !m.canOwn(g, m.cfg.Self) || m.sync.state == resyncing {
+	if m.sync.state == resyncing || !m.canOwn(g, m.cfg.Self) || !m.passesGate(g) {
 		g.becomeUnowned()
 		return
 	}

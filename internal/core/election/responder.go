@@ -122,9 +122,6 @@ func (m *Machine) addProbedMACs(byMAC map[l2.MAC]model.NodeName, nodes []model.N
 	}
 }
 
-// Probing reports whether this node probes any VIP before it announces it.
-func (m *Machine) Probing() bool { return m.responder.probing }
-
 // NeedsResponderState reports whether the caller should call SetResponderState in this step.
 func (m *Machine) NeedsResponderState() bool {
 	r := &m.responder

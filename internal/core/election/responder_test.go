@@ -9,8 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// A node on a balance-tlb or balance-alb bond sends from the MAC addresses of all members. If a SYN-ACK from one of
-// them were not known to be that node's, a data path probe that another node has only routed on would pass.
+// A node on a balance-tlb or balance-alb bond sends from the MAC addresses of all members. An ARP reply from one of
+// them must not be taken for that of a foreign host.
 func TestMemberMACsBelongToTheNode(t *testing.T) {
 	t.Parallel()
 	m, _, others := afterTakeover()
@@ -22,7 +22,7 @@ func TestMemberMACsBelongToTheNode(t *testing.T) {
 		m.Receive(&replication.Message{Sender: record.Node, Records: []replication.NodeRecord{record}})
 		m.updateResponderSettings(nil)
 	}
-	if got := (healthCluster{m: m}).PeerWithMAC(member); got != record.Node {
+	if got := m.responder.peerMACs[member]; got != record.Node {
 		t.Errorf("got %q, want %q", got, record.Node)
 	}
 }

@@ -32,7 +32,7 @@ func (m *Machine) updateStatus() {
 		ProxyingFor:   m.withoutLatePeers(m.proxiedOwners()),
 		Hung:          m.peers.HungPeers(),
 		ChecksBlocked: m.peers.BlockedPeers(),
-		Health:        m.health.checker.Report(),
+		Failures:      m.health.checker.Failures(),
 	}
 	status.UnmonitoredInterfaces = m.peers.UnmonitoredInterfaces()
 	// A node that is isolated or was paused would blame all others. It keeps its last list.
@@ -94,5 +94,5 @@ func (s *Status) equal(other *Status) bool {
 		slices.Equal(s.UnmonitoredInterfaces, other.UnmonitoredInterfaces) &&
 		slices.Equal(s.Hung, other.Hung) &&
 		slices.Equal(s.ChecksBlocked, other.ChecksBlocked) &&
-		s.Health.Equal(&other.Health)
+		slices.Equal(s.Failures, other.Failures)
 }

@@ -10,7 +10,7 @@ const (
 	DefaultProxyTimeout = 2 * time.Minute
 	// DefaultDrainTimeout is the default of Config.DrainTimeout.
 	DefaultDrainTimeout = time.Hour
-	// DefaultEndpointDrain is the default of Warmup.Drain: the default termination grace period of a Pod.
+	// DefaultEndpointDrain is the default of EndpointDrain.Limit: the default termination grace period of a Pod.
 	DefaultEndpointDrain = 30 * time.Second
 )
 
@@ -51,9 +51,6 @@ const (
 	preemptDelay = 2 * time.Second
 	// moveRequestTTL is how long a request to move a group counts. The annotation may stay on its Service for ever.
 	moveRequestTTL = time.Minute
-	// WarmupDelay is how long a node must be a candidate of a Local Service to be preferred to newer ones: the interval
-	// between two syncs of kube-proxy, and as much again for the sync itself.
-	WarmupDelay = 2 * time.Second
 
 	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent. It is far longer
 	// than a claim takes to arrive, and two conflict checks of the responder span it.
@@ -63,10 +60,6 @@ const (
 	// incumbentHoldTime is how long a node that has handed a group over to an incumbent does not do so again. If
 	// several nodes answer, the group would otherwise go round for ever.
 	incumbentHoldTime = 10 * time.Minute
-
-	// healthHoldTime is how long a VIP on probation stays with its owner, although the previous one has recovered. It
-	// doubles each time.
-	healthHoldTime = time.Minute
 
 	// rulesTimeout is how long a node that is offered a group waits for its draining rules. Then it accepts anyway.
 	rulesTimeout = time.Second

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// MaxRate is the most probes per second that a Checker asks for, whatever the number of targets and faults.
-const MaxRate = int(time.Second/alertInterval + 2*maxDiagnoses*time.Second/roundInterval)
-
-// passesToRecover is the number of probes in a row that must pass before a fault of this node counts as fixed.
-const passesToRecover = 3
+// minUnanswered is the number of unanswered connections from which a VIP is reported.
+const minUnanswered = 3
 
 // Checker checks the health of one node. Call Tick, then any input methods, then Ready. It is not safe for concurrent
 // use.
@@ -23,322 +22,256 @@ type Checker struct {
 	self    model.NodeName
 	cluster Cluster
 	now     time.Time
+	// symmetric means that the answer to a client leaves by the node at which its SYN has arrived.
+	symmetric bool
 
-	kubeProxy kubeProxy
-	// forwardingOff is the argument of SetForwardingOff.
-	forwardingOff bool
-	// lastFault is the last moment at which the node had a local failure, or its kube-proxy had failed.
-	lastFault time.Time
+	attempts map[attemptID]attempt
+	counts   map[model.ServiceKey]*Counts
+	// lastExpiry is when old attempts, answers and probations were last removed.
+	lastExpiry time.Time
 
-	// checks has a check for each target. failing has those with a failure, and byGroup has all by Target.Group.
-	checks  []*check
-	failing []*check
-	byGroup map[netip.Addr][]*check
-	// routine paces the routine probes, and rotation chooses their targets.
-	routine  ticker
-	rotation rotation
-	// lastRecovery is when a probe last passed for a target that had a failure.
-	lastRecovery time.Time
+	// suspicions are the suspected VIPs, oldest first. byVIP has the same.
+	suspicions []*suspicion
+	byVIP      map[netip.Addr]*suspicion
+	// lastAnswer has the VIPs whose suspicion an answer has just ended. They are not suspected again for quietTime, so
+	// a lossy network does not keep the Watch busy.
+	lastAnswer map[netip.Addr]time.Time
+	probations map[netip.Addr]probation
 
-	diagnoses []*diagnosis
-	paths     map[pathID]*path
-	// pending has the probes without a result by their IDs, and lastID is the latest of these.
-	pending map[uint64]pendingProbe
-	lastID  uint64
+	// rounds has the rounds that wait for a result, by the IDs of their probes. lastID is the latest ID.
+	rounds map[uint64]*round
+	lastID uint64
+	budget pace.TokenBucket
 
-	ready Ready // collects the output of the current step
+	// watch and failures are the current output.
+	watch    Watch
+	failures []Failure
+	ready    Ready // collects the output of the current step
 }
 
-// check is a target with the results of its probes through this node.
-type check struct {
-	Target
-	// probes counts the probes, so that the probers take turns.
-	probes int
-	// lastPass is when a probe last passed. It is zero if none ever has.
-	lastPass time.Time
-	// passesInARow is the number of probes that have passed since the last one failed, and passingSince is when the
-	// first of them did.
-	passesInARow int
-	passingSince time.Time
-	// stableUntil is the last time at which the probes had passed for stableTime without a miss.
-	stableUntil time.Time
-	// diagnoseAfter is the earliest time for the next diagnosis.
-	diagnoseAfter time.Time
-	// failure is the verdict of the last diagnosis. It is nil if there is none, or if probes have passed since.
-	failure *Failure
-	// failedOn is the path of that diagnosis.
-	failedOn *path
-}
+// suspicion is a VIP for which a client has retransmitted a SYN, and from which no SYN-ACK has left since.
+type suspicion struct {
+	Failure
+	// nic is the index of the NIC on which that SYN has arrived.
+	nic int
+	// since is when the suspicion began, and lastRetransmission is when a client last confirmed it.
+	since, lastRetransmission time.Time
+	// lastPayload is when data last left from the VIP. It is zero if none has.
+	lastPayload time.Time
+	// unanswered and notRetransmitted count the connections to the VIP, by whether their SYN was retransmitted.
+	unanswered, notRetransmitted int
 
-// failsLocally reports whether the target fails on this node, and passes on another one.
-func (k *check) failsLocally() bool { return k.failure != nil && k.failure.Local() }
-
-// standing sorts the targets by what their probes have shown so far.
-type standing uint8
-
-const (
-	unproven standing = iota // no probe has passed through this node, and there is no failure
-	proven                   // a probe has passed, and there is no failure
-	failed                   // there is a failure
-	standings
-)
-
-func (k *check) standing() standing {
-	switch {
-	case k.failure != nil:
-		return failed
-	case k.lastPass.IsZero():
-		return unproven
-	}
-	return proven
-}
-
-// rotation chooses the targets of the routine probes. The standings take turns, and so do the targets of each. Then
-// thousands of new targets delay neither the detection of a fault nor that of its end.
-type rotation struct {
-	turn    standing
-	cursors [standings]int
-}
-
-// next returns the check whose turn it is, or nil if there are none.
-func (r *rotation) next(checks []*check) *check {
-	for range standings {
-		r.turn = (r.turn + 1) % standings
-		cursor := &r.cursors[r.turn]
-		for range checks {
-			*cursor = (*cursor + 1) % len(checks)
-			if k := checks[*cursor]; k.standing() == r.turn {
-				return k
-			}
-		}
-	}
-	return nil
-}
-
-// pathID names a way into this node: a NIC, and an IP family.
-type pathID struct {
-	nic    string
-	family model.Family
-}
-
-// path is what all probes on one way into this node have shown.
-type path struct {
-	// verifiedBy has the peers whose probes have ever passed.
-	verifiedBy map[model.NodeName]bool
-	// lastPass is when any probe last passed.
-	lastPass time.Time
-	// exploreAfter is the earliest time for the next diagnosis of a target that has never passed.
-	exploreAfter time.Time
-}
-
-// pendingProbe is a probe whose result has not arrived yet.
-type pendingProbe struct {
-	Request
-	check  *check
-	sentAt time.Time
-	// comparison is the one that the probe belongs to. It is nil for a routine probe.
+	// comparison is the one that is running, or nil. nextRound is the earliest time for the next probes.
 	comparison *comparison
+	nextRound  time.Time
 }
 
-// New returns a Checker without targets. firstID should be random, so that results for an earlier run match nothing.
+// failing reports whether clients are known to fail. With direct server return no answer ever leaves this node, and a
+// few SYNs are always lost. So most connections must be unanswered.
+func (s *suspicion) failing() bool {
+	confirmed := s.lastRetransmission.Sub(s.since) >= quietTime
+	mostFail := s.unanswered >= minUnanswered && s.unanswered > s.notRetransmitted
+	return s.Local() || (confirmed && mostFail)
+}
+
+// probation is the time after a failure of a VIP in which another failure shows that moving it does not help.
+type probation struct {
+	// failedOn is the node on which the VIP has failed.
+	failedOn model.NodeName
+	until    time.Time
+}
+
+// New returns a Checker. firstID should be random, so that results for an earlier run match nothing.
 func New(self model.NodeName, cluster Cluster, firstID uint64) *Checker {
 	return &Checker{
-		self:    self,
-		cluster: cluster,
-		paths:   map[pathID]*path{},
-		pending: map[uint64]pendingProbe{},
-		lastID:  firstID,
+		self:       self,
+		cluster:    cluster,
+		attempts:   map[attemptID]attempt{},
+		counts:     map[model.ServiceKey]*Counts{},
+		byVIP:      map[netip.Addr]*suspicion{},
+		lastAnswer: map[netip.Addr]time.Time{},
+		probations: map[netip.Addr]probation{},
+		rounds:     map[uint64]*round{},
+		lastID:     firstID,
+		budget:     pace.TokenBucket{Rate: MaxRate, Size: MaxRate / 5},
 	}
 }
 
 // Tick sets the current time.
 func (c *Checker) Tick(now time.Time) { c.now = now }
 
-// SetForwardingOff tells whether a sysctl keeps this node from forwarding the traffic of a VIP. That alone moves
-// nothing. But the node is unhealthy then, and its failed probes count even if none has ever passed.
-func (c *Checker) SetForwardingOff(off bool) { c.forwardingOff = off }
+// SetSymmetric tells whether answers always leave by the node at which the SYN has arrived, as with kube-proxy.
+// Otherwise the data plane may use direct server return.
+func (c *Checker) SetSymmetric(symmetric bool) { c.symmetric = symmetric }
 
-// SetTargets sets all targets. What is known of a target is kept for as long as it stays among them.
-func (c *Checker) SetTargets(targets []Target) {
-	old := make(map[netip.AddrPort]*check, len(c.checks))
-	for _, k := range c.checks {
-		old[k.Addr] = k
+// ReceiveTraffic takes what has passed the NICs since the last call.
+func (c *Checker) ReceiveTraffic(t *Traffic) {
+	for i := range t.SYNs {
+		c.receiveSYN(&t.SYNs[i])
 	}
-	c.checks = make([]*check, len(targets))
-	c.byGroup = make(map[netip.Addr][]*check, len(targets))
-	for i, target := range targets {
-		k := old[target.Addr]
-		if k == nil || k.Service != target.Service {
-			k = &check{}
-		} else {
-			delete(old, target.Addr)
+	for i := range t.Answers {
+		c.receiveAnswer(&t.Answers[i])
+	}
+	for _, vip := range t.Payload {
+		if s := c.byVIP[vip]; s != nil {
+			s.lastPayload = c.now
+			s.comparison = nil
 		}
-		c.updateTarget(k, target)
-		c.checks[i] = k
-		c.byGroup[target.Group] = append(c.byGroup[target.Group], k)
-	}
-	for _, removed := range old { // in any order
-		c.forget(removed)
 	}
 }
 
-// updateTarget gives a check its current target.
-func (c *Checker) updateTarget(k *check, target Target) {
-	if target.Owned && !k.Owned {
-		k.diagnoseAfter = c.now // only a new verdict can move the VIP again
+// suspect begins or confirms the suspicion of a VIP, and returns it. It returns nil if the VIP has just answered.
+func (c *Checker) suspect(syn *ClientSYN, service model.ServiceKey) *suspicion {
+	vip := syn.Destination.Addr()
+	if c.now.Sub(c.lastAnswer[vip]) < quietTime {
+		return nil
 	}
-	if k.failure != nil && k.Target != target {
-		k.failure.Target = target
-		c.ready.Changed = true
+	s := c.byVIP[vip]
+	if s == nil {
+		s = &suspicion{nic: syn.NIC, since: c.now}
+		s.Failure = Failure{Target: syn.Destination, Service: service, Announced: true}
+		c.suspicions = append(c.suspicions, s)
+		c.byVIP[vip] = s
 	}
-	k.Target = target
+	s.lastRetransmission = c.now
+	return s
 }
 
-// forget drops all that refers to a check.
-func (c *Checker) forget(k *check) {
-	c.endDiagnosis(k)
-	c.setFailure(k, nil)
-	maps.DeleteFunc(c.pending, func(_ uint64, p pendingProbe) bool { return p.check == k })
+// receiveAnswer takes a SYN-ACK that has left this node. Once a VIP has moved, only the answer to a probe counts: Pods
+// go on retransmitting old SYN-ACKs for a minute.
+func (c *Checker) receiveAnswer(answer *tcpip.Segment) {
+	s := c.byVIP[answer.Source.Addr()]
+	if s != nil && (s.Announced || isProbe(answer.Ack)) {
+		c.clear(s)
+	}
 }
 
-// Ready returns the probes that are due, and whether a verdict has changed since the last call. Call it at least every
-// alertInterval.
+// clear ends a suspicion, because a connection has got an answer through this node.
+func (c *Checker) clear(s *suspicion) {
+	vip := s.Target.Addr()
+	delete(c.byVIP, vip)
+	c.lastAnswer[vip] = c.now
+	if s.Local() {
+		c.probations[vip] = probation{failedOn: c.self, until: c.now.Add(probationTime)}
+	}
+}
+
+// TakeOver tells that this node has become the owner of a VIP, so that an earlier verdict is obsolete. If the VIP has
+// come from an unhealthy node, failedOn is that node, and otherwise it is empty.
+func (c *Checker) TakeOver(vip netip.Addr, failedOn model.NodeName) {
+	delete(c.byVIP, vip)
+	if failedOn != "" {
+		c.probations[vip] = probation{failedOn: failedOn, until: c.now.Add(probationTime)}
+	}
+}
+
+// Ready returns the probes that are due, and what has changed since the last call. Call it at least every
+// roundInterval.
 func (c *Checker) Ready() Ready {
-	c.updateKubeProxy()
-	c.sendRoutineProbe()
-	c.continueDiagnoses()
-	if c.hasFault() {
-		c.lastFault = c.now
+	c.expire()
+	c.suspicions = slices.DeleteFunc(c.suspicions, c.hasEnded)
+	for _, s := range c.suspicions {
+		c.extendProbation(s)
+		c.compare(s)
 	}
+	for _, s := range c.suspicions { // these get what is left of the budget
+		c.checkRecovery(s)
+	}
+	c.updateOutput()
 	ready := c.ready
 	c.ready = Ready{}
 	return ready
 }
 
-// sendRoutineProbe probes the next target, if that is due.
-func (c *Checker) sendRoutineProbe() {
-	interval := routineInterval
-	faultBegins := slices.ContainsFunc(c.diagnoses, func(d *diagnosis) bool { return d.check.standing() == proven })
-	faultEnds := len(c.failing) > 0 && c.now.Sub(c.lastRecovery) < resultTimeout
-	if faultBegins || faultEnds {
-		interval = alertInterval
-	}
-	if len(c.checks) == 0 || !c.routine.due(c.now, interval) {
+// expire removes what is too old to matter.
+func (c *Checker) expire() {
+	if c.now.Sub(c.lastExpiry) < quietTime/4 {
 		return
 	}
-	maps.DeleteFunc(c.pending, func(_ uint64, p pendingProbe) bool { return c.now.Sub(p.sentAt) > resultTimeout })
-	k := c.rotation.next(c.checks)
-	probers := c.cluster.Probers(k.Addr.Addr())
-	if len(probers) == 0 {
-		c.setFailure(k, nil) // nobody could ever show that it has ended
-	}
-	c.probeSelf(k, probers, nil)
-}
-
-// probeSelf asks the next of some peers for a probe through this node.
-func (c *Checker) probeSelf(k *check, probers []model.NodeName, partOf *comparison) {
-	if len(probers) > 0 {
-		k.probes++
-		c.request(k, probers[k.probes%len(probers)], c.self, partOf)
+	c.lastExpiry = c.now
+	c.expireAttempts()
+	maps.DeleteFunc(c.lastAnswer, func(_ netip.Addr, at time.Time) bool { return c.now.Sub(at) >= quietTime })
+	maps.DeleteFunc(c.probations, func(_ netip.Addr, p probation) bool { return c.now.After(p.until) })
+	maps.DeleteFunc(c.rounds, func(_ uint64, r *round) bool { return c.now.Sub(r.sentAt) >= quietTime })
+	for _, s := range c.suspicions {
+		c.updateRole(s)
 	}
 }
 
-// request asks for a probe, unless the node under test has no working interface.
-func (c *Checker) request(k *check, prober, through model.NodeName, partOf *comparison) {
-	nic, ok := c.cluster.ClientInterface(k.Addr.Addr(), through)
-	if !ok {
+// updateRole follows changes of the plan and of the owner, and ends a suspicion that no longer concerns this node. A
+// fault of the node outlasts the move of the VIP, and needs no clients to confirm it.
+func (c *Checker) updateRole(s *suspicion) {
+	vip := s.Target.Addr()
+	if c.byVIP[vip] != s {
 		return
 	}
-	c.lastID++
-	r := Request{Probe: Probe{ID: c.lastID, Target: k.Addr, Interface: nic}, Prober: prober, Through: through}
-	c.pending[r.ID] = pendingProbe{Request: r, check: k, sentAt: c.now, comparison: partOf}
-	c.ready.Requests = append(c.ready.Requests, r)
-}
-
-// Receive takes the result of a probe.
-func (c *Checker) Receive(result Result) {
-	p, known := c.pending[result.ID]
-	if !known {
-		return
-	}
-	delete(c.pending, result.ID)
-	passed := result.Passed && !c.wasRoutedOn(&p, result)
-	switch {
-	case p.Through != c.self:
-		p.comparison.addResultThere(passed)
-	case passed:
-		c.onPass(&p)
-	default:
-		c.onMiss(&p)
+	role := c.cluster.Role(vip)
+	s.Announced = role == Announcing
+	clientsFail := s.Announced && c.now.Sub(s.lastRetransmission) < forgetTime
+	nodeFails := s.Local() && role != Uninvolved
+	stillMatters := clientsFail || nodeFails
+	if !stillMatters || c.serviceAt(s.Target) == nil {
+		delete(c.byVIP, vip)
 	}
 }
 
-// wasRoutedOn reports whether the SYN-ACK has come from another node than the one under test. Without kube-proxy's
-// rules, a node routes the SYN on to the VIP's owner, or to an earlier one that is still in its ARP cache. Where there
-// is no kube-proxy, the data path may use direct server return, and any node may reply.
-func (c *Checker) wasRoutedOn(p *pendingProbe, result Result) bool {
-	replier := c.cluster.PeerWithMAC(result.From)
-	return c.kubeProxy.state != KubeProxyAbsent && replier != "" && replier != p.Through
-}
+// hasEnded reports whether a suspicion has been removed from byVIP.
+func (c *Checker) hasEnded(s *suspicion) bool { return c.byVIP[s.Target.Addr()] != s }
 
-// onPass handles a probe that has passed through this node.
-func (c *Checker) onPass(p *pendingProbe) {
-	way := c.path(p.Interface, p.Target.Addr())
-	way.verifiedBy[p.Prober] = true
-	way.lastPass = c.now
-
-	k := p.check
-	if k.failure != nil {
-		c.lastRecovery = c.now
-	}
-	if k.passesInARow == 0 {
-		k.passingSince = c.now
-	}
-	k.passesInARow++
-	k.lastPass = c.now
-	if c.now.Sub(k.passingSince) >= stableTime {
-		k.stableUntil = c.now
-	}
-	k.diagnoseAfter = c.now
-	c.endDiagnosis(k)
-	if !k.failsLocally() || k.passesInARow >= passesToRecover {
-		c.setFailure(k, nil)
+// extendProbation keeps a VIP on probation for as long as it fails.
+func (c *Checker) extendProbation(s *suspicion) {
+	vip := s.Target.Addr()
+	if p, onProbation := c.probations[vip]; onProbation && s.failing() {
+		c.probations[vip] = probation{failedOn: p.failedOn, until: c.now.Add(probationTime)}
 	}
 }
 
-// onMiss handles a probe that has failed through this node.
-func (c *Checker) onMiss(p *pendingProbe) {
-	way := c.path(p.Interface, p.Target.Addr())
-	if len(way.verifiedBy) > 0 && !way.verifiedBy[p.Prober] && p.comparison == nil {
-		return // the probes of this peer may be filtered
+// updateOutput recomputes the Watch and the failures, and notes in Ready which of them have changed.
+func (c *Checker) updateOutput() {
+	var watch Watch
+	var failures []Failure
+	for _, s := range c.suspicions {
+		watch.Answers = append(watch.Answers, s.Target.Addr())
+		// One packet a second is proof enough. More would crowd out those of other VIPs.
+		if !s.Local() && c.now.Sub(s.lastPayload) >= quietTime/2 {
+			watch.Payload = append(watch.Payload, s.Target.Addr())
+		}
+		if s.failing() {
+			failures = append(failures, s.Failure)
+		}
 	}
-	p.check.passesInARow = 0
-	if p.comparison != nil {
-		p.comparison.missesHere++
-		return
+	if !watch.Equal(c.watch) {
+		c.watch = watch
+		c.ready.Watch = new(watch)
 	}
-	c.beginDiagnosis(p.check, way)
+	if !slices.Equal(failures, c.failures) {
+		c.failures = failures
+		c.ready.Changed = true
+	}
 }
 
-// path returns the path for the traffic of a VIP on a NIC of this node. It creates it if there is none.
-func (c *Checker) path(nic string, vip netip.Addr) *path {
-	id := pathID{nic: nic, family: model.FamilyOf(vip)}
-	if c.paths[id] == nil {
-		c.paths[id] = &path{verifiedBy: map[model.NodeName]bool{}}
-	}
-	return c.paths[id]
+// Failures returns the VIPs whose clients fail on this node, oldest first. Callers must not change the result.
+func (c *Checker) Failures() []Failure { return c.failures }
+
+// Healthy reports whether no VIP is known to fail through this node alone.
+func (c *Checker) Healthy() bool {
+	return !slices.ContainsFunc(c.failures, func(f Failure) bool { return f.Local() })
 }
 
-// setFailure sets or clears the failure of a check.
-func (c *Checker) setFailure(k *check, failure *Failure) {
-	switch {
-	case k.failure == nil && failure == nil:
-		return
-	case k.failure == nil:
-		c.failing = append(c.failing, k)
-	case failure == nil:
-		c.failing = slices.DeleteFunc(c.failing, func(other *check) bool { return other == k })
+// BetterNode returns a node that serves a VIP while this one does not, if the VIP should leave this node. Otherwise it
+// returns the empty name.
+//
+// A VIP on probation stays if the node on which it has failed before works again. Then the failure follows the VIP,
+// as overload does.
+func (c *Checker) BetterNode(vip netip.Addr) model.NodeName {
+	s := c.byVIP[vip]
+	if s == nil {
+		return ""
 	}
-	k.failure = failure
-	c.ready.Changed = true
+	p, onProbation := c.probations[vip]
+	recovered := p.failedOn == c.self || !c.cluster.Unhealthy(p.failedOn)
+	if onProbation && recovered {
+		return ""
+	}
+	return s.PassesThrough
 }

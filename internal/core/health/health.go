@@ -1,55 +1,101 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package health finds out whether clients get through this node (docs/protocol.md, section 6.12). It has two inputs:
-// the state of the node's kube-proxy, and data path probes.
+// Package health finds out whether clients get through this node (docs/protocol.md, section 6.12). It watches real
+// clients, and sends nothing while they succeed:
 //
-// A data path probe is a half-open TCP connection: a SYN for a VIP, sent to the MAC address of one node. It passes if a
-// SYN-ACK comes back. A node cannot send a frame to itself, so it asks its peers to probe it. A failed probe alone
-// proves nothing, because the Pods may be at fault. So the node then runs a diagnosis, which compares it with others:
-//
-//	a routine probe through this node fails
+//	count the SYNs of clients. A retransmitted SYN was not answered: suspect its VIP
 //	         |
-//	15 more through this node ---------- any one passes ----------> nothing is wrong
-//	         | all fail
-//	at the same time, as many through -- most fail, through each -> the Service fails everywhere: report it
-//	each of the other nodes in turn      of the other nodes
-//	         | 15 pass through one node
-//	the Service fails on this node: report it, and offer the VIP to that node
+//	watch what leaves from that VIP ------- a SYN-ACK -----------> nothing is wrong
+//	         |                      ------- only payload --------> report; established connections work
+//	         | nothing, and clients keep retransmitting
+//	send the same probes through ---------- one passes here -----> nothing is wrong
+//	this node and through others ---------- few pass there ------> report; the Pods are probably at fault
+//	         | they pass only there
+//	this node is at fault: report it, and move the VIP or withdraw its route
 //
-// The package has no I/O and reads no clock. Package election drives it, and decides what moves.
+// A probe is a half-open TCP connection: a SYN for a VIP, sent to the MAC address of one node. It passes if a SYN-ACK
+// comes back. A node cannot send a frame to itself, so it asks a peer to. Anybody can forge SYNs that get no answer, so
+// clients only raise the suspicion, and the probes decide.
+//
+// The package has no I/O and reads no clock. Package election drives it, and carries out the moves.
 package health
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// Target is a TCP port of a VIP that is probed through this node.
-type Target struct {
-	Addr netip.AddrPort
-	// Group is the key of the VIP's group.
-	Group netip.Addr
-	// Service is the Service that has the port.
-	Service model.ServiceKey
-	// Owned means that this node is the VIP's owner. Otherwise the probes show whether it could be.
-	Owned bool
+// Role is what a node does for a VIP.
+type Role uint8
+
+const (
+	// Uninvolved means that the node cannot announce the VIP.
+	Uninvolved Role = iota
+	// Standby means that it could, but another node owns the VIP, or it has withdrawn its route.
+	Standby
+	// Announcing means that it owns the VIP, or advertises a route to it.
+	Announcing
+)
+
+// Cluster tells a Checker about the VIPs and the other nodes.
+type Cluster interface {
+	// Services returns the Services that have a VIP.
+	Services(vip netip.Addr) []*model.Service
+	// Role returns what this node does for a VIP.
+	Role(vip netip.Addr) Role
+	// Peers returns a few nodes that could serve a VIP instead of this one, and share an L2 segment with it, best
+	// first. nic is the index of the NIC on which the VIP's clients arrive.
+	Peers(vip netip.Addr, nic int) []Peer
+	// Unhealthy reports whether a node has published that it fails a health check.
+	Unhealthy(node model.NodeName) bool
+	// IsLocalMAC reports whether this node sends frames from a MAC address.
+	IsLocalMAC(mac l2.MAC) bool
 }
 
-// Cluster tells a Checker how the traffic of a VIP can take different nodes.
-type Cluster interface {
-	// ClientInterface returns the name of the NIC on which a node would receive the traffic of a VIP. It reports false
-	// if the node has none that works.
-	ClientInterface(vip netip.Addr, node model.NodeName) (name string, ok bool)
-	// Probers returns the peers that can send a probe for a VIP to this node, in a new slice.
-	Probers(vip netip.Addr) []model.NodeName
-	// Alternatives returns the other nodes to compare this one with, in the order in which to try them.
-	Alternatives(vip netip.Addr) []model.NodeName
-	// PeerWithMAC returns the other node that has a MAC address, or the empty name.
-	PeerWithMAC(mac l2.MAC) model.NodeName
+// Peer is another node, with the names of its NIC and of this node's NIC on a common segment.
+type Peer struct {
+	Node                model.NodeName
+	RemoteNIC, LocalNIC string
 }
+
+// Watch says for which VIPs a Checker needs to see outgoing packets. That slows forwarding down, so both lists are
+// empty unless a VIP is suspected.
+type Watch struct {
+	// Answers are the VIPs whose SYN-ACKs matter, and Payload those whose data does.
+	Answers, Payload []netip.Addr
+}
+
+// Equal reports whether two values have the same VIPs in the same order.
+func (w Watch) Equal(other Watch) bool {
+	return slices.Equal(w.Answers, other.Answers) && slices.Equal(w.Payload, other.Payload)
+}
+
+// Traffic is what has passed the NICs of this node. It may be incomplete, and may have packets that nobody asked for.
+type Traffic struct {
+	// SYNs are the SYNs that have arrived for VIPs.
+	SYNs []ClientSYN
+	// Answers are the SYN-ACKs that have left from the VIPs of Watch.Answers.
+	Answers []tcpip.Segment
+	// Payload are the VIPs of Watch.Payload from which TCP or UDP data has left.
+	Payload []netip.Addr
+}
+
+// ClientSYN is a SYN with the index of the NIC on which it has arrived.
+type ClientSYN struct {
+	tcpip.Segment
+	NIC int
+}
+
+// ProbeMark is the upper half of the sequence number of every probe. It tells probes from clients.
+const ProbeMark = 0x4845
+
+// isProbe reports whether a sequence number, or the number that acknowledges it, is that of a probe.
+func isProbe(sequence uint32) bool { return sequence>>16 == ProbeMark }
 
 // Probe is a data path probe.
 type Probe struct {
@@ -111,32 +157,32 @@ type Outcome struct {
 type Ready struct {
 	// Requests are the probes that are due.
 	Requests []Request
-	// Changed means that a verdict has changed, and with it maybe the Report.
+	// Watch replaces the last one. It is nil if that is still current.
+	Watch *Watch
+	// Changed means that Checker.Failures has changed.
 	Changed bool
 }
 
-// Failure is the verdict of a diagnosis in which no probe has passed through this node.
+// Failure is a VIP whose clients fail on a node.
 type Failure struct {
-	Target
-	// PassesThrough is a node through which the probes have passed meanwhile. It is empty if there is none: then the
-	// Pods are probably at fault, or no other node can own the VIP.
-	PassesThrough model.NodeName
-	// Verified means that the same peers' probes have passed on this NIC and in this IP family before, for any target,
-	// or that forwarding is off. Otherwise a firewall may drop just the probes, and the failure must not move a VIP.
-	Verified bool
-	// Began is when the diagnosis began.
-	Began time.Time `json:"-"`
+	// Target is the VIP with a port on which they fail, and Service is the Service that has this port.
+	Target  netip.AddrPort
+	Service model.ServiceKey
+	// Announced means that the node still announces the VIP, so its clients keep failing.
+	Announced bool
+	// PassesThrough is a node through which probes have passed while they failed through this one. It is empty if there
+	// is none: then the Pods are probably at fault, or there is no node to compare with.
+	PassesThrough model.NodeName `json:",omitempty"`
 }
 
-// Local reports whether the fault is on this node.
+// Local reports whether the node is known to be at fault.
 func (f *Failure) Local() bool { return f.PassesThrough != "" }
 
-// Report is what is wrong on a node. The zero value means that nothing is.
-type Report struct {
-	// KubeProxy is KubeProxyHung or KubeProxyDown once that has lasted for kubeProxyHungTimeout. Otherwise it is zero.
-	KubeProxy KubeProxyState `json:",omitempty"`
-	// KubeProxyFailed means that this has lasted so long that the node gives its VIPs to healthy nodes.
-	KubeProxyFailed bool `json:",omitempty"`
-	// Failures are sorted by VIP and port. One that is not Local is listed only if this node owns the VIP.
-	Failures []Failure `json:",omitempty"`
+// Counts are the TCP connections that clients have opened to a Service through this node.
+type Counts struct {
+	Service model.ServiceKey
+	// Unanswered counts those whose SYN was retransmitted, and Answered the others.
+	Answered, Unanswered uint64
+	// LastAnswered is when the last answered one was opened. It is zero if there is none.
+	LastAnswered time.Time
 }

@@ -1,316 +1,252 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package health
+package health_test
 
 import (
 	"net/netip"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// internal/testing/sim tests this package in whole clusters. These tests cover what that does not model.
+const step = 100 * time.Millisecond
 
-// threeNodes is a Cluster of the nodes self, a and b.
-type threeNodes struct{}
+var (
+	web      = netip.MustParseAddrPort("192.0.2.1:80")
+	client   = netip.MustParseAddrPort("198.51.100.1:1234")
+	localMAC = l2.MAC{2, 0, 0, 0, 0, 1}
+	otherMAC = l2.MAC{2, 0, 0, 0, 0, 2}
+)
 
-func (threeNodes) ClientInterface(netip.Addr, model.NodeName) (string, bool) { return "eth0", true }
-func (threeNodes) Probers(netip.Addr) []model.NodeName                       { return []model.NodeName{"a", "b"} }
-func (threeNodes) Alternatives(netip.Addr) []model.NodeName                  { return []model.NodeName{"a", "b"} }
+// bed runs the Checker of node "a" with one VIP, and plays the clients and the other nodes. By default, clients and
+// probes fail through "a", and probes pass through "b".
+type bed struct {
+	checker  *health.Checker
+	now      time.Time
+	services []*model.Service
+	role     health.Role
+	peers    []health.Peer
 
-// PeerWithMAC takes the first byte of a MAC address for the name of a node.
-func (threeNodes) PeerWithMAC(mac l2.MAC) model.NodeName {
-	return model.NodeName(strings.Trim(string(mac[:1]), "\x00"))
+	// retransmit means that each step has a new connection, whose SYN is sent again a second later.
+	retransmit bool
+	// answers and payload say what leaves from the VIP in each step.
+	answers, payload bool
+	// here and there give the result of a probe through "a" and through "b".
+	here, there func(port uint16) health.Result
+
+	sequence uint32
+	watch    health.Watch
+	probes   int
 }
 
-// rig runs a Checker in steps of alertInterval. A result arrives in the step of its probe.
-type rig struct {
-	*Checker
-	// passes decides the result of a probe. If lost returns true, there is none.
-	passes, lost func(Request) bool
-	// replier is the source of the SYN-ACKs for the probes through this node.
-	replier l2.MAC
-	// peakRate is the most probes that any second of a run has had.
-	peakRate int
+func passes(from l2.MAC) func(uint16) health.Result {
+	return func(uint16) health.Result { return health.Result{Passed: true, From: from} }
 }
 
-// newRig returns a rig whose node owns so many VIPs with these ports, and on which all probes pass.
-func newRig(vips int, ports ...uint16) *rig {
-	r := &rig{Checker: New("self", threeNodes{}, 1)}
-	r.passes = func(Request) bool { return true }
-	r.lost = func(Request) bool { return false }
-	r.Tick(time.Unix(1_800_000_000, 0))
-	var targets []Target
-	for i := range vips {
-		for _, port := range ports {
-			targets = append(targets, Target{Addr: netip.AddrPortFrom(vip(i), port), Group: vip(i), Owned: true})
-		}
+func fails(uint16) health.Result { return health.Result{} }
+
+func service(name string, port uint16) *model.Service {
+	return &model.Service{Key: model.ServiceKey{Name: name}, Ports: []model.Port{{Protocol: "TCP", Number: port}}}
+}
+
+func newBed() *bed {
+	b := &bed{
+		now:        time.Unix(1_000_000, 0),
+		services:   []*model.Service{service("web", 80)},
+		role:       health.Announcing,
+		peers:      []health.Peer{{Node: "b"}},
+		retransmit: true,
+		here:       fails,
+		there:      passes(otherMAC),
 	}
-	r.SetTargets(targets)
-	return r
+	b.checker = health.New("a", b, 1)
+	b.checker.SetSymmetric(true)
+	return b
 }
 
-func vip(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
+func (b *bed) Services(netip.Addr) []*model.Service { return b.services }
+func (b *bed) Role(netip.Addr) health.Role          { return b.role }
+func (b *bed) Peers(netip.Addr, int) []health.Peer  { return b.peers }
+func (*bed) Unhealthy(model.NodeName) bool          { return false }
+func (*bed) IsLocalMAC(mac l2.MAC) bool             { return mac == localMAC }
 
-func (r *rig) run(d time.Duration) {
-	for range d / time.Second {
-		probes := 0
-		for range time.Second / alertInterval {
-			r.Tick(r.now.Add(alertInterval))
-			for _, request := range r.Ready().Requests {
-				probes++
-				if !r.lost(request) {
-					r.Receive(r.result(request))
-				}
+func syn(sequence uint32, nic int) health.ClientSYN {
+	return health.ClientSYN{Segment: tcpip.Segment{Source: client, Destination: web, Seq: sequence}, NIC: nic}
+}
+
+// traffic returns the packets of one step. Each SYN is seen on two stacked interfaces.
+func (b *bed) traffic() *health.Traffic {
+	b.sequence++
+	t := &health.Traffic{SYNs: []health.ClientSYN{syn(b.sequence, 1), syn(b.sequence, 2)}}
+	if b.retransmit && b.sequence > 10 {
+		t.SYNs = append(t.SYNs, syn(b.sequence-10, 1), syn(b.sequence-10, 2))
+	}
+	if b.answers && slices.Contains(b.watch.Answers, web.Addr()) {
+		t.Answers = append(t.Answers, tcpip.Segment{Source: web})
+	}
+	if b.payload {
+		t.Payload = b.watch.Payload
+	}
+	return t
+}
+
+func (b *bed) run(d time.Duration) {
+	for range d / step {
+		b.now = b.now.Add(step)
+		b.checker.Tick(b.now)
+		b.checker.ReceiveTraffic(b.traffic())
+		ready := b.checker.Ready()
+		if ready.Watch != nil {
+			b.watch = *ready.Watch
+		}
+		for _, r := range ready.Requests {
+			b.probes++
+			result := b.there(r.Target.Port())
+			if r.Through == "a" {
+				result = b.here(r.Target.Port())
 			}
+			result.ID = r.ID
+			b.checker.Receive(result)
 		}
-		r.peakRate = max(r.peakRate, probes)
 	}
 }
 
-func (r *rig) result(request Request) Result {
-	result := Result{ID: request.ID, Passed: r.passes(request)}
-	if request.Through == "self" {
-		result.From = r.replier
-	}
-	return result
-}
-
-func (r *rig) wantLocalFailure(t *testing.T, group netip.Addr, want bool) {
-	t.Helper()
-	if _, found := r.LocalFailure(group, time.Time{}); found != want {
-		t.Errorf("local failure of %v: %v, want %v; report: %+v", group, found, want, r.Report())
-	}
-}
-
-func onlyElsewhere(r Request) bool { return r.Through != "self" }
-
-// everyNthElsewhere lets no probe pass through this node, and one in n through the others.
-func everyNthElsewhere(n int) func(Request) bool {
-	probes := 0
-	return func(r Request) bool {
-		if !onlyElsewhere(r) {
-			return false
-		}
-		probes++
-		return probes%n == 0
-	}
-}
-
-func TestRate(t *testing.T) {
+func TestVerdicts(t *testing.T) {
 	t.Parallel()
-	r := newRig(200, 80, 443)
-	r.run(5 * time.Minute)
-	if r.peakRate != 2 {
-		t.Errorf("%d probes per second without a fault, want 2", r.peakRate)
-	}
-	r.passes = onlyElsewhere
-	r.run(time.Minute)
-	// A diagnosis that begins sends its first round at once.
-	if r.peakRate <= MaxRate/2 || r.peakRate > MaxRate+2*maxDiagnoses {
-		t.Errorf("%d probes per second during a fault, want about %d", r.peakRate, MaxRate)
-	}
-}
-
-// Where a firewall drops all probes, there are hardly more of them than where they pass.
-func TestRateIfNothingPasses(t *testing.T) {
-	t.Parallel()
-	r := newRig(20, 80)
-	probes := 0
-	r.passes = func(Request) bool {
-		probes++
-		return false
-	}
-	r.run(100 * time.Second)
-	if probes > 300 {
-		t.Errorf("%d probes in 100 s", probes)
-	}
-}
-
-func TestLostResultsProveNothing(t *testing.T) {
-	t.Parallel()
-	r := newRig(1, 80)
-	r.run(5 * time.Second)
-	r.passes = onlyElsewhere
-	r.run(time.Second) // a diagnosis begins
-	r.lost = func(request Request) bool { return request.Through == "self" }
-	r.run(time.Minute)
-	r.wantLocalFailure(t, vip(0), false)
-	if limit := MaxRate * int(resultTimeout/time.Second); len(r.pending) > limit || len(r.diagnoses) > 0 {
-		t.Errorf("%d probes and %d diagnoses are left", len(r.pending), len(r.diagnoses))
-	}
-}
-
-// The probes of one peer have never passed, as behind a firewall of its own. Only those of the other one count.
-func TestUnverifiedProber(t *testing.T) {
-	t.Parallel()
-	r := newRig(1, 80)
-	r.passes = func(request Request) bool { return request.Prober != "a" }
-	r.run(5 * time.Second)
-	r.lost = func(request Request) bool { return request.Prober == "b" }
-	r.run(time.Minute)
-	r.wantLocalFailure(t, vip(0), false)
-}
-
-// Closed ports are diagnosed again and again. They must not be reported, nor keep a real fault from being found.
-func TestClosedPorts(t *testing.T) {
-	t.Parallel()
-	r := newRig(4, 80, 81, 82)
-	r.passes = func(request Request) bool { return request.Target.Port() == 80 }
-	r.run(time.Minute)
-	if report := r.Report(); !report.Equal(&Report{}) || !r.Healthy() {
-		t.Errorf("healthy: %v, report: %+v", r.Healthy(), report)
-	}
-	r.passes = func(request Request) bool { return request.Target.Port() == 80 && onlyElsewhere(request) }
-	r.run(7 * time.Second)
-	for i := range 4 {
-		r.wantLocalFailure(t, vip(i), true)
-	}
-}
-
-// The node has had time to probe only a few of its targets.
-func TestFaultAmongManyNewTargets(t *testing.T) {
-	t.Parallel()
-	r := newRig(5000, 80)
-	r.run(10 * time.Second)
-	r.passes = onlyElsewhere
-	r.run(6 * time.Second)
-	if !r.PathFailed(vip(4000), "") {
-		t.Errorf("the path has not failed: %+v", r.Report())
-	}
-	r.passes = func(Request) bool { return true }
-	r.run(20 * time.Second)
-	if report := r.Report(); !report.Equal(&Report{}) {
-		t.Errorf("after the fault: %+v", report)
-	}
-}
-
-// Only probes that pass through this node end its failure.
-func TestFailureOutlastsInconclusiveDiagnoses(t *testing.T) {
-	t.Parallel()
-	r := newRig(1, 80)
-	r.run(5 * time.Second)
-	r.passes = onlyElsewhere
-	r.run(5 * time.Second)
-	r.passes = everyNthElsewhere(4)
-	r.run(time.Minute)
-	r.wantLocalFailure(t, vip(0), true)
-	r.lost = onlyElsewhere
-	r.run(time.Minute)
-	r.wantLocalFailure(t, vip(0), true)
-}
-
-// A node that forwards nothing also cuts off its own Pods. So half of the probes fail through the other nodes too.
-func TestPodsOnTheBrokenNode(t *testing.T) {
-	t.Parallel()
-	r := newRig(1, 80)
-	r.run(5 * time.Second)
-	r.passes = everyNthElsewhere(2)
-	r.run(10 * time.Second)
-	r.wantLocalFailure(t, vip(0), true)
-}
-
-// The owner has lost its rules, and routes the probes to a previous owner that is still in its ARP cache.
-func TestProbesRoutedToAnotherNode(t *testing.T) {
-	t.Parallel()
-	for kubeProxy, fails := range map[KubeProxyState]bool{KubeProxyHealthy: true, KubeProxyAbsent: false} {
-		r := newRig(1, 80)
-		r.SetKubeProxy(kubeProxy)
-		r.run(5 * time.Second)
-		r.replier = l2.MAC{'b'}
-		r.run(5 * time.Second)
-		r.wantLocalFailure(t, vip(0), fails)
-	}
-}
-
-// Probes that have never passed move a VIP only if the node knows a cause.
-func TestForwardingOffFromTheStart(t *testing.T) {
-	t.Parallel()
-	r := newRig(1, 80)
-	r.passes = onlyElsewhere
-	r.run(time.Minute)
-	r.wantLocalFailure(t, vip(0), false)
-	r.SetForwardingOff(true)
-	r.run(15 * time.Second)
-	r.wantLocalFailure(t, vip(0), true)
-}
-
-// While kube-proxy is upgraded, one request for its health is slow.
-func TestSlowRequestWhileKubeProxyIsDown(t *testing.T) {
-	t.Parallel()
-	r := newRig(0)
-	for _, state := range []KubeProxyState{KubeProxyDown, KubeProxyHung, KubeProxyDown} {
-		r.SetKubeProxy(state)
-		r.run(8 * time.Second)
-	}
-	if r.KubeProxyFailed() {
-		t.Error("kube-proxy has failed")
-	}
-}
-
-func TestKubeProxyDown(t *testing.T) {
-	t.Parallel()
-	r := newRig(0)
-	r.SetKubeProxy(KubeProxyDown)
-	for _, step := range []struct {
-		after time.Duration
-		want  Report
+	type verdict struct{ Probes, Reports, Moves bool }
+	for _, tt := range []struct {
+		name   string
+		change func(*bed)
+		want   verdict
 	}{
-		{after: 9 * time.Second, want: Report{}},
-		{after: 110 * time.Second, want: Report{KubeProxy: KubeProxyDown}},
-		{after: 2 * time.Second, want: Report{KubeProxy: KubeProxyDown, KubeProxyFailed: true}},
+		{"the node forwards nothing", func(*bed) {}, verdict{Probes: true, Reports: true, Moves: true}},
+		{
+			"the node routes the probes on to another", func(b *bed) { b.here = passes(otherMAC) },
+			verdict{Probes: true, Reports: true, Moves: true},
+		},
+		{"a firewall drops only the probes", func(b *bed) { b.retransmit = false }, verdict{}},
+		{"forged duplicates are answered", func(b *bed) { b.answers = true }, verdict{}},
+		{"forged SYNs are dropped", func(b *bed) { b.here = passes(localMAC) }, verdict{Probes: true}},
+		{
+			"answers leave by another node", func(b *bed) {
+				b.checker.SetSymmetric(false)
+				b.here = passes(otherMAC)
+			},
+			verdict{Probes: true},
+		},
+		{"the server is full", func(b *bed) { b.payload = true }, verdict{Reports: true}},
+		{"the Pods are broken", func(b *bed) { b.there = fails }, verdict{Probes: true, Reports: true}},
+		{"there is no other node", func(b *bed) { b.peers = nil }, verdict{Reports: true}},
+		{"another node owns the VIP", func(b *bed) { b.role = health.Standby }, verdict{}},
+		{"no Service has the port", func(b *bed) { b.services[0].Ports[0].Number = 81 }, verdict{}},
+		{"the Service has opted out", func(b *bed) { b.services[0].NoHealthChecks = true }, verdict{}},
+		{
+			"the client is not admitted",
+			func(b *bed) { b.services[0].SourceRanges = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} },
+			verdict{},
+		},
+		{
+			"a Service with the same VIP works", func(b *bed) {
+				b.services = append(b.services, service("victim", 443))
+				b.here = func(port uint16) health.Result { return health.Result{Passed: port == 443, From: localMAC} }
+			},
+			verdict{Probes: true},
+		},
 	} {
-		r.run(step.after)
-		if got := r.Report(); !got.Equal(&step.want) || r.Healthy() {
-			t.Errorf("healthy: %v, report: %+v, want %+v", r.Healthy(), got, step.want)
-		}
-	}
-	r.SetKubeProxy(KubeProxyHealthy)
-	r.run(time.Second)
-	if got := r.Report(); !got.Equal(&Report{}) || r.Healthy() {
-		t.Errorf("just after the fault: healthy: %v, report: %+v", r.Healthy(), got)
-	}
-	r.run(recoveryTime)
-	if !r.Healthy() {
-		t.Error("the node stays unhealthy")
-	}
-}
-
-// After a repair, the failures of many targets end together.
-func TestManyFailuresEndSoon(t *testing.T) {
-	t.Parallel()
-	const vips = 40
-	r := newRig(vips, 80)
-	r.run(time.Minute)
-	r.passes = onlyElsewhere
-	r.run(5 * time.Minute)
-	if failures := len(r.Report().Failures); failures != vips {
-		t.Fatalf("%d failures, want %d", failures, vips)
-	}
-	r.passes = func(Request) bool { return true }
-	r.run(25 * time.Second)
-	if failures := len(r.Report().Failures); failures > 0 {
-		t.Errorf("%d failures are left", failures)
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			b := newBed()
+			tt.change(b)
+			var got verdict
+			for range time.Minute / time.Second {
+				b.run(time.Second)
+				got.Reports = len(b.checker.Failures()) > 0
+				got.Moves = got.Moves || b.checker.BetterNode(web.Addr()) == "b"
+			}
+			got.Probes = b.probes > 0
+			if diff := cmp.Diff(tt.want, got); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+			if b.checker.Healthy() == tt.want.Moves {
+				t.Errorf("healthy: %t", b.checker.Healthy())
+			}
+			if b.probes > 3*60 {
+				t.Errorf("%d probes in a minute", b.probes)
+			}
+		})
 	}
 }
 
-// The Pods of many Services recover together. Each of these failures ends with its first pass.
-func TestManyFailuresEverywhereEndSoon(t *testing.T) {
+// After the move, only a probe shows that the node has recovered. A failure soon after that moves nothing.
+func TestRecovery(t *testing.T) {
 	t.Parallel()
-	const vips = 60
-	r := newRig(vips, 80)
-	r.run(time.Minute)
-	r.passes = func(Request) bool { return false }
-	r.run(5 * time.Minute)
-	if failures := len(r.Report().Failures); failures != vips {
-		t.Fatalf("%d failures, want %d", failures, vips)
+	b := newBed()
+	b.run(6 * time.Second)
+	b.role = health.Standby
+	b.run(time.Second)
+	b.answers = true // a Pod retransmits an old SYN-ACK
+	b.run(time.Minute)
+	if b.checker.Healthy() {
+		t.Fatal("the node has recovered without a probe")
 	}
-	r.passes = func(Request) bool { return true }
-	r.run(25 * time.Second)
-	if failures := len(r.Report().Failures); failures > 0 {
-		t.Errorf("%d failures are left", failures)
+	b.here = passes(localMAC)
+	b.run(3 * time.Second)
+	if !b.checker.Healthy() || len(b.watch.Answers) > 0 {
+		t.Fatalf("failures %+v, watch %+v", b.checker.Failures(), b.watch)
+	}
+
+	b.role = health.Announcing
+	b.answers = false
+	b.here = fails
+	b.run(5 * time.Minute)
+	if better := b.checker.BetterNode(web.Addr()); better != "" || b.checker.Healthy() {
+		t.Errorf("the VIP moves to %q again; failures %+v", better, b.checker.Failures())
+	}
+}
+
+func TestCounts(t *testing.T) {
+	t.Parallel()
+	b := newBed()
+	b.answers = true
+	b.retransmit = false
+	b.run(10 * time.Second)
+	counts := b.checker.Counts()[0]
+	if counts.Answered < 75 || counts.Answered > 80 || counts.Unanswered != 0 {
+		t.Errorf("of 80 connections that are older than 2 s: %+v", counts)
+	}
+	if age := b.now.Sub(counts.LastAnswered); age > 2500*time.Millisecond {
+		t.Errorf("the last connection was %v ago", age)
+	}
+	b.retransmit = true
+	b.run(10 * time.Second)
+	if counts := b.checker.Counts()[0]; counts.Unanswered != 100 {
+		t.Errorf("of 100 retransmitted SYNs: %+v", counts)
+	}
+	b.checker.RetainCounts(func(model.ServiceKey) bool { return false })
+	if counts := b.checker.Counts(); counts != nil {
+		t.Errorf("a deleted Service has %+v", counts)
+	}
+}
+
+func TestFloodTakesBoundedMemory(t *testing.T) {
+	t.Parallel()
+	b := newBed()
+	b.retransmit = false
+	b.checker.Tick(b.now)
+	var flood health.Traffic
+	for i := range uint32(100_000) {
+		flood.SYNs = append(flood.SYNs, syn(1<<20+i, 1))
+	}
+	b.checker.ReceiveTraffic(&flood)
+	b.run(3 * time.Second)
+	if got := b.checker.Counts()[0].Answered; got != 10_000 {
+		t.Errorf("%d connections were remembered, want 10,000", got)
 	}
 }

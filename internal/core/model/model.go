@@ -16,6 +16,7 @@ package model
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -273,9 +274,8 @@ type Service struct {
 	// NoHealthChecks means that no health check moves the Service's VIPs, or withdraws its routes (annotation
 	// health-checks).
 	NoHealthChecks bool `json:",omitempty"`
-	// SourceDependent means that the answer to a connection depends on its source IP: the Service has
-	// loadBalancerSourceRanges or session affinity. A probe from a node then says nothing about clients.
-	SourceDependent bool `json:",omitempty"`
+	// SourceRanges are spec.loadBalancerSourceRanges. If there are none, all clients are admitted.
+	SourceRanges []netip.Prefix `json:",omitempty"`
 
 	Request Request
 	// Move requests a handover of the VIPs to another node. It is zero without a valid request.
@@ -313,14 +313,10 @@ type Service struct {
 	Portless bool
 }
 
-// TCPPorts returns the first TCP ports of the Service, at most limit.
-func (s *Service) TCPPorts(limit int) (ports []uint16) {
-	for _, p := range s.Ports {
-		if p.Protocol == "TCP" && len(ports) < limit {
-			ports = append(ports, p.Number)
-		}
-	}
-	return ports
+// Admits reports whether SourceRanges let a client use the Service.
+func (s *Service) Admits(client netip.Addr) bool {
+	inRange := func(p netip.Prefix) bool { return p.Contains(client) }
+	return len(s.SourceRanges) == 0 || slices.ContainsFunc(s.SourceRanges, inRange)
 }
 
 // EndpointsOn returns the number of the Service's serving endpoints on a node.

@@ -61,21 +61,19 @@ const (
 	ControlPlaneNotServing Code = "ControlPlaneNotServing"
 )
 
-// Reasons of the Service condition heraldlb.io/Announced that come from health checks. All but EndpointsUnreachable are
-// faults of a node, too.
+// Reasons of the Service condition heraldlb.io/Announced that come from health checks. All but ConnectionsUnanswered
+// are faults of a node, too.
 const (
-	DataPathFailed       Code = "DataPathFailed"
-	EndpointsUnreachable Code = "EndpointsUnreachable"
-	KubeProxyFailed      Code = "KubeProxyFailed"
-	NodeHung             Code = "NodeHung"
+	DataPathFailed        Code = "DataPathFailed"
+	ConnectionsUnanswered Code = "ConnectionsUnanswered"
+	NodeHung              Code = "NodeHung"
 )
 
 // Further reasons of the events about the health of a node.
 const (
-	NodeHealthy      Code = "NodeHealthy"
-	ForwardingOff    Code = "ForwardingOff"
-	KubeProxyDown    Code = "KubeProxyDown"
-	ProbesUnverified Code = "ProbesUnverified"
+	NodeHealthy   Code = "NodeHealthy"
+	ForwardingOff Code = "ForwardingOff"
+	KubeProxyDown Code = "KubeProxyDown"
 )
 
 // Reasons why a node does or does not announce a Service.
@@ -365,7 +363,7 @@ func announcementReasons() []Info {
 		{
 			Code: ProxyNotReady, Subject: Announced,
 			Meaning: "The node waits until kube-proxy can serve the Service, for at most 10 seconds. With " +
-				"externalTrafficPolicy Cluster it waits for --bgp-announce-delay.",
+				"externalTrafficPolicy Cluster it waits for --announce-delay.",
 			Fix: "See whether kube-proxy runs on the node, and what its log says.",
 		},
 		{
@@ -396,24 +394,17 @@ func healthReasons() []Info {
 	return []Info{
 		{
 			Code: DataPathFailed, Subject: Announced,
-			Meaning: "TCP probes fail through one node, and pass through another. The message names the cause if " +
-				"the speaker can see it. Also an event about that node.",
+			Meaning: "Clients get no answer through one node, and probes confirm that another node serves the VIP. " +
+				"The message names the cause if the speaker can see it. Also an event about that node.",
 			Fix: "Repair the node: kube-proxy's rules, IP forwarding, the firewall, or the Pod network. It gets " +
 				"VIPs again when the probes pass.",
 		},
 		{
-			Code: EndpointsUnreachable, Subject: Announced,
-			Meaning: "TCP probes of a port have passed before. Now they fail through the owner, and through all " +
-				"other nodes that could own the VIP, if there are any.",
-			Fix: "See whether the Pods listen on the targetPort of the Service, and whether a NetworkPolicy admits " +
-				"traffic from outside the cluster.",
-		},
-		{
-			Code: KubeProxyFailed, Subject: Announced,
-			Meaning: "kube-proxy on a node has hung for 10 seconds, or has not run for 2 minutes. Also an event " +
-				"about that node.",
-			Fix: "See the log of kube-proxy on the node, and restart it. If you have removed kube-proxy on " +
-				"purpose, restart the speakers.",
+			Code: ConnectionsUnanswered, Subject: Announced,
+			Meaning: "The SYNs of clients arrive at a node, and no answer leaves it. Moving the VIP would not help, " +
+				"or would break connections that still work.",
+			Fix: "Check that the Pods accept new connections, that NetworkPolicies and firewalls admit the clients, " +
+				"and that the node can route the replies, for example to the gateway of the L2Advertisement.",
 		},
 		{
 			Code: NodeHung, Subject: Announced,
@@ -432,16 +423,10 @@ func healthReasons() []Info {
 		},
 		{
 			Code: KubeProxyDown, Subject: NodeHealth,
-			Meaning: "kube-proxy on the node has not run for 10 seconds. Its rules still work, so the node keeps " +
-				"its VIPs for 2 minutes.",
-			Fix: "Unless kube-proxy is being upgraded, see why its Pod has ended.",
-		},
-		{
-			Code: ProbesUnverified, Subject: NodeHealth,
-			Meaning: "TCP probes pass through another node, but have never passed through this one since its " +
-				"speaker started. It keeps its VIPs, but other nodes are preferred for new ones.",
-			Fix: "If clients get through the node, let its firewall admit connections from the other nodes to the " +
-				"VIPs. Otherwise repair it as for DataPathFailed.",
+			Meaning: "kube-proxy on the node has been down or unhealthy for 10 seconds. Its rules still work, so the " +
+				"node keeps its VIPs and routes, but announces no new ones.",
+			Fix: "Unless kube-proxy is being upgraded, check its log. If you have removed kube-proxy, restart the " +
+				"speakers.",
 		},
 	}
 }
@@ -488,9 +473,9 @@ func nodeReasons() []Info {
 		},
 		{
 			Code: NodeWithdrawn, Subject: Node,
-			Meaning: "The node has withdrawn BGP routes of the Service, because its kube-proxy hangs or does not " +
-				"run. A healthy node announces them.",
-			Fix: "Restart kube-proxy on the node, and see what its log says. The routes return by themselves.",
+			Meaning: "The node has withdrawn BGP routes of the Service, because clients fail there. A healthy node " +
+				"advertises them.",
+			Fix: "Repair the node as for DataPathFailed. The routes return by themselves.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,

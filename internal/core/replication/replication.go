@@ -121,7 +121,7 @@ type NodeRecord struct {
 	// Version grows with each change of the record. Only the node itself raises it. It is 0 if there is no record.
 	Version uint64
 	Stage   Stage
-	// Unhealthy means that the node fails a health check: its kube-proxy is broken, or a VIP fails on it alone.
+	// Unhealthy means that the node should get no new VIPs: it is not ready to forward, or a VIP fails on it alone.
 	Unhealthy bool
 	// Interfaces are the NICs on which the node may answer ARP and NDP: at most MaxInterfaces.
 	Interfaces []Interface

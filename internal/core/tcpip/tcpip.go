@@ -17,16 +17,21 @@ type Flags uint8
 const (
 	SYN Flags = 0x02
 	RST Flags = 0x04
+	PSH Flags = 0x08
 	ACK Flags = 0x10
 )
 
 // Numbers from RFC 791, RFC 8200 and RFC 9293. Sizes and offsets are in bytes.
 const (
-	// ProtocolTCP is the value for TCP in the protocol field of an IP header.
+	// ProtocolTCP and ProtocolUDP are values of the protocol field of an IP header.
 	ProtocolTCP = 6
+	ProtocolUDP = 17
 	// IPv4ProtocolOffset and IPv6ProtocolOffset are where that field is.
 	IPv4ProtocolOffset = 9
 	IPv6ProtocolOffset = 6
+	// IPv4SourceOffset and IPv6SourceOffset are where the source IP is. The destination follows it.
+	IPv4SourceOffset = 12
+	IPv6SourceOffset = 8
 	// IPv6HeaderSize is the size of an IPv6 header without extension headers.
 	IPv6HeaderSize = 40
 	// AckOffset and FlagsOffset are where the acknowledgment number and the flags are in a TCP header.
@@ -95,6 +100,17 @@ func Parse(packet []byte) (Segment, bool) {
 		Flags:       Flags(tcp[FlagsOffset]),
 		Window:      binary.BigEndian.Uint16(tcp[14:]),
 	}, true
+}
+
+// Source returns the source IP of a packet, and reports false if it is neither IPv4 nor IPv6.
+func Source(packet []byte) (netip.Addr, bool) {
+	switch {
+	case len(packet) >= ipv4HeaderSize && packet[0]>>4 == 4:
+		return netip.AddrFrom4([4]byte(packet[IPv4SourceOffset:])), true
+	case len(packet) >= IPv6HeaderSize && packet[0]>>4 == 6:
+		return netip.AddrFrom16([16]byte(packet[IPv6SourceOffset:])), true
+	}
+	return netip.Addr{}, false
 }
 
 // splitIP returns the IPs and the payload of a packet. The payload is nil unless it is TCP.

@@ -29,13 +29,10 @@ import (
 const (
 	// dataPathBacklog is the number of probes, replies and outcomes that may wait in each queue.
 	dataPathBacklog = 256
-	// seqMark is the upper half of the sequence number of every probe. The kernel passes only the segments that
-	// acknowledge such a number to the packet sockets.
-	seqMark = 0x4845
 	// probeWindow is the receive window of a probe, in bytes. Firewalls drop a SYN without one.
 	probeWindow = 1024
-	// maxReply is how many bytes of a reply are read: enough for the longest IPv4 header, and a TCP header.
-	maxReply = 80
+	// maxHeaders is how many bytes of a packet are read: enough for the longest IPv4 header, and a TCP header.
+	maxHeaders = 80
 	// socketIdleTime is how long a packet socket stays open without a probe. Its NIC may be gone.
 	socketIdleTime = time.Minute
 	// warningInterval is the shortest time between two warnings about probes that cannot be sent.
@@ -145,7 +142,7 @@ func (d *DataPath) start(syn health.SYN) error {
 	sent.segment = tcpip.Segment{
 		Source:      netip.AddrPortFrom(syn.Source, port),
 		Destination: syn.Target,
-		Seq:         seqMark<<16 | rand.Uint32N(0xffff),
+		Seq:         health.ProbeMark<<16 | rand.Uint32N(0xffff),
 		Flags:       tcpip.SYN,
 		Window:      probeWindow,
 	}
@@ -224,7 +221,7 @@ func (d *DataPath) closeIdleSockets() {
 // it, so that the next probe fails to be sent and does not count as missed.
 func (d *DataPath) read(conn *packet.Conn) {
 	defer func() { _ = conn.Close() }()
-	buf := make([]byte, maxReply)
+	buf := make([]byte, maxHeaders)
 	for {
 		n, from, err := conn.ReadFrom(buf)
 		if errors.Is(err, unix.ENETDOWN) {
@@ -278,11 +275,11 @@ func listen(id socketID) (*packet.Conn, error) {
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: tcpip.ProtocolTCP, SkipTrue: 6},
 		loadHeaderSize,
 		bpf.LoadIndirect{Off: tcpip.AckOffset, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: seqMark, SkipTrue: 3},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: health.ProbeMark, SkipTrue: 3},
 		// Any connection passes through these numbers now and then, so the flags count too.
 		bpf.LoadIndirect{Off: tcpip.FlagsOffset, Size: 1},
 		bpf.JumpIf{Cond: bpf.JumpBitsNotSet, Val: uint32(tcpip.SYN | tcpip.RST), SkipTrue: 1},
-		bpf.RetConstant{Val: maxReply},
+		bpf.RetConstant{Val: maxHeaders},
 		bpf.RetConstant{Val: 0},
 	})
 	if err != nil {

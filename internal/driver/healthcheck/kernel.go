@@ -6,16 +6,15 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/netip"
 	"syscall"
 	"time"
 )
 
 // KernelAnswers reports whether a host accepts or refuses a TCP connection within a time. Its kernel does either
 // without the help of a process.
-func KernelAnswers(ctx context.Context, addr netip.AddrPort, timeout time.Duration) bool {
+func KernelAnswers(ctx context.Context, address string, timeout time.Duration) bool {
 	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -36,7 +36,7 @@ type NodePorts struct {
 	mu     sync.Mutex // guards the rest
 	hosts  []netip.Addr
 	ports  []uint16
-	health map[uint16]bgp.Health // the last result for each port
+	health map[uint16]readiness.PortState // the last result for each port
 }
 
 // NewNodePorts returns a NodePorts that does nothing until Run.
@@ -51,7 +51,7 @@ func NewNodePorts() *NodePorts {
 		},
 		portsChanged: latest.NewSignal(),
 		changed:      latest.NewSignal(),
-		health:       map[uint16]bgp.Health{},
+		health:       map[uint16]readiness.PortState{},
 	}
 }
 
@@ -70,8 +70,8 @@ func (n *NodePorts) Set(hosts []netip.Addr, ports []uint16) {
 	n.portsChanged.Notify()
 }
 
-// Health returns the last result for a port, or bgp.HealthUnknown if there is none.
-func (n *NodePorts) Health(port uint16) bgp.Health {
+// Health returns the last result for a port, or readiness.NoAnswer if there is none.
+func (n *NodePorts) Health(port uint16) readiness.PortState {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.health[port]
@@ -104,11 +104,11 @@ func (n *NodePorts) checkPending(ctx context.Context) (pending bool) {
 	n.mu.Unlock()
 	for _, port := range ports {
 		before := n.Health(port)
-		if before == bgp.HealthServing {
+		if before == readiness.Serving {
 			continue
 		}
 		health := n.check(ctx, hosts, port)
-		if health != bgp.HealthServing {
+		if health != readiness.Serving {
 			pending = true
 		}
 		if health != before {
@@ -119,7 +119,7 @@ func (n *NodePorts) checkPending(ctx context.Context) (pending bool) {
 }
 
 // record stores a new result, unless Set has removed the port meanwhile.
-func (n *NodePorts) record(port uint16, health bgp.Health) {
+func (n *NodePorts) record(port uint16, health readiness.PortState) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if slices.Contains(n.ports, port) {
@@ -130,7 +130,7 @@ func (n *NodePorts) record(port uint16, health bgp.Health) {
 
 // check tries a port at each IP of the node, and returns the first answer. kube-proxy may listen on some of the IPs
 // only (--nodeport-addresses).
-func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) bgp.Health {
+func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) readiness.PortState {
 	for _, host := range hosts {
 		url := "http://" + net.JoinHostPort(host.String(), strconv.Itoa(int(port))) + "/healthz"
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -143,9 +143,9 @@ func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) 
 		}
 		_ = resp.Body.Close() // only the status matters
 		if resp.StatusCode == http.StatusOK {
-			return bgp.HealthServing
+			return readiness.Serving
 		}
-		return bgp.HealthNotServing
+		return readiness.NotServing
 	}
-	return bgp.HealthUnknown
+	return readiness.NoAnswer
 }

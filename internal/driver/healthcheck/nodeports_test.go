@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
 // proxy answers at a port of the loopback as kube-proxy does.
@@ -62,7 +62,7 @@ func running(t *testing.T) *NodePorts {
 }
 
 // await waits, by Changed alone, until a port is as wanted.
-func await(t *testing.T, d *NodePorts, port uint16, want bgp.Health) {
+func await(t *testing.T, d *NodePorts, port uint16, want readiness.PortState) {
 	t.Helper()
 	deadline := time.After(10 * time.Second)
 	for d.Health(port) != want {
@@ -83,22 +83,22 @@ func TestNodePorts(t *testing.T) {
 	p := newProxy(t, http.StatusServiceUnavailable)
 	other := newProxy(t, http.StatusOK)
 	d.Set(hosts, []uint16{p.port, other.port})
-	await(t, d, other.port, bgp.HealthServing)
-	await(t, d, p.port, bgp.HealthNotServing)
+	await(t, d, other.port, readiness.Serving)
+	await(t, d, p.port, readiness.NotServing)
 	p.status.Store(http.StatusOK)
-	await(t, d, p.port, bgp.HealthServing)
+	await(t, d, p.port, readiness.Serving)
 	if n := other.asked.Load(); n != 1 {
 		t.Errorf("what serves was asked %d times, want once", n)
 	}
 
 	// Wanted again it is asked again: its endpoints may be others.
 	d.Set(hosts, []uint16{other.port})
-	if got := d.Health(p.port); got != bgp.HealthUnknown {
+	if got := d.Health(p.port); got != readiness.NoAnswer {
 		t.Errorf("a port that nobody wants: health %d, want unknown", got)
 	}
 	asked := p.asked.Load()
 	d.Set(hosts, []uint16{other.port, p.port})
-	await(t, d, p.port, bgp.HealthServing)
+	await(t, d, p.port, readiness.Serving)
 	if n := p.asked.Load(); n != asked+1 {
 		t.Errorf("asked %d times more, want once", n-asked)
 	}
@@ -116,7 +116,7 @@ func TestClosedPort(t *testing.T) {
 	}
 	port := netip.MustParseAddrPort(l.Addr().String()).Port()
 	l.Close()
-	if got := withLongTimeout().check(t.Context(), hosts, port); got != bgp.HealthUnknown {
+	if got := withLongTimeout().check(t.Context(), hosts, port); got != readiness.NoAnswer {
 		t.Errorf("nobody listens: health %d, want unknown", got)
 	}
 }
@@ -125,7 +125,7 @@ func TestClosedPort(t *testing.T) {
 func TestRedirect(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, http.StatusFound)
-	if got := withLongTimeout().check(t.Context(), hosts, p.port); got != bgp.HealthNotServing {
+	if got := withLongTimeout().check(t.Context(), hosts, p.port); got != readiness.NotServing {
 		t.Errorf("redirect: health %d, want not serving", got)
 	}
 }

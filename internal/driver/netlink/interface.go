@@ -32,6 +32,8 @@ type Interface struct {
 	// NoARP means that the interface takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the
 	// flag IFF_NOARP.
 	NoARP bool
+	// Bridge is the index of the bridge that the interface is a port of, or 0.
+	Bridge int
 	// Veth means that the interface is one end of a veth pair, as those of Pods are.
 	Veth bool
 	// Bond is the bond that carries the interface's packets: the interface itself, or one below it. It is zero if there
@@ -46,6 +48,7 @@ func equalInterfaces(a, b Interface) bool {
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
 	sameIPConfig := sameAddrs && a.Gateway == b.Gateway && a.DefaultRoute == b.DefaultRoute
-	sameLink := sameFlags && a.Bond == b.Bond && slices.Equal(a.MemberMACs, b.MemberMACs)
+	sameMaster := a.Bridge == b.Bridge && a.Bond == b.Bond
+	sameLink := sameFlags && sameMaster && slices.Equal(a.MemberMACs, b.MemberMACs)
 	return sameDevice && sameLink && sameIPConfig
 }

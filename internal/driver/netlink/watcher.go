@@ -162,6 +162,10 @@ func (w *Watcher) refresh() error {
 func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 	prefixes, deprecated := prefixesByIndex(addrs)
 	bonds := bondsByIndex(links)
+	bridges := map[int]bool{}
+	for _, link := range links {
+		bridges[link.Attrs().Index] = link.Type() == "bridge"
+	}
 	interfaces := make([]Interface, 0, len(links))
 	for _, link := range links {
 		attrs := link.Attrs()
@@ -175,6 +179,9 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 			Veth:       link.Type() == "veth",
 			Bond:       bonds[attrs.Index],
 			MemberMACs: memberMACs(bonds[attrs.Index], links),
+		}
+		if bridges[attrs.MasterIndex] {
+			iface.Bridge = attrs.MasterIndex
 		}
 		if len(attrs.HardwareAddr) == len(iface.MAC) {
 			iface.MAC = l2.MAC(attrs.HardwareAddr)

@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -126,25 +127,26 @@ func egressReports(list []v1beta1.EgressStatus) map[model.ServiceKey]string {
 	return out
 }
 
-// healthReport converts the health of a node, which may be nil. It skips probes whose target it cannot parse.
+// healthReport converts the health of a node, which may be nil. It skips failures whose target it cannot parse.
 func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	if h == nil {
 		return announce.Health{}
 	}
 	out := announce.Health{
-		Report:        health.Report{KubeProxy: health.KubeProxyState(h.KubeProxy), KubeProxyFailed: h.KubeProxyFailed},
+		KubeProxy:     readiness.KubeProxyState(h.KubeProxy),
 		ForwardingOff: h.ForwardingOff,
 		ConntrackFull: h.ConntrackFull,
 	}
-	for _, p := range h.FailedProbes {
+	for _, p := range h.FailedVIPs {
 		addr, err := netip.ParseAddrPort(p.Target)
 		if err != nil {
 			continue
 		}
 		out.Failures = append(out.Failures, health.Failure{
-			Target:        health.Target{Addr: addr, Service: parseServiceKey(p.Service), Owned: p.Owned},
+			Target:        addr,
+			Service:       parseServiceKey(p.Service),
+			Announced:     p.Announced,
 			PassesThrough: model.NodeName(p.PassesThrough),
-			Verified:      p.Verified,
 		})
 	}
 	return out

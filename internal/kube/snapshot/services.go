@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -61,7 +62,7 @@ func service(obj *corev1.Service, record Record) model.Service {
 		RestoredIPs:   RestoredIPs(obj),
 	}
 	s.NoHealthChecks = obj.Annotations[api.AnnotationHealthChecks] == "false"
-	s.SourceDependent = dependsOnSource(obj)
+	s.SourceRanges = sourceRanges(obj)
 	if !s.Headless {
 		s.Families = families(obj)
 	}
@@ -81,9 +82,14 @@ func service(obj *corev1.Service, record Record) model.Service {
 	return s
 }
 
-// dependsOnSource reports whether kube-proxy treats the connections to a Service differently by their source IP.
-func dependsOnSource(obj *corev1.Service) bool {
-	return len(obj.Spec.LoadBalancerSourceRanges) > 0 || obj.Spec.SessionAffinity == corev1.ServiceAffinityClientIP
+// sourceRanges parses spec.loadBalancerSourceRanges. The API server has validated them, but allows spaces around each.
+func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
+	for _, text := range obj.Spec.LoadBalancerSourceRanges {
+		if prefix, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
+			ranges = append(ranges, prefix)
+		}
+	}
+	return ranges
 }
 
 // setEndpoints fills in where the endpoints of a Service are, and which of its IPs and ports they cannot serve.

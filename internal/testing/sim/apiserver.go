@@ -30,6 +30,7 @@ func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 		Assigned: []netip.Addr{vip},
 		Ports:    []model.Port{{Protocol: "TCP", Number: 80}},
 	}
+	c.Services[vip] = []*model.Service{service}
 	candidates := c.allCandidates
 	if seg == Second && c.cfg.NoIPOnSecond {
 		candidates = slices.Clone(candidates)
@@ -39,7 +40,6 @@ func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 	}
 	return announce.Group{
 		Services:   []model.ServiceKey{service.Key},
-		Probed:     service,
 		Key:        vip,
 		Addresses:  []netip.Addr{vip},
 		Tentative:  []netip.Addr{vip},
@@ -106,9 +106,10 @@ func (c *Cluster) deliverPlan(n *node) {
 		return
 	}
 	plan := election.Plan{
-		Groups:   c.groups,
-		Nodes:    c.sortedNames,
-		Speakers: make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
+		Groups:    c.groups,
+		Nodes:     c.sortedNames,
+		Directory: c.Services,
+		Speakers:  make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
 	}
 	for _, peer := range c.nodes {
 		if peer != n && peer.hasPod {

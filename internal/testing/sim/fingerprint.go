@@ -108,8 +108,8 @@ func (f *fingerprint) status(s election.Status) {
 	f.nodes(s.Unreachable...)
 	f.nodes(s.ProxyingFor...)
 	f.nodes(s.Hung...)
-	for _, failure := range s.Health.Failures {
-		f.ips(failure.Addr.Addr())
+	for _, failure := range s.Failures {
+		f.ips(failure.Target.Addr())
 		f.nodes(failure.PassesThrough)
 	}
 	for _, name := range s.DownInterfaces {

@@ -10,6 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
 // checkLatency is how long a health check that passes takes, and a message about one.
@@ -28,7 +29,7 @@ func (c *Cluster) SetKubeProxyHung(name model.NodeName, hung bool) {
 	c.trace("kube-proxy of %s hangs: %v", name, hung)
 	n := c.byName[name]
 	n.kubeProxyHung = hung
-	c.step(n, func(m *election.Machine) { m.SetKubeProxy(n.kubeProxy()) })
+	c.step(n, func(m *election.Machine) { m.SetReadiness(n.readiness()) })
 }
 
 // SetRulesFlushed sets whether a node has lost kube-proxy's rules. It then routes packets for a VIP on to its owner.
@@ -44,11 +45,13 @@ func (c *Cluster) SetRejecting(name model.NodeName, rejecting bool) {
 	c.SetFirewalled(name, rejecting)
 }
 
-func (n *node) kubeProxy() health.KubeProxyState {
+// readiness returns the state of the node's readiness gate, which holds back no VIP.
+func (n *node) readiness() readiness.State {
+	state := readiness.State{Node: readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}}
 	if n.kubeProxyHung {
-		return health.KubeProxyHung
+		state.Node.KubeProxy = readiness.KubeProxyHung
 	}
-	return health.KubeProxyHealthy
+	return state
 }
 
 // sendHealthChecks carries out the health checks of a step.
@@ -56,6 +59,9 @@ func (c *Cluster) sendHealthChecks(n *node, ready *election.Ready) {
 	for _, name := range ready.UserSpaceChecks {
 		result, took := c.checkUserSpace(n, c.byName[name])
 		c.inputAfter(took, n, func(m *election.Machine) { m.ReceiveUserSpaceResult(name, result) })
+	}
+	if ready.Watch != nil {
+		n.speaker.watch = *ready.Watch
 	}
 	for _, syn := range ready.SYNs {
 		outcome := health.Outcome{Result: c.probeDataPath(n, &syn), Requester: syn.Requester}
@@ -124,6 +130,7 @@ func (c *Cluster) probeDataPath(from *node, syn *health.SYN) health.Result {
 	if !c.Forwards(through.name, vip) {
 		return failed
 	}
+	through.answer(syn.Target, health.ProbeMark<<16)
 	return health.Result{ID: syn.ID, Passed: true, From: interfaceOn(seg, through.host).MAC}
 }
 

@@ -21,15 +21,16 @@ const (
 	hungFailoverTime = 4 * time.Second
 	// diagnosisTime is the longest time until the VIPs of a world have left a node that forwards nothing.
 	diagnosisTime = 10 * time.Second
-	// verificationTime is enough for probes to pass on all paths of a world.
+	// verificationTime is enough for the checks of user space to pass on all nodes of a world.
 	verificationTime = 15 * time.Second
 )
 
-// runHealthScenario is runScenario for a cluster in which the health checks have passed. These scenarios take
+// runHealthScenario is runScenario for a cluster with clients, in which the health checks have passed. These take
 // minutes of simulated time, so they run only once in each IP family.
 func runHealthScenario(t *testing.T, cfg sim.Config, sizes []int, play scenario) {
 	t.Helper()
 	runWithSeeds(t, cfg, sizes, 2, func(w *world, owner model.NodeName) nodeList {
+		w.StartClients()
 		w.Run(verificationTime)
 		return play(w, owner)
 	})
@@ -37,8 +38,8 @@ func runHealthScenario(t *testing.T, cfg sim.Config, sizes []int, play scenario)
 
 // wantReported checks whether a node reports a failed health check.
 func (w *world) wantReported(node model.NodeName, want bool) {
-	report := w.Status(node).Health
-	if reported := !report.Equal(&health.Report{}); reported != want {
+	report := w.Status(node).Failures
+	if reported := len(report) > 0; reported != want {
 		w.fail("at %v, %s reports %+v", w.Now(), node, report)
 	}
 }
@@ -139,9 +140,8 @@ func TestFlushedRules(t *testing.T) {
 		w.wantMovesOnlyFrom(owner)
 
 		w.SetRulesFlushed(owner, false)
-		w.Run(30 * time.Second)
+		w.Run(5 * time.Second)
 		w.wantReported(owner, false)
-		w.Run(15 * time.Second)
 		w.wantOwner(w.vip, owner)
 		return anyMoves
 	})
@@ -168,7 +168,7 @@ func TestRulesFlushedOneByOne(t *testing.T) {
 	})
 }
 
-// A backup that is broken is known before the owner fails.
+// A VIP that fails over to a broken node moves on.
 func TestBrokenBackup(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, []int{3, 4}, func(w *world, owner model.NodeName) nodeList {
@@ -176,9 +176,8 @@ func TestBrokenBackup(t *testing.T) {
 		for _, node := range w.allExcept(owner, working) {
 			w.SetRulesFlushed(node, true)
 		}
-		w.Run(2 * diagnosisTime)
 		w.PowerOff(owner)
-		w.wantServedWithin(failoverTime, w.vip)
+		w.Run(diagnosisTime)
 		w.wantOwner(w.vip, working)
 		return anyMoves
 	})
@@ -199,52 +198,62 @@ func TestOneVIPFails(t *testing.T) {
 	})
 }
 
-// Hundreds of VIPs leave a broken node about as fast as one, also those that cannot be probed. The probes are limited.
+// While clients succeed, nothing is sent. A hundred VIPs leave a broken node in time, within the budget.
 func TestManyVIPsOnBrokenNode(t *testing.T) {
 	t.Parallel()
-	runScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
-		var added []announce.Group
-		for i := range uint16(300) {
-			g := w.NewGroup(sim.LAN, 1000+i)
-			if i%2 == 0 {
-				g.Probed = nil
-			}
-			added = append(added, g)
-		}
-		w.addGroups(added...)
-		w.Run(verificationTime)
+	runHealthScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
 		syns := 0
 		w.OnSYN = func(model.NodeName) { syns++ }
+		var added []announce.Group
+		for i := range uint16(300) {
+			added = append(added, w.NewGroup(sim.LAN, 1000+i))
+		}
+		w.addGroups(added...)
 		w.Run(10 * time.Second)
-		if limit := 2 * 10 * len(w.Nodes()); syns == 0 || syns > limit+len(w.Nodes()) {
-			w.fail("%d probes in 10 s, want at most %d", syns, limit)
+		if syns > 0 {
+			w.fail("%d probes at rest", syns)
 		}
 		w.SetRulesFlushed(owner, true)
 		w.Run(diagnosisTime)
-		for _, g := range added {
-			w.wantMovedFrom(g.Key, owner)
+		w.wantNoVIPsOn(owner)
+		if limit := 2 * health.MaxRate * 10; syns > limit {
+			w.fail("%d probes in 10 s, want at most %d", syns, limit)
 		}
 		return nodeList{owner}
 	})
 }
 
-// A tenant that makes its own Services fail on a node moves no VIP of another namespace.
+// A node forwards nothing, but nobody uses its VIPs.
+func TestNoClients(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
+		w.OnSYN = func(from model.NodeName) { w.fail("%s sends a probe", from) }
+		w.SetRulesFlushed(owner, true)
+		w.Run(time.Minute)
+		w.wantReported(owner, false)
+		return nil
+	})
+}
+
+// A tenant that makes its own Service fail on a node moves no other VIP, and none that it shares.
 func TestTenantMovesOnlyItsOwn(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
-		for _, g := range w.Groups() {
-			w.editGroup(g.Key, func(g *announce.Group) {
-				if g.Key == w.vip {
-					g.Probed = nil
-					g.Services = []model.ServiceKey{{Namespace: "victim", Name: "dns"}}
-				}
-			})
+		// The tenant's Service has a VIP of its own, and shares w.vip with the victim.
+		own := w.NewGroup(sim.LAN, 140)
+		w.Services[w.vip] = append(w.Services[w.vip], w.Services[own.Key]...)
+		w.editGroup(w.vip, func(g *announce.Group) {
+			g.Addresses = append(slices.Clone(g.Addresses), own.Key)
+			g.Tentative = own.Tentative
+			g.Services = slices.Concat(g.Services, own.Services)
+			g.IDs = slices.Concat(g.IDs, own.IDs)
+		})
+		w.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
+			return through == owner && vip == own.Key
 		}
-		w.DropConnection = func(through model.NodeName, _ netip.Addr) bool { return through == owner }
 		w.Run(time.Minute)
 		w.wantReported(owner, true)
-		w.wantOwner(w.vip, owner)
-		return nodeList{owner}
+		return nil
 	})
 }
 
@@ -253,8 +262,8 @@ func TestBrokenPods(t *testing.T) {
 	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.DropConnection = func(_ model.NodeName, vip netip.Addr) bool { return vip == w.vip }
 		w.Run(diagnosisTime)
-		failures := w.Status(owner).Health.Failures
-		if len(failures) != 1 || failures[0].Local() || failures[0].Group != w.vip {
+		failures := w.Status(owner).Failures
+		if len(failures) != 1 || failures[0].Local() || failures[0].Target.Addr() != w.vip {
 			w.fail("the owner reports %+v", failures)
 		}
 		for _, node := range w.allExcept(owner) {
@@ -283,64 +292,29 @@ func TestFlakyPods(t *testing.T) {
 	})
 }
 
-// A NetworkPolicy denies all but the Pod's own node, which Kubernetes always admits.
-func TestNetworkPolicy(t *testing.T) {
+// Whichever node has the VIP is overloaded. The VIP moves once, and back if its first node is preferred.
+func TestFaultFollowsVIP(t *testing.T) {
 	t.Parallel()
-	runHealthScenario(t, sim.Config{}, []int{3, 7}, func(w *world, owner model.NodeName) nodeList {
-		podNode := w.other(owner)
-		w.editGroup(w.vip, func(g *announce.Group) {
-			g.Probed = new(*g.Probed)
-			g.Probed.Endpoints = []model.NodeEndpoints{{Node: podNode, Count: 1}}
+	for preferred, want := range map[bool]int{false: 1, true: 2} {
+		runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+			if preferred {
+				w.prefer(w.vip, owner)
+			}
+			w.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
+				return vip == w.vip && through == w.Owner(vip)
+			}
+			w.Run(5 * time.Minute)
+			if moves := w.movesOf(w.vip); moves != want {
+				w.fail("the VIP has moved %d times, want %d: %v", moves, want, w.Moves)
+			}
+			w.DropConnection = nil
+			w.Run(5 * time.Second)
+			return anyMoves
 		})
-		w.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
-			return vip == w.vip && through != podNode
-		}
-		w.Run(2 * time.Minute)
-		w.wantReported(owner, true)
-		return nil
-	})
-}
-
-// A probe that has never passed on a path moves nothing: a firewall may drop just the probes.
-func TestProbesNeverPassed(t *testing.T) {
-	t.Parallel()
-	for _, everywhere := range []bool{true, false} {
-		w := newWorld(sim.Config{Nodes: 3}, t.Fatalf)
-		w.DropConnection = func(through model.NodeName, _ netip.Addr) bool { return everywhere || through == "n1" }
-		w.start()
-		w.requestMove(w.vip, "n1")
-		w.Run(time.Second)
-		w.Moves = nil
-		w.Run(2 * time.Minute)
-		w.wantOwner(w.vip, "n1")
-		w.wantNoMoves()
-		w.wantReported("n1", !everywhere)
 	}
 }
 
-// Whichever node has the VIP is overloaded. The VIP moves ever more rarely.
-func TestFaultFollowsVIP(t *testing.T) {
-	t.Parallel()
-	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
-		w.prefer(w.vip, owner)
-		w.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
-			return vip == w.vip && through == w.Owner(vip)
-		}
-		w.Run(time.Minute)
-		if moves := w.movesOf(w.vip); moves > 2 { // away, and back to the preferred node
-			w.fail("the VIP has moved %d times in a minute: %v", moves, w.Moves)
-		}
-		w.Run(9 * time.Minute)
-		if moves := w.movesOf(w.vip); moves > 6 {
-			w.fail("the VIP has moved %d times in ten minutes: %v", moves, w.Moves)
-		}
-		w.DropConnection = nil
-		w.Run(time.Minute)
-		return anyMoves
-	})
-}
-
-// Under overload, a probe passes now and then. That does not show that the VIP works on its new owner.
+// Under overload, a connection succeeds now and then. That does not show that the VIP works on its new owner.
 func TestPartialLossFollowsVIP(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, []int{2}, func(w *world, _ model.NodeName) nodeList {
@@ -359,19 +333,13 @@ func TestPartialLossFollowsVIP(t *testing.T) {
 	})
 }
 
+// The rules of a hung kube-proxy go on working, so nothing moves.
 func TestHungKubeProxy(t *testing.T) {
 	t.Parallel()
-	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.SetKubeProxyHung(owner, true)
-		w.Run(9 * time.Second)
-		w.wantNoMoves()
-		w.wantServedFor(2*time.Second, w.vip)
-		w.wantNoVIPsOn(owner)
-		w.wantReported(owner, true)
-		w.SetKubeProxyHung(owner, false)
-		w.Run(time.Second)
-		w.wantReported(owner, false)
-		return nodeList{owner}
+		w.wantServedFor(time.Minute, w.vip)
+		return nil
 	})
 }
 
@@ -410,6 +378,7 @@ func TestHealthChecksOff(t *testing.T) {
 		t.Parallel()
 		runHealthScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
 			w.editGroup(w.vip, func(g *announce.Group) { g.NoHealthChecks = true })
+			w.Services[w.vip][0].NoHealthChecks = true
 			breakAll(w, owner)
 			if state := w.State(w.other(owner), w.vip); state == election.Owner {
 				w.fail("a backup is in the state %v", state)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
@@ -225,8 +226,11 @@ func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 
 // begin begins a fault on a node, and schedules its end.
 func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
-	tolerated := duration < f.tolerated && !h.lossy
-	if tolerated {
+	tolerated := f.tolerated
+	if h.lossy {
+		tolerated -= liveness.HeartbeatInterval // the last heartbeat before the fault may be lost
+	}
+	if duration < tolerated {
 		f.effects &^= losesLAN | losesSecond | losesVIP
 	}
 	end := h.Now() + duration
@@ -300,7 +304,7 @@ func shortFaults() []fault {
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
 		{effects: losesMessages, set: (*history).PauseSpeaker},
 		{effects: losesMessages, set: (*history).SetFirewalled},
-		hungKubeProxy(),
+		{set: (*history).SetKubeProxyHung},
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
 		{effects: stopsLAN, set: func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) }},
 	}
@@ -355,9 +359,22 @@ func (h *history) disabling(vip netip.Addr) effects {
 // last fault has ended.
 func (h *history) duringFaults(move sim.Move) bool { return move.At <= h.lastFaultEnd+aftermath }
 
-// couldNotCarry reports whether a node was unable to carry a VIP at some time before it moved.
+// couldNotCarry reports whether a node was unable to carry a VIP when it moved, or just before.
 func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
-	return h.duringFaults(move) && slices.ContainsFunc(h.incidents, func(i incident) bool {
-		return i.node == node && i.effects.has(h.disabling(move.VIP)) && i.begin <= move.At
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+aftermath
+		return i.node == node && i.effects.has(h.disabling(move.VIP)) && inTime
 	})
+}
+
+// noticedBy returns when the consequences of a fault can reach the client: at its end, or else at the end of the faults
+// that have kept messages from passing since then.
+func (h *history) noticedBy(fault incident) time.Duration {
+	end := fault.end
+	for _, i := range h.incidents { // in the order of their beginnings
+		if i.effects.has(stopsLAN|losesMessages) && i.begin <= end {
+			end = max(end, i.end)
+		}
+	}
+	return end
 }

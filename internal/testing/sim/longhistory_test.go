@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
@@ -19,10 +18,8 @@ import (
 const (
 	// toleratedHang is the longest time for which the user space of a node may hang without a move.
 	toleratedHang = 3 * time.Second
-	// toleratedDrops is the same for a data path that drops all connections: a diagnosis takes longer.
+	// toleratedDrops is the same for a data path that drops all connections: a comparison takes longer.
 	toleratedDrops = 2500 * ms
-	// toleratedKubeProxyHang is the same for kube-proxy.
-	toleratedKubeProxyHang = 10 * time.Second
 	// recoveryTime is the longest time after a fault has begun or ended until new clients are served, whatever other
 	// faults go on. In a large cluster, memberlist may take longer.
 	recoveryTime = 6 * time.Second
@@ -50,6 +47,7 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 		return h.brokenRoutes[route{through: through, vip: vip}] || h.brokenRoutes[route{vip: vip}]
 	}
 	h.start()
+	h.StartClients()
 	h.Run(pick(h.rng, 0, verificationTime))
 	limits := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, 25 * time.Second}
 	for range 1 + h.rng.IntN(3) {
@@ -97,18 +95,9 @@ func longFaults() []fault {
 			set:        (*history).SetRulesFlushed,
 		},
 		{effects: losesVIP, tolerated: toleratedDrops, leftWithin: diagnosisTime, set: (*history).setVIPBroken},
-		hungKubeProxy(),
+		{set: (*history).SetKubeProxyHung},
 		{effects: losesMessages, set: (*history).SetRejecting},
 		{set: func(h *history, _ model.NodeName, active bool) { h.setVIPBroken("", active) }},
-	}
-}
-
-func hungKubeProxy() fault {
-	return fault{
-		effects:    losesLAN | losesSecond,
-		tolerated:  toleratedKubeProxyHang,
-		leftWithin: toleratedKubeProxyHang + time.Second,
-		set:        (*history).SetKubeProxyHung,
 	}
 }
 
@@ -253,11 +242,11 @@ func (h *history) checkIdleClients() {
 func (h *history) wantReportsToEnd() {
 	for _, node := range h.Nodes() {
 		for status := h.Status(node); ; status = h.Status(node) {
-			if status.Health.Equal(&health.Report{}) && len(status.Hung) == 0 {
+			if len(status.Failures) == 0 && len(status.Hung) == 0 {
 				break
 			}
 			if h.Now() > h.lastFaultEnd+reportLifetime {
-				h.fail("at %v, %s still reports %+v, and %v as hung", h.Now(), node, status.Health, status.Hung)
+				h.fail("at %v, %s still reports %+v, and %v as hung", h.Now(), node, status.Failures, status.Hung)
 				return
 			}
 			h.Run(time.Second)

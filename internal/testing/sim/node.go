@@ -62,7 +62,7 @@ func (c *Cluster) Start(names ...model.NodeName) {
 		n.speaker = c.newSpeaker(n)
 		c.step(n, func(m *election.Machine) {
 			m.SetInterfaces(c.interfaces(n))
-			m.SetKubeProxy(n.kubeProxy())
+			m.SetReadiness(n.readiness())
 		})
 	}
 	c.distributePlans()

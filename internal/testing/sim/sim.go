@@ -102,6 +102,8 @@ type Cluster struct {
 	// DropConnection reports whether a connection to a VIP that enters through a node gets no answer, as when a Pod is
 	// broken. Optional.
 	DropConnection func(through model.NodeName, vip netip.Addr) bool
+	// Services has the Services of each VIP that NewGroup has made. Speakers see a change immediately.
+	Services Directory
 	// OnSYN is called for each data path probe that a node sends. Optional.
 	OnSYN func(from model.NodeName)
 	// FilterNeighbourPacket is called for each ARP or NDP packet that a node or its kernel sends, and reports whether
@@ -134,6 +136,7 @@ type Cluster struct {
 // New returns a cluster without running speakers and without Services.
 func New(cfg Config) *Cluster {
 	c := &Cluster{
+		Services:     Directory{},
 		cfg:          cfg,
 		rng:          random(cfg.Seed),
 		byName:       map[model.NodeName]*node{},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -28,6 +29,9 @@ type speaker struct {
 	timer   time.Duration // when the event of armTimer is due; 0 if there is none
 	queued  []input       // what has arrived while the speaker was paused
 	members []member      // in the order of Cluster.nodes
+
+	watch   health.Watch   // see election.Ready.Watch
+	traffic health.Traffic // what the next step gets
 
 	rulesAppliedAt time.Duration // when the kernel will have applied the latest nftables rules
 }
@@ -111,6 +115,8 @@ func (c *Cluster) step(n *node, in input) {
 func (s *speaker) stepElection(now time.Time, in input) election.Ready {
 	s.election.Tick(now)
 	in(s.election)
+	s.election.ReceiveTraffic(&s.traffic)
+	s.traffic = health.Traffic{}
 	if s.election.NeedsResponderState() {
 		s.election.SetResponderState(s.responder.State())
 	}

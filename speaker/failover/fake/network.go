@@ -117,12 +117,3 @@ func (*Member) SetPeers(map[model.NodeName]netip.AddrPort) {}
 
 // Events implements failover.Gossip.
 func (m *Member) Events() <-chan gossip.Event { return m.events }
-
-// Proxy is a failover.Proxy. A test sends the state of kube-proxy to it.
-type Proxy chan health.KubeProxyState
-
-// Check implements failover.Proxy.
-func (Proxy) Check() {}
-
-// State implements failover.Proxy.
-func (p Proxy) State() <-chan health.KubeProxyState { return p }

@@ -145,8 +145,8 @@ spec:
                 x-kubernetes-list-type: atomic
               withdrawn:
                 description: |-
-                  withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Its
-                  kube-proxy has failed, and healthy nodes announce these routes.
+                  withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Their
+                  clients fail on this node, and healthy nodes advertise these routes.
                 items:
                   type: string
                 maxItems: 1000

@@ -37,8 +37,8 @@ spec:
       name: KubeProxy
       priority: 1
       type: string
-    - jsonPath: .status.health.failedProbeCount
-      name: FailedProbes
+    - jsonPath: .status.health.failedVIPCount
+      name: FailedVIPs
       priority: 1
       type: integer
     name: v1beta1
@@ -260,43 +260,39 @@ spec:
                   conntrackFull:
                     description: |-
                       conntrackFull means that the node's conntrack table has reached net.netfilter.nf_conntrack_max,
-                      so the kernel drops new connections. It is only reported together with failedProbes.
+                      so the kernel drops new connections. It is only reported together with failedVIPs.
                     type: boolean
-                  failedProbeCount:
-                    description: failedProbeCount is the number of such ports, including
+                  failedVIPCount:
+                    description: failedVIPCount is the number of such VIPs, including
                       those that do not fit in the list.
                     format: int32
                     type: integer
-                  failedProbes:
+                  failedVIPs:
                     description: |-
-                      failedProbes lists the ports of VIPs that TCP probes do not reach through this node. Verified
-                      failures of the VIPs that the node owns come first.
+                      failedVIPs lists the VIPs whose clients fail on this node. Those that it still announces come
+                      first.
                     items:
-                      description: FailedProbe is a port of a VIP that TCP probes
-                        do not reach through one node.
+                      description: FailedVIP is a VIP whose clients get no answer
+                        through one node.
                       properties:
-                        owned:
-                          description: owned means that this node owns the VIP. Otherwise
-                            it has given the VIP up, or is its backup.
+                        announced:
+                          description: |-
+                            announced means that this node still announces the VIP. Otherwise it has handed the VIP over,
+                            or has withdrawn its route.
                           type: boolean
                         passesThrough:
                           description: |-
-                            passesThrough is another node, through which the same probes pass. So the fault is on this
-                            node. If it is absent, they pass through no node that was tried.
+                            passesThrough is another node, through which probes pass while they fail through this one. So
+                            the fault is on this node. If it is absent, no node is known to do better.
                           type: string
                         service:
                           description: service is the Service that has the port, as
                             namespace/name.
                           type: string
                         target:
-                          description: target is the VIP and the port, such as 192.0.2.1:80
-                            or [2001:db8::1]:80.
+                          description: target is the VIP and a port on which clients
+                            fail, such as 192.0.2.1:80 or [2001:db8::1]:80.
                           type: string
-                        verified:
-                          description: |-
-                            verified means that probes have passed through this interface of the node before. Otherwise
-                            a firewall may drop just the probes, and the failure moves no VIP.
-                          type: boolean
                       required:
                       - service
                       - target
@@ -317,11 +313,6 @@ spec:
                       kubeProxy is Hung if the node's kube-proxy does not respond or says that it is unhealthy, and
                       Down if it has ended. It is set after ten seconds.
                     type: string
-                  kubeProxyFailed:
-                    description: |-
-                      kubeProxyFailed means that this has lasted so long that the node gives its VIPs to healthy
-                      nodes.
-                    type: boolean
                 type: object
               hung:
                 description: |-

@@ -126,8 +126,8 @@ spec:
             {{- if $s.l2AnswerPing }}
             - --l2-answer-ping
             {{- end }}
-            {{- with $s.bgpAnnounceDelay }}
-            - --bgp-announce-delay={{ . }}
+            {{- with $s.announceDelay }}
+            - --announce-delay={{ . }}
             {{- end }}
             {{- with $s.bgpDrainWait }}
             - --bgp-drain-wait={{ . }}

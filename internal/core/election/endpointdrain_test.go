@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+var vip = netip.MustParseAddr("192.0.2.1")
+
+func nodes(names string) (out []announce.Candidate) {
+	for _, n := range strings.Fields(names) {
+		out = append(out, announce.Candidate{Node: model.NodeName(n), Score: 50})
+	}
+	return out
+}
+
+func local(candidates, draining string) announce.Group {
+	return announce.Group{
+		Key:        vip,
+		Addresses:  []netip.Addr{vip},
+		Local:      true,
+		Candidates: nodes(candidates),
+		Draining:   nodes(draining),
+	}
+}
+
+// format writes the ready candidates, and after a bar those with a negative score.
+func format(cs []announce.Candidate) string {
+	var ready, draining []string
+	for _, c := range cs {
+		if c.Score >= 0 {
+			ready = append(ready, string(c.Node))
+		} else {
+			draining = append(draining, string(c.Node))
+		}
+	}
+	return strings.Join(ready, " ") + "|" + strings.Join(draining, " ")
+}
+
+func TestDrain(t *testing.T) {
+	t.Parallel()
+	m := election.EndpointDrain{Limit: 30 * time.Second}
+	start := time.Unix(1_000_000, 0)
+	m.Apply(start, []announce.Group{local("n1 n2", "")})
+	plan := []announce.Group{local("n2", "n1")}
+	out, next := m.Apply(start.Add(time.Minute), plan)
+	if got := format(out[0].Candidates); got != "n2|n1" || !next.Equal(start.Add(90*time.Second)) {
+		t.Errorf("the Pod begins to drain: %s until %v", got, next.Sub(start))
+	}
+	if diff := cmp.Diff(nodes("n2"), plan[0].Candidates); diff != "" {
+		t.Errorf("the plan was changed (-want +got):\n%s", diff)
+	}
+	out, next = m.Apply(next, plan)
+	if format(out[0].Candidates) != "n2|" || !next.IsZero() {
+		t.Errorf("after the limit: %s until %v", format(out[0].Candidates), next)
+	}
+}

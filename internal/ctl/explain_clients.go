@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+const (
+	// maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
+	maxSpeakersAsked = 32
+	// metricsTimeout limits the wait for the speakers. A firewall may drop the connections of the API server.
+	metricsTimeout = 2 * time.Second
+)
+
+// MetricsReader returns the metrics of one of Herald's Pods, in the text format of Prometheus.
+type MetricsReader func(ctx context.Context, pod string) ([]byte, error)
+
+// clientReport is what one speaker has seen of the clients of a Service since it started.
+type clientReport struct {
+	node                 model.NodeName
+	answered, unanswered int64
+	lastAnswered         time.Time
+	// err says why the speaker could not be asked. The counts are not valid then.
+	err error
+}
+
+// AskSpeakers reads what the nodes that announce a Service have seen of its clients, so that Explain can show it. That
+// is not in the API server, because it changes all the time.
+func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read MetricsReader) {
+	svc, ok := v.service(key)
+	isTCP := func(p model.Port) bool { return p.Protocol == "TCP" }
+	if !ok || svc.NoHealthChecks || !slices.ContainsFunc(svc.Ports, isTCP) {
+		return
+	}
+	announcing := v.announcingNodes(key)
+	speakers := slices.DeleteFunc(slices.Clone(v.cluster.Pods), func(p ComponentPod) bool {
+		return p.Component != api.ComponentSpeaker || p.NoHealthChecks || !announcing[model.NodeName(p.Node)]
+	})
+	speakers = speakers[:min(len(speakers), maxSpeakersAsked)]
+
+	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
+	defer cancel()
+	v.clients = make([]clientReport, len(speakers))
+	var requests sync.WaitGroup
+	for i, pod := range speakers {
+		requests.Go(func() {
+			metrics, err := read(ctx, pod.Pod)
+			v.clients[i] = clientReport{
+				node:         model.NodeName(pod.Node),
+				answered:     sample(metrics, api.MetricAnswered, key),
+				unanswered:   sample(metrics, api.MetricUnanswered, key),
+				lastAnswered: time.Unix(sample(metrics, api.MetricLastAnswered, key), 0),
+				err:          err,
+			}
+		})
+	}
+	requests.Wait()
+}
+
+// announcingNodes returns the nodes that answer for a Service, or advertise it.
+func (v *View) announcingNodes(key model.ServiceKey) map[model.NodeName]bool {
+	nodes := map[model.NodeName]bool{}
+	for _, o := range v.owners(key) {
+		nodes[o.node] = true
+	}
+	for _, p := range v.bgpPaths[key] {
+		nodes[p.Node] = nodes[p.Node] || p.Announces()
+	}
+	return nodes
+}
+
+// sample returns the value of a metric for a Service, or 0 if there is none.
+func sample(metrics []byte, name string, key model.ServiceKey) int64 {
+	_, rest, _ := bytes.Cut(metrics, fmt.Appendf(nil, "\n%s{service=%q} ", name, key))
+	text, _, _ := bytes.Cut(rest, []byte("\n"))
+	value, _ := strconv.ParseFloat(string(text), 64)
+	return int64(value)
+}
+
+// clientLines describes the TCP connections that the speakers have seen.
+func (e *explanation) clientLines() (lines []string) {
+	var total, latest clientReport
+	var asked []model.NodeName
+	for _, r := range e.view.clients {
+		if r.err != nil {
+			total.node = r.node
+			total.err = r.err
+			continue
+		}
+		asked = append(asked, r.node)
+		total.answered += r.answered
+		total.unanswered += r.unanswered
+		if r.answered > 0 && r.lastAnswered.After(latest.lastAnswered) {
+			latest = r
+		}
+	}
+	counts := fmt.Sprintf("%d connections answered and %d unanswered on %s, since the speaker started",
+		total.answered, total.unanswered, enumerate(asked, 5))
+	switch {
+	case total.answered > 0:
+		age := max(0, e.view.cluster.Taken.Sub(latest.lastAnswered))
+		last := fmt.Sprintf("clients last connected %s ago, through %s", duration.HumanDuration(age), latest.node)
+		lines = append(lines, last, counts)
+	case total.unanswered > 0:
+		lines = append(lines, "the packets of clients arrive, but get no answer: the fault is in the cluster, "+
+			"or on the way back", counts)
+	case len(asked) > 0:
+		lines = append(lines,
+			fmt.Sprintf("no client's packet has arrived on %s since the speaker started", enumerate(asked, 5)),
+			"if a client has tried to connect, the fault is in the network before the node")
+	}
+	if total.err != nil {
+		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read the metrics of its speaker: %v",
+			total.node, total.err))
+	}
+	return lines
+}

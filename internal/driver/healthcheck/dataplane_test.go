@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package healthcheck
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/readiness"
+)
+
+const (
+	refusingURL = "http://127.0.0.1:1/livez"
+	// unroutableURL is what a ClusterIP is to a node without rules.
+	unroutableURL = "https://203.0.113.1"
+)
+
+// firstState runs a DataPlane until its first check has ended.
+func firstState(t *testing.T, d *DataPlane) readiness.Node {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = d.Run(ctx) })
+	defer running.Wait()
+	defer stop()
+	return <-d.State()
+}
+
+func TestKubeProxy(t *testing.T) {
+	t.Parallel()
+	respond := func(status int, lastUpdated string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, `{"lastUpdated": "`+lastUpdated+`"}`)
+		}
+	}
+	healthy := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}
+	hung := readiness.Node{KubeProxy: readiness.KubeProxyHung}
+	for _, tt := range []struct {
+		name    string
+		handler http.HandlerFunc
+		want    readiness.Node
+	}{
+		{"healthy", respond(http.StatusOK, "2026-01-02T03:04:05Z"), healthy},
+		{"before its first sync", respond(http.StatusOK, "0001-01-01T00:00:00Z"), hung},
+		{"the same in an older version", respond(http.StatusOK, "0001-01-01 00:00:00 +0000 UTC"), hung},
+		{"unhealthy", respond(http.StatusServiceUnavailable, "2026-01-02T03:04:05Z"), hung},
+		{"no response", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, hung},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(tt.handler)
+			d := NewDataPlane(server.URL, unroutableURL)
+			if got := firstState(t, d); got != tt.want {
+				t.Errorf("got %+v, want %+v", got, tt.want)
+			}
+			server.Close()
+			if got := d.askKubeProxy(t.Context()); got != readiness.KubeProxyDown {
+				t.Errorf("after it has exited, kube-proxy is %q", got)
+			}
+		})
+	}
+}
+
+// Without kube-proxy, the ClusterIP of the API server tells whether the node has rules, even if the server is down.
+func TestNoKubeProxy(t *testing.T) {
+	t.Parallel()
+	for apiServer, hasRules := range map[string]bool{refusingURL: true, unroutableURL: false} {
+		want := readiness.Node{HasRules: hasRules}
+		if got := firstState(t, NewDataPlane(refusingURL, apiServer)); got != want {
+			t.Errorf("API server %s: got %+v, want %+v", apiServer, got, want)
+		}
+	}
+}

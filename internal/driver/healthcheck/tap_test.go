@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package healthcheck
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/health"
+	"github.com/heraldlb/herald/internal/core/tcpip"
+	"github.com/heraldlb/herald/internal/testing/netns"
+)
+
+// tapBed is a server with a VIP and another IP of one family, and a client.
+type tapBed struct {
+	client, server *netns.NS
+	vip, other     netip.Addr
+	tap            *Tap
+	seen           health.Traffic
+}
+
+func newTapBed(t *testing.T, subnet netip.Prefix) *tapBed {
+	t.Helper()
+	b := &tapBed{client: netns.New(t), server: netns.New(t), tap: NewTap(slog.Default())}
+	netns.Veth(t, b.client, "eth0", b.server, "eth0")
+	b.other = subnet.Addr().Next()
+	b.vip = b.other.Next()
+	b.client.AddAddr(t, "eth0", subnet)
+	b.server.AddAddr(t, "eth0", netip.PrefixFrom(b.other, subnet.Bits()))
+	b.server.AddAddr(t, "eth0", netip.PrefixFrom(b.vip, subnet.Bits()))
+	t.Cleanup(func() {
+		b.tap.apply(TapConfig{})
+		b.tap.readers.Wait()
+	})
+	return b
+}
+
+func (b *tapBed) set(t *testing.T, watch health.Watch) {
+	t.Helper()
+	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: []netip.Addr{b.vip}, Watch: watch}
+	b.server.Do(t, func() error {
+		b.tap.apply(cfg)
+		return nil
+	})
+}
+
+// exchange opens a connection to an IP of the server, which sends one byte.
+func (b *tapBed) exchange(t *testing.T, ip netip.Addr) {
+	t.Helper()
+	var listener net.Listener
+	b.server.Do(t, func() (err error) {
+		listener, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+		return err
+	})
+	defer listener.Close()
+	b.client.Do(t, func() error {
+		outgoing, err := net.DialTCP("tcp", nil, listener.Addr().(*net.TCPAddr))
+		if err != nil {
+			return err
+		}
+		defer outgoing.Close()
+		incoming, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		defer incoming.Close()
+		_, err = incoming.Write([]byte{1})
+		return err
+	})
+}
+
+// expect waits until so many packets of each kind have been seen in all.
+func (b *tapBed) expect(t *testing.T, syns, answers, payload int) {
+	t.Helper()
+	netns.Eventually(t, func() error {
+		more := b.tap.Take()
+		b.seen.SYNs = append(b.seen.SYNs, more.SYNs...)
+		b.seen.Answers = append(b.seen.Answers, more.Answers...)
+		b.seen.Payload = append(b.seen.Payload, more.Payload...)
+		got := []int{len(b.seen.SYNs), len(b.seen.Answers), len(b.seen.Payload)}
+		if !slices.Equal(got, []int{syns, answers, payload}) {
+			return fmt.Errorf("seen %+v", b.seen)
+		}
+		return nil
+	})
+}
+
+func TestTap(t *testing.T) {
+	t.Parallel()
+	for _, subnet := range []string{"192.0.2.1/24", "2001:db8::1/64"} {
+		t.Run(subnet, func(t *testing.T) {
+			t.Parallel()
+			b := newTapBed(t, netip.MustParsePrefix(subnet))
+			b.set(t, health.Watch{})
+			b.exchange(t, b.other)
+			b.exchange(t, b.vip)
+			b.expect(t, 1, 0, 0)
+
+			b.set(t, health.Watch{Answers: []netip.Addr{b.vip}})
+			b.exchange(t, b.vip)
+			b.expect(t, 2, 1, 0)
+
+			b.set(t, health.Watch{Answers: []netip.Addr{b.vip}, Payload: []netip.Addr{b.vip}})
+			b.exchange(t, b.other)
+			b.exchange(t, b.vip)
+			b.expect(t, 3, 2, 1)
+			got := []netip.Addr{b.seen.SYNs[0].Destination.Addr(), b.seen.Answers[1].Source.Addr(), b.seen.Payload[0]}
+			if !slices.Equal(got, []netip.Addr{b.vip, b.vip, b.vip}) {
+				t.Errorf("seen %+v", b.seen)
+			}
+		})
+	}
+}
+
+// However many SYNs arrive, the Tap reads 1,000 a second.
+func TestTapUnderFlood(t *testing.T) {
+	t.Parallel()
+	subnet := netip.MustParsePrefix("192.0.2.1/24")
+	b := newTapBed(t, subnet)
+	b.set(t, health.Watch{})
+	const flood = 50_000
+	read := 0
+	began := time.Now()
+	b.client.Do(t, func() error {
+		conn, err := net.DialIP("ip4:tcp", nil, &net.IPAddr{IP: b.vip.AsSlice()})
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		source := netip.AddrPortFrom(subnet.Addr(), 1)
+		syn := tcpip.Segment{Source: source, Destination: netip.AddrPortFrom(b.vip, 80), Flags: tcpip.SYN}
+		const ipHeaderSize = 20
+		for range flood {
+			_, _ = conn.Write(syn.Packet()[ipHeaderSize:])
+			read += len(b.tap.Take().SYNs)
+		}
+		return nil
+	})
+	if limit := batchSize * int(1+time.Since(began)/batchInterval); read == 0 || read > limit {
+		t.Errorf("read %d of %d SYNs, want at most %d", read, flood, limit)
+	}
+}
+
+func TestRangesOfManyVIPs(t *testing.T) {
+	t.Parallel()
+	var vips []netip.Addr
+	for i := range 10_000 {
+		vips = append(vips, netip.AddrFrom4([4]byte{10, byte(i / 100), byte(i % 100), 1}))
+	}
+	ranges := rangesOf(vips)
+	if want := (addrRange{first: 0x0a000001, last: 0x0a006301}); len(ranges) != 100 || ranges[0] != want {
+		t.Errorf("%d ranges, of which the first is %x", len(ranges), ranges[0])
+	}
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package healthcheck
+
+import (
+	"encoding/binary"
+	"net"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/tcpip"
+)
+
+// packetKind is what a socket of a Tap reads.
+type packetKind uint8
+
+const (
+	incomingSYN     packetKind = iota // a SYN to a VIP
+	outgoingAnswer                    // a SYN-ACK from a VIP
+	outgoingPayload                   // a TCP segment with PSH, or a UDP datagram, from a VIP
+)
+
+// maxRanges bounds the size of a filter, which the kernel limits with net.core.optmem_max.
+const maxRanges = 128
+
+// tapFilter returns a classic BPF program that passes the headers of one kind of packet. It compares only the last 32
+// bits of an IP, and joins ranges of VIPs if there are very many, so it may pass the packets of other IPs too.
+func tapFilter(kind packetKind, vips []netip.Addr) []bpf.RawInstruction {
+	drop := bpf.RetConstant{Val: 0}
+	direction := bpf.JumpEqual
+	// The offsets of the last 32 bits of the source IP.
+	ipv4Offset := uint32(tcpip.IPv4SourceOffset)
+	ipv6Offset := uint32(tcpip.IPv6SourceOffset + net.IPv6len - net.IPv4len)
+	if kind == incomingSYN {
+		direction = bpf.JumpNotEqual
+		ipv4Offset += net.IPv4len
+		ipv6Offset += net.IPv6len
+	}
+	// Each of these puts the VIP into M[0], the size of the IP header into X, and the protocol into A.
+	ipv6 := []bpf.Instruction{
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_IPV6, SkipTrue: 1},
+		drop,
+		bpf.LoadAbsolute{Off: ipv6Offset, Size: 4},
+		bpf.StoreScratch{Src: bpf.RegA, N: 0},
+		bpf.LoadConstant{Dst: bpf.RegX, Val: tcpip.IPv6HeaderSize},
+		bpf.LoadAbsolute{Off: tcpip.IPv6ProtocolOffset, Size: 1},
+	}
+	ipv4 := []bpf.Instruction{
+		bpf.LoadAbsolute{Off: ipv4Offset, Size: 4},
+		bpf.StoreScratch{Src: bpf.RegA, N: 0},
+		bpf.LoadMemShift{},
+		bpf.LoadAbsolute{Off: tcpip.IPv4ProtocolOffset, Size: 1},
+		bpf.Jump{Skip: uint32(len(ipv6))},
+	}
+	program := slices.Concat([]bpf.Instruction{
+		bpf.LoadExtension{Num: bpf.ExtType},
+		bpf.JumpIf{Cond: direction, Val: unix.PACKET_OUTGOING, SkipTrue: 1},
+		drop,
+		bpf.LoadExtension{Num: bpf.ExtProto},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_IP, SkipTrue: uint8(len(ipv4))},
+	}, ipv4, ipv6, transportTest(kind))
+
+	program = append(program, bpf.LoadScratch{Dst: bpf.RegA, N: 0})
+	for _, r := range rangesOf(vips) {
+		program = append(program,
+			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: r.first, SkipTrue: 2},
+			bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: r.last, SkipTrue: 1},
+			bpf.RetConstant{Val: maxHeaders},
+		)
+	}
+	raw, err := bpf.Assemble(append(program, drop))
+	if err != nil {
+		panic("healthcheck: " + err.Error())
+	}
+	return raw
+}
+
+// transportTest returns the instructions that drop all but one kind of packet. They need the protocol in A, and the
+// size of the IP header in X.
+func transportTest(kind packetKind) []bpf.Instruction {
+	mask := tcpip.SYN | tcpip.ACK | tcpip.RST
+	want := tcpip.SYN
+	switch kind {
+	case incomingSYN:
+	case outgoingAnswer:
+		want = tcpip.SYN | tcpip.ACK
+	case outgoingPayload:
+		mask = tcpip.PSH
+		want = tcpip.PSH
+	}
+	tcp := []bpf.Instruction{
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: tcpip.ProtocolTCP, SkipTrue: 3},
+		bpf.LoadIndirect{Off: tcpip.FlagsOffset, Size: 1},
+		bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: uint32(mask)},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(want), SkipTrue: 1},
+		bpf.RetConstant{Val: 0},
+	}
+	if kind != outgoingPayload {
+		return tcp
+	}
+	passUDP := bpf.JumpIf{Cond: bpf.JumpEqual, Val: tcpip.ProtocolUDP, SkipTrue: uint8(len(tcp))}
+	return slices.Insert(tcp, 0, bpf.Instruction(passUDP))
+}
+
+// addrRange is a range of the last 32 bits of IPs, with both ends included.
+type addrRange struct{ first, last uint32 }
+
+// rangesOf returns at most maxRanges ranges that cover some IPs. It closes the smallest gaps between them first.
+func rangesOf(ips []netip.Addr) (ranges []addrRange) {
+	words := make([]uint32, len(ips))
+	for i, ip := range ips {
+		bytes := ip.As16()
+		words[i] = binary.BigEndian.Uint32(bytes[net.IPv6len-net.IPv4len:])
+	}
+	slices.Sort(words)
+	for maxGap := uint64(1); ; maxGap *= 2 {
+		ranges = ranges[:0]
+		for i, word := range words {
+			if i > 0 && uint64(word-words[i-1]) <= maxGap {
+				ranges[len(ranges)-1].last = word
+			} else {
+				ranges = append(ranges, addrRange{first: word, last: word})
+			}
+		}
+		if len(ranges) <= maxRanges {
+			return ranges
+		}
+	}
+}
