@@ -73,7 +73,7 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 func (v *View) announcingNodes(key model.ServiceKey) map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for _, o := range v.owners(key) {
-		nodes[o.node] = true
+		nodes[model.NodeName(o.node)] = true
 	}
 	for _, p := range v.bgpPaths[key] {
 		nodes[p.Node] = nodes[p.Node] || p.Announces()

@@ -64,7 +64,7 @@ func (n *checkedNode) Take() (t health.Traffic) {
 }
 
 func (n *checkedNode) Send(syn health.SYN) {
-	result := health.Result{ID: syn.ID, Passed: !n.other.broken.Load()}
+	result := health.Result{ID: syn.ID, Passed: !n.other.broken.Load(), From: syn.MAC}
 	n.outcomes <- health.Outcome{Result: result, Requester: syn.Requester}
 }
 

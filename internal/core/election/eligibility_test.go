@@ -72,7 +72,7 @@ func TestTwoInterfacesOnOneSubnet(t *testing.T) {
 	}
 }
 
-// A probe is due in the step in which a NIC disappears, while the node's record still has it.
+// A NIC disappears, while the node's record still has it.
 func TestInterfaceDisappears(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("192.0.2.128")
@@ -86,11 +86,10 @@ func TestInterfaceDisappears(t *testing.T) {
 	m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
 		Key: vip, Addresses: []netip.Addr{vip}, IDs: []uint64{1}, Owner: "a",
 		Candidates: []announce.Candidate{{Node: "a"}},
-		Probed:     &model.Service{Assigned: []netip.Addr{vip}, Ports: []model.Port{{Protocol: "TCP", Number: 80}}},
 	}}})
 	m.Ready()
-	if len(m.DataPath()) != 1 {
-		t.Fatalf("targets: %v", m.DataPath())
+	if state := m.State(vip); state != election.Owner {
+		t.Fatalf("the node is %v", state)
 	}
 	m.Tick(now.Add(time.Second))
 	m.SetInterfaces([]election.Interface{})

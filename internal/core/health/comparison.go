@@ -30,7 +30,8 @@ type comparison struct {
 	// targets are the port on which clients fail, and one port of each other Service on the VIP. So a tenant cannot move
 	// a shared VIP by breaking its own Service.
 	targets []netip.AddrPort
-	rounds  int
+	// rounds counts the rounds that were sent, and passes those whose probe has passed through the peer.
+	rounds, passes int
 	// wins counts, for each of the peers, the rounds in which a probe has passed there and failed here.
 	wins []int
 }
@@ -130,7 +131,7 @@ func (c *Checker) Receive(result Result) {
 	}
 	switch {
 	case result.ID != r.hereID:
-		r.passedThere = result.Passed
+		c.receiveThere(r, result.Passed)
 	case c.passedHere(result):
 		c.clear(r.suspicion)
 		return
@@ -140,6 +141,29 @@ func (c *Checker) Receive(result Result) {
 	if r.failedHere && r.passedThere && r.comparison == r.suspicion.comparison {
 		c.addWin(r)
 	}
+}
+
+// receiveThere takes the result of a probe through a peer. Once enough have passed, the comparison pauses: the probes
+// through this node need ProbeTimeout to fail, and other VIPs need the budget.
+func (c *Checker) receiveThere(r *round, passed bool) {
+	if !passed {
+		return
+	}
+	r.passedThere = true
+	r.comparison.passes++
+	if r.comparison.passes >= c.winsNeeded(r.comparison) {
+		r.suspicion.nextRound = c.now.Add(quietTime)
+	}
+}
+
+// winsNeeded returns the number of wins that end a comparison. Each other Service on the VIP adds one, so that it has
+// had its round by then.
+func (c *Checker) winsNeeded(k *comparison) int {
+	otherServices := len(k.targets) - 1
+	if c.Healthy() {
+		return winsToConvict + otherServices
+	}
+	return winsToConfirm + otherServices
 }
 
 // passedHere reports whether this node has served a probe that was sent through it. A node without Service rules routes
@@ -153,12 +177,7 @@ func (c *Checker) passedHere(result Result) bool {
 func (c *Checker) addWin(r *round) {
 	k := r.comparison
 	k.wins[r.peer]++
-	needed := winsToConvict
-	if !c.Healthy() {
-		needed = winsToConfirm
-	}
-	otherServices := len(k.targets) - 1 // each of them must have had its round
-	if k.totalWins() < needed+otherServices {
+	if k.totalWins() < c.winsNeeded(k) {
 		return
 	}
 	best := slices.Index(k.wins, slices.Max(k.wins))
