@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/txtar"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl"
+)
+
+func TestExplainClients(t *testing.T) {
+	t.Parallel()
+	archive, err := txtar.ParseFile("testdata/health-moved.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects := threeNodes(t) + "---\n" + string(archive.Files[1].Data)
+	metric := func(name, service string, value float64) string {
+		return fmt.Sprintf("\n%s{service=%q} %g\n", name, service, value)
+	}
+	for _, tt := range []struct {
+		metrics string
+		err     error
+		want    string
+	}{
+		{
+			metrics: metric(api.MetricAnswered, "shop/web", 7) +
+				metric(api.MetricLastAnswered, "shop/web", float64(now.Unix()-2)),
+			want: "clients last connected 2s ago, through node1\n  7 connections answered and 0 unanswered on node1",
+		},
+		{metrics: metric(api.MetricUnanswered, "shop/web", 3), want: "arrive, but get no answer"},
+		{metrics: metric(api.MetricAnswered, "shop/other", 7), want: "no client's packet has arrived on node1"},
+		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read the metrics of its speaker"},
+	} {
+		view := ctl.NewView(read(t, objects, []string{"explain", "service", "shop/web"}))
+		view.AskSpeakers(t.Context(), key("shop/web"), func(context.Context, string) ([]byte, error) {
+			return []byte(tt.metrics), tt.err
+		})
+		var out strings.Builder
+		if err := view.Explain(&out, key("shop/web")); err != nil || !strings.Contains(out.String(), tt.want) {
+			t.Errorf("want %q, got error %v and:\n%s", tt.want, err, &out)
+		}
+	}
+}
