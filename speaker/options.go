@@ -48,8 +48,8 @@ type Options struct {
 	// liveness.DefaultDeadInterval to liveness.MaxDeadInterval.
 	FailoverAfter time.Duration
 
-	// HealthChecks turns on the checks of the data path and of other nodes' user space, and lets them and the health of
-	// kube-proxy move VIPs and withdraw routes.
+	// HealthChecks makes the speaker watch its clients and check other nodes' user space, and lets the results move
+	// VIPs and withdraw routes. It does not affect the readiness gate.
 	HealthChecks bool
 
 	// L2 holds the timers and the rate limit of ARP and NDP. Start from l2.DefaultConfig.
@@ -76,7 +76,7 @@ type Options struct {
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
-	// AnnounceDelay is how long a route is delayed after its endpoint was seen, so that kube-proxy can program it.
+	// AnnounceDelay is the shortest time that a new VIP waits, with L2 or BGP, so that kube-proxy can program it.
 	AnnounceDelay time.Duration
 	// BGPDrainWait is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
 	BGPDrainWait time.Duration

@@ -110,7 +110,7 @@ prometheus:
       enabled: true
       labels:
         severity: critical
-    # -- Alert: a node hangs, or its kube-proxy or its data path does not work.
+    # -- Alert: a node hangs, or does not forward the traffic of clients.
     nodeUnhealthy:
       enabled: true
       labels:
@@ -335,8 +335,8 @@ speaker:
   l2ProbeMaxBackoff: ""
   # -- Interval of periodic gratuitous ARP and unsolicited neighbour advertisements ("0s": off). Empty: 1m.
   l2Refresh: ""
-  # -- Move VIPs away from a node that hangs, whose kube-proxy is broken, or that does not forward TCP probes. The
-  # annotation heraldlb.io/health-checks: "false" turns this off for one Service.
+  # -- Move VIPs away from a node that hangs. Also move a VIP, or withdraw its route, if TCP clients get no answer and
+  # another node works. The heraldlb.io/health-checks: "false" annotation turns this off for one Service.
   healthChecks: true
   # -- How long a healthy node keeps its VIPs while its speaker is down. Meanwhile a backup does proxy ARP/NDP for it.
   # Empty: 2m.
@@ -363,8 +363,8 @@ speaker:
   l2RateLimit: null
   # -- Answer ping for all VIPs in L2 mode, not only for those from DHCP.
   l2AnswerPing: false
-  # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the
-  # health check node port. Empty: 25ms.
+  # -- Minimum time that a node gives kube-proxy before it announces a new VIP, with L2 or BGP. With
+  # externalTrafficPolicy Local, it also waits for the health check node port. Empty: 25ms.
   announceDelay: ""
   # -- How long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes
   # (GRACEFUL_SHUTDOWN). Empty: 2s.

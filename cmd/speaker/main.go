@@ -71,8 +71,8 @@ func command() *cobra.Command {
 	f.DurationVar(&o.SavedPlanMaxAge, "saved-plan-max-age", 24*time.Hour,
 		"how long the speaker uses a saved plan without the API server; 0: not at all")
 	f.BoolVar(&o.HealthChecks, "health-checks", true,
-		"move VIPs away from a node that hangs, whose kube-proxy is broken, or that does not forward TCP probes; "+
-			"the same on all nodes")
+		"move VIPs away from a node that hangs; move a VIP or withdraw its route if TCP clients get no answer "+
+			"and another node works; the same on all nodes")
 	addGossipFlags(f, &o)
 	addL2Flags(f, &o)
 	addDatapathFlags(f, &o)
@@ -144,7 +144,7 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
-		"how long a new route waits for kube-proxy; "+
+		"minimum time that a node gives kube-proxy before it announces a new VIP, with L2 or BGP; "+
 			"with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second,
 		"how long the speaker waits before it withdraws its routes when it stops, "+
