@@ -88,7 +88,8 @@ func (g *gate) run(ctx context.Context) error {
 			return nil
 		case input = <-g.inputs:
 		case state := <-g.drivers.dataPlane:
-			g.log.Info("checked the data plane", "hasServiceRules", state.HasRules, "kubeProxy", state.KubeProxy)
+			g.log.Info("checked the data plane",
+				"hasServiceRules", state.HasRules, "kubeProxy", state.KubeProxy, "proxyMode", state.ProxyMode)
 			node = &state
 		case <-g.drivers.nodePorts.Changed():
 		case <-due:

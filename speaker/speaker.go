@@ -224,7 +224,7 @@ func newDrivers(
 	notifyPrefixes := latest.NewSignal()
 	watcher := netlink.NewWatcher(withComponent(log, "netlink"), notifyRoutes, notifyDatapath, notifyPrefixes)
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
-	dataPlane := healthcheck.NewDataPlane(healthcheck.KubeProxyURL, apiServer)
+	dataPlane := healthcheck.NewDataPlane(apiServer)
 	ports := healthcheck.NewNodePorts()
 	routers := routes.New(routes.Config{
 		Node:               self,

@@ -73,6 +73,9 @@ func command() *cobra.Command {
 	f.BoolVar(&o.HealthChecks, "health-checks", true,
 		"move VIPs away from a node that hangs; move a VIP or withdraw its route if TCP clients get no answer "+
 			"and another node works; the same on all nodes")
+	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
+		"minimum time that a node gives kube-proxy before it announces a new VIP, with L2 or BGP; "+
+			"with externalTrafficPolicy Local it also waits for the health check node port")
 	addGossipFlags(f, &o)
 	addL2Flags(f, &o)
 	addDatapathFlags(f, &o)
@@ -143,9 +146,6 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
-	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
-		"minimum time that a node gives kube-proxy before it announces a new VIP, with L2 or BGP; "+
-			"with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second,
 		"how long the speaker waits before it withdraws its routes when it stops, "+
 			"so that routers can prefer other nodes")

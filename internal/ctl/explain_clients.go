@@ -120,6 +120,9 @@ func (e *explanation) clientLines() (lines []string) {
 		lines = append(lines,
 			fmt.Sprintf("no client's packet has arrived on %s since the speaker started", enumerate(asked, 5)),
 			"if a client has tried to connect, the fault is in the network before the node")
+		if len(e.svc.SourceRanges) > 0 {
+			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
+		}
 	}
 	if total.err != nil {
 		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read the metrics of its speaker: %v",

@@ -31,13 +31,12 @@ spec:
         {{- end }}
         {{- if ($r.nodeUnhealthy).enabled }}
         - alert: HeraldNodeUnhealthy
-          # The rules of a kube-proxy that is down keep working.
-          expr: max by (node, reason) (herald_node_unhealthy{reason!="KubeProxyDown"}) == 1
+          expr: max by (node, reason) (herald_node_unhealthy) == 1
           for: 1m
           {{- include "herald.alertLabels" $r.nodeUnhealthy | nindent 10 }}
           annotations:
             summary: '{{`The node {{ $labels.node }} fails a health check: {{ $labels.reason }}`}}'
-            description: 'Clients would not get through it. To see why, and what to do: heraldctl status'
+            description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
         {{- end }}
         {{- if ($r.controlPlane).enabled }}
         - alert: HeraldControlPlaneProblem

@@ -21,7 +21,7 @@ tests:
             exp_annotations:
               summary: 'Clients do not reach the Service shop/web: NoSpeaker'
               description: 'To see why, and what to do: heraldctl explain service shop/web'
-  - name: a node that does not forward, one that drops only the probes, and one that recovers at once
+  - name: a node that does not forward, one without kube-proxy, and one that recovers at once
     interval: 1m
     input_series:
       - series: 'herald_node_unhealthy{node="n1",reason="DataPathFailed",pod="controller-0"}'
@@ -39,7 +39,11 @@ tests:
           - exp_labels: {severity: warning, node: n1, reason: DataPathFailed}
             exp_annotations:
               summary: 'The node n1 fails a health check: DataPathFailed'
-              description: 'Clients would not get through it. To see why, and what to do: heraldctl status'
+              description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
+          - exp_labels: {severity: warning, node: n2, reason: KubeProxyDown}
+            exp_annotations:
+              summary: 'The node n2 fails a health check: KubeProxyDown'
+              description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
   - name: two owners; a shared address, a handover, and BGP are no problem
     interval: 1m
     input_series:

@@ -86,7 +86,7 @@ func (r *Reports) Faults() map[model.NodeName]Fault {
 // fault returns what is wrong with the node that has this health, or the zero Reason. Clients that fail on all nodes
 // say nothing about this one.
 func (h *Health) fault(node model.NodeName) reason.Reason {
-	local := slices.DeleteFunc(slices.Clone(h.Failures), func(f health.Failure) bool { return !f.Local() })
+	local := slices.DeleteFunc(slices.Clone(h.Failures), func(f health.Failure) bool { return !f.NodeAtFault() })
 	switch {
 	case len(local) > 0:
 		return reason.New(reason.DataPathFailed, "node %q: %s; %s", node, localText(local), h.causesOr(nodeCauses))
@@ -172,7 +172,7 @@ func (r *Outcomes) failedClients(key model.ServiceKey, node model.NodeName) reas
 		if !f.Announced || !slices.Contains(r.service(key).Assigned, f.Target.Addr()) {
 			continue
 		}
-		if f.Local() {
+		if f.NodeAtFault() {
 			return reason.New(reason.DataPathFailed,
 				"but connections to %s fail on node %q, and succeed through node %q; %s",
 				f.Target, node, f.PassesThrough, h.causesOr(nodeCauses))

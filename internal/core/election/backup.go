@@ -77,13 +77,15 @@ func (m *Machine) actAsBackup(g *group, c replication.Claim) {
 		}
 		return
 	}
-	if g.monitor.proxyOnly || !m.passesGate(g) {
+	if g.monitor.proxyOnly {
 		return
 	}
 	if ownerMayServe {
-		m.proxy(g, c.Owner) // this goes on while the VIPs are probed
+		m.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	m.takeOver(g, c, f.cause, f.probeFirst)
+	if m.checkGate(g) {
+		m.takeOver(g, c, f.cause, f.probeFirst)
+	}
 }
 
 // backupDuty reports whether this node must monitor the owner of a group: because it is one of the backups, which it

@@ -146,7 +146,7 @@ func (m *Machine) canAcceptOffer(g *group, c replication.Claim) bool {
 	if c.OfferedTo != m.cfg.Self || m.sync.state == resyncing {
 		return false
 	}
-	return g.hasService(c.ServiceID) && m.canOwn(g, m.cfg.Self) && m.passesGate(g)
+	return g.hasService(c.ServiceID) && m.canOwn(g, m.cfg.Self) && m.checkGate(g)
 }
 
 // acceptOffer takes a group that is offered to this node, as soon as it can drain the owner's connections.

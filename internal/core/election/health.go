@@ -29,7 +29,7 @@ type healthChecks struct {
 
 	// openVIPs are those for which the readiness gate is open.
 	openVIPs map[netip.Addr]bool
-	// notReady means that the node lacks Service rules, or that its kube-proxy is broken.
+	// notReady means that the node lacks Service rules, or that its kube-proxy has been broken for a while.
 	notReady bool
 	// forwardingOff is the argument of SetForwardingOff.
 	forwardingOff bool
@@ -45,8 +45,8 @@ func newHealthChecks(m *Machine) healthChecks {
 // SetReadiness sets the state of the readiness gate.
 func (m *Machine) SetReadiness(s readiness.State) {
 	m.health.openVIPs = s.Open
-	m.health.notReady = !s.Node.HasRules || s.Node.KubeProxy.Broken()
-	m.health.checker.SetSymmetric(s.Node.KubeProxy != readiness.KubeProxyAbsent)
+	m.health.notReady = !s.Node.HasRules || s.Fault != ""
+	m.health.checker.SetSymmetric(s.Node.ProxyMode != "")
 	for _, g := range m.plan.groups {
 		if g.gated {
 			g.gated = false
@@ -55,9 +55,9 @@ func (m *Machine) SetReadiness(s readiness.State) {
 	}
 }
 
-// passesGate reports whether this node is ready to begin announcing a group. If it is not, the group is reconciled
+// checkGate reports whether this node is ready to begin announcing a group. If it is not, the group is reconciled
 // again when the gate changes. One open VIP is enough: a VIP that has just joined must not delay a failover.
-func (m *Machine) passesGate(g *group) bool {
+func (m *Machine) checkGate(g *group) bool {
 	isOpen := func(vip netip.Addr) bool { return m.health.openVIPs[vip] }
 	g.gated = m.cfg.Gated && !slices.ContainsFunc(g.Addresses, isOpen)
 	return !g.gated

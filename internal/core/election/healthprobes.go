@@ -166,7 +166,20 @@ func (h healthCluster) Peers(vip netip.Addr, nic int) (peers []health.Peer) {
 			break
 		}
 	}
-	return peers
+	return h.preferWithoutPods(peers, vip)
+}
+
+// preferWithoutPods leaves out the peers that run a Pod behind a VIP, unless all do. A NetworkPolicy usually admits a
+// Pod's own node, so probes may pass there although the policy is meant to keep the clients out.
+func (h healthCluster) preferWithoutPods(peers []health.Peer, vip netip.Addr) []health.Peer {
+	services := h.Services(vip)
+	withoutPods := slices.DeleteFunc(slices.Clone(peers), func(peer health.Peer) bool {
+		return slices.ContainsFunc(services, func(svc *model.Service) bool { return svc.EndpointsOn(peer.Node) > 0 })
+	})
+	if len(withoutPods) == 0 {
+		return peers
+	}
+	return withoutPods
 }
 
 // onCommonSegment finds two NICs over which this node and another can probe a VIP through each other. It tries the

@@ -71,7 +71,7 @@ func (m *Machine) applyRules(g *group, c replication.Claim) {
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
 // has claimTimeoutWithGrace to claim it first.
 func (m *Machine) elect(g *group, c replication.Claim) {
-	if m.sync.state == resyncing || !m.canOwn(g, m.cfg.Self) || !m.passesGate(g) {
+	if m.sync.state == resyncing || !m.canOwn(g, m.cfg.Self) || !m.checkGate(g) {
 		g.becomeUnowned()
 		return
 	}

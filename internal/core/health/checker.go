@@ -30,7 +30,8 @@ type Checker struct {
 	// lastExpiry is when old attempts, answers and probations were last removed.
 	lastExpiry time.Time
 
-	// suspicions are the suspected VIPs, oldest first. byVIP has the same.
+	// suspicions are the suspected VIPs, oldest first. A suspicion ends when it is deleted from byVIP, and leaves
+	// the slice in the next Ready.
 	suspicions []*suspicion
 	byVIP      map[netip.Addr]*suspicion
 	// lastAnswer has the VIPs whose suspicion an answer has just ended. They are not suspected again for quietTime, so
@@ -69,9 +70,9 @@ type suspicion struct {
 // failing reports whether clients are known to fail. With direct server return no answer ever leaves this node, and a
 // few SYNs are always lost. So most connections must be unanswered.
 func (s *suspicion) failing() bool {
-	confirmed := s.lastRetransmission.Sub(s.since) >= quietTime
+	lasts := s.lastRetransmission.Sub(s.since) >= quietTime
 	mostFail := s.unanswered >= minUnanswered && s.unanswered > s.notRetransmitted
-	return s.Local() || (confirmed && mostFail)
+	return s.NodeAtFault() || (lasts && mostFail)
 }
 
 // probation is the time after a failure of a VIP in which another failure shows that moving it does not help.
@@ -140,18 +141,31 @@ func (c *Checker) suspect(syn *ClientSYN, service model.ServiceKey) *suspicion {
 // receiveAnswer takes a SYN-ACK that has left this node. Once a VIP has moved, only the answer to a probe counts: Pods
 // go on retransmitting old SYN-ACKs for a minute.
 func (c *Checker) receiveAnswer(answer *tcpip.Segment) {
-	s := c.byVIP[answer.Source.Addr()]
-	if s != nil && (s.Announced || isProbe(answer.Ack)) {
+	switch s := c.byVIP[answer.Source.Addr()]; {
+	case s == nil:
+	case isProbe(answer.Ack):
+		c.acquit(s)
+	case s.Announced:
 		c.clear(s)
 	}
 }
 
-// clear ends a suspicion, because a connection has got an answer through this node.
+// acquit is called when a probe has passed through this node, which is therefore not at fault. Clients may still fail,
+// for example because the node cannot reach their gateway.
+func (c *Checker) acquit(s *suspicion) {
+	if s.NodeAtFault() {
+		c.clear(s)
+		return
+	}
+	c.endComparison(s)
+}
+
+// clear ends a suspicion, because this node answers for the VIP.
 func (c *Checker) clear(s *suspicion) {
 	vip := s.Target.Addr()
 	delete(c.byVIP, vip)
 	c.lastAnswer[vip] = c.now
-	if s.Local() {
+	if s.NodeAtFault() {
 		c.probations[vip] = probation{failedOn: c.self, until: c.now.Add(probationTime)}
 	}
 }
@@ -208,7 +222,7 @@ func (c *Checker) updateRole(s *suspicion) {
 	role := c.cluster.Role(vip)
 	s.Announced = role == Announcing
 	clientsFail := s.Announced && c.now.Sub(s.lastRetransmission) < forgetTime
-	nodeFails := s.Local() && role != Uninvolved
+	nodeFails := s.NodeAtFault() && role != Uninvolved
 	stillMatters := clientsFail || nodeFails
 	if !stillMatters || c.serviceAt(s.Target) == nil {
 		delete(c.byVIP, vip)
@@ -233,7 +247,7 @@ func (c *Checker) updateOutput() {
 	for _, s := range c.suspicions {
 		watch.Answers = append(watch.Answers, s.Target.Addr())
 		// One packet a second is proof enough. More would crowd out those of other VIPs.
-		if !s.Local() && c.now.Sub(s.lastPayload) >= quietTime/2 {
+		if !s.NodeAtFault() && c.now.Sub(s.lastPayload) >= quietTime/2 {
 			watch.Payload = append(watch.Payload, s.Target.Addr())
 		}
 		if s.failing() {
@@ -255,7 +269,7 @@ func (c *Checker) Failures() []Failure { return c.failures }
 
 // Healthy reports whether no VIP is known to fail through this node alone.
 func (c *Checker) Healthy() bool {
-	return !slices.ContainsFunc(c.failures, func(f Failure) bool { return f.Local() })
+	return !slices.ContainsFunc(c.failures, func(f Failure) bool { return f.NodeAtFault() })
 }
 
 // BetterNode returns a node that serves a VIP while this one does not, if the VIP should leave this node. Otherwise it
@@ -269,6 +283,7 @@ func (c *Checker) BetterNode(vip netip.Addr) model.NodeName {
 		return ""
 	}
 	p, onProbation := c.probations[vip]
+	// A node puts a VIP on probation for its own failure only when that has ended.
 	recovered := p.failedOn == c.self || !c.cluster.Unhealthy(p.failedOn)
 	if onProbation && recovered {
 		return ""

@@ -58,11 +58,11 @@ func (c *comparison) totalWins() (total int) {
 // compare starts or continues the comparison for a VIP whose clients fail, and from which nothing leaves.
 func (c *Checker) compare(s *suspicion) {
 	silent := c.now.Sub(s.since) >= quietTime && c.now.Sub(s.lastPayload) >= quietTime
-	confirmed := s.lastRetransmission.After(s.since)
-	if s.Local() || !silent || !confirmed {
+	repeated := s.lastRetransmission.After(s.since)
+	if s.NodeAtFault() || !silent || !repeated {
 		return
 	}
-	if c.now.Before(s.nextRound) || !c.budget.Has(c.now) {
+	if c.now.Before(s.nextRound) || !c.budget.Take(c.now, 1) {
 		return
 	}
 	if s.comparison == nil {
@@ -71,8 +71,7 @@ func (c *Checker) compare(s *suspicion) {
 	}
 	k := s.comparison
 	if len(k.peers) == 0 || k.rounds >= freeRounds+roundsPerWin*k.totalWins() {
-		s.comparison = nil
-		s.nextRound = c.now.Add(forgetTime)
+		c.endComparison(s)
 		return
 	}
 	r := &round{suspicion: s, comparison: k, peer: k.rounds % len(k.peers), sentAt: c.now}
@@ -80,9 +79,14 @@ func (c *Checker) compare(s *suspicion) {
 	target := k.targets[k.rounds%len(k.targets)]
 	r.hereID = c.request(r, Probe{Target: target, Interface: peer.LocalNIC}, peer.Node, c.self)
 	c.request(r, Probe{Target: target, Interface: peer.RemoteNIC}, c.self, peer.Node)
-	c.budget.Take(c.now, 1)
 	k.rounds++
 	s.nextRound = c.now.Truncate(roundInterval).Add(roundInterval)
+}
+
+// endComparison ends a comparison without a verdict, and delays the next one.
+func (c *Checker) endComparison(s *suspicion) {
+	s.comparison = nil
+	s.nextRound = c.now.Add(forgetTime)
 }
 
 // targets returns the ports to probe for a suspicion; see comparison.targets.
@@ -100,7 +104,7 @@ func (c *Checker) targets(s *suspicion) []netip.AddrPort {
 
 // checkRecovery has a probe sent through this node every quietTime, while it is at fault for a VIP.
 func (c *Checker) checkRecovery(s *suspicion) {
-	if !s.Local() || c.now.Before(s.nextRound) || !c.budget.Take(c.now, 1) {
+	if !s.NodeAtFault() || c.now.Before(s.nextRound) || !c.budget.Take(c.now, 1) {
 		return
 	}
 	s.nextRound = c.now.Add(quietTime)
@@ -133,7 +137,7 @@ func (c *Checker) Receive(result Result) {
 	case result.ID != r.hereID:
 		c.receiveThere(r, result.Passed)
 	case c.passedHere(result):
-		c.clear(r.suspicion)
+		c.acquit(r.suspicion)
 		return
 	default:
 		r.failedHere = true
@@ -146,7 +150,7 @@ func (c *Checker) Receive(result Result) {
 // receiveThere takes the result of a probe through a peer. Once enough have passed, the comparison pauses: the probes
 // through this node need ProbeTimeout to fail, and other VIPs need the budget.
 func (c *Checker) receiveThere(r *round, passed bool) {
-	if !passed {
+	if !passed || r.comparison != r.suspicion.comparison {
 		return
 	}
 	r.passedThere = true

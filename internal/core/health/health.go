@@ -8,7 +8,7 @@
 //	watch what leaves from that VIP ------- a SYN-ACK -----------> nothing is wrong
 //	         |                      ------- only payload --------> report; established connections work
 //	         | nothing, and clients keep retransmitting
-//	send the same probes through ---------- one passes here -----> nothing is wrong
+//	send the same probes through ---------- one passes here -----> report; the node is not at fault
 //	this node and through others ---------- few pass there ------> report; the Pods are probably at fault
 //	         | they pass only there
 //	this node is at fault: report it, and move the VIP or withdraw its route
@@ -175,8 +175,8 @@ type Failure struct {
 	PassesThrough model.NodeName `json:",omitempty"`
 }
 
-// Local reports whether the node is known to be at fault.
-func (f *Failure) Local() bool { return f.PassesThrough != "" }
+// NodeAtFault reports whether the VIP is known to work through another node.
+func (f *Failure) NodeAtFault() bool { return f.PassesThrough != "" }
 
 // Counts are the TCP connections that clients have opened to a Service through this node.
 type Counts struct {

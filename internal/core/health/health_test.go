@@ -34,8 +34,8 @@ type bed struct {
 	role     health.Role
 	peers    []health.Peer
 
-	// retransmit means that each step has a new connection, whose SYN is sent again a second later.
-	retransmit bool
+	// Each step has a new connection. One in retransmitEvery sends its SYN again a second later; with 0, none does.
+	retransmitEvery uint32
 	// answers and payload say what leaves from the VIP in each step.
 	answers, payload bool
 	// here and there give the result of a probe through "a" and through "b".
@@ -58,13 +58,13 @@ func service(name string, port uint16) *model.Service {
 
 func newBed() *bed {
 	b := &bed{
-		now:        time.Unix(1_000_000, 0),
-		services:   []*model.Service{service("web", 80)},
-		role:       health.Announcing,
-		peers:      []health.Peer{{Node: "b"}},
-		retransmit: true,
-		here:       fails,
-		there:      passes(otherMAC),
+		now:             time.Unix(1_000_000, 0),
+		services:        []*model.Service{service("web", 80)},
+		role:            health.Announcing,
+		peers:           []health.Peer{{Node: "b"}},
+		retransmitEvery: 1,
+		here:            fails,
+		there:           passes(otherMAC),
 	}
 	b.checker = health.New("a", b, 1)
 	b.checker.SetSymmetric(true)
@@ -85,7 +85,8 @@ func syn(sequence uint32, nic int) health.ClientSYN {
 func (b *bed) traffic() *health.Traffic {
 	b.sequence++
 	t := &health.Traffic{SYNs: []health.ClientSYN{syn(b.sequence, 1), syn(b.sequence, 2)}}
-	if b.retransmit && b.sequence > 10 {
+	retransmits := b.retransmitEvery > 0 && b.sequence%b.retransmitEvery == 0
+	if retransmits && b.sequence > 10 {
 		t.SYNs = append(t.SYNs, syn(b.sequence-10, 1), syn(b.sequence-10, 2))
 	}
 	if b.answers && slices.Contains(b.watch.Answers, web.Addr()) {
@@ -131,11 +132,15 @@ func TestVerdicts(t *testing.T) {
 			"the node routes the probes on to another", func(b *bed) { b.here = passes(otherMAC) },
 			verdict{Probes: true, Reports: true, Moves: true},
 		},
-		{"a firewall drops only the probes", func(b *bed) { b.retransmit = false }, verdict{}},
+		{"a firewall drops only the probes", func(b *bed) { b.retransmitEvery = 0 }, verdict{}},
 		{"forged duplicates are answered", func(b *bed) { b.answers = true }, verdict{}},
-		{"forged SYNs are dropped", func(b *bed) { b.here = passes(localMAC) }, verdict{Probes: true}},
 		{
-			"answers leave by another node", func(b *bed) {
+			"the SYNs are forged, or the gateway is missing", func(b *bed) { b.here = passes(localMAC) },
+			verdict{Probes: true, Reports: true},
+		},
+		{
+			"answers leave by another node, and a few are lost", func(b *bed) {
+				b.retransmitEvery = 5
 				b.checker.SetSymmetric(false)
 				b.here = passes(otherMAC)
 			},
@@ -157,7 +162,7 @@ func TestVerdicts(t *testing.T) {
 				b.services = append(b.services, service("victim", 443))
 				b.here = func(port uint16) health.Result { return health.Result{Passed: port == 443, From: localMAC} }
 			},
-			verdict{Probes: true},
+			verdict{Probes: true, Reports: true},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -215,7 +220,7 @@ func TestCounts(t *testing.T) {
 	t.Parallel()
 	b := newBed()
 	b.answers = true
-	b.retransmit = false
+	b.retransmitEvery = 0
 	b.run(10 * time.Second)
 	counts := b.checker.Counts()[0]
 	if counts.Answered < 75 || counts.Answered > 80 || counts.Unanswered != 0 {
@@ -224,7 +229,7 @@ func TestCounts(t *testing.T) {
 	if age := b.now.Sub(counts.LastAnswered); age > 2500*time.Millisecond {
 		t.Errorf("the last connection was %v ago", age)
 	}
-	b.retransmit = true
+	b.retransmitEvery = 1
 	b.run(10 * time.Second)
 	if counts := b.checker.Counts()[0]; counts.Unanswered != 100 {
 		t.Errorf("of 100 retransmitted SYNs: %+v", counts)
@@ -238,7 +243,7 @@ func TestCounts(t *testing.T) {
 func TestFloodTakesBoundedMemory(t *testing.T) {
 	t.Parallel()
 	b := newBed()
-	b.retransmit = false
+	b.retransmitEvery = 0
 	b.checker.Tick(b.now)
 	var flood health.Traffic
 	for i := range uint32(100_000) {

@@ -60,6 +60,9 @@ type Node struct {
 	// HasRules means that the node has been seen to forward to Services.
 	HasRules  bool
 	KubeProxy KubeProxyState
+	// ProxyMode is the mode that kube-proxy has reported: iptables, ipvs or nftables. It is empty if that is unknown, as
+	// with a replacement of kube-proxy that serves only its health endpoint.
+	ProxyMode string
 }
 
 // PortState is kube-proxy's answer at the health check node port of a Service.

@@ -362,8 +362,8 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: ProxyNotReady, Subject: Announced,
-			Meaning: "The node waits until kube-proxy can serve the Service, for at most 10 seconds. With " +
-				"externalTrafficPolicy Cluster it waits for --announce-delay.",
+			Meaning: "The node does not advertise the Service until it can forward it: it needs Service rules, a " +
+				"healthy kube-proxy and, with externalTrafficPolicy Local, an answer at the health check node port.",
 			Fix: "See whether kube-proxy runs on the node, and what its log says.",
 		},
 		{

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -21,33 +22,39 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// KubeProxyURL is the default health endpoint of kube-proxy. It tells whether kube-proxy keeps its rules up to date.
-// /healthz would also fail on a node that the cluster autoscaler has tainted (KEP-3836).
-const KubeProxyURL = "http://127.0.0.1:10256/livez"
+// The default endpoints of kube-proxy.
+const (
+	// livezURL tells whether kube-proxy keeps its rules up to date. /healthz would also fail on a node that the cluster
+	// autoscaler has tainted (KEP-3836).
+	livezURL = "http://127.0.0.1:10256/livez"
+	// proxyModeURL tells its mode.
+	proxyModeURL = "http://127.0.0.1:10249/proxyMode"
+)
 
 const (
 	// dataPlaneInterval is the pause between two checks. A check may take half as long.
 	dataPlaneInterval = 2 * time.Second
-	// maxLivezSize is how many bytes of kube-proxy's response are read.
-	maxLivezSize = 1024
+	// maxResponseSize is how many bytes of a response are read.
+	maxResponseSize = 1024
 )
 
 // DataPlane finds out whether this node has Service rules, and whether kube-proxy keeps them up to date. If nothing has
 // ever listened at kube-proxy's endpoint, the cluster has no kube-proxy, or it has not started yet.
 type DataPlane struct {
-	livez, apiServer string
-	state            latest.Value[readiness.Node]
-	client           *http.Client
+	livez, proxyMode, apiServer string
+	state                       latest.Value[readiness.Node]
+	client                      *http.Client
 	// kubeProxyExists is set once a connection to kube-proxy has succeeded. A timeout proves nothing: on a busy node, a
 	// request may time out before it is refused.
 	kubeProxyExists atomic.Bool
 }
 
-// NewDataPlane returns a DataPlane for the URLs of kube-proxy's health endpoint and of the API server. The latter is
-// usually a ClusterIP, which only a node with Service rules can reach. It does nothing until Run.
-func NewDataPlane(livez, apiServer string) *DataPlane {
+// NewDataPlane returns a DataPlane for the URL of the API server. That usually has a ClusterIP, which
+// only a node with Service rules can reach. It does nothing until Run.
+func NewDataPlane(apiServer string) *DataPlane {
 	return &DataPlane{
-		livez:     livez,
+		livez:     livezURL,
+		proxyMode: proxyModeURL,
 		apiServer: apiServer,
 		state:     latest.New[readiness.Node](),
 		client:    &http.Client{Timeout: dataPlaneInterval / 2, Transport: &http.Transport{}}, // no HTTP proxy
@@ -60,16 +67,14 @@ func (d *DataPlane) State() <-chan readiness.Node { return d.state }
 // Run polls until ctx ends. It always returns nil.
 func (d *DataPlane) Run(ctx context.Context) error {
 	defer d.client.CloseIdleConnections()
-	var last *readiness.Node
-	for {
-		node := readiness.Node{KubeProxy: d.askKubeProxy(ctx)}
-		hadRules := last != nil && last.HasRules
-		node.HasRules = hadRules || node.KubeProxy == readiness.KubeProxyHealthy || d.reachesAPIServer(ctx)
+	var last readiness.Node
+	for first := true; ; first = false {
+		node := d.check(ctx, last)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if last == nil || node != *last {
-			last = &node
+		if first || node != last {
+			last = node
 			d.state.Put(node)
 		}
 		select {
@@ -77,6 +82,35 @@ func (d *DataPlane) Run(ctx context.Context) error {
 		case <-time.After(dataPlaneInterval):
 		}
 	}
+}
+
+// check returns the present state of the node. What has been seen once is not asked again.
+func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
+	node.KubeProxy = d.askKubeProxy(ctx)
+	healthy := node.KubeProxy == readiness.KubeProxyHealthy
+	node.HasRules = node.HasRules || healthy || d.reachesAPIServer(ctx)
+	if healthy && node.ProxyMode == "" {
+		node.ProxyMode = d.askProxyMode(ctx)
+	}
+	return node
+}
+
+// askProxyMode returns the mode of kube-proxy, or "" if it gets none.
+func (d *DataPlane) askProxyMode(ctx context.Context) string {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.proxyMode, nil)
+	if err != nil {
+		return ""
+	}
+	resp, err := d.client.Do(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
+	if mode := string(body); slices.Contains([]string{"iptables", "ipvs", "nftables"}, mode) {
+		return mode
+	}
+	return ""
 }
 
 // askKubeProxy sends one request to kube-proxy.
@@ -96,6 +130,10 @@ func (d *DataPlane) askKubeProxy(ctx context.Context) readiness.KubeProxyState {
 		return readiness.KubeProxyHung
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound { // another program has the port, such as Cilium's agent
+		d.kubeProxyExists.Store(false)
+		return readiness.KubeProxyAbsent
+	}
 	if resp.StatusCode == http.StatusServiceUnavailable || neverSynced(resp.Body) {
 		return readiness.KubeProxyHung
 	}
@@ -108,7 +146,7 @@ func neverSynced(body io.Reader) bool {
 	var livez struct {
 		LastUpdated string `json:"lastUpdated"`
 	}
-	_ = json.NewDecoder(io.LimitReader(body, maxLivezSize)).Decode(&livez) // a replacement may send anything
+	_ = json.NewDecoder(io.LimitReader(body, maxResponseSize)).Decode(&livez) // a replacement may send anything
 	return strings.HasPrefix(livez.LastUpdated, "0001-")
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 
@@ -54,7 +55,8 @@ func TestKubeProxy(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			server := httptest.NewServer(tt.handler)
-			d := NewDataPlane(server.URL, unroutableURL)
+			d := NewDataPlane(unroutableURL)
+			d.livez = server.URL
 			if got := firstState(t, d); got != tt.want {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
@@ -71,8 +73,32 @@ func TestNoKubeProxy(t *testing.T) {
 	t.Parallel()
 	for apiServer, hasRules := range map[string]bool{refusingURL: true, unroutableURL: false} {
 		want := readiness.Node{HasRules: hasRules}
-		if got := firstState(t, NewDataPlane(refusingURL, apiServer)); got != want {
+		if got := firstState(t, NewDataPlane(apiServer)); got != want {
 			t.Errorf("API server %s: got %+v, want %+v", apiServer, got, want)
 		}
+	}
+}
+
+// Replacements of kube-proxy may listen on its health port. They have no mode, and may use direct server return.
+func TestProxyMode(t *testing.T) {
+	t.Parallel()
+	healthy := readiness.KubeProxyHealthy
+	for pages, want := range map[string]readiness.Node{
+		"/livez /proxyMode": {HasRules: true, KubeProxy: healthy, ProxyMode: "nftables"},
+		"/livez":            {HasRules: true, KubeProxy: healthy},
+		"/healthz":          {},
+	} {
+		mux := http.NewServeMux()
+		for page := range strings.FieldsSeq(pages) {
+			mux.HandleFunc(page, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "nftables") })
+		}
+		server := httptest.NewServer(mux)
+		d := NewDataPlane(unroutableURL)
+		d.livez = server.URL + "/livez"
+		d.proxyMode = server.URL + "/proxyMode"
+		if got := firstState(t, d); got != want {
+			t.Errorf("with %s: got %+v, want %+v", pages, got, want)
+		}
+		server.Close()
 	}
 }

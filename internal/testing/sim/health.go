@@ -47,9 +47,9 @@ func (c *Cluster) SetRejecting(name model.NodeName, rejecting bool) {
 
 // readiness returns the state of the node's readiness gate, which holds back no VIP.
 func (n *node) readiness() readiness.State {
-	state := readiness.State{Node: readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}}
+	state := readiness.State{Node: readiness.Node{HasRules: true, ProxyMode: "nftables"}}
 	if n.kubeProxyHung {
-		state.Node.KubeProxy = readiness.KubeProxyHung
+		state.Fault = readiness.KubeProxyHung
 	}
 	return state
 }

@@ -263,7 +263,7 @@ func TestBrokenPods(t *testing.T) {
 		w.DropConnection = func(_ model.NodeName, vip netip.Addr) bool { return vip == w.vip }
 		w.Run(diagnosisTime)
 		failures := w.Status(owner).Failures
-		if len(failures) != 1 || failures[0].Local() || failures[0].Target.Addr() != w.vip {
+		if len(failures) != 1 || failures[0].NodeAtFault() || failures[0].Target.Addr() != w.vip {
 			w.fail("the owner reports %+v", failures)
 		}
 		for _, node := range w.allExcept(owner) {
@@ -288,6 +288,21 @@ func TestFlakyPods(t *testing.T) {
 			w.DropConnection = func(model.NodeName, netip.Addr) bool { return i%2 == 0 }
 			w.Run(time.Duration(rng.Int64N(int64(6 * time.Second))))
 		}
+		return nil
+	})
+}
+
+// A NetworkPolicy denies all but the Pod's own node. The VIP must not move there.
+func TestNetworkPolicy(t *testing.T) {
+	t.Parallel()
+	runHealthScenario(t, sim.Config{}, []int{3, 7}, func(w *world, owner model.NodeName) nodeList {
+		podNode := w.other(owner)
+		w.Services[w.vip][0].Endpoints = []model.NodeEndpoints{{Node: podNode, Count: 1}}
+		w.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
+			return vip == w.vip && through != podNode
+		}
+		w.Run(2 * time.Minute)
+		w.wantReported(owner, true)
 		return nil
 	})
 }
