@@ -193,10 +193,3 @@ const (
 	EventNodeAssigned   = "nodeAssigned"
 	EventAnnounceFailed = "announceFailed"
 )
-
-// The metrics of a speaker that heraldctl reads.
-const (
-	MetricAnswered     = "herald_client_connections_answered_total"
-	MetricUnanswered   = "herald_client_connections_unanswered_total"
-	MetricLastAnswered = "herald_client_last_answered_timestamp_seconds"
-)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -59,9 +60,9 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 			metrics, err := read(ctx, pod.Pod)
 			v.clients[i] = clientReport{
 				node:         model.NodeName(pod.Node),
-				answered:     sample(metrics, api.MetricAnswered, key),
-				unanswered:   sample(metrics, api.MetricUnanswered, key),
-				lastAnswered: time.Unix(sample(metrics, api.MetricLastAnswered, key), 0),
+				answered:     sample(metrics, health.MetricAnswered, key),
+				unanswered:   sample(metrics, health.MetricUnanswered, key),
+				lastAnswered: time.Unix(sample(metrics, health.MetricLastAnswered, key), 0),
 				err:          err,
 			}
 		})

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/tools/txtar"
 
-	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -31,12 +31,12 @@ func TestExplainClients(t *testing.T) {
 		want    string
 	}{
 		{
-			metrics: metric(api.MetricAnswered, "shop/web", 7) +
-				metric(api.MetricLastAnswered, "shop/web", float64(now.Unix()-2)),
+			metrics: metric(health.MetricAnswered, "shop/web", 7) +
+				metric(health.MetricLastAnswered, "shop/web", float64(now.Unix()-2)),
 			want: "clients last connected 2s ago, through node1\n  7 connections answered and 0 unanswered on node1",
 		},
-		{metrics: metric(api.MetricUnanswered, "shop/web", 3), want: "arrive, but get no answer"},
-		{metrics: metric(api.MetricAnswered, "shop/other", 7), want: "no client's packet has arrived on node1"},
+		{metrics: metric(health.MetricUnanswered, "shop/web", 3), want: "arrive, but get no answer"},
+		{metrics: metric(health.MetricAnswered, "shop/other", 7), want: "no client's packet has arrived on node1"},
 		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read the metrics of its speaker"},
 	} {
 		view := ctl.NewView(read(t, objects, []string{"explain", "service", "shop/web"}))

@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
@@ -224,18 +223,18 @@ func addClients(m *Metrics, state func() []health.Counts) {
 		values: func(c *counts) []string { return []string{c.Service.String()} },
 		metrics: []metric[counts]{
 			{
-				name: api.MetricAnswered, kind: counter,
+				name: health.MetricAnswered, kind: counter,
 				help: "TCP connections of clients through this node whose SYN was not retransmitted. At most 1,000 " +
 					"SYNs per second and NIC are counted.",
 				value: func(c *counts) float64 { return float64(c.Answered) },
 			},
 			{
-				name: api.MetricUnanswered, kind: counter,
+				name: health.MetricUnanswered, kind: counter,
 				help:  "TCP connections of clients through this node whose first SYN got no answer.",
 				value: func(c *counts) float64 { return float64(c.Unanswered) },
 			},
 			{
-				name: api.MetricLastAnswered, kind: gauge,
+				name: health.MetricLastAnswered, kind: gauge,
 				help:  "When a client last opened a connection that was answered, as Unix time; 0 if none has.",
 				value: func(c *counts) float64 { return float64(max(0, c.LastAnswered.Unix())) },
 			},

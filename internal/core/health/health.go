@@ -186,3 +186,10 @@ type Counts struct {
 	// LastAnswered is when the last answered one was opened. It is zero if there is none.
 	LastAnswered time.Time
 }
+
+// The names of the metrics in which a speaker exports its Counts. heraldctl reads them.
+const (
+	MetricAnswered     = "herald_client_connections_answered_total"
+	MetricUnanswered   = "herald_client_connections_unanswered_total"
+	MetricLastAnswered = "herald_client_last_answered_timestamp_seconds"
+)
