@@ -18,8 +18,11 @@ const DefaultHoldDown = 3 * time.Minute
 // WellKnownPort is the TCP port of BGP.
 const WellKnownPort = 179
 
-// minOpenLength is the length of the shortest OPEN message (RFC 4271, section 4.2).
-const minOpenLength = 29
+// The lengths of the shortest OPEN and of a KEEPALIVE (RFC 4271, sections 4.2 and 4.4).
+const (
+	minOpenLength   = 29
+	keepaliveLength = 19
+)
 
 // Adjacency is the two ends of a session, as far as a router can tell sessions apart. It accepts one session for each
 // Adjacency.
@@ -41,6 +44,11 @@ type Socket struct {
 	Connected bool
 	// Sent is the number of bytes sent, without retransmissions.
 	Sent uint64
+	// Received is the number of bytes received.
+	Received uint64
+	// Privileged means that the socket belongs to root, or to the user of a daemon that listens on WellKnownPort. It
+	// is false for a closed socket, whose owner the kernel does not report.
+	Privileged bool
 	// Herald means that a speaker or `speaker vip` has opened the socket, perhaps in an earlier process.
 	Herald bool
 }
@@ -48,9 +56,9 @@ type Socket struct {
 // UsedBy reports whether a socket has, or has tried to get, the session of an Adjacency. Either side may have
 // connected.
 //
-// A socket counts only if it has sent enough for an OPEN. That leaves out port checks, and the connections that a BGP
-// daemon on the node turns away because the router is none of its neighbors. It must also have connected: with TCP
-// Fast Open, any user can send data in a SYN, without the router's password.
+// A socket counts only if it has connected, and has sent enough for an OPEN. That leaves out the connections that a BGP
+// daemon on the node turns away because the router is none of its neighbors. It does not prove that the program speaks
+// BGP: curl sends as much.
 func (a Adjacency) UsedBy(s Socket) bool {
 	if !a.hasIPsOf(s) || !s.Connected || s.Sent < minOpenLength {
 		return false
@@ -63,6 +71,15 @@ func (a Adjacency) UsedBy(s Socket) bool {
 	}
 	return s.Local.Port() == WellKnownPort || s.Local.Port() == a.Router.Port()
 }
+
+// heldByDaemon reports whether a privileged program has the session with an open socket. A router sends an OPEN and a
+// KEEPALIVE, and leaves the connection open, only if it has received a valid OPEN (RFC 4271, section 8.2.2).
+func (a Adjacency) heldByDaemon(s Socket) bool {
+	accepted := s.Received >= minOpenLength+keepaliveLength
+	return a.usedByOther(s) && s.Privileged && accepted
+}
+
+func (a Adjacency) usedByOther(s Socket) bool { return a.UsedBy(s) && !s.Herald }
 
 // dialedByOther reports whether another program has dialed the router with a socket, with or without success.
 //
@@ -134,8 +151,7 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 	if slices.ContainsFunc(open, a.dialedByOther) {
 		c.extend(a, now)
 	}
-	byOther := slices.ContainsFunc(open, func(s Socket) bool { return a.UsedBy(s) && !s.Herald })
-	if byOther {
+	if slices.ContainsFunc(open, a.heldByDaemon) {
 		c.Hold(a, now)
 	}
 	c.expire(now)
@@ -143,7 +159,7 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 	switch {
 	case held:
 		return c.heldDown(a)
-	case byOther:
+	case slices.ContainsFunc(open, a.usedByOther):
 		return inUse(a, "another program on this node")
 	case slices.ContainsFunc(open, a.UsedBy):
 		return inUse(a, "another BGPPeer or another process of Herald")
@@ -151,15 +167,22 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 	return nil
 }
 
-// SocketClosed takes a socket that has just been closed. It returns why Herald must give up the session, or nil.
-//
-// While Herald has the session, the router closes the connections of another program at once. So a closed socket is the
-// only sign that this program wants the session.
-func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) *Conflict {
-	if a.dialedByOther(s) {
-		c.extend(a, now)
+// SocketClosed takes a socket that has just been closed. It reports whether a BGP daemon may want the session: while
+// Herald has it, the router immediately closes the connections of other programs. That is only a suspicion, because a
+// port check looks the same. The caller watches the next attempts, and calls OpenSent.
+func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) (suspected bool) {
+	if !a.dialedByOther(s) && !a.usedByOther(s) {
+		return false
 	}
-	if c.HoldDown == 0 || s.Herald || !a.UsedBy(s) {
+	c.extend(a, now)
+	_, held := c.lastUsed[a]
+	return c.HoldDown > 0 && !held && a.usedByOther(s)
+}
+
+// OpenSent takes a socket that has begun its connection with a BGP OPEN message. It returns why Herald must give up
+// the session, or nil.
+func (c *Conflicts) OpenSent(a Adjacency, s Socket, now time.Time) *Conflict {
+	if c.HoldDown == 0 || !s.Privileged || !a.dialedByOther(s) {
 		return nil
 	}
 	c.Hold(a, now)

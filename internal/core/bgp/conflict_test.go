@@ -14,11 +14,13 @@ func adjacency(local, router string) bgp.Adjacency {
 	return bgp.Adjacency{Local: netip.MustParseAddr(local), Router: netip.MustParseAddrPort(router)}
 }
 
-// socket returns a socket of another program that has sent an OPEN.
+// socket returns the socket of a privileged daemon that has a session.
 func socket(local, remote string) bgp.Socket {
 	s := attempt(local, remote)
 	s.Connected = true
-	s.Sent = 29
+	s.Sent = 48
+	s.Received = 48
+	s.Privileged = true
 	return s
 }
 
@@ -74,16 +76,21 @@ func TestConflicts(t *testing.T) {
 	other := []bgp.Socket{socket("192.0.2.11:40000", "192.0.2.1:179")}
 	herald := []bgp.Socket{other[0]}
 	herald[0].Herald = true
+	unprivileged := []bgp.Socket{other[0]}
+	unprivileged[0].Privileged = false
+	unanswered := []bgp.Socket{other[0]}
+	unanswered[0].Received = 0
 	failed := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:179")}
 	portCleared := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:0")}
 	unrelated := []bgp.Socket{
 		attempt("192.0.2.11:40000", "192.0.2.1:22"), attempt("192.0.2.13:40000", "192.0.2.1:179"), herald[0],
 	}
-	const free = bgp.Outcome(255)
+	const free, suspected = bgp.Outcome(255), bgp.Outcome(254)
 	type step struct {
 		second int
 		open   []bgp.Socket // for Check
 		closed []bgp.Socket // if there is one, SocketClosed is called instead
+		opened []bgp.Socket // if there is one, OpenSent is called instead
 		want   bgp.Outcome
 	}
 	for _, tt := range []struct {
@@ -99,17 +106,29 @@ func TestConflicts(t *testing.T) {
 		}},
 		{"the hold-down counts from the end of its connection", time.Minute, []step{
 			{second: 0, open: other, want: bgp.HeldDown},
-			{second: 50, closed: other, want: bgp.HeldDown},
+			{second: 50, closed: other, want: free},
 			{second: 109, want: bgp.HeldDown},
 			{second: 110, want: free},
 		}},
 		{"the CNI comes later", time.Minute, []step{
 			{second: 0, want: free},
-			{second: 10, closed: other, want: bgp.HeldDown},
+			{second: 5, closed: other, want: suspected},
+			{second: 6, want: free},
+			{second: 10, opened: other, want: bgp.HeldDown},
 			{second: 11, want: bgp.HeldDown},
 		}},
+		{"an unprivileged user speaks BGP", time.Minute, []step{
+			{second: 0, opened: unprivileged, want: free},
+			{second: 1, open: unprivileged, want: bgp.InUse},
+			{second: 2, closed: unprivileged, want: suspected},
+			{second: 2, want: free},
+		}},
+		{"root sends something that the router does not answer", time.Minute, []step{
+			{second: 0, open: unanswered, want: bgp.InUse},
+			{second: 1, want: free},
+		}},
 		{"the router is down for longer than the hold-down", time.Minute, []step{
-			{second: 0, closed: other, want: bgp.HeldDown},
+			{second: 0, opened: other, want: bgp.HeldDown},
 			{second: 50, closed: failed, want: free}, // Herald has no session to give up
 			{second: 100, open: failed, want: bgp.HeldDown},
 			{second: 150, closed: portCleared, want: free},
@@ -119,12 +138,13 @@ func TestConflicts(t *testing.T) {
 		{"a failed attempt starts no hold-down", time.Minute, []step{
 			{second: 0, closed: failed, want: free},
 			{second: 1, open: failed, want: free},
-			{second: 2, closed: other, want: bgp.HeldDown},
+			{second: 2, opened: other, want: bgp.HeldDown},
 			{second: 62, closed: failed, want: free},
 			{second: 63, want: free},
 		}},
 		{"another process of Herald", time.Minute, []step{
 			{second: 0, open: herald, want: bgp.InUse},
+			{second: 1, opened: herald, want: free},
 			{second: 1, closed: herald, want: free},
 			{second: 1, want: free},
 		}},
@@ -132,18 +152,22 @@ func TestConflicts(t *testing.T) {
 			{second: 0, open: other, want: bgp.InUse},
 			{second: 0, want: free},
 			{second: 1, closed: other, want: free},
+			{second: 2, opened: other, want: free},
 		}},
 	} {
 		c := bgp.Conflicts{HoldDown: tt.holdDown}
 		for i, s := range tt.steps {
 			now := time.Unix(int64(s.second), 0)
 			var conflict *bgp.Conflict
-			if len(s.closed) > 0 {
-				conflict = c.SocketClosed(tor, s.closed[0], now)
-			} else {
-				conflict = c.Check(tor, s.open, now)
-			}
 			got := free
+			switch {
+			case len(s.opened) > 0:
+				conflict = c.OpenSent(tor, s.opened[0], now)
+			case len(s.closed) == 0:
+				conflict = c.Check(tor, s.open, now)
+			case c.SocketClosed(tor, s.closed[0], now):
+				got = suspected
+			}
 			if conflict != nil {
 				got = conflict.Outcome
 			}

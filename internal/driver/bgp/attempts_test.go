@@ -30,47 +30,21 @@ func (w *cniWorld) silenceRouter() {
 	w.router.Do(w.t, func() error { return netlink.RouteAdd(&netlink.Route{Dst: node, Type: unix.RTN_BLACKHOLE}) })
 }
 
-// sendSYN sends an OPEN in a SYN to the router's BGP port, with TCP Fast Open. It returns the socket.
-func (w *cniWorld) sendSYN() (socket *os.File) {
+// sendSYN begins a connection to the router's BGP port, and leaves the socket open.
+func (w *cniWorld) sendSYN() {
 	w.t.Helper()
 	w.node.Do(w.t, func() error {
 		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
-		socket = os.NewFile(uintptr(fd), "SYN")
-		to := &unix.SockaddrInet4{Addr: w.peer.As4(), Port: bgp.WellKnownPort}
-		return errors.Join(
-			unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_FASTOPEN_NO_COOKIE, 1),
-			unix.Sendto(fd, open(90), unix.MSG_FASTOPEN, to))
+		w.t.Cleanup(func() { _ = unix.Close(fd) })
+		err = unix.Connect(fd, &unix.SockaddrInet4{Addr: w.peer.As4(), Port: bgp.WellKnownPort})
+		if errors.Is(err, unix.EINPROGRESS) {
+			return nil
+		}
+		return err
 	})
-	w.t.Cleanup(func() { _ = socket.Close() })
-	return socket
-}
-
-// TestFastOpen: data in a SYN does not end the session if the router ignores the SYN, as for a missing password.
-func TestFastOpen(t *testing.T) {
-	t.Parallel()
-	const n = 144
-	w := newCNIWorld(t, n, "IPv4")
-	acceptAll(t, w.router, bgp.WellKnownPort)
-	last := session(w.router6(n))
-	last.Peer = "last"
-	last.Key.V4 = true
-	d := speak(t)
-	d.Set(desired(last, w.session()))
-	awaitState(t, d, "tor", established)
-	awaitState(t, d, "last", established)
-
-	w.silenceRouter()
-	_ = w.sendSYN().Close()
-
-	// When the speaker has seen a later connection, it has seen the one above.
-	_ = connect(t, w.node, w.node6(n), netip.AddrPortFrom(w.router6(n), bgp.WellKnownPort), open(90)).Close()
-	awaitState(t, d, "last", inConflict)
-	if s := stateOf(d, "tor"); !established(s) {
-		t.Errorf("the session is %+v", s)
-	}
 }
 
 // TestRouterIsDown: a hold-down does not end while the CNI dials in vain.
@@ -112,8 +86,7 @@ func TestRouterIsDown(t *testing.T) {
 
 			// Two hold-downs of another session begin and end.
 			for range 2 {
-				_ = connect(t, w.node, w.node6(n), netip.AddrPortFrom(w.router6(n), port), open(90)).Close()
-				awaitState(t, d, "clock", inConflict)
+				w.dialAsDaemon(d, "clock", w.node6(n), netip.AddrPortFrom(w.router6(n), port))
 				awaitState(t, d, "clock", established)
 			}
 			if s := stateOf(d, "tor"); !s.Conflict {

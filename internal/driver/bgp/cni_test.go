@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -110,6 +111,18 @@ func (w *cniWorld) startCNI(daemon string) (kill func()) {
 	return startBIRD(w.t, w.node, static+birdSession(w.local, w.peer, 64512, 64600, w.nic, w.routerDials)).Stop
 }
 
+// slowDownRouter makes the router take 30 ms or more to close a connection. A router on the same machine can do that
+// before the speaker gets a CPU.
+func (w *cniWorld) slowDownRouter() {
+	w.t.Helper()
+	if _, err := exec.LookPath("tc"); err != nil {
+		netns.Skip(w.t, "the program tc is missing")
+	}
+	// Each packet counts as so large that the bucket holds only one. Not every kernel has netem.
+	args := strings.Fields("qdisc add dev eth0 root tbf rate 250kbit burst 4000 overhead 2400 limit 100000")
+	w.router.Do(w.t, exec.CommandContext(w.t.Context(), "tc", args...).Run)
+}
+
 // session returns the speaker's session. It looks for the CNI ten times a second.
 func (w *cniWorld) session() bgp.Session {
 	s := session(w.peer, route(prefix4))
@@ -190,11 +203,14 @@ func TestCNIComesLater(t *testing.T) {
 			s.Key.GracefulRestart = tt.gracefulRestart
 			d := speak(t)
 			d.Set(desired(s))
-			opens := awaitState(t, d, "tor", established).Sent[bgp.TypeOpen]
+			awaitState(t, d, "tor", established)
 
+			if tt.cni == "FRR" {
+				w.slowDownRouter() // FRR doubles its pause after each attempt, so the speaker must not miss many
+			}
 			w.startCNI(tt.cni)
+			opens := awaitState(t, d, "tor", inConflict).Sent[bgp.TypeOpen]
 			await(t, "the router has the Pod route", hasPodRoute)
-			awaitState(t, d, "tor", inConflict)
 			expectOpens(t, d, opens)
 		})
 	}
@@ -234,6 +250,17 @@ func connect(t *testing.T, ns *netns.NS, from netip.Addr, to netip.AddrPort, sen
 	})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
+}
+
+// dialAsDaemon sends OPENs as root, each on a new connection, until the speaker gives up its session with a peer.
+func (w *cniWorld) dialAsDaemon(d *bgpdriver.Driver, peer string, from netip.Addr, to netip.AddrPort) {
+	w.t.Helper()
+	await(w.t, "the speaker gives way", func() bool {
+		c := connect(w.t, w.node, from, to, open(90))
+		_ = skip(c, 1)
+		_ = c.Close()
+		return stateOf(d, peer).Conflict
+	})
 }
 
 // acceptAll plays a router that accepts any number of sessions at a port.
@@ -308,8 +335,7 @@ func TestNoReasonToGiveWay(t *testing.T) {
 	_, _ = io.Copy(io.Discard, connect(t, w.router, w.peer, netip.AddrPortFrom(w.local, bgp.WellKnownPort), open(90)))
 
 	// When the speaker has seen a later connection, it has seen those above.
-	_ = connect(t, w.node, w.node6(n), netip.AddrPortFrom(w.router6(n), bgp.WellKnownPort), open(90)).Close()
-	awaitState(t, d, "last", inConflict)
+	w.dialAsDaemon(d, "last", w.node6(n), netip.AddrPortFrom(w.router6(n), bgp.WellKnownPort))
 	if s := stateOf(d, "tor"); !established(s) {
 		t.Errorf("the session is %+v", s)
 	}

@@ -61,11 +61,18 @@ func (c *conflicts) check(a bgp.Adjacency) *bgp.Conflict {
 	return conflict
 }
 
-// socketClosed returns why the node must give up a session now that this socket has been closed, or nil.
-func (c *conflicts) socketClosed(a bgp.Adjacency, s bgp.Socket) *bgp.Conflict {
+// socketClosed reports whether a socket that has been closed suggests that a BGP daemon wants a session.
+func (c *conflicts) socketClosed(a bgp.Adjacency, s bgp.Socket) (suspected bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	conflict := c.state.SocketClosed(a, s, time.Now())
+	return c.state.SocketClosed(a, s, time.Now())
+}
+
+// openSent returns why the node must give up a session now that this socket has sent an OPEN, or nil.
+func (c *conflicts) openSent(a bgp.Adjacency, s bgp.Socket) *bgp.Conflict {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	conflict := c.state.OpenSent(a, s, time.Now())
 	c.save()
 	return conflict
 }

@@ -12,7 +12,7 @@
 // 9 MB of memory (docs/decisions/0007).
 //
 // The node always dials. It listens on no port. It does not dial a router that another program on the node peers with,
-// and gives up a session that such a program wants (bgp.Conflicts).
+// and gives up a session that a privileged BGP daemon wants (bgp.Conflicts).
 //
 // Each session has its own goroutines, connection and memory. A router that misbehaves affects only its own session.
 package bgp
@@ -209,6 +209,7 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 	s := newSession(desired, d.conflicts, d.cfg.Logger, d.changed.Notify)
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.sessions[desired.Peer] = s
+	d.running.Go(func() { s.followSuspicions(ctx, d.cfg.HoldDown) })
 	d.running.Go(func() {
 		if previous != nil {
 			<-previous.done

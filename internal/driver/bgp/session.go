@@ -32,6 +32,8 @@ type session struct {
 	done             chan struct{}           // closed when run has returned
 	wake             latest.Signal           // desired has changed
 	addressesChanged latest.Signal           // the addresses of the node have changed
+	// suspected has the adjacency to which another program has sent data.
+	suspected latest.Value[bgp.Adjacency]
 
 	// Only the goroutine of run uses these.
 	lastErrorAt     time.Time // when state.LastError was set
@@ -55,6 +57,7 @@ func newSession(desired *bgp.Session, conflicts *conflicts, log *slog.Logger, on
 		done:             make(chan struct{}),
 		wake:             latest.NewSignal(),
 		addressesChanged: latest.NewSignal(),
+		suspected:        latest.New[bgp.Adjacency](),
 		desired:          *desired,
 		state: bgp.SessionState{
 			Peer:      desired.Peer,
@@ -90,13 +93,42 @@ func (s *session) bfdDown() {
 	}
 }
 
-// socketClosed takes a socket of the node that has been closed. If that shows that another program wants this session,
-// it ends the current attempt. The next one reports the conflict.
+// socketClosed takes a socket of the node that has been closed.
 func (s *session) socketClosed(socket bgp.Socket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	conflict := s.conflicts.socketClosed(s.adjacency, socket)
-	if conflict != nil && s.endAttempt != nil {
+	if s.conflicts.socketClosed(s.adjacency, socket) {
+		s.suspected.Put(s.adjacency)
+	}
+}
+
+// followSuspicions watches for a BGP daemon after another program has sent data to the router, until ctx ends. The
+// hold-down limits each watch, because it exceeds a daemon's time between two attempts.
+func (s *session) followSuspicions(ctx context.Context, holdDown time.Duration) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case a := <-s.suspected:
+			s.log.Info("another program on this node has connected to the router's BGP port; "+
+				"the session stays unless that is a privileged BGP daemon", "ip", a.Router.Addr())
+			watchCtx, cancel := context.WithTimeout(ctx, holdDown)
+			if err := watchOpens(watchCtx, a.Router, s.openSent); err != nil {
+				s.log.Warn("cannot notice when another program wants the BGP session", "error", err)
+				<-watchCtx.Done() // one message for each hold-down
+			}
+			cancel()
+		}
+	}
+}
+
+// openSent takes a socket of the node that has sent an OPEN. If that shows that a daemon wants this session, it ends
+// the current attempt. The next one reports the conflict.
+func (s *session) openSent(socket bgp.Socket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conflict := s.conflicts.openSent(s.adjacency, socket)
+	if conflict != nil {
 		s.endAttempt(bgp.End{Send: bgp.Shutdown("another program on this node wants the session"), Text: conflict.Text})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -37,6 +38,8 @@ const (
 	offsetLocalIP    = 8
 	offsetRemoteIP   = 24
 	offsetInterface  = 40
+	offsetUID        = 64
+	offsetInode      = 68
 	sizeofDiagMsg    = 72
 )
 
@@ -44,6 +47,7 @@ const (
 const (
 	offsetMaxPacingRate      = 112
 	offsetBytesAcked         = 120 // counts the SYN of an outgoing connection, too
+	offsetBytesReceived      = 128
 	offsetBytesSent          = 200 // since Linux 4.19
 	offsetBytesRetransmitted = 208
 )
@@ -60,46 +64,80 @@ func tagSocket(fd int) error {
 
 // openSockets returns the established and the connecting TCP sockets with this remote IP.
 func openSockets(remote netip.Addr) ([]bgp.Socket, error) {
-	families := []uint8{unix.AF_INET6} // IPv6 sockets can carry IPv4, too
-	if remote.Is4() {
-		families = append(families, unix.AF_INET)
-	}
+	messages, err := dump(1<<netlink.TCP_ESTABLISHED|1<<netlink.TCP_SYN_SENT, remoteIs(remote))
 	var sockets []bgp.Socket
-	var errs []error
-	for _, family := range families {
-		request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
-		request.AddRawData(dumpRequest(family))
-		request.AddRawData(nl.NewRtAttr(attrBytecode, remoteIs(remote)).Serialize())
-		messages, err := request.Execute(unix.NETLINK_SOCK_DIAG, nl.SOCK_DIAG_BY_FAMILY)
-		errs = append(errs, err)
-		for _, message := range messages {
-			sockets = append(sockets, parseSocket(message))
-		}
+	for _, message := range messages {
+		sockets = append(sockets, parseSocket(message))
 	}
-	return sockets, errors.Join(errs...)
+	return sockets, err
 }
 
-// dumpRequest returns a struct inet_diag_req_v2 that asks for the established and the connecting TCP sockets, with
-// their tcp_info.
-func dumpRequest(family uint8) []byte {
+// dump returns a message for each TCP socket that is in one of the states, and that the bytecode selects, if there is
+// any. It always lists both families, because IPv6 sockets can carry IPv4, too.
+func dump(states uint32, bytecode []byte) (all [][]byte, errs error) {
 	const sizeofSocketID = 48
-	b := []byte{family, unix.IPPROTO_TCP, 1 << (netlink.INET_DIAG_INFO - 1), 0}
-	b = binary.NativeEndian.AppendUint32(b, 1<<netlink.TCP_ESTABLISHED|1<<netlink.TCP_SYN_SENT)
-	return append(b, make([]byte, sizeofSocketID)...)
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		request := newRequest(unix.NLM_F_DUMP, family, states)
+		request.AddRawData(make([]byte, sizeofSocketID))
+		if bytecode != nil {
+			request.AddRawData(nl.NewRtAttr(attrBytecode, bytecode).Serialize())
+		}
+		messages, err := request.Execute(unix.NETLINK_SOCK_DIAG, nl.SOCK_DIAG_BY_FAMILY)
+		all = append(all, messages...)
+		errs = errors.Join(errs, err)
+	}
+	return all, errs
+}
+
+// findSocket returns the TCP socket with these ends that sends through an interface, or the zero Socket. It uses a
+// sock_diag socket that is already open, and so takes only microseconds.
+func findSocket(diag int, local, remote netip.AddrPort, interfaceIndex int) bgp.Socket {
+	const anyState, anyCookie = 1<<32 - 1, 1<<64 - 1
+	var ips [2][16]byte
+	copy(ips[0][:], local.Addr().AsSlice())
+	copy(ips[1][:], remote.Addr().AsSlice())
+	id := binary.BigEndian.AppendUint16(nil, local.Port()) // a struct inet_diag_sockid
+	id = binary.BigEndian.AppendUint16(id, remote.Port())
+	id = slices.Concat(id, ips[0][:], ips[1][:])
+	id = binary.NativeEndian.AppendUint32(id, uint32(interfaceIndex))
+	id = binary.NativeEndian.AppendUint64(id, anyCookie)
+	request := newRequest(0, familyOf(remote.Addr()), anyState)
+	request.AddRawData(id)
+	if _, err := unix.Write(diag, request.Serialize()); err != nil {
+		return bgp.Socket{}
+	}
+	buf := make([]byte, os.Getpagesize())
+	n, _ := unix.Read(diag, buf) // the kernel has answered before Write returns
+	messages, _ := syscall.ParseNetlinkMessage(buf[:max(n, 0)])
+	if len(messages) == 0 || messages[0].Header.Type != nl.SOCK_DIAG_BY_FAMILY {
+		return bgp.Socket{}
+	}
+	return parseSocket(messages[0].Data)
+}
+
+// newRequest begins a struct inet_diag_req_v2 that asks for TCP sockets with their tcp_info. The socket ID follows.
+func newRequest(flags int, family uint8, states uint32) *nl.NetlinkRequest {
+	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, flags)
+	request.AddRawData([]byte{family, unix.IPPROTO_TCP, 1 << (netlink.INET_DIAG_INFO - 1), 0})
+	request.AddRawData(binary.NativeEndian.AppendUint32(nil, states))
+	return request
+}
+
+func familyOf(ip netip.Addr) uint8 {
+	if ip.Is4() {
+		return unix.AF_INET
+	}
+	return unix.AF_INET6
 }
 
 // remoteIs returns the inet_diag bytecode that selects sockets by their remote IP: a struct inet_diag_bc_op, and a
 // struct inet_diag_hostcond. A jump to the end accepts a socket, and a jump beyond it rejects it.
 func remoteIs(ip netip.Addr) []byte {
 	const anyPort = 1<<32 - 1
-	family := uint8(unix.AF_INET6)
-	if ip.Is4() {
-		family = unix.AF_INET
-	}
 	length := uint8(12 + ip.BitLen()/8)
 	b := []byte{opDestination, length}
 	b = binary.NativeEndian.AppendUint16(b, uint16(length)+4)
-	b = append(b, family, uint8(ip.BitLen()), 0, 0)
+	b = append(b, familyOf(ip), uint8(ip.BitLen()), 0, 0)
 	b = binary.NativeEndian.AppendUint32(b, anyPort)
 	return append(b, ip.AsSlice()...)
 }
@@ -119,14 +157,33 @@ func parseSocket(b []byte) bgp.Socket {
 	info := findTCPInfo(b[sizeofDiagMsg:])
 	field := func(offset int) uint64 { return binary.NativeEndian.Uint64(info[offset:]) }
 	s := bgp.Socket{
-		Local:     end(offsetLocalIP, offsetLocalPort),
-		Remote:    end(offsetRemoteIP, offsetRemotePort),
-		Connected: field(offsetBytesAcked) > 0,
-		Sent:      field(offsetBytesSent) - field(offsetBytesRetransmitted),
-		Herald:    field(offsetMaxPacingRate) == heraldTag,
+		Local:      end(offsetLocalIP, offsetLocalPort),
+		Remote:     end(offsetRemoteIP, offsetRemotePort),
+		Connected:  field(offsetBytesAcked) > 0,
+		Sent:       field(offsetBytesSent) - field(offsetBytesRetransmitted),
+		Received:   field(offsetBytesReceived),
+		Privileged: isPrivileged(b),
+		Herald:     field(offsetMaxPacingRate) == heraldTag,
 	}
 	s.Scope = scopeOf(int(binary.NativeEndian.Uint32(b[offsetInterface:])), s.Remote.Addr())
 	return s
+}
+
+// isPrivileged returns bgp.Socket.Privileged for a struct inet_diag_msg. FRR and BIRD often run as a user of their
+// own, after they have bound the privileged port.
+func isPrivileged(b []byte) bool {
+	if binary.NativeEndian.Uint32(b[offsetInode:]) == 0 {
+		return false // no process has the socket, so the user ID means nothing
+	}
+	uid := binary.NativeEndian.Uint32(b[offsetUID:])
+	if uid == 0 {
+		return true
+	}
+	listeners, _ := dump(1<<netlink.TCP_LISTEN, nil) // without them, only root is privileged
+	return slices.ContainsFunc(listeners, func(listener []byte) bool {
+		port := binary.BigEndian.Uint16(listener[offsetLocalPort:])
+		return port == bgp.WellKnownPort && binary.NativeEndian.Uint32(listener[offsetUID:]) == uid
+	})
 }
 
 // findTCPInfo returns the struct tcp_info among the attributes of a socket. Fields that the kernel lacks are zero.
@@ -180,15 +237,23 @@ func vrfOf(link netlink.Link, byIndex func(int) (netlink.Link, error)) string {
 	return vrfOf(master, byIndex)
 }
 
+// openDiag returns a non-blocking sock_diag socket.
+func openDiag() (int, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return 0, fmt.Errorf("open sock_diag: %w", err)
+	}
+	return fd, nil
+}
+
 // closeWatch reports TCP sockets of the node when they are closed.
 type closeWatch struct{ file *os.File }
 
 // watchClosedSockets begins to watch the sockets whose local or remote port is one of these.
 func watchClosedSockets(ports []uint16) (*closeWatch, error) {
-	const kind = unix.SOCK_RAW | unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
-	fd, err := unix.Socket(unix.AF_NETLINK, kind, unix.NETLINK_SOCK_DIAG)
+	fd, err := openDiag()
 	if err != nil {
-		return nil, fmt.Errorf("open sock_diag: %w", err)
+		return nil, err
 	}
 	filter := portFilter(ports)
 	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
