@@ -22,6 +22,7 @@ import (
 	"time"
 	"weak"
 
+	"golang.org/x/sys/unix"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -31,7 +32,8 @@ import (
 )
 
 // A speaker saves the input of its plan in a file. If it restarts while the API server is unreachable, it computes
-// its first plan from this file.
+// its first plan from this file. After a reboot it does not: the node has no Service rules until kube-proxy has reached
+// the API server.
 const (
 	saveInterval = 5 * time.Second // minimum time between two writes
 	// touchInterval is how often the modification time of an unchanged file is updated. That time is when the content
@@ -46,7 +48,30 @@ const savedVersion = 1
 // savedHeader is the first JSON value in the saved file.
 type savedHeader struct {
 	Version int
+	Boot    boot
 	planInput
+}
+
+// boot identifies one run of a node, from its start to its shutdown.
+type boot struct {
+	// Kernel is the boot ID of the kernel.
+	Kernel string
+	// Network is the cookie of the network namespace, or 0 before Linux 5.14. It tells the runs of a node apart that is
+	// a container, as with kind.
+	Network uint64
+}
+
+// currentBoot returns the boot of this node. What the kernel does not report stays zero.
+func currentBoot() boot {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	b := boot{Kernel: string(bytes.TrimSpace(id))}
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return b
+	}
+	defer func() { _ = unix.Close(fd) }()
+	b.Network, _ = unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
+	return b
 }
 
 // planInput is everything that a plan is computed from. Its exported fields are the format of the saved file.
@@ -76,7 +101,7 @@ func (r planInput) encode() ([]byte, error) {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b) // small, and with a checksum
 	out := json.NewEncoder(z)
-	err := out.Encode(savedHeader{Version: savedVersion, planInput: r})
+	err := out.Encode(savedHeader{Version: savedVersion, Boot: currentBoot(), planInput: r})
 	for i := 0; err == nil && i < len(services); i++ {
 		err = out.Encode(&services[i])
 	}
@@ -84,7 +109,7 @@ func (r planInput) encode() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// decodeInput reads what encode has written. It fails if the file is corrupt, or is of another version or node.
+// decodeInput reads what encode has written. It fails if the file is corrupt, or is of another version, node or boot.
 func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	z, err := gzip.NewReader(file)
 	if err != nil {
@@ -97,6 +122,9 @@ func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	}
 	if header.Version != savedVersion {
 		return planInput{}, fmt.Errorf("its format has version %d, want %d", header.Version, savedVersion)
+	}
+	if header.Boot != currentBoot() {
+		return planInput{}, errors.New("the node has rebooted since it was saved")
 	}
 	r := header.planInput
 	if r.Node != node || r.Snapshot == nil {

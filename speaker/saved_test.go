@@ -185,11 +185,18 @@ func TestSavedReading(t *testing.T) {
 	}
 	damaged := bytes.Clone(data)
 	damaged[len(damaged)/2] ^= 1
-	var newer bytes.Buffer
-	z := gzip.NewWriter(&newer)
-	err = json.NewEncoder(z).Encode(savedHeader{Version: savedVersion + 1, planInput: want})
-	if err := errors.Join(err, z.Close()); err != nil {
-		t.Fatal(err)
+	file := func(version int, b boot) []byte {
+		var data bytes.Buffer
+		z := gzip.NewWriter(&data)
+		err := json.NewEncoder(z).Encode(savedHeader{Version: version, Boot: b, planInput: want})
+		if err := errors.Join(err, z.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return data.Bytes()
+	}
+	now := currentBoot()
+	if now.Kernel == "" {
+		t.Error("the boot ID is empty")
 	}
 	for name, tt := range map[string]struct {
 		data []byte
@@ -197,7 +204,9 @@ func TestSavedReading(t *testing.T) {
 	}{
 		"empty": {nil, "n1"}, "truncated": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"},
 		"foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
-		"of another version": {newer.Bytes(), "n1"},
+		"of another version":   {file(savedVersion+1, now), "n1"},
+		"of another kernel":    {file(savedVersion, boot{Kernel: "earlier", Network: now.Network}), "n1"},
+		"of another container": {file(savedVersion, boot{Kernel: now.Kernel, Network: now.Network + 1}), "n1"},
 	} {
 		if _, err := decodeInput(bytes.NewReader(tt.data), tt.node); err == nil {
 			t.Errorf("%s: no error", name)

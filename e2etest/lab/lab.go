@@ -277,7 +277,8 @@ const (
 	Thaw Action = "thaw"
 	// Kill cuts the power: processes and network are gone at once.
 	Kill Action = "kill"
-	// Reboot cuts the power, if it is on, and starts the node again with the same name and addresses.
+	// Reboot cuts the power, if it is on, and starts the node again with the same name and addresses. The volumes of
+	// its Pods stay.
 	Reboot Action = "reboot"
 	// Renumber is Reboot, but the node comes back with another MAC address, and with IP addresses that are 40 higher
 	// than those it had first: node1 has .51. The lab may have 40 nodes at most.

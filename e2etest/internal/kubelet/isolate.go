@@ -25,14 +25,15 @@ func kernelSettings() map[string]string {
 
 // isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the
 // lab's state directory, its own cgroups, and the kernel parameters of its own network.
-func isolate(state, sources, disk string) error {
-	if err := unix.Mount(state, state, "", unix.MS_BIND, ""); err != nil {
+func isolate(c *Config) error {
+	state := c.StateDir
+	if err := unix.Mount(state, state, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("keep %s: %w", state, err)
 	}
 	if err := readOnly("/"); err != nil {
 		return err
 	}
-	if err := boot.Cover("/var", []string{state, sources}); err != nil {
+	if err := boot.Cover("/var", []string{state, c.Root}); err != nil {
 		return err
 	}
 	for _, dir := range []string{"/var/lib", "/var/log", "/var/tmp", run} {
@@ -40,10 +41,10 @@ func isolate(state, sources, disk string) error {
 			return err
 		}
 	}
-	if err := mountDisk(disk); err != nil {
+	if err := mountDisk(c.Disk); err != nil {
 		return fmt.Errorf("disk for kubeadm: %w", err)
 	}
-	if err := mountVolumes(); err != nil {
+	if err := mountVolumes(c.Volumes); err != nil {
 		return fmt.Errorf("disk for volumes: %w", err)
 	}
 	if err := os.Symlink("/run", "/var/run"); err != nil {
@@ -75,12 +76,12 @@ func mountDisk(disk string) error {
 	return errors.Join(errs...)
 }
 
-// mountVolumes gives the volumes of Pods a disk of their own, which a test can fill. The directory above must be a
-// shared mount. Otherwise the kubelet makes it one, and that hides the disk.
-func mountVolumes() error {
+// mountVolumes puts the volumes of Pods on their disk. The directory above must be a shared mount. Otherwise the
+// kubelet makes it one, and that hides the disk.
+func mountVolumes(disk string) error {
 	const root, volumes = "/var/lib/kubelet", "/var/lib/kubelet/pods"
 	return errors.Join(os.MkdirAll(volumes, 0o755), unix.Mount(root, root, "", unix.MS_BIND, ""),
-		unix.Mount("", root, "", unix.MS_SHARED, ""), boot.Cover(volumes, nil))
+		unix.Mount("", root, "", unix.MS_SHARED, ""), unix.Mount(disk, volumes, "", unix.MS_BIND, ""))
 }
 
 // hideKernelSettings makes all parameters but those of the network read-only, and shows the kubelet what it wants to

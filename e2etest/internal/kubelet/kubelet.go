@@ -47,7 +47,7 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := isolate(cfg.StateDir, cfg.Root, cfg.Disk); err != nil {
+	if err := isolate(&cfg); err != nil {
 		return err
 	}
 	files := []string{"--config=" + kubeletConfig, "--kubeconfig=" + kubeconfig}

@@ -47,6 +47,8 @@ type Config struct {
 	Containerd, Registry string
 	// Disk is a directory below StateDir for what outlives a reboot. With it, the kubelet waits for kubeadm.
 	Disk string
+	// Volumes is a file system below StateDir for the volumes of Pods. It outlives a reboot, and a test can fill it.
+	Volumes string
 }
 
 // readConfig reads the one argument of the role.

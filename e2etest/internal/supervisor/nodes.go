@@ -100,6 +100,10 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 	if err != nil {
 		return kubelet.Config{}, err
 	}
+	volumes, err := s.volumesDisk(h.name)
+	if err != nil {
+		return kubelet.Config{}, fmt.Errorf("disk for volumes: %w", err)
+	}
 	c := kubelet.Config{
 		ServingCert: cert,
 		ServingKey:  key,
@@ -120,11 +124,26 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		Containerd:  filepath.Join(s.opts.Root, "bin", "containerd"),
 		Registry:    "http://" + s.registryAddr(),
 		Disk:        s.disk(h.name),
+		Volumes:     volumes,
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
 		c.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
 	}
 	return c, nil
+}
+
+// volumesDisk returns the file system that holds the volumes of a node's Pods. The first call mounts it. It belongs to
+// the lab and not to the node, so an emptyDir outlives a reboot, as on a real node.
+func (s *Supervisor) volumesDisk(node string) (string, error) {
+	dir := filepath.Join(s.dir, "nodes", node+"-volumes")
+	err := os.Mkdir(dir, 0o755)
+	if errors.Is(err, os.ErrExist) {
+		return dir, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	return dir, boot.Cover(dir, nil)
 }
 
 // nodeNames are all nodes, also those that are off.
