@@ -32,6 +32,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // deadNodeFixture is a cluster of the nodes a, b and c with a Pod of the Service "web" on a and on c, as one replica
@@ -159,6 +160,31 @@ func (m *deadNodeFixture) lives() {
 	m.unreachable = nil
 	for _, n := range []string{"a", "b", "c"} {
 		m.stage.reports(n)
+	}
+}
+
+// TestPodsThatStayReady: a mark would break the connections of these Pods if their node returns.
+func TestPodsThatStayReady(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*snapshot.Objects){
+		"Local": func(objs *snapshot.Objects) {
+			objs.Services[0].Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+		},
+		"UDP": func(objs *snapshot.Objects) {
+			for _, slice := range objs.EndpointSlices {
+				slice.Ports = []discoveryv1.EndpointPort{{}, {Protocol: new(corev1.ProtocolUDP)}}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newDeadNodeFixture(t)
+			change(&m.stage.objs)
+			m.dies("c")
+			if got := m.reconcileOnce(t); len(got) > 0 {
+				t.Errorf("the controller has acted: %q", got)
+			}
+		})
 	}
 }
 

@@ -118,14 +118,18 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	}
 }
 
-// stripControllerEndpointSlice is stripEndpointSlice with Pods. It keeps all IPs and ports of the API servers, because
-// no pool may give them out.
+// stripControllerEndpointSlice is stripEndpointSlice with Pods, and with whether they serve UDP. It keeps all IPs and
+// ports of the API servers, because no pool may give them out.
 func stripControllerEndpointSlice(s *discoveryv1.EndpointSlice) {
 	if IsAPIServerEndpoints(s) {
 		stripMeta(&s.ObjectMeta)
 		return
 	}
+	servesUDP := snapshot.HasUDPPort(s)
 	stripEndpointSlice(s, true)
+	if servesUDP {
+		s.Ports[0].Protocol = new(corev1.ProtocolUDP)
+	}
 }
 
 func stripSpeakerEndpointSlice(s *discoveryv1.EndpointSlice) { stripEndpointSlice(s, false) }

@@ -14,6 +14,8 @@
 // And even then:
 //
 //   - A Service keeps its last ready Pods.
+//   - The node may only have paused. So a Pod stays ready if marking it would break its established connections
+//     (Endpoint.NeedsReadiness).
 //   - If more than a third of the nodes are dead, or were within a minute, nothing happens. Such a mass failure points
 //     to a broken network. It may recover node by node, so the last nodes get a grace period too.
 //   - The kubelet has the last word. Each Pod is marked once for each failure of its node. If the Pod is ready again
@@ -72,6 +74,9 @@ type Endpoint struct {
 	Node    model.NodeName
 	// Pod is zero if the endpoint is not a Pod.
 	Pod Pod
+	// NeedsReadiness means that established connections break when the endpoint is no longer ready. kube-proxy deletes
+	// the conntrack entries of its UDP flows. With externalTrafficPolicy Local, its node loses the VIP or the route.
+	NeedsReadiness bool
 }
 
 // Snapshot is the input of Plan.

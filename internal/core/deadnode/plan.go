@@ -51,16 +51,19 @@ type planner struct {
 	endpointsOn map[model.NodeName][]Endpoint
 	// lastReady are the Pods of Services that have no ready endpoint on a live node.
 	lastReady map[Pod]bool
+	// needsReadiness are the Pods with Endpoint.NeedsReadiness in any Service.
+	needsReadiness map[Pod]bool
 }
 
 func newPlanner(s *Snapshot) *planner {
 	reports := announce.Reports{Speakers: s.Speakers}
 	p := &planner{
-		Snapshot:    s,
-		suspects:    reports.Dead(),
-		reporters:   map[model.NodeName][]model.NodeName{},
-		endpointsOn: map[model.NodeName][]Endpoint{},
-		lastReady:   map[Pod]bool{},
+		Snapshot:       s,
+		suspects:       reports.Dead(),
+		reporters:      map[model.NodeName][]model.NodeName{},
+		endpointsOn:    map[model.NodeName][]Endpoint{},
+		lastReady:      map[Pod]bool{},
+		needsReadiness: map[Pod]bool{},
 	}
 	p.indexReports()
 	p.indexEndpoints()
@@ -89,7 +92,7 @@ func (p *planner) indexReports() {
 	}
 }
 
-// indexEndpoints fills in endpointsOn and lastReady.
+// indexEndpoints fills in endpointsOn, lastReady and needsReadiness.
 func (p *planner) indexEndpoints() {
 	hasLiveEndpoint := map[model.ServiceKey]bool{}
 	for _, e := range p.Endpoints {
@@ -101,6 +104,9 @@ func (p *planner) indexEndpoints() {
 	for _, e := range p.Endpoints {
 		if !hasLiveEndpoint[e.Service] {
 			p.lastReady[e.Pod] = true
+		}
+		if e.NeedsReadiness {
+			p.needsReadiness[e.Pod] = true
 		}
 		if p.suspects[e.Node] {
 			p.endpointsOn[e.Node] = append(p.endpointsOn[e.Node], e)
@@ -120,13 +126,15 @@ func (p *planner) markablePodsByNode() map[model.NodeName][]Pod {
 	return out
 }
 
-// markablePods returns a node's ready Pods that back a served Service and were not marked since it failed, sorted.
+// markablePods returns a node's ready Pods that back a served Service, whose connections survive a mark, and that were
+// not marked since the node failed. They are sorted.
 func (p *planner) markablePods(node model.NodeName) []Pod {
 	var pods []Pod
 	for _, e := range p.endpointsOn[node] {
 		_, marked := p.History[node].Marked[e.Pod]
 		isPod := e.Pod != Pod{}
-		if isPod && p.Served[e.Service] && !marked {
+		markable := isPod && p.Served[e.Service] && !p.needsReadiness[e.Pod]
+		if markable && !marked {
 			pods = append(pods, e.Pod)
 		}
 	}

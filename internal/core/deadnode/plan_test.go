@@ -23,7 +23,7 @@ type cluster struct {
 	// "a:x~" means that a also reports x as hung.
 	speakers string
 	// endpoints: the nodes with a ready Pod of each Service, such as "web=a,x". Services in capitals have no load
-	// balancer.
+	// balancer. The connections of "web!=a,x" need their Pods to be ready.
 	endpoints string
 	// unreachable are the nodes that the controller cannot reach.
 	unreachable string
@@ -54,13 +54,14 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 	}
 	for _, word := range strings.Fields(c.endpoints) {
 		name, nodes, _ := strings.Cut(word, "=")
+		name, needsReadiness := strings.CutSuffix(name, "!")
 		key := model.ServiceKey{Namespace: "default", Name: name}
 		s.Served[key] = strings.ToLower(name) == name
 		for _, n := range strings.Split(nodes, ",") {
-			s.Endpoints = append(
-				s.Endpoints,
-				deadnode.Endpoint{Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n)},
-			)
+			s.Endpoints = append(s.Endpoints, deadnode.Endpoint{
+				Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n),
+				NeedsReadiness: needsReadiness,
+			})
 		}
 	}
 	return s
@@ -151,6 +152,16 @@ func TestPlan(t *testing.T) {
 		{"a node dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", unreachable: "x"}, "x NodeDead web-x"},
 		{"a node without Pods dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,b", unreachable: "x"}, ""},
 		{"its Pods have no load balancer", cluster{speakers: "a:x b:x x", endpoints: "WEB=a,x", unreachable: "x"}, ""},
+		{
+			"a mark would break the connections of one Pod",
+			cluster{speakers: "a:x b:x x", endpoints: "dns!=a,x web=a,x", unreachable: "x"},
+			"x NodeDead web-x",
+		},
+		{
+			"a mark would break the Pod's connections through another Service",
+			cluster{speakers: "a:x b:x x", endpoints: "WEB!=a,x web=a,x", unreachable: "x"},
+			"",
+		},
 
 		{"a node hangs", cluster{speakers: "a:x~ b:x~ x", endpoints: "web=a,x", silent: "x"}, "x NodeDead web-x"},
 		{"speakers lie that it hangs", cluster{speakers: "a:x~ b:x~ x", endpoints: "web=a,x"}, ""},

@@ -4,6 +4,7 @@ package snapshot
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,19 +29,34 @@ func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
 			s.Speakers[speaker.Node] = speaker
 		}
 	}
+	local := map[model.ServiceKey]bool{} // also those of other load balancers
 	for _, svc := range objs.Services {
+		key := model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}
 		if o.Serves(svc) {
-			s.Served[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = true
+			s.Served[key] = true
+		}
+		if svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+			local[key] = true
 		}
 	}
 	for _, slice := range objs.EndpointSlices {
-		s.Endpoints = appendReadyEndpoints(s.Endpoints, slice)
+		needsReadiness := local[serviceOf(slice)] || HasUDPPort(slice)
+		s.Endpoints = appendReadyEndpoints(s.Endpoints, slice, needsReadiness)
 	}
 	return s
 }
 
+// HasUDPPort reports whether the endpoints of a slice serve UDP.
+func HasUDPPort(slice *discoveryv1.EndpointSlice) bool {
+	return slices.ContainsFunc(slice.Ports, func(p discoveryv1.EndpointPort) bool {
+		return valueOr(p.Protocol, corev1.ProtocolTCP) == corev1.ProtocolUDP
+	})
+}
+
 // appendReadyEndpoints appends the endpoints of a slice that are ready, belong to a Service, and are on a node.
-func appendReadyEndpoints(out []deadnode.Endpoint, slice *discoveryv1.EndpointSlice) []deadnode.Endpoint {
+func appendReadyEndpoints(
+	out []deadnode.Endpoint, slice *discoveryv1.EndpointSlice, needsReadiness bool,
+) []deadnode.Endpoint {
 	key := serviceOf(slice)
 	if key.Name == "" {
 		return out
@@ -50,7 +66,7 @@ func appendReadyEndpoints(out []deadnode.Endpoint, slice *discoveryv1.EndpointSl
 		if ready, _ := endpointState(e); !ready || e.NodeName == nil {
 			continue
 		}
-		one := deadnode.Endpoint{Service: key, Node: model.NodeName(*e.NodeName)}
+		one := deadnode.Endpoint{Service: key, Node: model.NodeName(*e.NodeName), NeedsReadiness: needsReadiness}
 		if e.TargetRef != nil {
 			one.Pod = deadnode.Pod{Namespace: slice.Namespace, Name: e.TargetRef.Name, UID: string(e.TargetRef.UID)}
 		}
