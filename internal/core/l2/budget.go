@@ -131,7 +131,10 @@ func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) 
 		// Refreshes are not spread evenly, so they get twice their average.
 		quiet = max(quietRefreshRate, int(2*packetsPerRefresh*time.Duration(b.vips)*time.Second/m.cfg.Refresh))
 	}
-	return announcements <= rate && announcements+b.livenessProbes.count(now) <= quiet
+	// Where the network drops NDP, liveness probes never pause. They must not hold everything else back for ever.
+	firstInSecond := announcements == packets
+	isQuiet := announcements+b.livenessProbes.count(now) <= quiet
+	return announcements <= rate && (isQuiet || firstInSecond)
 }
 
 // AdmitProbe reports whether a liveness probe may be sent now, and counts it. Only Config.Limit refuses one, and only

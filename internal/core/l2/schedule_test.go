@@ -300,3 +300,23 @@ func TestAnswerOnly(t *testing.T) {
 		}
 	}
 }
+
+// Where the network drops NDP, liveness probes are ARP, and never pause. Refreshes go on all the same.
+func TestRefreshBesideLivenessProbes(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig())
+	m.Set(start, manyVIPs(1))
+	refreshes := 0
+	for elapsed := time.Duration(0); elapsed < 3*time.Minute; elapsed += 200 * time.Millisecond {
+		now := start.Add(elapsed)
+		m.AdmitProbe(now, &Packet{TargetIP: netip.MustParseAddr("192.0.2.254")})
+		for _, p := range m.Tick(now, nil) {
+			if elapsed > time.Minute && p.TargetIP.Is4() {
+				refreshes++
+			}
+		}
+	}
+	if refreshes == 0 {
+		t.Error("no ARP packet in two minutes")
+	}
+}

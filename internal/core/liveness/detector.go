@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Detector tracks the state of the other nodes. Call Tick, then any other methods, then Ready. It is not safe for
@@ -36,6 +37,9 @@ type Detector struct {
 	rotation int
 
 	interfaces []*localInterface
+	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch that forwards nothing for a
+	// moment still counts them.
+	silentARP pace.TokenBucket
 	// vipInterfaces is Demand.VIPInterfaces.
 	vipInterfaces []string
 
@@ -49,7 +53,12 @@ type Detector struct {
 // New returns a Detector that knows no peers yet.
 func New(cfg Config, directory Directory) *Detector {
 	cfg.DeadInterval = cmp.Or(cfg.DeadInterval, DefaultDeadInterval)
-	return &Detector{cfg: cfg, directory: directory, peers: map[model.NodeName]*peer{}}
+	return &Detector{
+		cfg:       cfg,
+		directory: directory,
+		peers:     map[model.NodeName]*peer{},
+		silentARP: pace.TokenBucket{Rate: 3, Size: 4},
+	}
 }
 
 // Tick sets the current time.

@@ -138,14 +138,15 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (tiers [][
 			if p == suspect || path.nic != nic.Name || !path.up() {
 				continue
 			}
-			if path.linkProbeAnswered {
+			inFlight := path.unanswered == 1 && d.now.Sub(path.lastProbe) < d.fastProbeInterval()/2
+			if path.linkProbeAnswered || (path.byLinkProbe && inFlight) {
 				links = append(links, path.linkTarget())
 			}
 			kernels = append(kernels, path.kernelTarget())
 		}
 	}
 	for _, host := range []target{nic.gateway, nic.client} {
-		if host.mac != (l2.MAC{}) {
+		if host.mac != (l2.MAC{}) && d.canProbe(host) {
 			others = append(others, host)
 		}
 	}

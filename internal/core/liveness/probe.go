@@ -171,10 +171,21 @@ func (d *Detector) blamePeer(nic *localInterface, p *peer, missed *path) bool {
 	return d.overdue(p) && mayWork && !answersElsewhere
 }
 
-// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if that is known. Without a VIP,
-// no verdict is worth an ARP request.
+// canProbe reports whether the IP of a host is known, and may be probed. Without a VIP, no verdict is worth an ARP
+// request.
+func (d *Detector) canProbe(host target) bool {
+	return host.addr.Is6() || (host.addr.Is4() && len(d.vipInterfaces) > 0)
+}
+
+// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if it can.
 func (d *Detector) sendProbe(nic *localInterface, to target) {
-	if !to.addr.IsValid() || (to.addr.Is4() && len(d.vipInterfaces) == 0) {
+	if !d.canProbe(to) {
+		return
+	}
+	intoSilence := to.addr.Is4() && nic.silentRounds > 1
+	mayPreventIsolation := to == nic.gateway && !nic.silent
+	isRationed := intoSilence && !mayPreventIsolation && to != nic.client
+	if isRationed && !d.silentARP.Take(d.now, 1) {
 		return
 	}
 	// With a source IP, both kernels learn the other one's MAC address as soon as a partition ends.

@@ -141,6 +141,17 @@ func checkARPRate(t *testing.T, cfg sim.Config) {
 	meter.wantAtMost(t, switchLimit, "while a speaker stalls")
 	w.wantNoMoves()
 
+	if cfg.Nodes == 3 { // larger clusters exceed the limit here (docs/reference/l2.md)
+		for _, pause := range []time.Duration{1200 * ms, 5 * time.Second} {
+			w.SetSwitch(sim.LAN, false)
+			w.Run(pause)
+			w.SetSwitch(sim.LAN, true)
+			w.Run(8 * time.Second)
+		}
+		meter.wantAtMost(t, switchLimit, "when the switch forwards nothing")
+		w.wantNoMoves()
+	}
+
 	// The worst case is one backup that takes all five VIPs.
 	for _, vip := range vips {
 		w.keepCandidates(vip, "n1", "n2")
