@@ -70,14 +70,14 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 	requests.Wait()
 }
 
-// announcingNodes returns the nodes that answer for a Service, or advertise it.
+// announcingNodes returns the nodes that answer for a Service, advertise it, or have withdrawn its route.
 func (v *View) announcingNodes(key model.ServiceKey) map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for _, o := range v.owners(key) {
 		nodes[model.NodeName(o.node)] = true
 	}
 	for _, p := range v.bgpPaths[key] {
-		nodes[p.Node] = nodes[p.Node] || p.Announces()
+		nodes[p.Node] = nodes[p.Node] || p.Announces() || p.Withdrawn
 	}
 	return nodes
 }

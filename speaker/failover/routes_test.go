@@ -117,7 +117,7 @@ func (n *checkedNode) start(t *testing.T, network *fake.Network, name model.Node
 	t.Cleanup(n.stop)
 }
 
-// A node on which clients fail withdraws its route for as long as a healthy node advertises the VIP.
+// A node on which clients fail withdraws its route for as long as a working node advertises the VIP.
 func TestWithdrawal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -135,6 +135,7 @@ func TestWithdrawal(t *testing.T) {
 		a.engine.SetReadiness(readiness.State{Node: readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHung}})
 		expect(time.Minute, false, "kube-proxy hangs")
 
+		b.engine.SetReadiness(readiness.State{}) // it is unhealthy, but serves this VIP
 		a.broken.Store(true)
 		expect(5*time.Second, true, "clients fail")
 		b.peers.Put(model.EstablishedPeers{})

@@ -58,7 +58,7 @@ const (
 	nodeCauses = "restart kube-proxy there if a firewall reload has removed its rules, " +
 		"and check the node's FORWARD policy and its Pod network"
 	serviceCauses = "check that the Pods accept connections, that no NetworkPolicy or firewall drops them, " +
-		"and that the node can route the replies"
+		"that kube-proxy's rules are in place, and that the node can route the replies"
 )
 
 // Faults returns the nodes that fail a health check. It ignores what dead speakers have reported.

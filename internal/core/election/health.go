@@ -117,17 +117,18 @@ func (m *Machine) resetHealth(g *group, from model.NodeName, cause Cause) {
 }
 
 // updateWithdrawn decides which BGP routes this node leaves to others: those of the VIPs that fail here, for as long as
-// a healthy node advertises them. A node that has withdrawn a route is unhealthy, so two nodes never leave a VIP to
-// each other.
+// a healthy node advertises them, or the node through which the probes have passed. That one may be unhealthy because
+// of another VIP. Two nodes cannot leave a VIP to each other: a probe that passes through a node ends its failure.
 func (m *Machine) updateWithdrawn() {
 	withdrawn := map[netip.Addr]bool{}
 	for _, failure := range m.health.checker.Failures() {
 		vip := failure.Target.Addr()
-		if m.health.checker.BetterNode(vip) == "" || !m.advertises(m.cfg.Self, vip) {
+		better := m.health.checker.BetterNode(vip)
+		if better == "" || !m.advertises(m.cfg.Self, vip) {
 			continue
 		}
 		for node := range m.otherAdvertisers(vip) {
-			if !m.unhealthy(node) {
+			if node == better || !m.unhealthy(node) {
 				withdrawn[vip] = true
 				break
 			}

@@ -475,7 +475,7 @@ func nodeReasons() []Info {
 			Code: NodeWithdrawn, Subject: Node,
 			Meaning: "The node has withdrawn BGP routes of the Service, because clients fail there. A healthy node " +
 				"advertises them.",
-			Fix: "Repair the node as for DataPathFailed. The routes return by themselves.",
+			Fix: "Repair the node: heraldctl status shows what fails there. The routes return by themselves.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,
