@@ -77,9 +77,9 @@ func mustOccur() []string {
 	}
 	for _, i := range reason.All() {
 		switch i.Code {
-		case reason.AddressOccupied, reason.OtherLoadBalancer,
+		case reason.AddressOccupied, reason.OtherLoadBalancer, reason.PoolNotRestored,
 			reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed:
-			continue // the histories have no nodes, no other load balancer and no DHCP server
+			continue // the histories have no nodes, no other load balancer, no backups and no DHCP server
 		}
 		if i.Subject == reason.Allocated && i.Code != reason.AddressReleasing && i.Code != reason.ServiceDeleting {
 			out = append(out, string(i.Code))
