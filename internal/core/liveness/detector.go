@@ -89,6 +89,7 @@ func (d *Detector) Ready() Ready {
 	}
 	if heartbeatsDue {
 		d.sendHeartbeats()
+		d.discoverGateways()
 		d.updatePartitionSize()
 		d.deactivateIdlePeers()
 	}

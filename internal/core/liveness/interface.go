@@ -197,11 +197,17 @@ func (d *Detector) sendReferenceProbe(nic *localInterface, host target) {
 	}
 }
 
-// discoverGateway probes the gateway now and then for as long as its MAC address is unknown.
-func (d *Detector) discoverGateway(nic *localInterface) {
-	if nic.gateway.mac == (l2.MAC{}) && d.now.Sub(nic.lastGatewayDiscovery) >= slowProbeInterval {
-		nic.lastGatewayDiscovery = d.now
-		d.sendProbe(nic, nic.gateway)
+// discoverGateways probes each gateway now and then for as long as its MAC address is unknown, so that it is a
+// reference host before one is needed. It leaves out the interfaces on which no peer is probed.
+func (d *Detector) discoverGateways() {
+	anyPath := func(*path) bool { return true }
+	for _, nic := range d.interfaces {
+		unknown := nic.Up && nic.gateway.mac == (l2.MAC{})
+		due := unknown && d.now.Sub(nic.lastGatewayDiscovery) >= slowProbeInterval
+		if due && d.canProbe(nic.gateway) && d.anyPathOn(nic.Name, anyPath) {
+			nic.lastGatewayDiscovery = d.now
+			d.sendProbe(nic, nic.gateway)
+		}
 	}
 }
 

@@ -109,7 +109,6 @@ func (d *Detector) probe(p *peer, path *path) {
 	if path.misses < missesBefore { // the path was reset, and starts over with its next probe
 		return
 	}
-	d.discoverGateway(nic)
 	d.sendProbe(nic, path.linkTarget())
 	if d.needsKernelProbe(p, path, path.misses > missesBefore) {
 		path.lastKernelProbe = d.now

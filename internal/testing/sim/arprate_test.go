@@ -189,6 +189,22 @@ func TestNoARPWithoutVIPs(t *testing.T) {
 	meter.wantAtMost(t, 0, "without VIPs")
 }
 
+// The first VIP allows ARP. The gateway is a reference host from then on, so the owner knows when it is cut off.
+func TestGatewayIsKnownAfterFirstVIP(t *testing.T) {
+	t.Parallel()
+	w := newQuietWorld(t, sim.Config{Nodes: 2})
+	w.Start(w.Nodes()...)
+	w.Run(4 * time.Second)
+	w.addOwnedGroup(sim.LAN, 128, "n1")
+	w.Run(time.Second)
+	w.SetPort("n1", sim.LAN, sim.Blocked)
+	w.SetPort("n1", sim.Second, sim.Blocked)
+	w.Run(time.Second)
+	if down := w.Status("n1").DownInterfaces; len(down) == 0 {
+		t.Error("the owner blames its peer")
+	}
+}
+
 func TestNoProbesOnSegmentWithoutVIP(t *testing.T) {
 	t.Parallel()
 	w := newQuietWorld(t, sim.Config{Nodes: 3, VLANs: 2})
