@@ -135,7 +135,7 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 // volumesDisk returns the file system that holds the volumes of a node's Pods. The first call mounts it. It belongs to
 // the lab and not to the node, so an emptyDir outlives a reboot, as on a real node.
 func (s *Supervisor) volumesDisk(node string) (string, error) {
-	dir := filepath.Join(s.dir, "nodes", node+"-volumes")
+	dir := s.volumesDir(node)
 	err := os.Mkdir(dir, 0o755)
 	if errors.Is(err, os.ErrExist) {
 		return dir, nil
@@ -144,6 +144,10 @@ func (s *Supervisor) volumesDisk(node string) (string, error) {
 		return "", err
 	}
 	return dir, boot.Cover(dir, nil)
+}
+
+func (s *Supervisor) volumesDir(node string) string {
+	return filepath.Join(s.dir, "nodes", node+"-volumes")
 }
 
 // nodeNames are all nodes, also those that are off.

@@ -185,7 +185,8 @@ ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route sh
 nft list tables | grep -Ev 'kube-proxy| ip6? (filter|nat|mangle)$'
 sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
 	nodeState = networkState + `
-awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|podhelper' 2>/dev/null`
+awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)|-volumes$/ {print $2, $4}' /proc/mounts
+pgrep -lx 'speaker|controller|podhelper' 2>/dev/null`
 )
 
 // state describes a host. The description of a node also has its mounts, and the processes of its Pods.

@@ -138,6 +138,9 @@ func (s *Supervisor) watchParent(r io.Reader, stop context.CancelCauseFunc) {
 // cleanUp removes the state directory, the only trace outside; the kernel does the rest when we are gone.
 func (s *Supervisor) cleanUp() error {
 	s.log.Info("lab ends")
+	for _, node := range s.nodeNames() {
+		_ = unix.Unmount(s.volumesDir(node), unix.MNT_DETACH) // the node may never have started
+	}
 	// Running programs may still write logs: try until nothing is left.
 	var err error
 	for range 5 {
