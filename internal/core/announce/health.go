@@ -109,8 +109,8 @@ func localText(failures []health.Failure) string {
 		first.Target, first.Service, more, first.PassesThrough)
 }
 
-// causesOr names the causes of unanswered connections that the node's speaker sees, each with its fix. If it sees none, it
-// returns the likely ones.
+// causesOr names the causes of unanswered connections that the node's speaker sees, each with its fix. If it sees none,
+// it returns the likely ones.
 func (h *Health) causesOr(likely string) string {
 	var causes []string
 	if len(h.ForwardingOff) > 0 {

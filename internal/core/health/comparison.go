@@ -27,8 +27,8 @@ const (
 // comparison sends the same probes through this node and through others. It ends as soon as one passes here.
 type comparison struct {
 	peers []Peer
-	// targets are the port on which clients fail, and one port of each other Service on the VIP. So a tenant cannot move
-	// a shared VIP by breaking its own Service.
+	// targets are the port on which clients fail, and one port of each other Service on the VIP. So a tenant cannot
+	// move a shared VIP by breaking its own Service.
 	targets []netip.AddrPort
 	// rounds counts the rounds that were sent, and passes those whose probe has passed through the peer.
 	rounds, passes int

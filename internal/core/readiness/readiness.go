@@ -60,8 +60,8 @@ type Node struct {
 	// HasRules means that the node has been seen to forward to Services.
 	HasRules  bool
 	KubeProxy KubeProxyState
-	// ProxyMode is the mode that kube-proxy has reported: iptables, ipvs or nftables. It is empty if that is unknown, as
-	// with a replacement of kube-proxy that serves only its health endpoint.
+	// ProxyMode is the mode that kube-proxy has reported: iptables, ipvs or nftables. It is empty if that is unknown,
+	// as with a replacement of kube-proxy that serves only its health endpoint.
 	ProxyMode string
 }
 

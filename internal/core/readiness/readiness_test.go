@@ -119,10 +119,12 @@ func TestReports(t *testing.T) {
 		t.Errorf("new VIPs: %+v", state)
 	}
 	node.KubeProxy = readiness.KubeProxyDown
-	if state, _ = gate.Step(now, vips, node); !state.Waiting[cluster] || state.Fault != "" {
+	state, _ = gate.Step(now, vips, node)
+	if !state.Waiting[cluster] || state.Fault != "" {
 		t.Errorf("kube-proxy has just exited: %+v", state)
 	}
-	if state, _ = gate.Step(now.Add(10*time.Second), vips, node); state.Fault != readiness.KubeProxyDown {
+	state, _ = gate.Step(now.Add(10*time.Second), vips, node)
+	if state.Fault != readiness.KubeProxyDown {
 		t.Errorf("10 s later: %+v", state)
 	}
 }

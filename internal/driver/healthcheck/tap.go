@@ -135,7 +135,8 @@ func (t *Tap) ensure(id tapID, filter []bpf.RawInstruction) error {
 		return socket.SetBPF(filter)
 	}
 	// ETH_P_ALL sees a packet before tc does, where an eBPF data plane may redirect it.
-	conn, err := packet.Listen(&net.Interface{Index: id.nic}, packet.Datagram, unix.ETH_P_ALL, &packet.Config{Filter: filter})
+	nic := &net.Interface{Index: id.nic}
+	conn, err := packet.Listen(nic, packet.Datagram, unix.ETH_P_ALL, &packet.Config{Filter: filter})
 	if err != nil {
 		return fmt.Errorf("open a packet socket: %w", err)
 	}
