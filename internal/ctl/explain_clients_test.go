@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/tools/txtar"
+	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/ctl"
