@@ -141,7 +141,8 @@ func (c *Checker) suspect(syn *ClientSYN, service model.ServiceKey) *suspicion {
 // receiveAnswer takes a SYN-ACK that has left this node. Once a VIP has moved, only the answer to a probe counts: Pods
 // go on retransmitting old SYN-ACKs for a minute.
 func (c *Checker) receiveAnswer(answer *tcpip.Segment) {
-	switch s := c.byVIP[answer.Source.Addr()]; {
+	s := c.byVIP[answer.Source.Addr()]
+	switch {
 	case s == nil:
 	case isProbe(answer.Ack):
 		c.acquit(s)
@@ -215,10 +216,10 @@ func (c *Checker) expire() {
 // updateRole follows changes of the plan and of the owner, and ends a suspicion that no longer concerns this node. A
 // fault of the node outlasts the move of the VIP, and needs no clients to confirm it.
 func (c *Checker) updateRole(s *suspicion) {
-	vip := s.Target.Addr()
-	if c.byVIP[vip] != s {
+	if c.hasEnded(s) {
 		return
 	}
+	vip := s.Target.Addr()
 	role := c.cluster.Role(vip)
 	s.Announced = role == Announcing
 	clientsFail := s.Announced && c.now.Sub(s.lastRetransmission) < forgetTime

@@ -240,6 +240,45 @@ func TestCounts(t *testing.T) {
 	}
 }
 
+// Watching outgoing packets slows forwarding down, so steady packet loss must not keep it on.
+func TestLossyNetworkIsRarelyWatched(t *testing.T) {
+	t.Parallel()
+	b := newBed()
+	b.answers = true
+	watched := 0
+	for range 100 {
+		b.run(step)
+		watched += len(b.watch.Answers)
+	}
+	if watched == 0 || watched > 10 {
+		t.Errorf("the VIP was watched in %d of 100 steps", watched)
+	}
+}
+
+// While no answer leaves the node, a SYN that is not retransmitted is that of a client which has given up.
+func TestImpatientClientsDoNotCountAsAnswered(t *testing.T) {
+	t.Parallel()
+	b := newBed()
+	b.run(6 * time.Second)
+	before := b.checker.Counts()[0]
+	b.retransmitEvery = 0
+	b.run(5 * time.Second)
+	if after := b.checker.Counts()[0]; after.Answered != before.Answered || after.Unanswered == before.Unanswered {
+		t.Errorf("the counts have gone from %+v to %+v", before, after)
+	}
+}
+
+func TestProbesAreNotClients(t *testing.T) {
+	t.Parallel()
+	b := newBed()
+	probe := syn(health.ProbeMark<<16, 1)
+	b.checker.Tick(b.now)
+	b.checker.ReceiveTraffic(&health.Traffic{SYNs: []health.ClientSYN{probe, probe}})
+	if ready := b.checker.Ready(); ready.Watch != nil || b.checker.Counts() != nil {
+		t.Errorf("watch %+v, counts %+v", ready.Watch, b.checker.Counts())
+	}
+}
+
 func TestFloodTakesBoundedMemory(t *testing.T) {
 	t.Parallel()
 	b := newBed()
