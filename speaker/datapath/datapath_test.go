@@ -137,40 +137,6 @@ func TestFight(t *testing.T) {
 	})
 }
 
-// TestHoldEndsWithoutNewInputs: it must end while the API server is down, too.
-func TestHoldEndsWithoutNewInputs(t *testing.T) {
-	t.Parallel()
-	ns := netns.New(t)
-	eth0 := netlink.Interface{Index: 1, Up: true, DefaultRoute: [2]bool{model.IPv4: true}}
-	l := &loop{
-		Reconciler: New(Config{
-			Lease:      time.Minute,
-			Interfaces: func() []netlink.Interface { return []netlink.Interface{eth0} },
-		}),
-		chains: &chains{},
-		roles:  ruleset.Roles{Version: 1},
-		inputs: &ruleset.Inputs{
-			StartingEgress: []ruleset.StartingPod{{UID: "stuck", VIP: netip.MustParseAddr("192.0.2.128")}},
-			PodCIDRs:       []netip.Prefix{netip.MustParsePrefix("10.244.1.0/24")},
-		},
-	}
-	holdsAfter := func(step func()) bool {
-		ns.Do(t, func() error {
-			step()
-			return l.writeErr
-		})
-		return strings.Contains(ns.NFT(t, "list ruleset"), "@exits")
-	}
-	if !holdsAfter(func() { l.reconcile(false) }) {
-		t.Fatal("a starting Pod causes no hold")
-	}
-	l.holds = ruleset.HoldTimer{}
-	l.holds.Limit(time.Now().Add(-ruleset.MaxHold), l.inputs)
-	if holdsAfter(l.rewriteIfDue) {
-		t.Error("the hold outlasts its time")
-	}
-}
-
 // TestCleanupHasItsOwnPause: stale flows do not wait for the long pause after a slow scan.
 func TestCleanupHasItsOwnPause(t *testing.T) {
 	t.Parallel()

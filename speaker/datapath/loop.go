@@ -60,7 +60,6 @@ type loop struct {
 	resets      *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
 
-	holds       ruleset.HoldTimer
 	desired     ruleset.Desired
 	planProblem string    // a rule that ruleset.Plan had to leave out
 	written     time.Time // of the last attempt to write the rules; zero before the first one
@@ -257,8 +256,7 @@ func (l *loop) restore() {
 // inFight reports whether another program has lately removed the rules faster than they are restored.
 func (l *loop) inFight() bool { return time.Since(l.lastThrottled) < fightReportTime }
 
-// rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease. It also ends a
-// Hold whose time is over.
+// rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease.
 func (l *loop) rewriteIfDue() {
 	needsRenewal := l.tables.Tables() > 0 || l.tunnelErr != nil
 	switch {
@@ -270,8 +268,6 @@ func (l *loop) rewriteIfDue() {
 		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
 		l.firewall.Observe(l.tables.Counts())
 		l.reconcile(true)
-	case len(l.desired.Hold.Exits) > 0:
-		l.reconcile(false)
 	}
 }
 
@@ -288,7 +284,7 @@ func (l *loop) reconcile(force bool) {
 	interfaces := l.upInterfaces()
 	tunnelHadFailed := l.tunnelFailed()
 	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network, tunnelHadFailed)
-	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), roles, interfaces)
+	l.desired, l.planProblem = ruleset.Plan(l.inputs, roles, interfaces)
 	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
 	wasMissing := l.damaged || l.writeErr != nil

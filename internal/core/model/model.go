@@ -56,9 +56,6 @@ type Snapshot struct {
 	Peers             []Peer             // by name; only valid ones
 	BFDProfiles       []BFDProfile       // by name; only valid ones
 
-	// LocalPodIPs are the IPs of all Pods on the speaker's own node, sorted. They are only set while some Service has
-	// Rules.StartingPods.
-	LocalPodIPs []netip.Addr `json:",omitempty"`
 }
 
 // Namespace is a Kubernetes Namespace. Pools and quotas select it by its name or labels.

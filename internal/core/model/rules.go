@@ -22,8 +22,6 @@ type Rules struct {
 	// LocalPodIPs are the IPs of the Pods on the speaker's own node that match the Service's selector,
 	// sorted. A tenant may be able to forge endpoints, but not these.
 	LocalPodIPs []netip.Addr
-	// StartingPods are the UIDs of those Pods whose IPs the kubelet has not reported yet, sorted.
-	StartingPods []string `json:",omitempty"`
 }
 
 // Feature is something that a speaker with NET_ADMIN does with rules in the kernel. A kernel may support only some.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -34,44 +33,6 @@ type Egress struct {
 	Exits []int
 }
 
-// Hold drops the new outbound connections of all Pods whose IPs the kubelet has not reported yet. The kubelet does that
-// only after it has started the containers, and one of these Pods must use an egress IP. HoldTimer limits it.
-type Hold struct {
-	// Exits are the indexes of the NICs on which packets are dropped. There are none while no such Pod starts.
-	Exits []int
-	// PodCIDRs cover the IPs that the Pods of this node may get, and Known are those that are reported.
-	PodCIDRs []netip.Prefix
-	Known    []netip.Addr
-}
-
-// MaxHold is how long one starting Pod can cause a Hold. A Pod may never start, such as one whose volume is missing,
-// and the Hold delays the Pods of all tenants.
-const MaxHold = 30 * time.Second
-
-// HoldTimer remembers since when each Pod is starting. The zero value is ready for use.
-type HoldTimer struct {
-	firstSeen map[string]time.Time // by UID
-}
-
-// Limit returns a copy of in without the Pods that it has seen starting for MaxHold.
-func (h *HoldTimer) Limit(now time.Time, in *Inputs) *Inputs {
-	limited := *in
-	limited.StartingEgress = nil
-	firstSeen := map[string]time.Time{}
-	for _, pod := range in.StartingEgress {
-		since, known := h.firstSeen[pod.UID]
-		if !known {
-			since = now
-		}
-		firstSeen[pod.UID] = since
-		if now.Sub(since) < MaxHold {
-			limited.StartingEgress = append(limited.StartingEgress, pod)
-		}
-	}
-	h.firstSeen = firstSeen
-	return &limited
-}
-
 // addEgress adds the rules for the egress IPs of the Pods on this node, whichever node owns these IPs.
 func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 	announcedOn := func(vip netip.Addr) []int {
@@ -88,19 +49,7 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 		exits := exitsFor(model.FamilyOf(request.Pods[0]), request.VIP, announced, interfaces)
 		d.Egress = append(d.Egress, Egress{EgressRequest: request, Interfaces: announced, Exits: exits})
 	}
-	cannotHold := func(p netip.Prefix) bool { return !in.supports(model.Egress, p.Addr()) }
-	for _, pod := range in.StartingEgress {
-		if !in.supports(model.Egress, pod.VIP) {
-			continue
-		}
-		for _, family := range []model.Family{model.IPv4, model.IPv6} { // the Pod may get an IP of each
-			exits := exitsFor(family, pod.VIP, announcedOn(pod.VIP), interfaces)
-			d.Hold.Exits = sortedSet(append(d.Hold.Exits, exits...))
-		}
-		d.Hold.PodCIDRs = slices.DeleteFunc(slices.Clone(in.PodCIDRs), cannotHold)
-		d.Hold.Known = in.PodIPs
-	}
-	if len(d.Egress) > 0 || len(d.Hold.Exits) > 0 {
+	if len(d.Egress) > 0 {
 		d.Nodes = in.Nodes
 		d.Inside = in.Inside
 	}
@@ -114,12 +63,8 @@ func exitsFor(family model.Family, vip netip.Addr, announced []int, interfaces [
 			exits = append(exits, iface.Index)
 		}
 	}
-	return sortedSet(exits)
-}
-
-func sortedSet(indexes []int) []int {
-	slices.Sort(indexes)
-	return slices.Compact(indexes)
+	slices.Sort(exits)
+	return slices.Compact(exits)
 }
 
 // translatedPods returns the IPs of the Pods whose new connections get a VIP as their source IP.

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -23,18 +22,16 @@ var (
 		{Name: "eth0", Index: 1, DefaultRoute: onlyIPv4}, interfaces[1], interfaces[2],
 	}
 	onlyIPv4 = [2]bool{model.IPv4: true}
-	starting = []ruleset.StartingPod{{UID: "u1", VIP: first}}
 )
 
 // TestWhoMustUseEgress: which Services restrict their Pods.
 func TestWhoMustUseEgress(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		change   func(*model.Snapshot)
-		egress   []ruleset.EgressRequest
-		starting []ruleset.StartingPod
+		change func(*model.Snapshot)
+		egress []ruleset.EgressRequest
 	}{
-		"allowed": {func(*model.Snapshot) {}, []ruleset.EgressRequest{request}, starting},
+		"allowed": {func(*model.Snapshot) {}, []ruleset.EgressRequest{request}},
 		"no IP yet": {
 			change: func(s *model.Snapshot) { s.Services[0].Assigned = nil },
 			egress: []ruleset.EgressRequest{{Service: mail, AwaitsIP: true, Pods: list(pod)}},
@@ -52,14 +49,14 @@ func TestWhoMustUseEgress(t *testing.T) {
 			L2Advertisements: []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}},
 			Services: []model.Service{{
 				Key: mail, Local: true, BackendKey: "app", Assigned: list(first),
-				Rules: &model.Rules{Egress: true, LocalPodIPs: list(pod), StartingPods: []string{"u1"}},
+				Rules: &model.Rules{Egress: true, LocalPodIPs: list(pod)},
 			}},
 		}
 		tc.change(s)
 		plan := announce.Plan(s, "n1")
 		got := ruleset.NewInputs(s, &plan, nil)
-		if !cmp.Equal(tc.egress, got.Egress, equal) || !cmp.Equal(tc.starting, got.StartingEgress, equal) {
-			t.Errorf("%s: got %v, and starting %v", name, got.Egress, got.StartingEgress)
+		if !cmp.Equal(tc.egress, got.Egress, equal) {
+			t.Errorf("%s: got %v", name, got.Egress)
 		}
 	}
 }
@@ -68,42 +65,14 @@ func TestWhoMustUseEgress(t *testing.T) {
 func TestOtherNodesBlock(t *testing.T) {
 	t.Parallel()
 	in := &ruleset.Inputs{
-		Egress:         []ruleset.EgressRequest{request},
-		StartingEgress: starting,
-		PodCIDRs:       []netip.Prefix{prefix("10.244.1.0/24")},
-		PodIPs:         list(pod),
+		Egress: []ruleset.EgressRequest{request},
 	}
 	got, _ := ruleset.Plan(in, nil, withDefaultRoute)
 	want := ruleset.Desired{
 		Egress: []ruleset.Egress{{EgressRequest: request, Exits: []int{1, 2}}},
-		Hold:   ruleset.Hold{Exits: []int{1, 2}, PodCIDRs: in.PodCIDRs, Known: list(pod)},
 	}
 	if diff := cmp.Diff(want, got, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-// TestHoldEnds: each Pod has its own time, and one that stays without an IP does not get it again.
-func TestHoldEnds(t *testing.T) {
-	t.Parallel()
-	stuck := starting[0]
-	later := ruleset.StartingPod{UID: "u2", VIP: first}
-	type pods = []ruleset.StartingPod
-	var timer ruleset.HoldTimer
-	for _, step := range []struct {
-		at             time.Duration
-		starting, want pods
-	}{
-		{0, pods{stuck}, pods{stuck}},
-		{ruleset.MaxHold - 1, pods{stuck, later}, pods{stuck, later}},
-		{ruleset.MaxHold, pods{stuck, later}, pods{later}},
-		{2 * ruleset.MaxHold, pods{stuck, later}, nil},
-		{time.Hour, pods{stuck}, nil},
-	} {
-		got := timer.Limit(time.Unix(0, 0).Add(step.at), &ruleset.Inputs{StartingEgress: step.starting})
-		if !cmp.Equal(step.want, got.StartingEgress, equal) {
-			t.Errorf("after %v: got %v, want %v", step.at, got.StartingEgress, step.want)
-		}
 	}
 }
 

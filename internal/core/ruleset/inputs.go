@@ -17,12 +17,6 @@ type Inputs struct {
 	ResetConnections map[netip.Addr]bool
 	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
 	Egress []EgressRequest
-	// StartingEgress has the Pods on this node that must use a VIP, and whose own IP is not known yet.
-	StartingEgress []StartingPod
-	// PodCIDRs cover the IPs that Pods on this node may get. It is sorted, and no prefix lies within another one.
-	PodCIDRs []netip.Prefix
-	// PodIPs are the known IPs of all Pods on this node, sorted.
-	PodIPs []netip.Addr
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
 	ReturnPaths []ReturnPath
 	// BGP has the VIPs that BGP announces from any node, sorted. Announced is true for those of this node.
@@ -35,12 +29,6 @@ type Inputs struct {
 	Unsupported []Unsupported
 }
 
-// StartingPod is a Pod without a known IP, and a VIP that it must use.
-type StartingPod struct {
-	UID string
-	VIP netip.Addr
-}
-
 // ReturnPath is a VIP with the advertisement that names its gateway.
 type ReturnPath struct {
 	VIP           netip.Addr
@@ -50,7 +38,7 @@ type ReturnPath struct {
 // NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
 // objects do not name.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
-	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, PodIPs: s.LocalPodIPs, BGP: bgpVIPs(plan)}
+	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, BGP: bgpVIPs(plan)}
 	inside := slices.Clone(clusterCIDRs)
 	self := &model.Node{}
 	for i := range s.Nodes {
@@ -67,7 +55,6 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
 	}
 	in.Inside = outermost(inside)
-	in.PodCIDRs = outermost(slices.Concat(clusterCIDRs, self.PodCIDRs))
 
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -113,11 +100,6 @@ func (in *Inputs) addEgress(svc *model.Service) {
 		}
 		if len(request.Pods) > 0 {
 			in.Egress = append(in.Egress, request)
-		}
-	}
-	for _, uid := range svc.Rules.StartingPods {
-		for _, vip := range svc.Assigned {
-			in.StartingEgress = append(in.StartingEgress, StartingPod{UID: uid, VIP: vip})
 		}
 	}
 }

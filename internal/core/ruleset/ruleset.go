@@ -60,7 +60,6 @@ type Desired struct {
 	Tunnel   Tunnel
 	Gateways []Gateway
 	Egress   []Egress
-	Hold     Hold
 	// Tickle are the VIPs from which this node may send tickle ACKs. Those packets must bypass connection tracking.
 	Tickle []netip.Addr
 	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
@@ -72,7 +71,7 @@ type Desired struct {
 	// ChainEnd are the VIPs for which this node is the last of the chain. It must not route a forwarded packet back if
 	// kube-proxy does not take it.
 	ChainEnd []netip.Addr
-	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress or Hold.
+	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
 	Nodes  []netip.Addr
 	Inside []netip.Prefix
 }

@@ -82,7 +82,6 @@ func TestNewInputs(t *testing.T) {
 			{Service: model.ServiceKey{Name: "b"}, VIP: second, Pods: list(pod)},
 			{Service: model.ServiceKey{Name: "b"}, Pods: list(addr("fd00::5"))},
 		},
-		PodCIDRs: []netip.Prefix{prefix("10.244.0.0/16")},
 		ReturnPaths: []ruleset.ReturnPath{
 			{VIP: second.Next(), Advertisement: public},
 			{VIP: first, Advertisement: public},

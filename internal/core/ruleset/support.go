@@ -76,9 +76,6 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	in := &Inputs{
 		ResetConnections: map[netip.Addr]bool{drained: true},
 		Egress:           []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
-		StartingEgress:   []StartingPod{{VIP: owned}},
-		PodCIDRs:         nic.Addrs,
-		PodIPs:           []netip.Addr{pod},
 		ReturnPaths:      []ReturnPath{{VIP: owned, Advertisement: ad}},
 		Nodes:            []netip.Addr{neighbour},
 		Inside:           nic.Addrs,

@@ -31,7 +31,7 @@ func TestExample(t *testing.T) {
 		model.ConnectionDraining: {"ToNext", "ToHead", "Tunnel", "Drop", "ChainEnd"},
 		model.ConnectionReset:    {"Tickle", "Reset"},
 		model.PolicyRouting:      {"Gateways"},
-		model.Egress:             {"Egress", "Hold", "Nodes", "Inside"},
+		model.Egress:             {"Egress", "Nodes", "Inside"},
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		probed := 0

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
@@ -32,8 +31,7 @@ func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs)
 			all = append(all, egressRules{e, t.sourceIn(t.addLeasedSet(fmt.Sprint("egress", i), e.Pods))})
 		}
 	}
-	holds := slices.ContainsFunc(desired.Hold.PodCIDRs, func(p netip.Prefix) bool { return t.has(p.Addr()) })
-	if len(all) == 0 && !holds {
+	if len(all) == 0 {
 		return nil
 	}
 	inside := t.addPrefixSet("inside", desired.Inside)
@@ -62,9 +60,6 @@ func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs)
 	t.acceptTranslated(guard, all)
 	for _, e := range all { // after all accepts: a Pod may have two egress Services
 		refuseUntranslated(guard, e)
-	}
-	if holds {
-		t.addHold(guard, &desired.Hold)
 	}
 	return leavesCluster
 }
@@ -102,23 +97,4 @@ func refuseUntranslated(guard chain, e egressRules) {
 		guard.addRule(e.fromPods, leavesBy(iface), hopeless, rejectWithReset())
 		guard.addRule(e.fromPods, leavesBy(iface), drop())
 	}
-}
-
-// addHold adds the rule that drops the new connections of Pods with unknown IPs.
-func (t *speakerTable) addHold(guard chain, hold *ruleset.Hold) {
-	var indexes []nftables.SetElement
-	for _, iface := range hold.Exits {
-		indexes = append(indexes, nftables.SetElement{Key: hostOrder(uint32(iface))})
-	}
-	exits := t.addSet(&nftables.Set{Name: "exits", HasTimeout: true, Timeout: t.settings.Lease}, indexes)
-	exits.KeyType = nftables.TypeIFIndex
-	exits.KeyByteOrder = binaryutil.NativeEndian
-	known := t.addSet(&nftables.Set{Name: "known"}, elementsOf(t.filter(hold.Known)))
-	guard.addRule(
-		loadMeta(expr.MetaKeyOIF), inSet(exits),
-		lacksStatus(statusConfirmed),
-		t.sourceIn(t.addPrefixSet("podcidrs", hold.PodCIDRs)),
-		t.loadSource(), notInSet(known),
-		drop(),
-	)
 }

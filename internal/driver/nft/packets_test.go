@@ -236,22 +236,6 @@ func TestEgressWithoutConntrack(t *testing.T) {
 	}
 }
 
-func TestHold(t *testing.T) {
-	t.Parallel()
-	inBothFamilies(t, func(n *network) {
-		running := n.flow(n.pod)
-		running("before")
-		n.expect("before", n.nodeIP)
-		hold := ruleset.Hold{Exits: []int{n.eth0}, PodCIDRs: []netip.Prefix{n.podCIDR}, Known: []netip.Addr{n.otherPod}}
-		write(t, n.node, &ruleset.Desired{Hold: hold, Inside: hold.PodCIDRs}, 1)
-		n.flow(n.pod)("a new flow of an unknown Pod")
-		running("an old flow")
-		n.expect("an old flow", n.nodeIP)
-		n.flow(n.otherPod)("a known Pod")
-		n.expect("a known Pod", n.nodeIP)
-	})
-}
-
 // expectCount waits until the counters of one kind of traffic show that its packets leave the node, or are all lost.
 func (n *network) expectCount(written nft.Written, traffic ruleset.Traffic, leave bool) {
 	n.t.Helper()

@@ -38,7 +38,6 @@ func everything(n int) *ruleset.Desired {
 		w.Nodes = append(w.Nodes, all[0])
 		w.Inside = append(w.Inside, subnet)
 	}
-	w.Hold = ruleset.Hold{Exits: []int{1}, PodCIDRs: w.Inside, Known: w.Nodes}
 	w.Reset = w.Tickle
 	w.ChainEnd = w.Tickle
 	w.Drop = w.Tickle

@@ -65,9 +65,6 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
 	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
-	if slices.ContainsFunc(s.Services, hasStartingPod) {
-		s.LocalPodIPs = podIPs(o.NodePods)
-	}
 	s.Pools = b.pools(pools)
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)

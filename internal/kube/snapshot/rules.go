@@ -30,7 +30,6 @@ func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, 
 		r.Pods = placements(endpoints)
 		selected := selectedPods(obj, localPods)
 		r.LocalPodIPs = podIPs(selected)
-		r.StartingPods = startingPods(selected)
 	}
 	return r
 }
@@ -72,26 +71,6 @@ func selectedPods(obj *corev1.Service, pods []*corev1.Pod) []*corev1.Pod {
 	return slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
 		return p.Namespace != obj.Namespace || !selector.Matches(labels.Set(p.Labels))
 	})
-}
-
-// startingPods returns the sorted UIDs of the Pods that are starting.
-func startingPods(pods []*corev1.Pod) (uids []string) {
-	for _, p := range pods {
-		if isStarting(p) {
-			uids = append(uids, string(p.UID))
-		}
-	}
-	slices.Sort(uids)
-	return uids
-}
-
-// isStarting reports whether a Pod will get an IP of its own, or has one that the kubelet has not reported yet.
-func isStarting(p *corev1.Pod) bool {
-	return ownsItsIPs(p) && len(p.Status.PodIPs) == 0 && p.DeletionTimestamp == nil
-}
-
-func hasStartingPod(svc model.Service) bool {
-	return svc.Rules != nil && len(svc.Rules.StartingPods) > 0
 }
 
 // podIPs returns the sorted IPs that belong to some Pods alone.

@@ -42,32 +42,6 @@ func TestEgressIsForOwnPods(t *testing.T) {
 	}
 }
 
-func TestStartingEgressPod(t *testing.T) {
-	t.Parallel()
-	const other = `{metadata: {namespace: bank}, status: {podIPs: [{ip: 10.0.0.2}]}}`
-	const selected = `namespace: shop, uid: u1, labels: {app: mail}`
-	for pod, starting := range map[string]bool{
-		`{metadata: {` + selected + `}}`:                                            true,
-		`{metadata: {` + selected + `}, status: {podIPs: [{ip: 10.0.0.1}]}}`:        false,
-		`{metadata: {` + selected + `}, status: {phase: Failed}}`:                   false,
-		`{metadata: {` + selected + `}, spec: {hostNetwork: true}}`:                 false,
-		`{metadata: {` + selected + `, deletionTimestamp: "2026-01-01T00:00:00Z"}}`: false,
-		`{metadata: {namespace: shop}}`:                                             false,
-	} {
-		got := build(snapshot.Objects{
-			Services: []*corev1.Service{svc("mail", annotated(api.AnnotationEgress, "true"), func(s *corev1.Service) {
-				s.Spec.Selector = map[string]string{"app": "mail"}
-			})},
-			NodePods: spec[[]*corev1.Pod](t, "["+other+", "+pod+"]"),
-		})
-		knowsOthers := slices.Equal(got.LocalPodIPs, addrs("10.0.0.2"))
-		listed := slices.Equal(got.Services[0].Rules.StartingPods, []string{"u1"})
-		if listed != starting || knowsOthers != starting {
-			t.Errorf("%s: got %+v, and the Pods %v", pod, got.Services[0].Rules, got.LocalPodIPs)
-		}
-	}
-}
-
 func TestGatewayProblems(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{
