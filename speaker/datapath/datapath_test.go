@@ -94,11 +94,11 @@ func TestRestoresTable(t *testing.T) {
 	t.Parallel()
 	ns, r := withGateway(t)
 	for _, damage := range []string{
-		"flush ruleset", "flush table ip herald-speaker", "flush chain ip herald-speaker mark-in",
+		"flush ruleset", "flush table ip herald-speaker", "flush chain ip herald-speaker herald-mark-in",
 	} {
 		ns.NFT(t, damage)
 		awaitWrite(t, r, damage)
-		if got := ns.NFT(t, "list chain ip herald-speaker mark-in"); !strings.Contains(got, "@gateway0") {
+		if got := ns.NFT(t, "list chain ip herald-speaker herald-mark-in"); !strings.Contains(got, "@herald-gateway0") {
 			t.Errorf("after %s:\n%s", damage, got)
 		}
 	}
@@ -171,7 +171,7 @@ func TestUnsupported(t *testing.T) {
 	signs := map[model.Feature]string{
 		model.ConnectionDraining: "dup to",
 		model.ConnectionReset:    "notrack",
-		model.PolicyRouting:      "@gateway0",
+		model.PolicyRouting:      "@herald-gateway0",
 		model.Egress:             "snat to",
 	}
 	for missing := range signs {

@@ -231,6 +231,9 @@ func (l *loop) shutdown() {
 
 // checkKernel restores the rules if another program has removed any.
 func (l *loop) checkKernel() {
+	if l.written.IsZero() {
+		return // the rules of the previous process stay until the first write
+	}
 	if l.writeErr != nil || l.damaged {
 		return // rewriteIfDue takes care
 	}
@@ -264,7 +267,7 @@ func (l *loop) rewriteIfDue() {
 		l.restore()
 	case l.writeErr != nil:
 		l.reconcile(true)
-	case needsRenewal && time.Since(l.written) >= renewInterval:
+	case needsRenewal && nft.LeaseAge(l.written) >= renewInterval:
 		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
 		l.firewall.Observe(l.tables.Counts())
 		l.reconcile(true)
@@ -287,7 +290,8 @@ func (l *loop) reconcile(force bool) {
 	l.desired, l.planProblem = ruleset.Plan(l.inputs, roles, interfaces)
 	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
-	wasMissing := l.damaged || l.writeErr != nil
+	expired := nft.LeaseAge(l.written) >= l.cfg.Lease
+	wasMissing := l.damaged || l.writeErr != nil || expired
 	if force || l.written.IsZero() || !reflect.DeepEqual(before, l.desired) {
 		l.write()
 	}

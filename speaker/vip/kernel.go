@@ -48,6 +48,15 @@ func probeKernel(vips []netip.Addr) controlplane.Unsupported {
 	return unsupported
 }
 
+// wasServing reports whether the previous process has left the node serving a VIP. The local route is better evidence
+// than the table, which may have been loaded from a saved ruleset at boot.
+func wasServing(vip netip.Addr, unsupported controlplane.Unsupported) bool {
+	if unsupported.LocalRoutes != nil {
+		return nft.Serves(vip)
+	}
+	return netlink.HasLocalRouteFor(vip)
+}
+
 func newKernel(unsupported controlplane.Unsupported) *kernel {
 	return &kernel{
 		unsupported: unsupported,
@@ -121,7 +130,7 @@ func (s *kernelSetup) present() bool {
 // reconcile writes the setup if something is missing or needs renewal.
 func (s *kernelSetup) reconcile() controlplane.KernelState {
 	state := controlplane.KernelState{Serving: len(s.routes) > 0}
-	if !s.complete || time.Since(s.written) >= renewInterval || !s.present() {
+	if !s.complete || nft.LeaseAge(s.written) >= renewInterval || !s.present() {
 		s.written = time.Now()
 		state.RulesErr = s.table.Write()
 		state.RoutesErr = s.writeRoutes()

@@ -107,7 +107,7 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 		Name:        d.hostname,
 		Attachment:  attachment,
 		Password:    string(inUse.password),
-		Served:      nft.Serves(d.cfg.Sorted()[0]),
+		Served:      wasServing(d.cfg.Sorted()[0], unsupported),
 		Unsupported: unsupported,
 	})
 	machine.SetInterfaces(d.interfaces())

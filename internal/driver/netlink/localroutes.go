@@ -81,6 +81,12 @@ func HasLocalRoutes(desired []LocalRoute) bool {
 	return len(missing) == 0
 }
 
+// HasLocalRouteFor reports whether the kernel has a route of SetLocalRoutes for an IP.
+func HasLocalRouteFor(ip netip.Addr) bool {
+	existing, _ := ownLocalRoutes()
+	return slices.ContainsFunc(existing, func(r rtnl.Route) bool { return toLocalRoute(&r).IP == ip })
+}
+
 // ownLocalRoutes lists the routes that SetLocalRoutes has created.
 func ownLocalRoutes() ([]rtnl.Route, error) {
 	handle, err := rtnl.NewHandle(unix.NETLINK_ROUTE)

@@ -46,7 +46,9 @@ func NewARPTable(vip, own netip.Addr) *ARPTable {
 	if !vip.IsValid() {
 		return t
 	}
-	t.lease = &nftables.Set{Table: t.table, ID: 1, Name: "lease4", KeyType: nftables.TypeIPAddr, HasTimeout: true}
+	const name = namePrefix + "lease4"
+	t.lease = &nftables.Set{Table: t.table, ID: 1, Name: name, KeyType: nftables.TypeIPAddr, HasTimeout: true}
+	t.leasedSets = []string{name}
 	out := t.addFilter("out", new(arpOutput), 0)
 	fromVIP := slices.Concat(loadIPHeader(arpSenderIP, ipv4().addrSize), inSet(t.lease))
 	isReply := slices.Concat(loadIPHeader(arpOperation, 2), equal(binaryutil.BigEndian.PutUint16(arpReply)))
@@ -63,8 +65,8 @@ func NewARPTable(vip, own netip.Addr) *ARPTable {
 	return t
 }
 
-// Present reports whether the kernel still has the table.
-func (t *ARPTable) Present() bool { return t.hasFirstChain() }
+// Present reports whether the kernel has the rules of the last Write, and no others.
+func (t *ARPTable) Present() bool { return t.fingerprint().matches(t.table) }
 
 // Write replaces the rules and the lease atomically. It deletes a table that is empty.
 func (t *ARPTable) Write() error {
@@ -77,6 +79,7 @@ func (t *ARPTable) Write() error {
 	conn.AddTable(t.table)
 	conn.FlushTable(t.table)
 	leaseErr := queueLease(&conn, t.lease, t.vip)
+	t.deadline = deadlineAfter(ControlPlaneLease)
 	t.queue(&conn)
 	return explain(errors.Join(leaseErr, conn.Flush()), arpNeeds)
 }

@@ -134,7 +134,7 @@ func CheckControlPlane() error {
 func Serves(vip netip.Addr) bool {
 	var conn nftables.Conn
 	t := newControlPlaneTable([]controlplane.Translation{{From: vip, To: vip}})
-	rules, _ := conn.GetRules(t.table, &nftables.Chain{Name: unclaimedOutChain})
+	rules, _ := conn.GetRules(t.table, &nftables.Chain{Name: namePrefix + unclaimedOutChain})
 	leases, _ := conn.GetSetElements(t.vips[0].lease)
 	return len(rules) > 0 && len(leases) > 0 && slices.Equal(leases[0].Key, vip.AsSlice())
 }
@@ -154,14 +154,14 @@ func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) {
 		lease: &nftables.Set{
 			Table:      t.table,
 			ID:         lastID + 1,
-			Name:       "lease" + suffix,
+			Name:       namePrefix + "lease" + suffix,
 			KeyType:    family.addrType,
 			HasTimeout: true,
 		},
 		clients: &nftables.Set{
 			Table:      t.table,
 			ID:         lastID + 2,
-			Name:       "clients" + suffix,
+			Name:       namePrefix + "clients" + suffix,
 			KeyType:    nftables.MustConcatSetType(family.addrType, nftables.TypeInetService, nftables.TypeInetService),
 			Dynamic:    true,
 			HasTimeout: true,
@@ -170,6 +170,7 @@ func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) {
 		},
 	}
 	t.vips = append(t.vips, v)
+	t.leasedSets = append(t.leasedSets, v.lease.Name)
 }
 
 // matchDestination matches the packets to the VIP, while its lease lasts.
@@ -243,8 +244,8 @@ func (v *controlPlaneVIP) parseClientKey(key []byte) (c connreset.Connection, ok
 	return c, true
 }
 
-// Present reports whether the kernel still has the table.
-func (t *ControlPlaneTable) Present() bool { return t.hasFirstChain() }
+// Present reports whether the kernel has the rules of the last Write, and no others.
+func (t *ControlPlaneTable) Present() bool { return t.fingerprint().matches(t.table) }
 
 // Write replaces all rules and leases atomically. The sets of clients keep their elements.
 func (t *ControlPlaneTable) Write() error {
@@ -255,19 +256,10 @@ func (t *ControlPlaneTable) Write() error {
 	for _, v := range t.vips {
 		errs = append(errs, conn.AddSet(v.clients, nil), queueLease(&conn, v.lease, v.From))
 	}
+	t.deadline = deadlineAfter(ControlPlaneLease)
 	t.queue(&conn)
 	errs = append(errs, conn.Flush())
 	return explain(errors.Join(errs...), controlPlaneNeeds)
-}
-
-// hasFirstChain reports whether the kernel has the first chain, with rules in it, or no rules are desired.
-func (t *transaction) hasFirstChain() bool {
-	if len(t.rules) == 0 {
-		return true
-	}
-	var conn nftables.Conn
-	have, err := conn.GetRules(t.table, t.chains[0])
-	return err == nil && len(have) > 0
 }
 
 // queueLease adds to the batch of a connection that a set has only the VIP, for ControlPlaneLease.

@@ -24,6 +24,7 @@ const registerSize = 4
 // Constants of Linux that the libraries lack.
 const (
 	metaInputKind   = 26     // NFT_META_IIFKIND
+	metaTime        = 30     // NFT_META_TIME_NS
 	dynsetDelete    = 2      // NFT_DYNSET_OP_DELETE
 	statusConfirmed = 1 << 3 // IPS_CONFIRMED: all packets of a connection but the first have it
 	statusDNAT      = 1 << 5 // IPS_DST_NAT
@@ -271,15 +272,17 @@ func matchConntrackBit(key expr.CtKey, bit uint32, op expr.CmpOp) exprs {
 }
 
 // arrivesOn matches the packets that arrive on the interface with a name.
-func arrivesOn(iface string) exprs {
+func arrivesOn(iface string) exprs { return matchInterface(expr.MetaKeyIIFNAME, iface) }
+
+func matchInterface(key expr.MetaKey, iface string) exprs {
 	name := make([]byte, unix.IFNAMSIZ)
 	copy(name, iface)
-	return slices.Concat(loadMeta(expr.MetaKeyIIFNAME), equal(name))
+	return slices.Concat(loadMeta(key), equal(name))
 }
 
 // leavesBy matches the packets that leave by the interface with an index.
 func leavesBy(iface int) exprs {
-	return slices.Concat(loadMeta(expr.MetaKeyOIF), equal(hostOrder(uint32(iface))))
+	return matchInterface(expr.MetaKeyOIFNAME, interfaceName(iface))
 }
 
 // leavesNode matches the packets that leave by any interface but the loopback.
@@ -344,7 +347,14 @@ func rejectWithReset() exprs { return exprs{&expr.Reject{Type: unix.NFT_REJECT_T
 func duplicateTo(to ruleset.Hop) exprs {
 	return slices.Concat(
 		loadValue(unix.NFT_REG_1, to.Addr.AsSlice()),
-		loadValue(unix.NFT_REG_2, hostOrder(uint32(to.Interface))),
+		// This is a constant. But "nft list" would print a plain one as the interface's name, and a saved ruleset would
+		// then fail to load at boot, before the interface exists.
+		exprs{&expr.Numgen{
+			Register: unix.NFT_REG_2,
+			Type:     unix.NFT_NG_RANDOM,
+			Modulus:  1,
+			Offset:   uint32(to.Interface),
+		}},
 		exprs{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}},
 	)
 }

@@ -39,6 +39,9 @@ type transaction struct {
 	table  *nftables.Table
 	chains []*nftables.Chain
 	rules  []*nftables.Rule
+	// leasedSets are the names of the sets that expire. The rules that depend on them also end at the deadline.
+	leasedSets []string
+	deadline   deadline
 }
 
 // chain is a chain in a transaction.
@@ -52,6 +55,7 @@ type chain struct {
 func (t *transaction) addChain(
 	name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority,
 ) chain {
+	name = namePrefix + name
 	if i := slices.IndexFunc(t.chains, func(c *nftables.Chain) bool { return c.Name == name }); i >= 0 {
 		return chain{tx: t, chain: t.chains[i]}
 	}
@@ -76,7 +80,7 @@ func (t *transaction) queue(conn *nftables.Conn) {
 		conn.AddChain(c)
 	}
 	for _, rule := range t.rules {
-		conn.AddRule(new(*rule)) // a copy: with the handle that the library writes into it, it cannot be added again
+		conn.AddRule(t.withDeadline(rule)) // a copy: the library stores a handle in it, which prevents reuse
 	}
 }
 

@@ -94,7 +94,7 @@ func (t *speakerTable) written() writtenTable {
 	return writtenTable{
 		table:          t.table,
 		family:         t.family(),
-		rules:          len(t.rules),
+		fingerprint:    t.fingerprint(),
 		counters:       t.counters,
 		countingChains: t.countingChains,
 		limitChain:     t.limitChain,
@@ -109,6 +109,7 @@ func strictConntrack() bool {
 
 // build adds all rules of this IP family. strict is the result of strictConntrack.
 func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
+	t.deadline = deadlineAfter(t.settings.Lease)
 	t.addDraining(desired, strict)
 	t.addTunnelGuard(&desired.Tunnel)
 	if vips := t.filter(desired.Tickle); len(vips) > 0 {
@@ -159,7 +160,9 @@ func (t *speakerTable) leavesFrom(vips *nftables.Set, direction uint32) exprs {
 
 // addLeasedSet adds a set of IPs that is empty after the lease. Each rule that changes a packet must depend on one.
 func (t *speakerTable) addLeasedSet(name string, ips []netip.Addr) *nftables.Set {
-	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.settings.Lease}, elementsOf(ips))
+	set := t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.settings.Lease}, elementsOf(ips))
+	t.leasedSets = append(t.leasedSets, set.Name)
+	return set
 }
 
 func elementsOf(ips []netip.Addr) (elements []nftables.SetElement) {
@@ -186,6 +189,7 @@ func (t *speakerTable) addPrefixSet(name string, prefixes []netip.Prefix) *nftab
 
 // addSet completes the definition of a set of IPs, and adds it to the table.
 func (t *speakerTable) addSet(set *nftables.Set, elements []nftables.SetElement) *nftables.Set {
+	set.Name = namePrefix + set.Name
 	set.Table = t.table
 	set.KeyType = t.addrType
 	set.ID = uint32(t.tableFamily)<<24 + uint32(len(t.sets)) // unique in the batch, which has both tables

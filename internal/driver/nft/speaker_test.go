@@ -82,7 +82,7 @@ func TestRulesEnd(t *testing.T) {
 	all := ns.NFT(t, "list ruleset")
 	acts := regexp.MustCompile(`.*\b(drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)
 	for _, rule := range acts {
-		set := regexp.MustCompile(`[^=] @(\w+)`).FindStringSubmatch(rule)
+		set := regexp.MustCompile(`[^=] @(\S+) meta time <`).FindStringSubmatch(rule)
 		if set == nil || !regexp.MustCompile(`set `+set[1]+` \{[^}]*timeout 2m30s[^}]*expires`).MatchString(all) {
 			t.Errorf("for ever: %s", strings.TrimSpace(rule))
 		}

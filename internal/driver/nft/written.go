@@ -10,8 +10,6 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
-	"github.com/mdlayher/netlink"
-	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -24,10 +22,10 @@ type Written struct {
 
 // writtenTable is what is needed to check one table. It lacks the sets, which may be large.
 type writtenTable struct {
-	table    *nftables.Table
-	family   model.Family
-	rules    int
-	counters map[string]counter // by comment
+	table       *nftables.Table
+	family      model.Family
+	fingerprint fingerprint
+	counters    map[string]counter // by comment
 	// countingChains are those that have a rule with one of the counters.
 	countingChains []*nftables.Chain
 	// limitChain begins with the rule that counts the packets over Settings.ForwardRate. It is nil if there is none.
@@ -37,31 +35,19 @@ type writtenTable struct {
 // Tables returns how many tables were written.
 func (w Written) Tables() int { return len(w.tables) }
 
-// Intact reports whether each table still has as many rules as were written. Reloading a firewall may have deleted or
-// flushed it.
+// Intact reports whether the kernel has the rules that were written, and no others. Reloading a firewall may have
+// deleted or flushed a table, or brought back an old copy.
 func (w Written) Intact() bool {
-	return !slices.ContainsFunc(w.tables, func(t writtenTable) bool { return countRules(t.table) != t.rules })
-}
-
-// countRules returns how many rules the kernel has in all chains of a table, or 0 if it cannot list them. The library
-// would need a request for each chain, and decode each rule.
-func countRules(table *nftables.Table) int {
-	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
-	if err != nil {
-		return 0
+	var byFamily [2]fingerprint
+	for _, t := range w.tables {
+		byFamily[t.family] = t.fingerprint
 	}
-	defer func() { _ = conn.Close() }()
-	attributes := netlink.NewAttributeEncoder()
-	attributes.String(unix.NFTA_RULE_TABLE, table.Name)
-	encoded, _ := attributes.Encode() // a short string always fits
-	rules, _ := conn.Execute(netlink.Message{
-		Header: netlink.Header{
-			Type:  unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE,
-			Flags: netlink.Request | netlink.Dump,
-		},
-		Data: append([]byte{byte(table.Family), unix.NFNETLINK_V0, 0, 0}, encoded...), // struct nfgenmsg comes first
-	})
-	return len(rules)
+	for _, t := range newSpeakerTables() {
+		if !byFamily[t.family()].matches(t.table) {
+			return false
+		}
+	}
+	return true
 }
 
 // Counts returns how many packets have entered and left the node's firewall since the tables were written. It leaves
