@@ -309,7 +309,7 @@ type RulesStatus struct {
 	// +listType=atomic
 	Firewall []string `json:"firewall,omitempty"`
 
-	// drainingBlocked means that a firewall on this node drops the packets of connection draining.
+	// drainingBlocked means that the packets of connection draining do not pass between this node and another one.
 	// firewall says how to fix that.
 	// +optional
 	DrainingBlocked bool `json:"drainingBlocked,omitempty"`

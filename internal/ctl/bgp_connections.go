@@ -170,7 +170,7 @@ func (v *View) whyNoDraining(node model.NodeName) string {
 	case state.Rules.Problem != "":
 		return fmt.Sprintf("the rules of node %q do not work: %s", node, state.Rules.Problem)
 	case state.Rules.DrainingBlocked:
-		return fmt.Sprintf("a firewall on node %q drops the forwarded packets: see heraldctl status", node)
+		return fmt.Sprintf("packets that are forwarded to or from node %q are dropped: see heraldctl status", node)
 	}
 	return ""
 }

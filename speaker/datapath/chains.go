@@ -5,21 +5,19 @@
 package datapath
 
 import (
-	"context"
 	"maps"
 	"net/netip"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
-	"github.com/heraldlb/herald/internal/driver/healthcheck"
+	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// chains is the part of the loop that drives the connection draining of BGP.
+// chains is the part of the loop that drives the chains of BGP, and probes the paths of all chains.
 type chains struct {
 	tracker *chain.Tracker
 	network *election.Network // nil until SetNetwork
@@ -29,32 +27,33 @@ type chains struct {
 	// announceable is what Config.Announceable has got last.
 	announceable map[netip.Addr]bool
 
-	// dueProbes have not been started yet.
-	dueProbes    []chain.Probe
-	probeResults chan probeResult
-	probes       sync.WaitGroup
-}
-
-// probeResult is the outcome of a chain.Probe.
-type probeResult struct {
-	node     model.NodeName
-	answered bool
+	// probeTimer fires when the next step of the prober is due.
+	prober     *ruleset.Prober
+	probeTimer *time.Timer
 }
 
 func newChains(cfg *Config) *chains {
+	prober := &ruleset.Prober{}
+	tracker := chain.NewTracker(chain.Config{
+		Self:        cfg.Node,
+		Addr:        cfg.Tunnel.Local.Addr(),
+		Unreachable: prober.IsUnreachable,
+		Timeout:     cfg.DrainTimeout,
+		Lease:       cfg.Lease,
+	})
+	return &chains{tracker: tracker, timer: stoppedTimer(), prober: prober, probeTimer: stoppedTimer()}
+}
+
+func stoppedTimer() *time.Timer {
 	timer := time.NewTimer(time.Hour)
 	timer.Stop()
-	return &chains{
-		tracker:      chain.NewTracker(chain.Config{Self: cfg.Node, Timeout: cfg.DrainTimeout, Lease: cfg.Lease}),
-		timer:        timer,
-		probeResults: make(chan probeResult),
-	}
+	return timer
 }
 
 // setNetwork takes what the engine knows of the other nodes.
 func (l *loop) setNetwork(network *election.Network) {
 	l.chains.network = network
-	l.chains.tracker.SetSpeakers(time.Now(), network.Speakers)
+	l.chains.tracker.SetSpeakers(network.Speakers)
 	l.reconcile(false)
 }
 
@@ -72,17 +71,16 @@ func (l *loop) stepChains() (known bool) {
 	c.tracker.SetVIPs(now, ruleset.ChainVIPs(l.inputs, l.roles.List))
 	c.ready = c.tracker.Step(now)
 	l.limits.ObserveChains(now, &c.ready)
-	c.dueProbes = append(c.dueProbes, c.ready.Probes...)
 	if c.ready.Active {
 		l.idle = false
 	}
-	c.resetTimer()
+	c.resetTimers()
 	return c.ready.Known
 }
 
 // publishChains tells the other speakers of which chains this node is a member, and BGP what it may announce. Call it
 // after each reconcile: a node whose rules could not be written is not Forwarding, but its routes do not wait.
-func (l *loop) publishChains() {
+func (l *loop) publishChains(roles []ruleset.Role) {
 	c := l.chains
 	if l.cfg.DrainTimeout == 0 {
 		return
@@ -90,33 +88,36 @@ func (l *loop) publishChains() {
 	update := failover.ChainUpdate{Monitor: c.ready.Monitor}
 	if l.tablesErr == nil {
 		update.Membership = c.ready.Membership
-		update.Membership.TunnelFailed = l.tunnelFailed()
 	}
 	l.chainUpdates.Put(update)
 	c.tracker.SetPublished(time.Now())
-	c.resetTimer()
+	c.prober.SetRoles(l.inputs, roles, c.network)
+	c.resetTimers()
 	if !maps.Equal(c.announceable, c.ready.Announceable) {
 		c.announceable = c.ready.Announceable
 		l.cfg.Announceable(c.announceable)
 	}
 }
 
-func (c *chains) resetTimer() {
+func (c *chains) resetTimers() {
 	if next := c.tracker.Next(); !next.IsZero() {
 		c.timer.Reset(time.Until(next))
 	}
+	if next := c.prober.Next(); !next.IsZero() {
+		c.probeTimer.Reset(time.Until(next))
+	}
 }
 
-// startProbes begins the probes that are due. Their results arrive at probeResults until ctx ends.
-func (c *chains) startProbes(ctx context.Context) {
-	for _, probe := range c.dueProbes {
-		c.probes.Go(func() {
-			answered := healthcheck.KernelAnswers(ctx, probe.Addr.String(), chain.ProbeInterval)
-			select {
-			case c.probeResults <- probeResult{node: probe.Node, answered: answered}:
-			case <-ctx.Done():
-			}
-		})
+// probePaths evaluates and sends the probes that are due, and updates the rules if a path has failed or recovered.
+func (l *loop) probePaths() {
+	c := l.chains
+	for _, probe := range c.prober.Step(time.Now(), l.tables.Echoes()) {
+		if err := l.tables.SendProbe(probe); err != nil { // it counts as lost, as it is if the firewall refuses it
+			l.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
+		}
 	}
-	c.dueProbes = nil
+	if !slices.Equal(l.inputs.Unreachable, c.prober.Unreachable()) {
+		l.reconcile(false)
+	}
+	c.resetTimers()
 }

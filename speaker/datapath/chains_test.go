@@ -43,8 +43,9 @@ func TestTunnelPortIsTaken(t *testing.T) {
 	vip := netip.MustParseAddr("198.51.100.1")
 	l := &loop{Reconciler: r, chains: newChains(&r.cfg), roles: ruleset.Roles{Version: 1}}
 	l.inputs = &ruleset.Inputs{BGP: []chain.VIP{{Addr: vip, Announced: true}}}
-	far := chain.Speaker{Node: "far", Addr: netip.MustParseAddrPort("192.0.3.11:7946"), Alive: true}
+	far := chain.Speaker{Node: "far", Alive: true}
 	far.Membership = chain.Membership{Forwarding: true, VIPs: chain.VIPSet{vip}}
+	far.Membership.Addr = netip.MustParseAddr("192.0.3.11")
 	// rulesAfter returns the rules after a step, and after the one that it must ask for.
 	rulesAfter := func(step func()) string {
 		ns.Do(t, func() error {
@@ -58,20 +59,20 @@ func TestTunnelPortIsTaken(t *testing.T) {
 
 	rules := rulesAfter(func() { l.setNetwork(&election.Network{Self: "near", Speakers: []chain.Speaker{far}}) })
 	published := (<-r.ChainUpdates()).Membership
-	if !published.Forwarding || !published.TunnelFailed || strings.Contains(rules, "dport 7949") {
+	if !published.Forwarding || strings.Contains(rules, "dport 7949") {
 		t.Errorf("it has published %+v, with the rules\n%s", published, rules)
 	}
 	if l.tunnelErr == nil || !strings.Contains(l.tunnelErr.Error(), "another program has the UDP port 7949") {
 		t.Errorf("the error is %v", l.tunnelErr)
 	}
-	if len(l.desired.ToHead)+len(l.desired.ToNext) > 0 {
+	if strings.Contains(rules, "dup to 24") {
 		t.Errorf("it forwards without a tunnel: %+v", l.desired)
 	}
 
 	_ = other.Close()
 	rules = rulesAfter(func() { l.reconcile(true) })
 	published = (<-r.ChainUpdates()).Membership
-	if published.TunnelFailed || !strings.Contains(rules, "dup to 24") || l.tunnelErr != nil {
+	if !published.Forwarding || !strings.Contains(rules, "dup to 24") || l.tunnelErr != nil {
 		t.Errorf("with a free port, it publishes %+v, with %v and the rules\n%s", published, l.tunnelErr, rules)
 	}
 }

@@ -142,7 +142,7 @@ func TestCleanupHasItsOwnPause(t *testing.T) {
 	t.Parallel()
 	const slow = time.Minute
 	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
-	l := &loop{chains: &chains{}, resets: connreset.NewTracker("n1", ruleset.ReportRetention)}
+	l := &loop{chains: newChains(&Config{}), resets: connreset.NewTracker("n1", ruleset.ReportRetention)}
 	l.finishScan(scan{census: census, duration: slow})
 	if l.scanIsDue(time.Now()) {
 		t.Error("there is no pause between two scans")
@@ -167,7 +167,7 @@ func TestUnsupported(t *testing.T) {
 		Egress:           []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
 	}
 	role := ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}}
-	role.Next = ruleset.Hop{Interface: 1, Addr: vip.Next()}
+	role.After = []ruleset.Member{{Hop: ruleset.Hop{Interface: 1, Addr: vip.Next()}}}
 	signs := map[model.Feature]string{
 		model.ConnectionDraining: "dup to",
 		model.ConnectionReset:    "notrack",

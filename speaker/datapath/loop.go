@@ -59,6 +59,7 @@ type loop struct {
 
 	resets      *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
+	tickling    []netip.Addr // see ruleset.Inputs
 
 	desired     ruleset.Desired
 	planProblem string    // a rule that ruleset.Plan had to leave out
@@ -153,9 +154,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.setNetwork(network)
 		case <-l.chains.timer.C:
 			l.reconcile(false)
-		case result := <-l.chains.probeResults:
-			l.chains.tracker.ReceiveProbeResult(result.node, result.answered)
-			l.reconcile(false)
+		case <-l.chains.probeTimer.C:
+			l.probePaths()
 		case <-r.cfg.InterfacesChanged:
 			l.onInterfacesChanged()
 		case <-r.cfg.RulesChanged:
@@ -177,7 +177,6 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		if l.staleFlows && l.scanErr == nil {
 			l.startScan() // Pods wait for it
 		}
-		l.chains.startProbes(ctx)
 		l.publish()
 	}
 }
@@ -216,7 +215,7 @@ func (l *loop) onInterfacesChanged() {
 	}
 }
 
-// shutdown applies the roles of the last handover, and waits for a running scan and for probes.
+// shutdown applies the roles of the last handover, and waits for a running scan.
 func (l *loop) shutdown() {
 	select {
 	case l.roles = <-l.newRoles:
@@ -226,7 +225,6 @@ func (l *loop) shutdown() {
 	if l.scanning {
 		<-l.scans
 	}
-	l.chains.probes.Wait()
 }
 
 // checkKernel restores the rules if another program has removed any.
@@ -285,8 +283,10 @@ func (l *loop) reconcile(force bool) {
 	}
 	before := l.desired
 	interfaces := l.upInterfaces()
-	tunnelHadFailed := l.tunnelFailed()
-	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network, tunnelHadFailed)
+	l.inputs.Draining = l.cfg.DrainTimeout > 0
+	l.inputs.Unreachable = l.chains.prober.Unreachable()
+	l.inputs.Tickling = l.tickling
+	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network)
 	l.desired, l.planProblem = ruleset.Plan(l.inputs, roles, interfaces)
 	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
@@ -303,14 +303,8 @@ func (l *loop) reconcile(force bool) {
 	l.rememberEgressVIPs()
 	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
 	l.applied.Put(l.roles.Version)
-	l.publishChains()
-	if l.tunnelFailed() != tunnelHadFailed {
-		l.chains.timer.Reset(0) // the hops depend on it
-	}
+	l.publishChains(roles)
 }
-
-// tunnelFailed reports whether the node needs the tunnel, and has none.
-func (l *loop) tunnelFailed() bool { return l.tunnelErr != nil && l.tunnelIndex == 0 }
 
 // reportUnsupported updates reportedUnsupported, and logs what is new in it.
 func (l *loop) reportUnsupported(interfaces []ruleset.Interface) {
@@ -356,11 +350,12 @@ func (l *loop) write() {
 	l.limits.ObserveDrops(time.Now(), l.tables.OverRate())
 	routesErr := netlink.SetPolicyRoutes(l.desired.Gateways)
 	tunnelIndex, tunnelErr := l.cfg.Tunnel.Set(&l.desired.Tunnel)
-	tables, tablesErr := nft.Write(&l.desired, nft.Settings{
+	tables, tablesErr := l.tables.Update(&l.desired, nft.Settings{
 		Lease:       l.cfg.Lease,
 		ForwardRate: l.cfg.ForwardRate,
 		TunnelPort:  l.cfg.Tunnel.Local.Port(),
 		TunnelIndex: tunnelIndex,
+		ProbeToken:  l.cfg.Tunnel.ProbeToken(),
 	})
 	l.tables = tables
 	l.tunnelIndex = tunnelIndex
@@ -479,6 +474,10 @@ func (l *loop) resetConnections() {
 		l.cfg.Send(envelope.To, &envelope.Report)
 	}
 	stale := l.resets.Step(time.Now(), l.resetPolicy.Action)
+	if tickling := l.resets.Tickling(); !slices.Equal(tickling, l.tickling) {
+		l.tickling = tickling
+		l.reconcile(false)
+	}
 	if err := tickle.Send(stale); err != nil {
 		l.cfg.Logger.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
 	}
@@ -489,7 +488,10 @@ func (l *loop) publish() {
 	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle, Egress: l.egress}
 	status.Unsupported = l.reportedUnsupported
 	status.Firewall = l.firewall.Problems()
-	status.DrainingBlocked = l.firewall.BlocksDraining()
+	if problem := l.chains.prober.Problem(); problem != "" {
+		status.Firewall = append(status.Firewall, problem)
+		status.DrainingBlocked = true
+	}
 	status.LongestChain = int32(l.chains.ready.Longest)
 	status.Tunnel = l.tunnelIndex != 0
 	for _, met := range l.limits.Met(time.Now()) {

@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/testing/netns"
@@ -122,14 +122,19 @@ func (r *racks) tunnel(node int) *netlink.Tunnel {
 	return &netlink.Tunnel{Local: local, Secret: []byte("secret")}
 }
 
-// desired returns the rules of a node.
-func (r *racks) desired(node int, settled bool) ruleset.Desired {
+// roles returns the role of a node.
+func (r *racks) roles(node int, settled bool) []ruleset.Role {
 	c := chain.Chain{VIP: r.vip, Settled: settled}
 	for i := range r.written {
 		c.Nodes = append(c.Nodes, chain.Node{Name: model.NodeName(strconv.Itoa(i)), Addr: hostIn(r.underlay, i, 2)})
 	}
-	roles := ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: c.Nodes[node].Name}, false)
-	desired, _ := ruleset.Plan(&ruleset.Inputs{}, roles, nil)
+	self := c.Nodes[node]
+	return ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: self.Name, Addr: self.Addr})
+}
+
+// desired returns the rules of a node.
+func (r *racks) desired(node int, settled bool) ruleset.Desired {
+	desired, _ := ruleset.Plan(&ruleset.Inputs{Draining: true}, r.roles(node, settled), nil)
 	return desired
 }
 
@@ -141,7 +146,7 @@ func (r *racks) write(node int, settled bool) {
 		if settings.TunnelIndex, err = r.tunnel(node).Set(&desired.Tunnel); err != nil {
 			return err
 		}
-		r.written[node], err = nft.Write(&desired, settings)
+		r.written[node], err = r.written[node].Update(&desired, settings)
 		return err
 	})
 }
@@ -181,36 +186,29 @@ func upload(conn *net.TCPConn) error {
 
 // sendStrays sends TCP ACKs that belong to no connection.
 func (r *racks) sendStrays(count int) {
-	network := "ip4:tcp"
-	if r.vip.Is6() {
-		network = "ip6:tcp"
+	client := hostIn(model.FamilyOf(r.vip), clientSubnet, 2)
+	strays := make([]tcpip.Segment, count)
+	for i := range strays {
+		port := uint16(1000 + i%20_000) // below the ephemeral ports
+		strays[i] = tcpip.Segment{Source: netip.AddrPortFrom(client, port), Seq: 1, Ack: 1, Flags: tcpip.ACK}
 	}
+	r.send(strays...)
+}
+
+// send sends segments from the client to port 80 of the VIP.
+func (r *racks) send(segments ...tcpip.Segment) {
+	const tcpHeaderSize = 20
 	var conn net.Conn
 	r.client.Do(r.t, func() (err error) {
-		conn, err = new(net.Dialer).DialContext(r.t.Context(), network, r.vip.String())
+		conn, err = new(net.Dialer).DialContext(r.t.Context(), "ip:tcp", r.vip.String())
 		return err
 	})
 	defer func() { _ = conn.Close() }()
-	segment := []byte{0x30, 0x39, 0, 80, 0, 0, 0, 1, 0, 0, 0, 1, 5 << 4, 0x10, 1, 0, 0, 0, 0, 0}
-	setChecksum(segment, hostIn(model.FamilyOf(r.vip), clientSubnet, 2), r.vip)
-	for range count {
-		_, _ = conn.Write(segment) // the callers count what arrives
+	for _, segment := range segments {
+		segment.Destination = netip.AddrPortFrom(r.vip, 80)
+		packet := segment.Packet()
+		_, _ = conn.Write(packet[len(packet)-tcpHeaderSize:]) // the callers count what arrives
 	}
-}
-
-// setChecksum completes a TCP segment of an even length (RFC 9293 section 3.1).
-func setChecksum(segment []byte, from, to netip.Addr) {
-	sum := syscall.IPPROTO_TCP + len(segment)
-	for _, part := range [][]byte{from.AsSlice(), to.AsSlice(), segment} {
-		for i := 0; i < len(part); i += 2 {
-			sum += int(part[i])<<8 | int(part[i+1])
-		}
-	}
-	for sum > 0xffff {
-		sum = sum&0xffff + sum>>16
-	}
-	segment[16] = ^byte(sum >> 8)
-	segment[17] = ^byte(sum)
 }
 
 // count adds a counter for the packets that match at a hook, and returns a function that reads it.
@@ -252,7 +250,7 @@ func TestConnectionsSurviveRehash(t *testing.T) {
 	})
 }
 
-// TestStrayIsResetOnce: it passes the chain once, and only the last node of a settled chain answers it.
+// TestStrayIsResetOnce: it passes the chain once, and returns to its entry node only if the chain is settled.
 func TestStrayIsResetOnce(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *racks) {
@@ -264,7 +262,7 @@ func TestStrayIsResetOnce(t *testing.T) {
 		r.expect("hops of five packets, each to the nodes 0, 1 and 2", hops, 15)
 		r.write(2, true)
 		r.sendStrays(1)
-		r.expect("hops of six packets", hops, 18)
+		r.expect("hops of six packets, and of two returned copies", hops, 20)
 		r.expect("resets", resets, 1)
 	})
 }
@@ -276,14 +274,14 @@ func TestFloodIsLimited(t *testing.T) {
 		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
 		r.routeTo(1)
 		r.sendStrays(1)
-		r.expect("hops of a packet that resolves all neighbours", hops, 3)
+		r.expect("hops of a packet that resolves all neighbours", hops, 5)
 		r.settings.ForwardRate = 100
 		began := time.Now()
 		for node := range r.nodes {
 			r.write(node, true)
 		}
 		r.sendStrays(sent)
-		forwarded := hops() - 3
+		forwarded := hops() - 5
 		allowed := len(r.nodes) * (10 + int(100*time.Since(began).Seconds()))
 		var dropped uint64
 		r.nodes[1].Do(r.t, func() error {
@@ -292,6 +290,115 @@ func TestFloodIsLimited(t *testing.T) {
 		})
 		if forwarded == 0 || forwarded > allowed || dropped == 0 {
 			r.t.Errorf("of %d packets, %d are dropped; %d hops, want 1 to %d", sent, dropped, forwarded, allowed)
+		}
+	})
+}
+
+// TestConntrackFlush: the node at which a connection enters picks it up again, as it would without Herald.
+func TestConntrackFlush(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		for i, node := range r.nodes {
+			conn := r.connect(i)
+			node.Do(r.t, func() error {
+				_, err := netlink.DeleteFlows(func(ruleset.Flow) bool { return true })
+				return err
+			})
+			if err := upload(conn); err != nil {
+				r.t.Errorf("node %d: %v", i, err)
+			}
+		}
+	})
+}
+
+// TestReusedPort: a connection passes a node that still tracks an earlier one with the same ports.
+func TestReusedPort(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		r.client.Sysctl(r.t, "net/ipv4/tcp_max_tw_buckets", "0")
+		for entry := range 2 {
+			r.client.Sysctl(r.t, "net/ipv4/ip_local_port_range", fmt.Sprint(40000+entry, 40000+entry))
+			earlier := r.connect(1)
+			_ = earlier.CloseWrite()
+			_, _ = io.ReadAll(earlier)
+			_ = earlier.Close()
+			time.Sleep(100 * time.Millisecond) // sequence numbers follow a clock, and must leave the old window
+			conn := r.connect(2)
+			r.routeTo(entry)
+			if err := upload(conn); err != nil {
+				r.t.Errorf("through node %d: %v", entry, err)
+			}
+		}
+	})
+}
+
+// TestLateDuplicateIsNotReturned: at its entry node, it would get a working connection reset.
+func TestLateDuplicateIsNotReturned(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		conn := r.connect(1)
+		r.routeTo(0)
+		atEnd := r.count(r.nodes[2], "prerouting priority -300", "tcp dport 80")
+		returned := r.count(r.nodes[0], "input priority 0", "tcp dport 80")
+		// Conntrack finds a segment with these flags invalid, as it does one outside the window.
+		r.send(tcpip.Segment{Source: netip.MustParseAddrPort(conn.LocalAddr().String()), Flags: tcpip.PSH})
+		_, _ = conn.Write([]byte{0})
+		r.expect("packets at the last node", atEnd, 1)
+		_ = conn.CloseWrite()
+		if answer, err := io.ReadAll(conn); string(answer) != "1" || returned() > 0 {
+			r.t.Errorf("the server has got %q bytes, and %d packets have returned: %v", answer, returned(), err)
+		}
+	})
+}
+
+// TestFloodSparesForwardedConnections: they lose no packet, also if the rules are renewed meanwhile.
+func TestFloodSparesForwardedConnections(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		r.settings.ForwardRate = 1000
+		conn := r.connect(2)
+		r.routeTo(0)
+		match := fmt.Sprint("tcp sport ", netip.MustParseAddrPort(conn.LocalAddr().String()).Port())
+		sent := r.count(r.client, "output priority 0", match)
+		arrived := r.count(r.nodes[2], "input priority 0", match)
+		for range 5 {
+			_, _ = conn.Write([]byte{0})
+			r.expect("lost packets", func() int { return sent() - arrived() }, 0)
+			r.write(0, true)
+			r.sendStrays(2000)
+		}
+	})
+}
+
+// TestProbe: a probe comes back unless forwarded packets would be lost in either direction.
+func TestProbe(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		probe := ruleset.Probe{VIP: r.vip, To: r.roles(0, true)[0].After[0]}
+		send := func() {
+			probe.ID++
+			r.nodes[0].Do(r.t, func() error {
+				_ = r.written[0].SendProbe(probe) // the firewall may refuse it
+				return nil
+			})
+		}
+		echoes := func() (count int) {
+			r.nodes[0].Do(r.t, func() error {
+				count = len(r.written[0].Echoes())
+				return nil
+			})
+			return count
+		}
+		send()
+		r.expect("echoes", echoes, 1)
+		for i, node := range r.nodes[:2] {
+			node.NFT(r.t, "table inet wall { chain c { type filter hook output priority 0; "+
+				"meta l4proto tcp ct state untracked drop; }; }")
+			send()
+			node.NFT(r.t, "delete table inet wall")
+			r.write(0, true)
+			send()
+			r.expect("echoes", echoes, 2+i)
 		}
 	})
 }

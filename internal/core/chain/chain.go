@@ -7,7 +7,7 @@
 // established connections arrive at nodes without a conntrack entry for them. So the nodes that may have connections
 // to a VIP form a chain, and an unknown packet passes along it until a node knows it:
 //
-//	router --> any node --> first node --> second node --> ... --> last node --> TCP reset
+//	router --> any node --> first node --> second node --> ... --> last node --> back to where it entered
 //
 // Each node decides alone of which chains it is a member, and publishes that in its record. All nodes sort the members
 // in the order of package ring. A packet goes to the first node once, which its TTL records, and then only forwards in
@@ -16,7 +16,7 @@
 //	plan, conntrack ----> local.go: of which chains this node is a member ----> Membership, to the other speakers
 //	                                        |
 //	other speakers' Memberships,            v
-//	heartbeats, TCP probes -----> peers.go: which other nodes count ----------> Chains, to package ruleset
+//	heartbeats, path probes ----> peers.go: which other nodes count ----------> Chains, to package ruleset
 //
 // The package has no I/O and reads no clock; speaker/datapath drives it.
 package chain
@@ -33,13 +33,13 @@ import (
 // no connection draining.
 const MaxLength = 32
 
-// maxMisses is the number of unanswered probes in a row after which a node has failed.
-const maxMisses = 3
-
 // Config configures a Tracker. All fields are required.
 type Config struct {
-	// Self is the name of this node.
+	// Self is the name of this node, and Addr is the IP of its speaker.
 	Self model.NodeName
+	Addr netip.Addr
+	// Unreachable reports whether forwarded packets fail to pass between this node and another one.
+	Unreachable func(model.NodeName) bool
 	// Timeout is how long a node with connections stays a member after it has withdrawn a VIP.
 	Timeout time.Duration
 	// Lease is how long the rules of a node work after its speaker has last written them.
@@ -60,49 +60,50 @@ type Membership struct {
 	Forwarding bool
 	// VIPs are those in whose chains the node is a member.
 	VIPs VIPSet
-	// TunnelFailed means that the node needs a tunnel to other subnets, and cannot have one. The Tracker never sets it.
-	TunnelFailed bool
+	// Addr is the IP of the speaker. The other nodes need it also while the node has no speaker Pod.
+	Addr netip.Addr
 }
 
 // Equal reports whether two values say the same.
 func (m Membership) Equal(other Membership) bool {
-	return m.Forwarding == other.Forwarding && m.TunnelFailed == other.TunnelFailed && slices.Equal(m.VIPs, other.VIPs)
+	return m.Forwarding == other.Forwarding && m.Addr == other.Addr && slices.Equal(m.VIPs, other.VIPs)
 }
 
 // Speaker is what gossip says about the speaker of another node.
 type Speaker struct {
 	Node model.NodeName
-	// Addr is its gossip address. It is not valid while the node has no speaker Pod with an IP.
-	Addr netip.AddrPort
 	// Alive means that the speaker runs, and can be reached.
 	Alive      bool
 	Membership Membership
 }
+
+// Current reports whether the speaker is running and keeps the node's rules up to date.
+func (s *Speaker) Current() bool { return s.Alive && s.Membership.Forwarding }
 
 // Node is a node in a chain.
 type Node struct {
 	Name model.NodeName
 	// Addr is the IP of its speaker. It is not valid for this node.
 	Addr netip.Addr
-	// TunnelFailed is that of its Membership. It is false for this node.
-	TunnelFailed bool
 }
 
 // Chain is the way of the unknown packets of one VIP, as this node sees it.
 type Chain struct {
 	VIP netip.Addr
-	// Nodes are the members and this node, in the order of the ring. This node is no member while it only goes on
-	// forwarding after it has left. Chains may share this slice: do not change it.
+	// Nodes are the members, including unreachable ones, and this node, in the order of the ring. Chains may share this
+	// slice: do not change it.
 	Nodes []Node
+	// Left means that this node is no longer a member, and only passes on what outdated rules still send to it.
+	Left bool
 	// Settled means that all members are likely to see the same chain, so that a packet which has reached its end is
-	// unknown to all of them. Otherwise the packet is dropped instead of reset, and its sender retransmits it.
+	// unknown to all of them. Otherwise the packet is dropped instead of returned, and its sender retransmits it.
 	Settled bool
 }
 
 // Ready is the output of one step of a Tracker.
 type Ready struct {
 	// Known is false until the connections from before the start of this speaker have been counted. Until then only
-	// Probes and Watched are set, and the rules must stay as they are.
+	// Watched is set, and the rules must stay as they are.
 	Known bool
 	// Chains are those for which this node needs rules, sorted by VIP.
 	Chains []Chain
@@ -112,8 +113,6 @@ type Ready struct {
 	Announceable map[netip.Addr]bool
 	// Monitor are the speakers whose failure this node must notice at once, sorted.
 	Monitor []model.NodeName
-	// Probes are the nodes to probe with a TCP connection. The results go to ReceiveProbeResult.
-	Probes []Probe
 	// Watched are the VIPs whose connections this node must count, for SetConnections.
 	Watched []netip.Addr
 	// Active means that this node announces or drains at least one VIP.
@@ -124,11 +123,4 @@ type Ready struct {
 	TooLong []netip.Addr
 	// TimedOut are the VIPs whose chains this node has left in this step although it still has connections, sorted.
 	TimedOut []netip.Addr
-}
-
-// Probe asks whether the kernel of a node accepts or refuses a TCP connection to its gossip port. Unlike ARP, that
-// works across routers, and any firewall between speakers lets it pass.
-type Probe struct {
-	Node model.NodeName
-	Addr netip.AddrPort
 }

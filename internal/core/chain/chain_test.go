@@ -33,7 +33,7 @@ type node struct {
 
 	announces   func(vip int) bool
 	connections int // to each VIP
-	// speakerDown and dead are seen by the others at once. The kernel of a dead node answers no probe.
+	// speakerDown and dead are seen by the others at once. A dead node is unreachable.
 	speakerDown, dead bool
 }
 
@@ -44,8 +44,6 @@ type cluster struct {
 	vips   int
 	nodes  []*node
 	inputs map[model.NodeName]inputs // what each tracker has got last
-	// unanswered are the probes of dead nodes.
-	unanswered []timeoutOfProbe
 }
 
 // inputs are what the plan and gossip tell a node.
@@ -57,12 +55,6 @@ type inputs struct {
 func (in inputs) equal(other inputs) bool {
 	sameSpeaker := func(a, b chain.Speaker) bool { return a.Alive == b.Alive && a.Membership.Equal(b.Membership) }
 	return slices.Equal(in.vips, other.vips) && slices.EqualFunc(in.speakers, other.speakers, sameSpeaker)
-}
-
-type timeoutOfProbe struct {
-	from *node
-	to   model.NodeName
-	at   time.Time
 }
 
 func all(int) bool  { return true }
@@ -87,7 +79,8 @@ func newCluster(t *testing.T, size int) *cluster {
 
 // start gives a node a new speaker.
 func (c *cluster) start(n *node) {
-	n.tracker = chain.NewTracker(chain.Config{Self: n.name, Timeout: timeout, Lease: lease})
+	isDead := func(name model.NodeName) bool { return c.nodes[c.indexOf(name)].dead }
+	n.tracker = chain.NewTracker(chain.Config{Self: n.name, Unreachable: isDead, Timeout: timeout, Lease: lease})
 	n.published = chain.Membership{}
 	n.speakerDown = false
 	n.dead = false
@@ -96,14 +89,6 @@ func (c *cluster) start(n *node) {
 
 func (c *cluster) run(d time.Duration) {
 	for end := c.now.Add(d); c.now.Before(end); c.now = c.now.Add(tick) {
-		c.unanswered = slices.DeleteFunc(c.unanswered, func(p timeoutOfProbe) bool {
-			if c.now.Before(p.at) {
-				return false
-			}
-			p.from.tracker.ReceiveProbeResult(p.to, false)
-			delete(c.inputs, p.from.name)
-			return true
-		})
 		for _, n := range c.nodes {
 			if !n.speakerDown && !n.dead {
 				c.step(n)
@@ -116,11 +101,10 @@ func (c *cluster) inputsOf(n *node) (in inputs) {
 	for i := range c.vips {
 		in.vips = append(in.vips, chain.VIP{Addr: vip(i), Announced: n.announces(i)})
 	}
-	for i, other := range c.nodes {
+	for _, other := range c.nodes {
 		if other != n {
 			in.speakers = append(in.speakers, chain.Speaker{
 				Node:       other.name,
-				Addr:       netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 7946),
 				Alive:      !other.speakerDown && !other.dead,
 				Membership: other.published,
 			})
@@ -138,7 +122,7 @@ func (c *cluster) step(n *node) {
 	}
 	c.inputs[n.name] = in
 	n.tracker.SetVIPs(c.now, in.vips)
-	n.tracker.SetSpeakers(c.now, in.speakers)
+	n.tracker.SetSpeakers(in.speakers)
 	if scans {
 		counts := map[netip.Addr]int{}
 		for _, watched := range n.last.Watched {
@@ -153,25 +137,14 @@ func (c *cluster) step(n *node) {
 		n.published = n.last.Membership
 		n.tracker.SetPublished(c.now)
 	}
-	for _, probe := range n.last.Probes {
-		c.probe(n, probe)
-	}
-}
 
-func (c *cluster) probe(from *node, probe chain.Probe) {
-	if c.nodes[c.indexOf(probe.Node)].dead {
-		c.unanswered = append(c.unanswered, timeoutOfProbe{from, probe.Node, c.now.Add(chain.ProbeInterval)})
-		return
-	}
-	from.tracker.ReceiveProbeResult(probe.Node, true)
-	delete(c.inputs, from.name)
 }
 
 func (c *cluster) indexOf(name model.NodeName) int {
 	return slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
 }
 
-// chainOf describes the chain of a VIP on a node by the indexes of its nodes, as in "[0 1 2] settled".
+// chainOf describes the chain of a VIP on a node by the indexes of its live nodes, as in "[0 1 2] settled".
 func (c *cluster) chainOf(on, vipIndex int) string {
 	for _, got := range c.nodes[on].ready.Chains {
 		if got.VIP != vip(vipIndex) {
@@ -179,7 +152,9 @@ func (c *cluster) chainOf(on, vipIndex int) string {
 		}
 		var indexes []int
 		for _, n := range got.Nodes {
-			indexes = append(indexes, c.indexOf(n.Name))
+			if i := c.indexOf(n.Name); !c.nodes[i].dead {
+				indexes = append(indexes, i)
+			}
 		}
 		if got.Settled {
 			return fmt.Sprint(indexes, " settled")
@@ -305,41 +280,29 @@ func TestNodeWithoutSpeakerStays(t *testing.T) {
 	c.start(c.nodes[1])
 	c.expect(chain.SettleTime-time.Second, 2, "[0 1 2]")
 	c.expect(2*time.Second, 2, "[0 1 2] settled")
-
-	c.nodes[1].speakerDown = true
-	c.expect(lease-30*time.Second, 0, "[0 1 2]")
-	c.expect(15*time.Second, 0, "[0 2]") // before its rules can have expired
 }
 
-func TestDeadNodeLeaves(t *testing.T) {
+// TestStartsWhileAnotherIsDown: the record of the other node is enough.
+func TestStartsWhileAnotherIsDown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.nodes[1].speakerDown = true
+	c.start(c.nodes[0])
+	c.expect(tick, 0, "[0 1 2]")
+	c.expect(time.Minute, 0, "[0 1 2]")
+}
+
+func TestDeadNodeIsSkipped(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.nodes[1].dead = true
-	c.expect(tick, 2, "[0 1 2]") // the last node stops resetting long before any other one skips it
-	c.expect(time.Second, 0, "[0 1 2]")
-	c.expect(600*time.Millisecond, 0, "[0 2]")
+	c.expect(tick, 2, "[0 2]")
 	c.expect(chain.SettleTime, 2, "[0 2] settled")
 	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[1].name) {
 		t.Error("the dead node is not monitored any more, so memberlist may take it for alive")
 	}
-
-	// After a reboot, its kernel answers, and has no rules. Its speaker is alive before its old record is replaced.
-	c.nodes[1].dead = false
-	c.nodes[1].speakerDown = true
-	c.expect(time.Minute, 0, "[0 2] settled")
-	c.nodes[1].speakerDown = false
-	c.expect(500*time.Millisecond, 0, "[0 2] settled")
-	c.expect(time.Second, 0, "[0 1 2]")
-}
-
-// TestOneLostProbeIsNoFailure: only misses in a row count.
-func TestOneLostProbeIsNoFailure(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 2)
-	c.nodes[1].speakerDown = true
-	for range 10 {
-		c.nodes[1].dead = !c.nodes[1].dead
-		c.expect(2*chain.ProbeInterval, 0, "[0 1]")
+	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[2].name) {
+		t.Error("the new next node is not monitored")
 	}
 }
 
@@ -348,6 +311,7 @@ func TestAllSpeakersRestart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.nodes[0].speakerDown = true
+	c.nodes[0].published = chain.Membership{} // the table is lost
 	c.start(c.nodes[1])
 	c.expect(20*time.Second, 1, "[1]")
 	c.expect(20*time.Second, 1, "[1] settled")

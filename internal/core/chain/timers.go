@@ -12,16 +12,8 @@ const (
 	// MinStay is how long a node stays a member after it has withdrawn a VIP, even without connections. Routers that
 	// are slow to converge still send it new ones.
 	MinStay = 10 * time.Second
-	// SettleTime is how long after a change of a chain its last node resets nothing.
+	// SettleTime is how long after a change of a chain its last node returns no packet.
 	SettleTime = 5 * time.Second
-	// startSettleTime is how long after its own start a speaker waits for the others, before it resets anything.
+	// startSettleTime is how long after its own start a speaker waits for the others, before it returns any packet.
 	startSettleTime = 30 * time.Second
-	// ProbeInterval is the time between two probes of a node whose speaker is down, and the timeout of each.
-	ProbeInterval = 500 * time.Millisecond
-	// rejoinDelay is how long the speaker of a failed node must be alive before its record counts. The record may still
-	// be the one from before a reboot.
-	rejoinDelay = time.Second
-	// absenceMargin is by how much less than their lease the rules of a node without a speaker are relied on. They were
-	// last renewed up to 15 seconds before the speaker ended.
-	absenceMargin = 20 * time.Second
 )

@@ -40,17 +40,14 @@ func (t *Tracker) Step(now time.Time) Ready {
 	if t.started.IsZero() {
 		t.started = now
 	}
-	for _, p := range t.peers {
-		t.updatePeer(p)
-	}
-	ready := Ready{Probes: t.probes(), TimedOut: t.expireDraining()}
+	ready := Ready{TimedOut: t.expireDraining()}
 	watched, anyUnchecked := t.watched()
 	ready.Watched = watched
 	if anyUnchecked {
 		return ready
 	}
 	ready.Known = true
-	ready.Membership = Membership{Forwarding: true, VIPs: t.updateMembership()}
+	ready.Membership = Membership{Forwarding: true, VIPs: t.updateMembership(), Addr: t.cfg.Addr}
 	ready.Announceable = t.announceable()
 	ready.Active = slices.ContainsFunc(t.vips, (*localVIP).mayHaveConnections)
 	t.stepChains(&ready)
@@ -74,16 +71,15 @@ func (t *Tracker) wakeAt(at time.Time) { t.next = pace.Earlier(t.next, at) }
 
 // members is the chain of all VIPs between two bounds of the peers' VIPSets.
 type members struct {
-	nodes []Node // with this node
-	// anyAbsent means that one of them is absent. Other nodes may have found that it has failed, or its rules may be
-	// out of date.
-	anyAbsent bool
+	// all has them with this node, and reachable leaves out those that packets skip.
+	all, reachable []Node
+	// inDoubt means that the nodes may disagree about them: a speaker is down, or has not been seen yet.
+	inDoubt bool
 }
 
 // stepChains fills in the parts of Ready that depend on the members of the chains.
 func (t *Tracker) stepChains(ready *Ready) {
 	monitored := t.failedMonitored()
-	awaitsSpeakers := t.awaitsSpeakers()
 	bounds := t.peerBounds()
 	var current *members
 	for _, v := range t.vips {
@@ -97,9 +93,9 @@ func (t *Tracker) stepChains(ready *Ready) {
 		}
 		if current == nil {
 			current = t.membersOf(v.addr)
-			t.addMonitored(monitored, current.nodes)
+			t.addMonitored(monitored, current.reachable)
 		}
-		t.addChain(ready, v, current.nodes, current.anyAbsent || awaitsSpeakers)
+		t.addChain(ready, v, current)
 	}
 	t.monitored = slices.Sorted(maps.Keys(monitored))
 	ready.Monitor = t.monitored
@@ -110,38 +106,39 @@ func (t *Tracker) stepChains(ready *Ready) {
 func (t *Tracker) failedMonitored() map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for _, name := range t.monitored {
-		if p := t.byName[name]; p != nil && p.state == failed {
+		if t.cfg.Unreachable(name) {
 			nodes[name] = true
 		}
 	}
 	return nodes
 }
 
-// addChain adds the chain of a VIP to Ready, unless it is too long. inDoubt keeps it from settling.
-func (t *Tracker) addChain(ready *Ready, v *localVIP, nodes []Node, inDoubt bool) {
+// addChain adds the chain of a VIP to Ready, unless it is too long.
+func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
+	nodes := m.reachable
 	// The SettleTime also begins again at the first step after the doubt has ended.
 	if v.inDoubt || !slices.Equal(v.nodes, nodes) {
 		v.unsettledUntil = t.now.Add(SettleTime)
 	}
 	v.nodes = nodes
-	v.inDoubt = inDoubt
+	v.inDoubt = m.inDoubt
 	if len(nodes) > MaxLength {
 		if v.mayHaveConnections() {
 			ready.TooLong = append(ready.TooLong, v.addr)
 		}
 		return
 	}
-	settled := v.member && !inDoubt && t.passed(v.unsettledUntil)
-	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: nodes, Settled: settled})
+	settled := v.member && !m.inDoubt && t.passed(v.unsettledUntil)
+	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: m.all, Left: !v.member, Settled: settled})
 	if v.mayHaveConnections() {
 		ready.Longest = max(ready.Longest, len(nodes))
 	}
 }
 
 // awaitsSpeakers reports whether this speaker has just started, and has not seen all others yet. If all of them restart
-// at once, the first one must not reset the connections of the others.
+// at once, the first one must not give up the connections of the others.
 func (t *Tracker) awaitsSpeakers() bool {
-	anyUnseen := slices.ContainsFunc(t.peers, func(p *peer) bool { return p.state == unseen })
+	anyUnseen := slices.ContainsFunc(t.peers, func(p *peer) bool { return !p.membership.Forwarding })
 	return anyUnseen && !t.passed(t.started.Add(startSettleTime))
 }
 
@@ -157,25 +154,27 @@ func (t *Tracker) peerBounds() (bounds []netip.Addr) {
 
 // membersOf returns the chain of a VIP.
 func (t *Tracker) membersOf(vip netip.Addr) *members {
-	m := &members{}
+	m := &members{inDoubt: t.awaitsSpeakers()}
 	before := 0 // how many come before this node
 	for _, p := range t.peers {
-		if !p.inChains() || !p.membership.VIPs.Contains(vip) {
+		if !p.membership.VIPs.Contains(vip) {
 			continue
 		}
-		node := Node{Name: p.position.Node, Addr: p.addr.Addr(), TunnelFailed: p.membership.TunnelFailed}
-		m.nodes = append(m.nodes, node)
-		m.anyAbsent = m.anyAbsent || p.state == absent
+		m.all = append(m.all, Node{Name: p.position.Node, Addr: p.membership.Addr})
+		if !p.current && !t.cfg.Unreachable(p.position.Node) {
+			m.inDoubt = true
+		}
 		if p.position.Hash < t.self.Hash {
 			before++
 		}
 	}
-	m.nodes = slices.Insert(m.nodes, before, Node{Name: t.cfg.Self})
+	m.all = slices.Insert(m.all, before, Node{Name: t.cfg.Self})
+	m.reachable = slices.DeleteFunc(slices.Clone(m.all), func(n Node) bool { return t.cfg.Unreachable(n.Name) })
 	return m
 }
 
 // addMonitored adds the nodes of a chain that this node forwards to: the first and the next one. The last node monitors
-// all of them, so that it notices a failure, and stops resetting, before any other node skips the failed one.
+// all of them, so that it notices a failure, and stops returning packets, before another node skips the node.
 func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, nodes []Node) {
 	if len(nodes) > MaxLength {
 		return

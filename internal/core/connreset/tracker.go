@@ -120,6 +120,19 @@ func (t *Tracker) Step(now time.Time, policy Policy) []Connection {
 	return slices.Compact(due)
 }
 
+// Tickling returns the VIPs with a series of tickle ACKs in progress for the connections of another node, sorted.
+func (t *Tracker) Tickling() (vips []netip.Addr) {
+	for _, p := range t.peers { // sorted below
+		for vip, v := range p.connections {
+			if v.series != nil {
+				vips = append(vips, vip)
+			}
+		}
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	return slices.Compact(vips)
+}
+
 // RestartSeries makes every series of tickle ACKs begin again with the next Step, also those that have finished.
 func (t *Tracker) RestartSeries() {
 	t.localByVIP.cancelSeries()

@@ -64,7 +64,6 @@ func (m *Machine) emitNetwork() {
 		}
 		n.Speakers = append(n.Speakers, chain.Speaker{
 			Node:       node,
-			Addr:       m.cluster.speakerAddrs[node],
 			Alive:      m.peers.Alive(node),
 			Membership: record.Membership,
 		})

@@ -27,8 +27,8 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 }
 
 // WithChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
-// both, the chain of BGP replaces the other one. tunnelFailed is that of this node's chain.Membership.
-func WithChains(l2 []Role, chains []chain.Chain, network *election.Network, tunnelFailed bool) []Role {
+// both, the chain of BGP replaces the other one.
+func WithChains(l2 []Role, chains []chain.Chain, network *election.Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
@@ -37,7 +37,7 @@ func WithChains(l2 []Role, chains []chain.Chain, network *election.Network, tunn
 	var hops chainHops
 	for _, c := range chains {
 		if !hops.isFor(c) {
-			hops = newChainHops(c, network, tunnelFailed)
+			hops = newChainHops(c, network)
 		}
 		i, hasRole := indexOf[c.VIP]
 		if !hasRole {
@@ -45,11 +45,10 @@ func WithChains(l2 []Role, chains []chain.Chain, network *election.Network, tunn
 			roles = append(roles, Role{VIP: c.VIP})
 		}
 		role := &roles[i]
-		role.BGP = true
+		role.Left = c.Left
 		role.Unsettled = !c.Settled
-		role.Head = hops.head
-		role.Next = hops.next
-		role.TunnelPeers = hops.tunnelPeers
+		role.Before = hops.before
+		role.After = hops.after
 	}
 	return roles
 }
@@ -59,8 +58,7 @@ type chainHops struct {
 	nodes  []chain.Node
 	family model.Family
 
-	head, next  Hop
-	tunnelPeers []netip.Addr
+	before, after []Member
 }
 
 // isFor reports whether the hops are those of a chain.
@@ -68,47 +66,33 @@ func (h *chainHops) isFor(c chain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-// newChainHops returns the hops of a chain. Without a tunnel, the nodes of each subnet keep to themselves. If only some
-// nodes lack theirs, the others skip these, because such a node could not pass a packet on. Connections of skipped
-// nodes break, but do not hang.
-func newChainHops(c chain.Chain, network *election.Network, tunnelFailed bool) chainHops {
+func newChainHops(c chain.Chain, network *election.Network) chainHops {
 	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
-	hopTo := map[model.NodeName]Hop{}
+	side := &h.before
 	for _, node := range c.Nodes {
 		if node.Name == network.Self {
+			side = &h.after
 			continue
 		}
-		hop := hopBetweenSpeakers(network, node, h.family)
-		hopTo[node.Name] = hop
-		if hop.Interface == TunnelInterface {
-			h.tunnelPeers = append(h.tunnelPeers, node.Addr)
-		}
+		*side = append(*side, bgpMember(network, node, h.family))
 	}
-	var reachable []model.NodeName
-	for _, node := range c.Nodes {
-		skipped := node.TunnelFailed && len(h.tunnelPeers) > 0
-		if tunnelFailed {
-			skipped = hopTo[node.Name].Interface == TunnelInterface
-		}
-		if !skipped {
-			reachable = append(reachable, node.Name)
-		}
-	}
-	head, next := headAndNext(reachable, network.Self)
-	h.head = hopTo[head]
-	h.next = hopTo[next]
 	return h
 }
 
-// hopBetweenSpeakers returns the hop to another node: on the subnet of both speakers, or else through the tunnel. No
-// other subnet counts, so that two nodes agree on whether they need the tunnel.
-func hopBetweenSpeakers(network *election.Network, to chain.Node, family model.Family) Hop {
+// bgpMember returns the way to another node: on the subnet of both speakers, or else through the tunnel. No other
+// subnet counts, so that two nodes agree on whether they need the tunnel.
+func bgpMember(network *election.Network, to chain.Node, family model.Family) Member {
 	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
 		return !nic.OnSubnet(network.Addr)
 	})
 	peer := election.Peer{SpeakerAddr: to.Addr, Interfaces: network.PeerInterfaces[to.Name]}
-	if hop := hopOnSubnet(nics, peer, to.Addr, family); hop != (Hop{}) {
-		return hop
+	if member, ok := memberOnSubnet(nics, to.Name, peer, to.Addr, family); ok {
+		return member
 	}
-	return Hop{Interface: TunnelInterface, Addr: TunnelNextHop(to.Addr, family)}
+	return Member{
+		Node:        to.Name,
+		SpeakerAddr: to.Addr,
+		Hop:         Hop{Interface: TunnelInterface, Addr: TunnelNextHop(to.Addr, family)},
+		ReplyTo:     TunnelNextHop(network.Addr, family),
+	}
 }

@@ -29,8 +29,6 @@ func TestChainsOfBGP(t *testing.T) {
 	self := chain.Node{Name: "self"}
 	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
 	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
-	cutOff := chain.Node{Name: far.Name, Addr: far.Addr, TunnelFailed: true}
-	nearCutOff := chain.Node{Name: near.Name, Addr: near.Addr, TunnelFailed: true}
 	network := &election.Network{
 		Self: "self",
 		Addr: addr("192.0.2.11"),
@@ -50,23 +48,24 @@ func TestChainsOfBGP(t *testing.T) {
 	direct := func(to string, vips ...netip.Addr) []ruleset.Forward {
 		return []ruleset.Forward{{To: ruleset.Hop{Interface: 1, Addr: addr(to)}, VIPs: vips}}
 	}
+	toNear := []ruleset.Return{{To: []ruleset.Hop{{Interface: 1, Addr: near.Addr}}, VIPs: list(first)}}
 	tunnelHop := ruleset.Hop{Interface: ruleset.TunnelInterface, Addr: ruleset.TunnelNextHop(far.Addr, model.IPv6)}
 	tunnel := ruleset.Tunnel{Peers: list(far.Addr), Senders: list(far.Addr), VIPs: list(six)}
 	tunnel.Filtered = [2]bool{model.IPv4: true, model.IPv6: true}
 	for name, tc := range map[string]struct {
-		l2           []ruleset.Role
-		chains       []chain.Chain
-		tunnelFailed bool
-		want         ruleset.Desired
+		l2          []ruleset.Role
+		chains      []chain.Chain
+		unreachable []model.NodeName
+		want        ruleset.Desired
 	}{
 		"a node that is alone has no rules": {chains: []chain.Chain{settled(first, self)}},
 		"the first node": {
 			chains: []chain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
 			want:   ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
 		},
-		"the last node resets": {
+		"the last node returns packets": {
 			chains: []chain.Chain{settled(first, near, self)},
-			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Reset: list(first), ChainEnd: list(first)},
+			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
 		},
 		"but not while the chain is unsettled": {
 			chains: []chain.Chain{{VIP: first, Nodes: []chain.Node{near, self}}},
@@ -84,26 +83,23 @@ func TestChainsOfBGP(t *testing.T) {
 			chains: []chain.Chain{settled(six, self, near, far)},
 			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
 		},
-		"without its tunnel, a node skips other subnets, and keeps trying": {
-			chains:       []chain.Chain{settled(six, self, far, near)},
-			tunnelFailed: true,
-			want:         ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		"an unreachable node is skipped, and the tunnel stays for the probes": {
+			chains:      []chain.Chain{settled(six, self, far, near)},
+			unreachable: []model.NodeName{"far"},
+			want:        ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
 		},
-		"and is skipped from there": {
-			chains: []chain.Chain{settled(six, self, cutOff, near)},
-			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
-		},
-		"also in its own subnet, where it would end the chain": {
-			chains: []chain.Chain{settled(six, self, nearCutOff, far)},
-			want:   ruleset.Desired{ToNext: []ruleset.Forward{{To: tunnelHop, VIPs: list(six)}}, Tunnel: tunnel},
+		"a node that reaches no other has no rules": {
+			chains:      []chain.Chain{settled(first, near, self)},
+			unreachable: []model.NodeName{"near"},
 		},
 		"a VIP of both protocols has one chain": {
-			l2:     []ruleset.Role{{VIP: first, Owner: true, Next: ruleset.Hop{Interface: 1, Addr: addr("192.0.2.9")}}},
+			l2:     []ruleset.Role{{VIP: first, Owner: true, After: members(ruleset.Hop{Interface: 1})}},
 			chains: []chain.Chain{settled(first, near, self)},
-			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Reset: list(first), ChainEnd: list(first)},
+			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
 		},
 	} {
-		got, _ := ruleset.Plan(&ruleset.Inputs{}, ruleset.WithChains(tc.l2, tc.chains, network, tc.tunnelFailed), nil)
+		in := &ruleset.Inputs{Unreachable: tc.unreachable}
+		got, _ := ruleset.Plan(in, ruleset.WithChains(tc.l2, tc.chains, network), nil)
 		if diff := cmp.Diff(tc.want, got, equal); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}

@@ -17,10 +17,6 @@ type Traffic string
 
 // The kinds of Traffic.
 const (
-	// TrafficDraining are the packets that are forwarded to another node of their chain. They pass the hook output.
-	TrafficDraining Traffic = "draining"
-	// TrafficTunnel are those that other nodes send through the Tunnel. They pass the hook input.
-	TrafficTunnel Traffic = "tunnel"
 	// TrafficTickle are the tickle ACKs. They pass the hook output.
 	TrafficTickle Traffic = "tickle"
 	// TrafficEgress are the packets of Pods with an egress IP. They pass the hook forward.
@@ -68,26 +64,9 @@ func (f *Firewall) Problems() (problems []string) {
 	return problems
 }
 
-// BlocksDraining reports whether one of the Problems concerns connection draining.
-func (f *Firewall) BlocksDraining() bool {
-	for path, lost := range f.lost { // in any order
-		isDraining := path.Traffic == TrafficDraining || path.Traffic == TrafficTunnel
-		if isDraining && lost >= minLostPackets {
-			return true
-		}
-	}
-	return false
-}
-
 // problemFormat is the format of a problem. Its argument is the IP family.
 func (t Traffic) problemFormat() string {
 	switch t {
-	case TrafficDraining:
-		return "connection draining fails, because a firewall drops the %s packets for the other nodes of a VIP: " +
-			"accept untracked packets to the pools in OUTPUT"
-	case TrafficTunnel:
-		return "connection draining fails, because a firewall drops the %s packets of its tunnel: " +
-			"accept UDP from the other nodes to the port speaker.connectionDrainPort (7949) in INPUT"
 	case TrafficTickle:
 		return "stale connections are not reset, because a firewall drops the %s tickle ACKs: " +
 			"accept untracked packets from the pools in OUTPUT"

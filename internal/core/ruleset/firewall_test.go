@@ -12,7 +12,7 @@ import (
 
 func TestFirewall(t *testing.T) {
 	t.Parallel()
-	path := ruleset.Path{Traffic: ruleset.TrafficDraining, Family: model.IPv6}
+	path := ruleset.Path{Traffic: ruleset.TrafficTickle, Family: model.IPv6}
 	var firewall ruleset.Firewall
 	for _, step := range []struct {
 		name   string
@@ -29,23 +29,8 @@ func TestFirewall(t *testing.T) {
 	} {
 		firewall.Observe(step.counts)
 		problems := strings.Join(firewall.Problems(), "\n")
-		if strings.Contains(problems, "draining fails, because a firewall drops the IPv6 packets") != step.blamed {
+		if strings.Contains(problems, "a firewall drops the IPv6 tickle ACKs") != step.blamed {
 			t.Errorf("%s: got %q", step.name, problems)
-		}
-	}
-}
-
-func TestFirewallBlocksDraining(t *testing.T) {
-	t.Parallel()
-	for traffic, want := range map[ruleset.Traffic]bool{
-		ruleset.TrafficDraining: true,
-		ruleset.TrafficTunnel:   true,
-		ruleset.TrafficEgress:   false,
-	} {
-		var firewall ruleset.Firewall
-		firewall.Observe(map[ruleset.Path]ruleset.Count{{Traffic: traffic}: {Entered: 10}})
-		if firewall.BlocksDraining() != want {
-			t.Errorf("with %q: want %v", firewall.Problems(), want)
 		}
 	}
 }

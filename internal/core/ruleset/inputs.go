@@ -25,7 +25,16 @@ type Inputs struct {
 	Nodes []netip.Addr
 	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
 	Inside []netip.Prefix
-	// Unsupported is what the node's kernel cannot do of all that. NewInputs leaves it empty.
+
+	// The remaining fields describe the node itself. NewInputs leaves them empty.
+
+	// Draining means that connection draining is enabled.
+	Draining bool
+	// Unreachable are the nodes that forwarded packets skip: see Prober.
+	Unreachable []model.NodeName
+	// Tickling are the VIPs whose clients are getting tickle ACKs after a failover.
+	Tickling []netip.Addr
+	// Unsupported is what the node's kernel cannot do.
 	Unsupported []Unsupported
 }
 

@@ -3,7 +3,6 @@
 package ruleset
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
@@ -24,7 +23,9 @@ type Roles struct {
 // For connection draining, the nodes that may have connections to a VIP form a chain. Each node serves the connections
 // that it knows. A packet of any other one goes to the head of the chain, and from there from node to node:
 //
-//	client --> any node --> head --> next --> ... --> last node --> TCP reset
+//	client --> any node --> head --> next --> ... --> last node
+//
+// If no node knows the packet, it returns to the node at which it entered, and is handled there as without Herald.
 //
 // In L2 mode, the chain is the owner, followed by the previous owners, the most recent one first. Clients send to its
 // head, unless they have a stale ARP entry. With BGP, package chain makes it, and routers send to all its nodes.
@@ -38,29 +39,40 @@ type Role struct {
 	Interfaces []int
 	// PreviousOwners are the nodes that owned the VIP before its owner, and still serve their connections.
 	PreviousOwners []model.NodeName
-	// Next gets the packets of the connections that this node does not know. It is zero at the end of the chain.
-	Next Hop
-	// Head is the first node of the chain, unless that is this one. It gets such packets instead of Next if they come
-	// straight from a client: the connection may belong to a node earlier in the chain.
-	Head Hop
-	// BGP means that the chain is that of the nodes which announce the VIP with BGP.
-	BGP bool
-	// Unsettled means that the nodes may disagree about that chain, so its end drops packets instead of resetting them.
-	Unsettled bool
-	// TunnelPeers has the speaker IPs of the nodes in that chain with which this one shares no subnet.
-	TunnelPeers []netip.Addr
+	// Before and After are the nodes that precede and follow this one in the chain. Roles may share these slices.
+	Before, After []Member
+	// Left and Unsettled apply to BGP: see chain.Chain.
+	Left, Unsettled bool
 	// Backups are the nodes that need a list of this node's connections, to reset them if it fails. There are none
 	// unless a Service of the VIP asks for that.
 	Backups []model.NodeName
 }
 
-// hasPredecessor reports whether another node comes before this one in the chain of the VIP.
-func (r *Role) hasPredecessor() bool {
-	if r.BGP {
-		return r.Head.Addr.IsValid()
-	}
-	return !r.Owner
+// Member is another node in a chain.
+type Member struct {
+	Node model.NodeName
+	// SpeakerAddr is the IP of its speaker.
+	SpeakerAddr netip.Addr
+	// Hop leads to it, and ReplyTo is the next hop that leads from there back to this node.
+	Hop     Hop
+	ReplyTo netip.Addr
 }
+
+// Head returns the hop to the first node of the chain. It is zero if that is this node.
+func (r *Role) Head() Hop { return firstHop(r.Before) }
+
+// Next returns the hop to the node after this one. It is zero at the end of the chain.
+func (r *Role) Next() Hop { return firstHop(r.After) }
+
+func firstHop(members []Member) Hop {
+	if len(members) == 0 {
+		return Hop{}
+	}
+	return members[0].Hop
+}
+
+// members returns the other nodes of the chain.
+func (r *Role) members() []Member { return slices.Concat(r.Before, r.After) }
 
 // Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it, or TunnelInterface.
 type Hop struct {
@@ -86,45 +98,48 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 		PreviousOwners: a.PreviousOwners,
 		Backups:        a.Backups,
 	}
-	head, next := headAndNext(append([]model.NodeName{a.Owner}, a.PreviousOwners...), all.Self)
-	// A node that is about to accept an offer already forwards as it will when it is the owner.
-	next = cmp.Or(a.HandoverFrom, next)
-	role.Head = directHop(all.Interfaces, all.Peers[head], a.VIP)
-	role.Next = directHop(all.Interfaces, all.Peers[next], a.VIP)
-	if head != "" && a.ResetConnections {
+	nodes := append([]model.NodeName{a.Owner}, a.PreviousOwners...)
+	if role.Accepting { // it already forwards as it will when it is the owner
+		nodes = []model.NodeName{all.Self, a.HandoverFrom}
+	}
+	side := &role.Before
+	for _, node := range nodes {
+		if node == all.Self {
+			side = &role.After
+		} else if member, ok := directMember(all.Interfaces, node, all.Peers[node], a.VIP); ok {
+			*side = append(*side, member)
+		}
+	}
+	if a.ResetConnections && a.Owner != "" && !role.Owner {
 		role.Backups = []model.NodeName{a.Owner} // it gets this node's clients if this node fails
 	}
 	return role
 }
 
-// headAndNext returns the two nodes of a chain to which self forwards: the first one, unless that is self, and the one
-// after self. Where there is no such node, the name is empty.
-func headAndNext(nodes []model.NodeName, self model.NodeName) (head, next model.NodeName) {
-	if nodes[0] != self {
-		head = nodes[0]
+// directMember returns the way to a peer for the packets of a VIP: on the VIP's subnet, or else on that of the
+// speakers. It reports false if none of the local NICs shares either with the peer.
+func directMember(nics []election.Interface, node model.NodeName, peer election.Peer, vip netip.Addr) (Member, bool) {
+	if member, ok := memberOnSubnet(nics, node, peer, vip, model.FamilyOf(vip)); ok {
+		return member, true
 	}
-	if i := slices.Index(nodes, self); i >= 0 && i+1 < len(nodes) {
-		next = nodes[i+1]
-	}
-	return head, next
+	return memberOnSubnet(nics, node, peer, peer.SpeakerAddr, model.FamilyOf(vip))
 }
 
-// directHop returns the next hop to a peer for the packets of a VIP: on the VIP's subnet, or else on that of the
-// speakers. It is zero if none of the local NICs shares either with the peer.
-func directHop(nics []election.Interface, peer election.Peer, vip netip.Addr) Hop {
-	family := model.FamilyOf(vip)
-	return cmp.Or(hopOnSubnet(nics, peer, vip, family), hopOnSubnet(nics, peer, peer.SpeakerAddr, family))
-}
-
-// hopOnSubnet returns a next hop of a family to a peer, by the NICs that both nodes have on the subnet of via. It is
-// zero if there is none.
-func hopOnSubnet(nics []election.Interface, peer election.Peer, via netip.Addr, family model.Family) Hop {
+// memberOnSubnet returns the way to a peer in one IP family, by the NICs that both nodes have on the subnet of via. It
+// reports false if there is none.
+func memberOnSubnet(
+	nics []election.Interface, node model.NodeName, peer election.Peer, via netip.Addr, family model.Family,
+) (Member, bool) {
 	for i := range nics {
-		if addr, ok := peerAddrOn(&nics[i], peer, via, family == model.IPv4); ok {
-			return Hop{Interface: nics[i].Index, Addr: addr}
+		nic := &nics[i]
+		addr, ok := peerAddrOn(nic, peer, via, family == model.IPv4)
+		own := slices.IndexFunc(nic.Addrs, func(p netip.Prefix) bool { return p.Contains(addr) })
+		if ok && own >= 0 {
+			hop := Hop{Interface: nic.Index, Addr: addr}
+			return Member{Node: node, SpeakerAddr: peer.SpeakerAddr, Hop: hop, ReplyTo: nic.Addrs[own].Addr()}, true
 		}
 	}
-	return Hop{}
+	return Member{}, false
 }
 
 // peerAddrOn returns an IPv4 or IPv6 address of a peer that is on-link for a local NIC. Both that NIC and the peer's

@@ -54,23 +54,24 @@ type Desired struct {
 	// ToNext forwards the packets of unknown connections to the next node of their chain.
 	ToNext []Forward
 	// ToHead forwards such packets to the first node instead, if they come straight from a client. It takes precedence
-	// over ToNext, Drop and Reset.
+	// over ToNext, Returns and Drop.
 	ToHead []Forward
+	// Returns are the chains that end at this node.
+	Returns []Return
+	// Drop are the VIPs whose chains end at this node, but are unsettled. Another node may know a packet after all, so
+	// it is dropped, and its sender retransmits it.
+	Drop []netip.Addr
+	// Echo says for each model.Family whether the node sends and echoes each Probe.
+	Echo [2]bool
 	// Tunnel carries those of them whose Hop has the TunnelInterface. It is zero if the node needs none.
 	Tunnel   Tunnel
 	Gateways []Gateway
 	Egress   []Egress
 	// Tickle are the VIPs from which this node may send tickle ACKs. Those packets must bypass connection tracking.
 	Tickle []netip.Addr
-	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
-	// that has died with its node, or drop them because this node has no Pod.
+	// Reset are the VIPs for which this node resets unknown connections, because it is tickling their clients.
+	// kube-proxy might send the answers to a Pod that has died with its node.
 	Reset []netip.Addr
-	// Drop are the VIPs for which this node drops the packets of unknown connections instead of resetting them,
-	// because another node may know them after all.
-	Drop []netip.Addr
-	// ChainEnd are the VIPs for which this node is the last of the chain. It must not route a forwarded packet back if
-	// kube-proxy does not take it.
-	ChainEnd []netip.Addr
 	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
 	Nodes  []netip.Addr
 	Inside []netip.Prefix
@@ -79,6 +80,13 @@ type Desired struct {
 // Forward passes packets for some VIPs to another node.
 type Forward struct {
 	To   Hop
+	VIPs []netip.Addr
+}
+
+// Return sends a packet that no node knows back to the node at which it entered the cluster. Only that node knows that
+// it did, so all nodes of the chain get a copy.
+type Return struct {
+	To   []Hop
 	VIPs []netip.Addr
 }
 
@@ -99,7 +107,11 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 	owned := map[netip.Addr]bool{}
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
-		d.addRole(in, role)
+		d.addChain(in, role)
+		d.addReset(in, role.VIP)
+	}
+	for _, family := range []model.Family{model.IPv4, model.IPv6} {
+		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionDraining, family)
 	}
 	d.Tunnel = newTunnel(in, roles)
 	d.addEgress(in, roles, interfaces)
@@ -116,33 +128,49 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 	return d, problem
 }
 
-// addRole adds the rules that drain and reset the connections of one VIP.
-func (d *Desired) addRole(in *Inputs, role Role) {
-	drains := in.supports(model.ConnectionDraining, role.VIP)
-	if in.resets(role.VIP) {
-		d.Tickle = append(d.Tickle, role.VIP)
-	}
-	if drains && role.Head.Addr.IsValid() {
-		d.ToHead = addForward(d.ToHead, role.Head, role.VIP)
-	}
-	if drains && role.Next.Addr.IsValid() {
-		d.ToNext = addForward(d.ToNext, role.Next, role.VIP)
+// addChain adds the rules that drain the connections of one VIP. A node that reaches no other member has none.
+func (d *Desired) addChain(in *Inputs, role Role) {
+	if !in.supports(model.ConnectionDraining, role.VIP) {
 		return
 	}
-	if drains && role.Unsettled {
+	unreachable := func(m Member) bool { return slices.Contains(in.Unreachable, m.Node) }
+	role.Before = slices.DeleteFunc(slices.Clone(role.Before), unreachable)
+	role.After = slices.DeleteFunc(slices.Clone(role.After), unreachable)
+	if len(role.Before) > 0 {
+		d.ToHead = addForward(d.ToHead, role.Head(), role.VIP)
+	}
+	switch {
+	case len(role.After) > 0:
+		d.ToNext = addForward(d.ToNext, role.Next(), role.VIP)
+	case role.Unsettled:
 		d.Drop = append(d.Drop, role.VIP)
+	case len(role.Before) > 0:
+		d.addReturn(role.Before, role.VIP)
+	}
+}
+
+// addReturn adds a VIP to the Return for some nodes, which it creates if necessary.
+func (d *Desired) addReturn(members []Member, vip netip.Addr) {
+	var hops []Hop
+	for _, member := range members {
+		hops = append(hops, member.Hop)
+	}
+	i := slices.IndexFunc(d.Returns, func(r Return) bool { return slices.Equal(r.To, hops) })
+	if i < 0 {
+		i = len(d.Returns)
+		d.Returns = append(d.Returns, Return{To: hops})
+	}
+	d.Returns[i].VIPs = append(d.Returns[i].VIPs, vip)
+}
+
+// addReset adds the rules that reset the stale connections of one VIP.
+func (d *Desired) addReset(in *Inputs, vip netip.Addr) {
+	if !in.resets(vip) {
 		return
 	}
-	// A node that is alone leaves unknown packets to kube-proxy, as it does without connection draining.
-	endsChain := drains && role.hasPredecessor()
-	if endsChain {
-		d.ChainEnd = append(d.ChainEnd, role.VIP)
-	}
-	// Draining works without the reset at the end of the chain: kube-proxy gets those packets, and a Pod resets them.
-	// Those from the tunnel are dropped then.
-	resetsAtEnd := endsChain && in.supports(model.ConnectionReset, role.VIP)
-	if resetsAtEnd || in.resets(role.VIP) {
-		d.Reset = append(d.Reset, role.VIP)
+	d.Tickle = append(d.Tickle, vip)
+	if slices.Contains(in.Tickling, vip) {
+		d.Reset = append(d.Reset, vip)
 	}
 }
 

@@ -36,6 +36,8 @@ var (
 
 func list(all ...netip.Addr) []netip.Addr { return all }
 
+func members(hop ruleset.Hop) []ruleset.Member { return []ruleset.Member{{Hop: hop}} }
+
 func TestNewInputs(t *testing.T) {
 	t.Parallel()
 	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
@@ -138,26 +140,23 @@ func TestPlan(t *testing.T) {
 	}{
 		"an owner has no rules": {roles: owned},
 		"one Forward for each previous owner": {
-			roles: []ruleset.Role{{VIP: first, Next: previous}, {VIP: second, Next: previous}},
+			roles: []ruleset.Role{{VIP: first, After: members(previous)}, {VIP: second, After: members(previous)}},
 			want:  ruleset.Desired{ToNext: []ruleset.Forward{{To: previous, VIPs: list(first, second)}}},
 		},
 		"a previous owner also passes packets to the owner": {
-			roles: []ruleset.Role{{VIP: first, Head: previous}},
+			roles: []ruleset.Role{{VIP: first, Before: members(previous)}},
 			want: ruleset.Desired{
-				ToHead:   []ruleset.Forward{{To: previous, VIPs: list(first)}},
-				Reset:    list(first),
-				ChainEnd: list(first),
+				ToHead:  []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				Returns: []ruleset.Return{{To: []ruleset.Hop{previous}, VIPs: list(first)}},
 			},
 		},
-		"only the last of a chain resets": {
-			inputs: ruleset.Inputs{ResetConnections: map[netip.Addr]bool{first: true, second: true}},
-			roles:  []ruleset.Role{{VIP: first, Next: previous}, {VIP: second}},
-			want: ruleset.Desired{
-				ToNext:   []ruleset.Forward{{To: previous, VIPs: list(first)}},
-				Tickle:   list(first, second),
-				Reset:    list(second),
-				ChainEnd: list(second),
+		"unknown connections are reset only while clients are tickled": {
+			inputs: ruleset.Inputs{
+				ResetConnections: map[netip.Addr]bool{first: true, second: true},
+				Tickling:         list(second),
 			},
+			roles: []ruleset.Role{{VIP: first}, {VIP: second}},
+			want:  ruleset.Desired{Tickle: list(first, second), Reset: list(second)},
 		},
 		"no egress with a VIP that is not announced": {
 			inputs: ruleset.Inputs{Egress: egress},
@@ -210,14 +209,5 @@ func TestTooManyGateways(t *testing.T) {
 	) != ruleset.MaxGateways ||
 		problem == "" {
 		t.Errorf("%d gateways, and the problem %q", len(got.Gateways), problem)
-	}
-}
-
-// TestLastNodeResets: its kube-proxy drops the packets if the Service is Local, and the node has no Pod any more.
-func TestLastNodeResets(t *testing.T) {
-	t.Parallel()
-	w, _ := ruleset.Plan(&ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}}, nil)
-	if len(w.Reset) != 1 || w.Reset[0] != second {
-		t.Errorf("it resets unknown connections to %v, want %s", w.Reset, second)
 	}
 }

@@ -70,7 +70,8 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	owned := pod.Next()
 	drained := owned.Next()
 	nic := Interface{Index: 1, Addrs: []netip.Prefix{subnet}}
-	hop := Hop{Interface: nic.Index, Addr: neighbour}
+	near := []Member{{Hop: Hop{Interface: nic.Index, Addr: neighbour}}}
+	far := []Member{{SpeakerAddr: neighbour, Hop: Hop{Interface: TunnelInterface, Addr: neighbour}}}
 	ad := &model.L2Advertisement{}
 	ad.Gateways[family] = neighbour
 	in := &Inputs{
@@ -79,12 +80,14 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 		ReturnPaths:      []ReturnPath{{VIP: owned, Advertisement: ad}},
 		Nodes:            []netip.Addr{neighbour},
 		Inside:           nic.Addrs,
+		Tickling:         []netip.Addr{drained},
 		Unsupported:      unsupported,
 	}
+	in.Draining = in.supportsFamily(model.ConnectionDraining, family)
 	roles := []Role{
-		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, Next: hop},
-		{VIP: drained, Head: hop},
-		{VIP: drained.Next(), BGP: true, Unsettled: true, TunnelPeers: []netip.Addr{neighbour}},
+		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
+		{VIP: drained, Before: near},
+		{VIP: drained.Next(), Before: far, Unsettled: true},
 	}
 	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
 	return desired

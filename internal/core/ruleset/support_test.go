@@ -28,7 +28,7 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionDraining: {"ToNext", "ToHead", "Tunnel", "Drop", "ChainEnd"},
+		model.ConnectionDraining: {"ToNext", "ToHead", "Returns", "Drop", "Echo", "Tunnel"},
 		model.ConnectionReset:    {"Tickle", "Reset"},
 		model.PolicyRouting:      {"Gateways"},
 		model.Egress:             {"Egress", "Nodes", "Inside"},
@@ -48,20 +48,19 @@ func TestExample(t *testing.T) {
 	}
 }
 
-// TestWithoutReset: before Linux 5.9, a previous owner drains, and resets nothing. The other family is not affected.
+// TestWithoutReset: before Linux 5.9, a previous owner drains, and resets nothing.
 func TestWithoutReset(t *testing.T) {
 	t.Parallel()
-	vip6 := addr("2001:db8::80")
 	owner := ruleset.Hop{Interface: 1, Addr: addr("192.0.2.12")}
 	in := &ruleset.Inputs{
 		ResetConnections: map[netip.Addr]bool{second: true},
+		Tickling:         list(second),
 		Unsupported:      []ruleset.Unsupported{{Feature: model.ConnectionReset, Family: model.IPv4}},
 	}
-	roles := []ruleset.Role{{VIP: first, Head: owner}, {VIP: second, Owner: true, Interfaces: []int{1}}, {VIP: vip6}}
+	roles := []ruleset.Role{{VIP: first, Before: members(owner)}, {VIP: second, Owner: true, Interfaces: []int{1}}}
 	want := ruleset.Desired{
-		ToHead:   []ruleset.Forward{{To: owner, VIPs: []netip.Addr{first}}},
-		Reset:    []netip.Addr{vip6},
-		ChainEnd: []netip.Addr{first, vip6},
+		ToHead:  []ruleset.Forward{{To: owner, VIPs: []netip.Addr{first}}},
+		Returns: []ruleset.Return{{To: []ruleset.Hop{owner}, VIPs: list(first)}},
 	}
 	got, _ := ruleset.Plan(in, roles, interfaces)
 	if diff := cmp.Diff(want, got, equal); diff != "" {

@@ -42,12 +42,13 @@ func (t *Tunnel) Needed() bool { return len(t.Peers) > 0 }
 func newTunnel(in *Inputs, roles []Role) (t Tunnel) {
 	peers := map[netip.Addr]bool{}
 	for _, role := range roles {
-		if len(role.TunnelPeers) == 0 || !in.supports(model.ConnectionDraining, role.VIP) {
+		distant := slices.DeleteFunc(role.members(), func(m Member) bool { return m.Hop.Interface != TunnelInterface })
+		if len(distant) == 0 || !in.supports(model.ConnectionDraining, role.VIP) {
 			continue
 		}
 		t.VIPs = append(t.VIPs, role.VIP)
-		for _, peer := range role.TunnelPeers {
-			peers[peer] = true
+		for _, member := range distant {
+			peers[member.SpeakerAddr] = true
 		}
 	}
 	if len(peers) == 0 {

@@ -81,7 +81,7 @@ func (e *Echo) Reply() []byte {
 		protocol = ProtocolICMPv6
 	}
 	binary.BigEndian.PutUint16(icmp[2:], e.checksum(icmp))
-	return ipPacket(e.Destination, e.Source, protocol, icmp)
+	return ipPacket(e.Destination, e.Source, protocol, hopLimit, icmp)
 }
 
 // checksum returns the checksum of an ICMP message between the two IPs, in either direction.

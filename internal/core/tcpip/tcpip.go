@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpip encodes and decodes the IP packets that Herald makes by itself: TCP segments without data, for data
-// path probes and tickle ACKs, and replies to ping.
+// Package tcpip encodes and decodes the IP packets that Herald makes by itself: TCP segments for
+// probes and tickle ACKs, and replies to ping.
 package tcpip
 
 import (
@@ -53,10 +53,13 @@ type Segment struct {
 }
 
 // Packet returns the segment in an IP packet, with all checksums.
-func (s *Segment) Packet() []byte {
+func (s *Segment) Packet() []byte { return s.PacketWith(hopLimit, nil) }
+
+// PacketWith is Packet with a TTL, or hop limit, and an even number of bytes of data.
+func (s *Segment) PacketWith(ttl byte, data []byte) []byte {
 	ips := slices.Concat(s.Source.Addr().AsSlice(), s.Destination.Addr().AsSlice())
 
-	tcp := make([]byte, tcpHeaderSize)
+	tcp := slices.Concat(make([]byte, tcpHeaderSize), data)
 	binary.BigEndian.PutUint16(tcp, s.Source.Port())
 	binary.BigEndian.PutUint16(tcp[2:], s.Destination.Port())
 	binary.BigEndian.PutUint32(tcp[4:], s.Seq)
@@ -64,22 +67,22 @@ func (s *Segment) Packet() []byte {
 	tcp[12] = (tcpHeaderSize / 4) << 4 // the data offset, in 32-bit words
 	tcp[FlagsOffset] = byte(s.Flags)
 	binary.BigEndian.PutUint16(tcp[14:], s.Window)
-	pseudoHeader := slices.Concat(ips, []byte{0, ProtocolTCP, 0, tcpHeaderSize})
+	pseudoHeader := binary.BigEndian.AppendUint16(append(ips, 0, ProtocolTCP), uint16(len(tcp)))
 	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(pseudoHeader, tcp)))
 
-	return ipPacket(s.Source.Addr(), s.Destination.Addr(), ProtocolTCP, tcp)
+	return ipPacket(s.Source.Addr(), s.Destination.Addr(), ProtocolTCP, ttl, tcp)
 }
 
 // ipPacket returns an IPv4 or IPv6 packet with the payload of a protocol.
-func ipPacket(source, destination netip.Addr, protocol byte, payload []byte) []byte {
+func ipPacket(source, destination netip.Addr, protocol, ttl byte, payload []byte) []byte {
 	ips := slices.Concat(source.AsSlice(), destination.AsSlice())
 	if source.Is6() { // RFC 8200 section 3
-		header := slices.Concat([]byte{0x60, 0, 0, 0, 0, 0, protocol, hopLimit}, ips)
+		header := slices.Concat([]byte{0x60, 0, 0, 0, 0, 0, protocol, ttl}, ips)
 		binary.BigEndian.PutUint16(header[4:], uint16(len(payload)))
 		return slices.Concat(header, payload)
 	}
 	// RFC 791 section 3.1
-	header := slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, hopLimit, protocol, 0, 0}, ips)
+	header := slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, ttl, protocol, 0, 0}, ips)
 	binary.BigEndian.PutUint16(header[2:], uint16(ipv4HeaderSize+len(payload)))
 	binary.BigEndian.PutUint16(header[10:], checksum(header))
 	return slices.Concat(header, payload)

@@ -173,11 +173,11 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 		Stage:     replication.Stage(w.Stage),
 		Unhealthy: w.Unhealthy,
 		BGPPeers:  model.EstablishedPeers{model.IPv4: v.bgpPeers(w.BGPPeers4), model.IPv6: v.bgpPeers(w.BGPPeers6)},
-		Membership: chain.Membership{
-			Forwarding:   w.Forwarding,
-			VIPs:         v.vipSet(w.ChainVIPs),
-			TunnelFailed: w.TunnelFailed,
-		},
+	}
+	record.Membership.VIPs = v.vipSet(w.ChainVIPs)
+	if len(w.ChainAddr) > 0 {
+		record.Membership.Forwarding = w.Forwarding
+		record.Membership.Addr = v.ip(w.ChainAddr)
 	}
 	v.require(record.Stage <= replication.StageReady, "unknown stage")
 	v.require(len(w.Interfaces) <= replication.MaxInterfaces, "too many interfaces")

@@ -150,7 +150,7 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 	w.BGPPeers4 = r.BGPPeers[model.IPv4]
 	w.BGPPeers6 = r.BGPPeers[model.IPv6]
 	w.Forwarding = r.Membership.Forwarding
-	w.TunnelFailed = r.Membership.TunnelFailed
+	w.ChainAddr = r.Membership.Addr.AsSlice()
 	for _, bound := range r.Membership.VIPs {
 		w.ChainVIPs = append(w.ChainVIPs, bound.AsSlice())
 	}

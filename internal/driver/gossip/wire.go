@@ -52,18 +52,18 @@ type wireClaim struct {
 	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`
 }
 
-// wireRecord is a replication.NodeRecord.
+// wireRecord is a replication.NodeRecord. Key 10 is retired.
 type wireRecord struct {
-	Node         model.NodeName  `cbor:"1,keyasint"`
-	Version      uint64          `cbor:"2,keyasint"`
-	Stage        uint8           `cbor:"3,keyasint,omitempty"`
-	Unhealthy    bool            `cbor:"4,keyasint,omitempty"`
-	Interfaces   []wireInterface `cbor:"5,keyasint,omitempty"`
-	BGPPeers4    []string        `cbor:"6,keyasint,omitempty"`
-	BGPPeers6    []string        `cbor:"7,keyasint,omitempty"`
-	Forwarding   bool            `cbor:"8,keyasint,omitempty"`
-	ChainVIPs    [][]byte        `cbor:"9,keyasint,omitempty"`
-	TunnelFailed bool            `cbor:"10,keyasint,omitempty"`
+	Node       model.NodeName  `cbor:"1,keyasint"`
+	Version    uint64          `cbor:"2,keyasint"`
+	Stage      uint8           `cbor:"3,keyasint,omitempty"`
+	Unhealthy  bool            `cbor:"4,keyasint,omitempty"`
+	Interfaces []wireInterface `cbor:"5,keyasint,omitempty"`
+	BGPPeers4  []string        `cbor:"6,keyasint,omitempty"`
+	BGPPeers6  []string        `cbor:"7,keyasint,omitempty"`
+	Forwarding bool            `cbor:"8,keyasint,omitempty"`
+	ChainVIPs  [][]byte        `cbor:"9,keyasint,omitempty"`
+	ChainAddr  []byte          `cbor:"11,keyasint,omitempty"`
 }
 
 // wireInterface is a replication.Interface.

@@ -147,7 +147,7 @@ func TestRoundTrip(t *testing.T) {
 	notUTF8.Records[0].Interfaces[0].Name = "eth\xff"
 	withBGP := sampleMessage()
 	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
-	withBGP.Records[0].Membership = chain.Membership{Forwarding: true, TunnelFailed: true}
+	withBGP.Records[0].Membership = chain.Membership{Forwarding: true, Addr: netip.MustParseAddr("192.0.2.11")}
 	withBGP.Records[0].Membership.VIPs = chain.VIPSet{ip("192.0.2.1"), ip("fd00::1")}
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond

@@ -127,6 +127,9 @@ func (t *Tunnel) derive(input []byte) []byte {
 	return h.Sum(nil)
 }
 
+// ProbeToken returns the number by which the nodes recognize each other's path probes, with or without the device.
+func (t *Tunnel) ProbeToken() uint32 { return binary.BigEndian.Uint32(t.derive([]byte("probe"))) }
+
 // macOf returns the MAC address of the device on the node with a speaker IP. VXLAN drops frames from its own address,
 // so each node needs another one.
 func (t *Tunnel) macOf(node netip.Addr) net.HardwareAddr {

@@ -207,9 +207,9 @@ func (v *controlPlaneVIP) translateNodePorts(before, after chain) {
 func (v *controlPlaneVIP) recordClients(c chain) {
 	toAPI := v.matchAPI()
 	sendsData := slices.Concat(matchFlags(fin|rst|psh, expr.CmpOpEq, psh), hasState(expr.CtStateBitESTABLISHED))
-	c.addRule(toAPI, anyFlag(fin|rst), v.loadClientKey(), v.changeClients(dynsetDelete))
-	c.addRule(toAPI, sendsData, v.loadClientKey(), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
-	c.addRule(toAPI, v.loadClientKey(), inSet(v.clients), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
+	c.addRule(toAPI, anyFlag(fin|rst), v.loadClientKey(), changeSet(v.clients, dynsetDelete))
+	c.addRule(toAPI, sendsData, v.loadClientKey(), changeSet(v.clients, unix.NFT_DYNSET_OP_UPDATE))
+	c.addRule(toAPI, v.loadClientKey(), inSet(v.clients), changeSet(v.clients, unix.NFT_DYNSET_OP_UPDATE))
 }
 
 // loadClientKey loads the packet's key for the set of clients.
@@ -220,16 +220,6 @@ func (v *controlPlaneVIP) loadClientKey() exprs {
 		loadTCPHeader(tcpSourcePort, 2, afterIP),
 		loadTCPHeader(tcpDestinationPort, 2, afterIP+1),
 	)
-}
-
-// changeClients updates or deletes the loaded key in the set of clients.
-func (v *controlPlaneVIP) changeClients(operation uint32) exprs {
-	return exprs{&expr.Dynset{
-		SrcRegKey: unix.NFT_REG_1,
-		SetName:   v.clients.Name,
-		SetID:     v.clients.ID,
-		Operation: operation,
-	}}
 }
 
 // parseClientKey is the inverse of loadClientKey.

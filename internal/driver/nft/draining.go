@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"slices"
 
+	corechain "github.com/heraldlb/herald/internal/core/chain"
+
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -17,92 +19,177 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// The TTL, or the hop limit of IPv6, tells a packet that a node has forwarded from one that comes straight from a
-// client. Clients start with 64, 128 or 255, and are fewer than 64 hops away. So none of theirs is from 129 to 191.
+// The TTL, or the hop limit of IPv6, tells at which stage of its chain a packet is. Clients start with 64, 128 or 255,
+// and are fewer than 50 hops away, so none of their packets has one of these values. Each node takes one off.
 const (
-	// highestForwardedTTL is what a packet gets when it is first forwarded. Each node takes one off.
-	highestForwardedTTL = 191
-	lowestForwardedTTL  = 129
-	// exhaustedTTL ends a loop, which only nodes that disagree about a chain of L2 mode can cause. It is well above
-	// lowestForwardedTTL, so that routers between two nodes cannot make a packet look new.
-	exhaustedTTL = 144
+	// searchTTL is what a packet gets when it is first forwarded.
+	searchTTL = 205
+	// noReturnTTL is what it gets from a node that tracks its ports, but finds it outside the TCP window. The entry may
+	// be that of an earlier connection, so the search goes on. But the packet may also be a late duplicate. Back at its
+	// entry node, that would get a working connection reset.
+	noReturnTTL = searchTTL - stageTTLs
+	// returnTTL is what the last node gives the copies that it returns.
+	returnTTL = noReturnTTL - stageTTLs
+	// maxHops ends a loop, which only nodes that disagree about a chain of L2 mode can cause.
+	maxHops = corechain.MaxLength
+	// stageTTLs is the number of values for a stage. The spare ones keep a packet in its stage if it passes a router.
+	stageTTLs = maxHops + 5
 )
 
-// addDraining adds the rules that forward, drop or reset the packets of connections that the kernel does not know.
-// strict is the result of strictConntrack.
-func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
+const (
+	// maxFlows is the size of the set of flows that a node has sent into a chain.
+	maxFlows = 1 << 18
+	// newFlowShare is the divisor of Settings.ForwardRate for the packets of flows that are not in that set.
+	newFlowShare = 10
+)
+
+// drainingRules builds the rules for the packets of unknown connections.
+type drainingRules struct {
+	*speakerTable
+	// unknown is the chain that gets these packets.
+	unknown chain
+	// flows has the flows that entered the cluster at this node, were forwarded, and have not come back.
+	flows *nftables.Set
+}
+
+// addDraining adds the rules that forward the packets of connections that the kernel does not know. It returns the
+// match for the VIPs that have such rules, or nil if there are none.
+func (t *speakerTable) addDraining(desired *ruleset.Desired) (toChains exprs) {
 	toHead := t.filterForwards(desired.ToHead)
 	toNext := t.filterForwards(desired.ToNext)
-	dropped := t.filter(desired.Drop)
-	reset := t.filter(desired.Reset)
-	if len(toHead)+len(toNext)+len(dropped)+len(reset) > 0 {
-		unknown := t.addChain("unknown", "", nil, 0)
-		t.addUnknownDetection(unknown, strict)
-		t.addForwarding(unknown, toHead, toNext)
-		t.addChainEnd(unknown, dropped, reset)
+	vips := vipsOf(slices.Concat(toHead, toNext, []ruleset.Forward{{VIPs: t.filter(desired.Drop)}}))
+	if len(vips) == 0 {
+		return nil
 	}
-	if vips := t.filter(desired.ChainEnd); len(vips) > 0 {
-		end := t.addFilter("end", nftables.ChainHookForward, afterNAT)
-		end.addRule(t.matchForwarded(expr.CmpOpEq), t.destinationIn(t.addLeasedSet("last", vips)), drop())
+	toChains = t.destinationIn(t.addLeasedSet("chained", vips))
+	flowKey := nftables.MustConcatSetType(t.addrType, nftables.TypeInetService, t.addrType)
+	d := drainingRules{
+		speakerTable: t,
+		unknown:      t.addChain("unknown", "", nil, 0),
+		flows:        t.addDynamicSet("flows", flowKey, maxFlows),
 	}
+	d.addDetection(toChains)
+	d.addTakeBack()
+	d.addLimits()
+	d.addForwards(toHead, toNext)
+	d.addReturns(desired.Returns)
+	d.unknown.addRule(drop())
+	return toChains
 }
 
-// addUnknownDetection adds the chain that sends the packets of unknown connections to the chain unknown. It leaves
-// other invalid packets alone, such as those outside the TCP window: the last node would reset their connection.
-func (t *speakerTable) addUnknownDetection(unknown chain, strict bool) {
-	invalid := hasState(expr.CtStateBitINVALID)
-	// Firewalls like to drop just these packets in the table mangle.
-	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeMangle)
+// addDetection adds the chain that sends the packets of unknown connections to d.unknown. It comes before the mangle
+// table, in which firewalls like to drop just these packets.
+func (d *drainingRules) addDetection(toChains exprs) {
+	drain := d.addFilter("drain", nftables.ChainHookPrerouting, beforeMangle)
 	drain.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
-	drain.addRule(hasState(expr.CtStateBitNEW), matchTCP(), noFlag(syn), goTo(unknown))
-	drain.addRule(invalid, matchProtocol(t.icmp), goTo(unknown))
-	if strict {
-		drain.addRule(invalid, matchTCP(), goTo(unknown))
-	} else {
-		drain.addRule(invalid, matchTCP(), anyFlag(fin|rst), goTo(unknown))
+	notTracked := hasState(expr.CtStateBitNEW | expr.CtStateBitINVALID)
+	drain.addRule(notTracked, matchTCP(), noFlag(syn), toChains, goTo(d.unknown))
+	drain.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(d.icmp), toChains, goTo(d.unknown))
+}
+
+// addTakeBack adds the rules for returned packets. The node at which one entered lets it pass, as it would have without
+// Herald: after a flush of conntrack, kube-proxy may well pick the same Pod again. The other nodes drop their copies.
+func (d *drainingRules) addTakeBack() {
+	d.unknown.addRule(d.isReturned(), d.takeBack())
+	d.unknown.addRule(d.isReturned(), drop())
+}
+
+// takeBack accepts a packet whose flow has entered at this node, and forgets the flow.
+func (d *drainingRules) takeBack() exprs {
+	return slices.Concat(d.loadFlow(), inSet(d.flows), d.loadFlow(), changeSet(d.flows, dynsetDelete), accept())
+}
+
+// addLimits adds the rate limits. A stray packet comes back, so its flow does not stay in d.flows. A flood therefore
+// competes only for the share of new flows, and not with the connections that are being forwarded.
+func (d *drainingRules) addLimits() {
+	rate := d.settings.ForwardRate
+	d.dropOver(rate/newFlowShare, d.fromClient(), d.loadFlow(), notInSet(d.flows))
+	d.dropOver(rate) // whatever the TTL says: a client can forge that
+	d.unknown.addRule(d.fromClient(), d.loadFlow(), changeSet(d.flows, unix.NFT_DYNSET_OP_UPDATE))
+	d.limitChain = d.unknown.chain
+}
+
+// dropOver adds a rule that counts and drops the matching packets beyond so many per second.
+func (d *drainingRules) dropOver(rate uint32, match ...exprs) {
+	d.unknown.addRule(slices.Concat(match...), overRate(max(rate, 1)), exprs{&expr.Counter{}}, drop())
+}
+
+// addForwards adds the rules that pass packets on to the first node and to the next one.
+func (d *drainingRules) addForwards(toHead, toNext []ruleset.Forward) {
+	beginSearch := slices.Concat(d.fromClient(), d.setTTL(searchTTL))
+	for i, forward := range toHead {
+		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
+		d.unknown.addRule(toVIPs, beginSearch, d.duplicate(forward.To), drop())
+	}
+	// Without a conntrack entry, a FIN or RST is invalid too. It resets nothing when it returns.
+	outsideWindow := slices.Concat(hasState(expr.CtStateBitINVALID), matchTCP(), noFlag(fin|rst))
+	d.unknown.addRule(d.inStage(searchTTL), outsideWindow, d.loadFlow(), notInSet(d.flows), d.setTTL(noReturnTTL))
+	d.unknown.addRule(beginSearch)
+	for i, forward := range toNext {
+		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("next", i), forward.VIPs))
+		for _, stage := range []byte{searchTTL, noReturnTTL} {
+			d.unknown.addRule(toVIPs, d.inStage(stage), d.duplicate(forward.To), drop())
+		}
 	}
 }
 
-// addForwarding adds the rules that pass unknown packets on to other nodes. The rate limit applies at each node,
-// whatever the TTL says: a client can forge that.
-func (t *speakerTable) addForwarding(unknown chain, toHead, toNext []ruleset.Forward) {
-	all := vipsOf(slices.Concat(toHead, toNext))
-	if len(all) == 0 {
+// addReturns adds the rules of the last node of a chain.
+func (d *drainingRules) addReturns(returns []ruleset.Return) {
+	for i, r := range returns {
+		if !d.has(r.VIPs[0]) {
+			continue
+		}
+		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("returned", i), r.VIPs))
+		unknownToAll := slices.Concat(toVIPs, d.inStage(searchTTL))
+		d.unknown.addRule(unknownToAll, d.takeBack())
+		d.dropOver(d.settings.ForwardRate/uint32(len(r.To)), unknownToAll)
+		copies := d.addChain(fmt.Sprint("copies", i), "", nil, 0)
+		d.unknown.addRule(unknownToAll, matchTCP(), d.setTTL(returnTTL), goTo(copies))
+		for _, hop := range r.To {
+			copies.addRule(toVIPs, d.duplicate(hop))
+		}
+		copies.addRule(drop())
+	}
+}
+
+// loadFlow matches a TCP packet, and loads its key for d.flows: source IP, source port and VIP.
+func (d *drainingRules) loadFlow() exprs {
+	afterIP := unix.NFT_REG32_00 + d.addrSize/registerSize
+	return slices.Concat(
+		matchTCP(),
+		d.loadSource(),
+		loadTCPHeader(tcpSourcePort, 2, afterIP),
+		loadPayload(expr.PayloadBaseNetworkHeader, d.destinationOffset, d.addrSize, afterIP+1),
+	)
+}
+
+// fromClient matches the packets that no node has forwarded.
+func (f ipFamily) fromClient() exprs { return f.matchTTLRange(expr.CmpOpNeq, returnTTL-1, searchTTL) }
+
+// inStage matches the packets that have got a TTL at most maxHops nodes ago.
+func (f ipFamily) inStage(ttl byte) exprs { return f.matchTTLRange(expr.CmpOpEq, ttl-maxHops, ttl) }
+
+// isReturned matches the packets that the last node of a chain has returned.
+func (f ipFamily) isReturned() exprs { return f.matchTTL(expr.CmpOpEq, returnTTL-1) }
+
+// addLoopGuard adds the rule that drops a packet which has been through its chain, and which kube-proxy does not take.
+// The node would route it back to the VIP, where it could begin the search again with a new TTL.
+func (t *speakerTable) addLoopGuard(toChains exprs) {
+	if toChains != nil {
+		forwarded := t.matchTTLRange(expr.CmpOpEq, returnTTL-2, searchTTL) // routing has taken one off
+		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(forwarded, toChains, drop())
+	}
+}
+
+// addReset adds the rule that resets the connections to some VIPs that no node knows. It leaves invalid packets alone:
+// these may belong to a connection that works.
+func (t *speakerTable) addReset(vips []netip.Addr) {
+	if len(vips) == 0 {
 		return
 	}
-	toAny := t.destinationIn(t.addLeasedSet("forwarded", all))
-	unknown.addRule(toAny, overRate(t.settings.ForwardRate), exprs{&expr.Counter{}}, drop())
-	t.limitChain = unknown.chain
-	t.countSent(ruleset.TrafficDraining, toAny)
-
-	firstHop := slices.Concat(t.matchForwarded(expr.CmpOpNeq), t.setTTL(highestForwardedTTL))
-	for i, forward := range toHead {
-		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
-		unknown.addRule(toVIPs, firstHop, t.duplicate(forward.To), drop())
-	}
-	for i, forward := range toNext {
-		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("next", i), forward.VIPs))
-		unknown.addRule(toVIPs, firstHop)
-		unknown.addRule(toVIPs, t.matchTTL(expr.CmpOpGt, exhaustedTTL), t.duplicate(forward.To))
-		unknown.addRule(toVIPs, drop())
-	}
-}
-
-// addChainEnd adds the rules for the unknown packets that are not forwarded.
-func (t *speakerTable) addChainEnd(unknown chain, dropped, reset []netip.Addr) {
-	if len(dropped) > 0 {
-		unknown.addRule(t.destinationIn(t.addLeasedSet("unsettled", dropped)), drop())
-	}
-	if len(reset) > 0 {
-		// Only the state NEW: with strict tracking, an invalid packet may belong to a connection that works.
-		toVIPs := t.destinationIn(t.addLeasedSet("reset", reset))
-		unknown.addRule(hasState(expr.CtStateBitNEW), toVIPs, matchTCP(), noFlag(fin|rst), rejectWithReset())
-	}
-}
-
-// matchForwarded matches the packets that another node has forwarded. With expr.CmpOpNeq, it matches all others.
-func (t *speakerTable) matchForwarded(op expr.CmpOp) exprs {
-	return t.matchTTLRange(op, lowestForwardedTTL, highestForwardedTTL)
+	toVIPs := t.destinationIn(t.addLeasedSet("stale", vips))
+	reset := t.addFilter("reset-stale", nftables.ChainHookPrerouting, afterDraining)
+	reset.addRule(hasState(expr.CtStateBitNEW), toVIPs, matchTCP(), noFlag(syn|fin|rst), rejectWithReset())
 }
 
 // duplicate sends a copy of the packet to a hop. It does nothing if that needs the tunnel, and there is no device.
@@ -130,10 +217,10 @@ func vipsOf(forwards []ruleset.Forward) (vips []netip.Addr) {
 	return slices.Compact(vips)
 }
 
-// addTunnelGuard adds the rules that let only nodes send into the tunnel, and only packets of established connections
-// come out of it. The chain unknown has forwarded the others by then. So the tunnel cannot open a connection past a
-// firewall. The device outlives the lease, so these rules drop everything when that is over.
-func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel) {
+// addTunnelGuard adds the rules that let only nodes send into the tunnel. Only packets of established connections, and
+// those that this node has taken back, come out of it. So the tunnel cannot open a connection past a firewall. The
+// device outlives the lease, so these rules drop everything when that is over. toChains is the result of addDraining.
+func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel, toChains exprs) {
 	if !tunnel.Needed() || !tunnel.Filtered[t.family()] {
 		return
 	}
@@ -142,6 +229,10 @@ func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel) {
 	if vips := t.filter(tunnel.VIPs); len(vips) > 0 {
 		known := hasState(expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED)
 		inner.addRule(fromTunnel, known, t.destinationIn(t.addLeasedSet("tunneled", vips)), accept())
+	}
+	if toChains != nil {
+		// The chain unknown has dropped the others.
+		inner.addRule(fromTunnel, toChains, matchTCP(), noFlag(syn), accept())
 	}
 	inner.addRule(fromTunnel, drop())
 
@@ -152,8 +243,6 @@ func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel) {
 	toTunnel := slices.Concat(matchProtocol(unix.IPPROTO_UDP), toPorts(port))
 	fromNodes := t.sourceIn(t.addLeasedSet("senders", t.filter(tunnel.Senders)))
 	outer := t.addFilter("tunnel-outer", nftables.ChainHookInput, beforeFirewalls)
-	t.addCounted(outer, entering(ruleset.TrafficTunnel), slices.Concat(toTunnel, fromNodes), accept())
+	outer.addRule(toTunnel, fromNodes, accept())
 	outer.addRule(toTunnel, drop())
-	arrived := t.addFilter("count-arrived", nftables.ChainHookInput, afterFirewalls)
-	t.addCounted(arrived, leaving(ruleset.TrafficTunnel), toTunnel)
 }

@@ -224,6 +224,11 @@ func notInSet(s *nftables.Set) exprs {
 	return exprs{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: s.Name, SetID: s.ID, Invert: true}}
 }
 
+// changeSet updates or deletes the loaded key in a dynamic set.
+func changeSet(s *nftables.Set, operation uint32) exprs {
+	return exprs{&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: s.Name, SetID: s.ID, Operation: operation}}
+}
+
 func matchProtocol(number byte) exprs {
 	return slices.Concat(loadMeta(expr.MetaKeyL4PROTO), equal([]byte{number}))
 }

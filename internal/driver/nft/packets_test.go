@@ -265,30 +265,6 @@ func TestCountsEgress(t *testing.T) {
 	})
 }
 
-func TestCountsDraining(t *testing.T) {
-	t.Parallel()
-	inBothFamilies(t, func(n *network) {
-		// The server stands for a VIP, and the Pod for a client whose connection the node does not know.
-		n.listenTCP()
-		n.node.NFT(t, "delete table inet cni; table inet raw { chain in { type filter hook prerouting priority raw; "+
-			"tcp dport 80 notrack; tcp sport 80 notrack; }; }")
-		n.outside.AddRoute(t, "eth0", n.podCIDR, n.nodeIP)
-		conn, err := n.dial("tcp", n.pod, 80)
-		if err != nil {
-			t.Fatal(err)
-		}
-		forward := ruleset.Forward{To: ruleset.Hop{Interface: n.eth0, Addr: n.serverIP}, VIPs: []netip.Addr{n.serverIP}}
-		written := write(t, n.node, &ruleset.Desired{ToNext: []ruleset.Forward{forward}}, 1)
-		n.node.NFT(t, "delete table inet raw; "+
-			"table inet wall { chain wall { type filter hook output priority 0; tcp dport 80 drop; }; }")
-		_, _ = conn.Write([]byte{0})
-		n.expectCount(written, ruleset.TrafficDraining, false)
-		n.node.NFT(t, "delete table inet wall")
-		_, _ = conn.Write([]byte{0})
-		n.expectCount(written, ruleset.TrafficDraining, true)
-	})
-}
-
 func TestCountsGateway(t *testing.T) {
 	t.Parallel()
 	inBothFamilies(t, func(n *network) {

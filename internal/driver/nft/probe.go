@@ -33,12 +33,8 @@ var ErrInconclusive = errors.New("the probe is inconclusive")
 func Probe(feature model.Feature, family model.Family) error {
 	t := newSpeakerTables()[family]
 	t.settings = Settings{Lease: time.Second, ForwardRate: 1, TunnelIndex: 1}
-	t.build(new(ruleset.Example(feature, family)), false)
-	var sets []*nftables.Set
-	for _, s := range t.sets {
-		sets = append(sets, s.set)
-	}
-	return t.probe(sets, speakerNeeds(feature, family))
+	t.build(new(ruleset.Example(feature, family)))
+	return t.probe(t.setDefinitions(), speakerNeeds(feature, family))
 }
 
 // speakerNeeds names what a kernel needs for the rules of a feature.

@@ -5,11 +5,9 @@
 package nft
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -33,6 +31,8 @@ type Settings struct {
 	// if there is no device: packets for the tunnel are dropped then.
 	TunnelPort  uint16
 	TunnelIndex int
+	// ProbeToken is the same on all nodes, and unknown to clients. Only probes that have it are echoed.
+	ProbeToken uint32
 }
 
 // speakerTable is the content of the speaker's table for one IP family.
@@ -45,6 +45,7 @@ type speakerTable struct {
 	counters       map[string]counter
 	countingChains []*nftables.Chain
 	limitChain     *nftables.Chain
+	echoes         *nftables.Set
 }
 
 type setWithElements struct {
@@ -64,17 +65,32 @@ func newSpeakerTables() (tables []*speakerTable) {
 
 // Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. If the
 // kernel does not support one rule, none is written: see Probe.
-func Write(desired *ruleset.Desired, settings Settings) (written Written, err error) {
+func Write(desired *ruleset.Desired, settings Settings) (Written, error) {
+	return Written{}.replace(desired, settings)
+}
+
+// Update is Write for tables that may still be as they were written. If so, their dynamic sets keep their elements.
+func (w Written) Update(desired *ruleset.Desired, settings Settings) (Written, error) {
+	if w.Intact() {
+		if written, err := w.replace(desired, settings); err == nil {
+			return written, nil
+		}
+	}
+	return Write(desired, settings)
+}
+
+// replace writes the tables. It fails if the kernel lacks a chain or a set of w.
+func (w Written) replace(desired *ruleset.Desired, settings Settings) (written Written, err error) {
 	var conn nftables.Conn
 	var errs []error
-	strict := strictConntrack()
+	written.settings = settings
 	for _, t := range newSpeakerTables() {
 		t.settings = settings
-		t.build(desired, strict)
+		t.build(desired)
 		if len(t.rules) == 0 && isAbsent(t.table) {
 			continue // a kernel without this family would refuse the other one's table, too
 		}
-		conn.DelTable(conn.AddTable(t.table)) // deleting a table that does not exist would fail
+		w.queueRemoval(&conn, t)
 		if len(t.rules) == 0 {
 			continue
 		}
@@ -89,6 +105,33 @@ func Write(desired *ruleset.Desired, settings Settings) (written Written, err er
 	return written, explain(errors.Join(errs...), "Linux 5.4 with nf_tables")
 }
 
+// queueRemoval adds to the batch of a connection that everything goes which a new table replaces.
+func (w Written) queueRemoval(conn *nftables.Conn, next *speakerTable) {
+	i := slices.IndexFunc(w.tables, func(t writtenTable) bool { return t.family == next.family() })
+	if i < 0 || len(next.rules) == 0 {
+		conn.DelTable(conn.AddTable(next.table)) // deleting a table that does not exist would fail
+		return
+	}
+	conn.FlushTable(next.table)
+	for _, c := range w.tables[i].chains {
+		conn.DelChain(c)
+	}
+	for _, set := range w.tables[i].sets {
+		stillUsed := slices.ContainsFunc(next.sets, func(s setWithElements) bool { return s.set.Name == set.Name })
+		if !set.Dynamic || !stillUsed {
+			conn.DelSet(set)
+		}
+	}
+}
+
+// setDefinitions returns the sets without their elements.
+func (t *speakerTable) setDefinitions() (sets []*nftables.Set) {
+	for _, s := range t.sets {
+		sets = append(sets, s.set)
+	}
+	return sets
+}
+
 // written returns what is needed to check the table later.
 func (t *speakerTable) written() writtenTable {
 	return writtenTable{
@@ -98,20 +141,22 @@ func (t *speakerTable) written() writtenTable {
 		counters:       t.counters,
 		countingChains: t.countingChains,
 		limitChain:     t.limitChain,
+		chains:         t.chains,
+		sets:           t.setDefinitions(),
+		echoes:         t.echoes,
 	}
 }
 
-// strictConntrack reports whether the kernel tracks only those TCP connections whose handshake it has seen.
-func strictConntrack() bool {
-	loose, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
-	return bytes.HasPrefix(loose, []byte("0"))
-}
-
-// build adds all rules of this IP family. strict is the result of strictConntrack.
-func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
+// build adds all rules of this IP family.
+func (t *speakerTable) build(desired *ruleset.Desired) {
 	t.deadline = deadlineAfter(t.settings.Lease)
-	t.addDraining(desired, strict)
-	t.addTunnelGuard(&desired.Tunnel)
+	if desired.Echo[t.family()] {
+		t.addEcho()
+	}
+	toChains := t.addDraining(desired)
+	t.addLoopGuard(toChains)
+	t.addTunnelGuard(&desired.Tunnel, toChains)
+	t.addReset(t.filter(desired.Reset))
 	if vips := t.filter(desired.Tickle); len(vips) > 0 {
 		tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
 		fromVIPs := t.sourceIn(t.addLeasedSet("tickle", vips))
@@ -162,6 +207,13 @@ func (t *speakerTable) leavesFrom(vips *nftables.Set, direction uint32) exprs {
 func (t *speakerTable) addLeasedSet(name string, ips []netip.Addr) *nftables.Set {
 	set := t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.settings.Lease}, elementsOf(ips))
 	t.leasedSets = append(t.leasedSets, set.Name)
+	return set
+}
+
+// addDynamicSet adds a set that the rules fill. An element expires clientTimeout after its last update.
+func (t *speakerTable) addDynamicSet(name string, key nftables.SetDatatype, size uint32) *nftables.Set {
+	set := t.addSet(&nftables.Set{Name: name, Dynamic: true, HasTimeout: true, Timeout: clientTimeout, Size: size}, nil)
+	set.KeyType = key
 	return set
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func everything(n int) *ruleset.Desired {
 		}
 		to := ruleset.Hop{Interface: 1, Addr: all[0]}
 		w.ToNext = append(w.ToNext, ruleset.Forward{To: to, VIPs: all})
+		w.Returns = append(w.Returns, ruleset.Return{To: slices.Repeat([]ruleset.Hop{to}, 31), VIPs: all})
 		w.Gateways = append(
 			w.Gateways,
 			ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), VIPs: all, Pods: all[:1]},
@@ -39,7 +41,7 @@ func everything(n int) *ruleset.Desired {
 		w.Inside = append(w.Inside, subnet)
 	}
 	w.Reset = w.Tickle
-	w.ChainEnd = w.Tickle
+	w.Echo = [2]bool{true, true}
 	w.Drop = w.Tickle
 	w.ToHead = w.ToNext
 	return w
@@ -80,7 +82,9 @@ func TestRulesEnd(t *testing.T) {
 	ns := netns.New(t)
 	write(t, ns, everything(1), 2)
 	all := ns.NFT(t, "list ruleset")
-	acts := regexp.MustCompile(`.*\b(drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)
+	// Only a goto leads to a chain without a hook, so that counts in place of its rules.
+	all = regexp.MustCompile(`(?s)chain herald-(unknown|copies\d) \{.*?\n\t}`).ReplaceAllString(all, "")
+	acts := regexp.MustCompile(`.*\b(goto|drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)
 	for _, rule := range acts {
 		set := regexp.MustCompile(`[^=] @(\S+) meta time <`).FindStringSubmatch(rule)
 		if set == nil || !regexp.MustCompile(`set `+set[1]+` \{[^}]*timeout 2m30s[^}]*expires`).MatchString(all) {

@@ -17,10 +17,11 @@ import (
 
 // Written is what Write has given the kernel. The zero value has no table.
 type Written struct {
-	tables []writtenTable
+	tables   []writtenTable
+	settings Settings
 }
 
-// writtenTable is what is needed to check one table. It lacks the sets, which may be large.
+// writtenTable is what is needed to check and replace one table. It lacks the elements of the sets.
 type writtenTable struct {
 	table       *nftables.Table
 	family      model.Family
@@ -28,8 +29,12 @@ type writtenTable struct {
 	counters    map[string]counter // by comment
 	// countingChains are those that have a rule with one of the counters.
 	countingChains []*nftables.Chain
-	// limitChain begins with the rule that counts the packets over Settings.ForwardRate. It is nil if there is none.
+	// limitChain has the rules that count the packets over Settings.ForwardRate. It is nil if there is none.
 	limitChain *nftables.Chain
+	chains     []*nftables.Chain
+	sets       []*nftables.Set
+	// echoes has the IDs of echoed probes. It is nil if the table has no rules for probes.
+	echoes *nftables.Set
 }
 
 // Tables returns how many tables were written.
@@ -82,8 +87,9 @@ func (w Written) OverRate() (packets uint64) {
 		if t.limitChain == nil {
 			continue
 		}
-		if rules, _ := conn.GetRules(t.table, t.limitChain); len(rules) > 0 {
-			packets += packetsOf(rules[0])
+		rules, _ := conn.GetRules(t.table, t.limitChain)
+		for _, rule := range rules {
+			packets += packetsOf(rule)
 		}
 	}
 	return packets

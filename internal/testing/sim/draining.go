@@ -41,14 +41,14 @@ func (c *Cluster) DrainingChain(vip netip.Addr) (chain []model.NodeName) {
 	if entry == nil || entry.kernelDown {
 		return nil
 	}
-	n := cmp.Or(c.nodeAt(entry.role(vip).Head), entry)
+	n := cmp.Or(c.nodeAt(entry.role(vip).Head()), entry)
 	for n != nil && !n.kernelDown {
 		loops := slices.Contains(chain, n.name)
 		chain = append(chain, n.name)
 		if loops {
 			break
 		}
-		n = c.nodeAt(n.role(vip).Next)
+		n = c.nodeAt(n.role(vip).Next())
 	}
 	if !slices.Contains(chain, entry.name) {
 		return slices.Insert(chain, 0, entry.name)
@@ -57,11 +57,11 @@ func (c *Cluster) DrainingChain(vip netip.Addr) (chain []model.NodeName) {
 }
 
 // role returns the role for which the kernel of a node has rules. It is zero if there are none for the VIP.
-func (n *node) role(vip netip.Addr) ruleset.Role {
+func (n *node) role(vip netip.Addr) *ruleset.Role {
 	if i := slices.IndexFunc(n.roles, func(r ruleset.Role) bool { return r.VIP == vip }); i >= 0 {
-		return n.roles[i]
+		return &n.roles[i]
 	}
-	return ruleset.Role{}
+	return &ruleset.Role{}
 }
 
 // nodeAt returns the node that a hop leads to, or nil for the zero Hop.

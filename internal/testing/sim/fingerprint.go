@@ -157,9 +157,9 @@ func (f *fingerprint) envelope(e *replication.Envelope) {
 func (f *fingerprint) roles(roles *ruleset.Roles) {
 	f.numbers(roles.Version)
 	for _, r := range roles.List {
-		f.ips(r.VIP, r.Next.Addr, r.Head.Addr)
+		f.ips(r.VIP, r.Next().Addr, r.Head().Addr)
 		f.flags(r.Owner)
-		f.indexes(r.Next.Interface, r.Head.Interface)
+		f.indexes(r.Next().Interface, r.Head().Interface)
 		f.indexes(r.Interfaces...)
 		f.nodes(r.PreviousOwners...)
 		f.nodes(r.Backups...)

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+// ProbeInterval is the timeout of a Probe, and the time between two probes of a path that is in doubt.
+const ProbeInterval = 500 * time.Millisecond
+
+const (
+	// threshold is how many consecutive probes must fail to make a node unreachable, or pass to make it reachable.
+	threshold = 3
+	// restIntervals is the average number of ProbeIntervals between two probes of a path that is not in doubt.
+	restIntervals = 20
+)
+
+// Probe tests the path on which connection draining forwards packets. It resembles such a packet: an untracked TCP ACK
+// for a VIP, from an IP that is not the node's. The kernel of the other node echoes it in the same form.
+type Probe struct {
+	ID  uint16
+	VIP netip.Addr
+	To  Member
+}
+
+// Prober finds the nodes that forwarded packets must skip, whatever the cause: a node has died, its rules have expired,
+// or a firewall or a hypervisor drops the packets. Connections through such a node would hang instead of being reset.
+//
+// A path is in use while its first probes are under way: a lost packet is retransmitted, but one that skips its node
+// gets the connection reset. The zero value is ready for use. It is not safe for concurrent use.
+type Prober struct {
+	lastID uint16
+	nodes  map[model.NodeName]*probedNode
+}
+
+// probedNode is the state of the paths to one node.
+type probedNode struct {
+	// speakerUp means that the node's speaker is running, and has written its rules.
+	speakerUp bool
+	// paths has a probe without an ID for each NIC and IP family. pending are those whose echoes are awaited.
+	paths, pending []Probe
+	sent           time.Time
+
+	unreachable bool
+	// streak is the number of consecutive results that contradict unreachable.
+	streak int
+	// blocked is the last probe if it was lost although the speaker is up. Otherwise it is nil.
+	blocked *Probe
+}
+
+// SetRoles sets the paths to test: those to the other members of this node's chains. An owner in L2 mode also tests
+// the path to one other node, so that a problem is reported before the first VIP moves.
+func (p *Prober) SetRoles(in *Inputs, roles []Role, network *election.Network) {
+	paths := map[model.NodeName][]Probe{}
+	var sampled [2]bool // by model.Family
+	for _, role := range roles {
+		if role.Left || !in.supports(model.ConnectionDraining, role.VIP) {
+			continue
+		}
+		members := role.members()
+		if family := model.FamilyOf(role.VIP); role.Owner && !sampled[family] {
+			sampled[family] = true
+			members = append(members, anyNeighbour(network, role.VIP)...)
+		}
+		for _, m := range members {
+			if !slices.ContainsFunc(paths[m.Node], func(other Probe) bool { return other.To.Hop == m.Hop }) {
+				paths[m.Node] = append(paths[m.Node], Probe{VIP: role.VIP, To: m})
+			}
+		}
+	}
+	p.setPaths(paths, network.Speakers)
+}
+
+// setPaths keeps the state of the nodes that still have a path, and forgets the others.
+func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Speaker) {
+	before := p.nodes
+	p.nodes = map[model.NodeName]*probedNode{}
+	for _, speaker := range speakers {
+		if len(paths[speaker.Node]) == 0 {
+			continue
+		}
+		n := cmp.Or(before[speaker.Node], &probedNode{})
+		n.paths = paths[speaker.Node]
+		n.speakerUp = speaker.Current()
+		if !n.speakerUp {
+			n.blocked = nil
+		}
+		p.nodes[speaker.Node] = n
+	}
+}
+
+// anyNeighbour returns one node that echoes probes and shares a subnet with this one, or nil.
+func anyNeighbour(network *election.Network, vip netip.Addr) []Member {
+	isDown := func(nic replication.Interface) bool { return !nic.Up }
+	for _, speaker := range network.Speakers {
+		peer := election.Peer{
+			SpeakerAddr: speaker.Membership.Addr,
+			Interfaces:  slices.DeleteFunc(slices.Clone(network.PeerInterfaces[speaker.Node]), isDown),
+		}
+		if member, ok := directMember(network.Interfaces, speaker.Node, peer, vip); ok && speaker.Current() {
+			return []Member{member}
+		}
+	}
+	return nil
+}
+
+// Step evaluates the probes that have reached their timeout, and returns those to send now. echoed has the IDs of the
+// probes that have come back.
+func (p *Prober) Step(now time.Time, echoed map[uint16]bool) (send []Probe) {
+	for _, name := range slices.Sorted(maps.Keys(p.nodes)) {
+		n := p.nodes[name]
+		if len(n.pending) > 0 && now.Sub(n.sent) >= ProbeInterval {
+			n.evaluate(echoed)
+		}
+		if due, ok := n.due(name); !ok || now.Before(due) {
+			continue
+		}
+		n.sent = now
+		for _, probe := range n.paths {
+			p.lastID++
+			probe.ID = p.lastID
+			n.pending = append(n.pending, probe)
+		}
+		send = append(send, n.pending...)
+	}
+	return send
+}
+
+// evaluate takes the result of the pending probes. All of them must have come back.
+func (n *probedNode) evaluate(echoed map[uint16]bool) {
+	i := slices.IndexFunc(n.pending, func(probe Probe) bool { return !echoed[probe.ID] })
+	lost := i >= 0
+	n.blocked = nil
+	if lost && n.speakerUp {
+		n.blocked = &n.pending[i]
+	}
+	n.pending = nil
+	n.streak++
+	if lost == n.unreachable || n.streak == threshold {
+		n.unreachable = lost
+		n.streak = 0
+	}
+}
+
+// due returns when the node needs the next step. It reports false for a dead node: probes would cause ARP broadcasts.
+func (n *probedNode) due(name model.NodeName) (time.Time, bool) {
+	dead := n.unreachable && !n.speakerUp
+	inDoubt := !n.speakerUp || n.streak > 0 || len(n.pending) > 0
+	mayRecover := n.unreachable && n.blocked == nil
+	if inDoubt || mayRecover {
+		return n.sent.Add(ProbeInterval), !dead
+	}
+	// The pause differs from node to node, so that the kernel does not refresh all ARP entries in the same second.
+	intervals := restIntervals/2 + ring.PositionOf(name).Hash%restIntervals
+	return n.sent.Add(time.Duration(intervals) * ProbeInterval), true
+}
+
+// Next returns when Step is due. It is zero if there is nothing to probe.
+func (p *Prober) Next() (next time.Time) {
+	for name, n := range p.nodes { // in any order
+		if due, ok := n.due(name); ok {
+			next = pace.Earlier(next, due)
+		}
+	}
+	return next
+}
+
+// IsUnreachable reports whether packets must skip a node.
+func (p *Prober) IsUnreachable(node model.NodeName) bool {
+	return p.nodes[node] != nil && p.nodes[node].unreachable
+}
+
+// Unreachable returns the nodes that packets must skip, sorted.
+func (p *Prober) Unreachable() []model.NodeName {
+	isReachable := func(node model.NodeName) bool { return !p.IsUnreachable(node) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.nodes)), isReachable)
+}
+
+// Problem describes, for people, the first path that fails although the other node is running. It is empty if there is
+// none.
+func (p *Prober) Problem() string {
+	for _, name := range p.Unreachable() {
+		n := p.nodes[name]
+		if n.blocked == nil {
+			continue
+		}
+		fix := "allow foreign source IPs on their hypervisor or switch ports"
+		if n.blocked.To.Hop.Interface == TunnelInterface {
+			fix = "open UDP port 7949 (speaker.connectionDrainPort) between them"
+		}
+		return fmt.Sprintf("connection draining is off between this node and node %s, because forwarded %s packets "+
+			"are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and %s",
+			name, model.FamilyOf(n.blocked.VIP), fix)
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+// probing is the Prober of a node that owns a VIP, and has one neighbour.
+type probing struct {
+	*ruleset.Prober
+	t      *testing.T
+	now    time.Time
+	role   ruleset.Role
+	echoed map[uint16]bool
+	sent   int
+}
+
+func newProbing(t *testing.T) *probing {
+	p := &probing{Prober: &ruleset.Prober{}, t: t, now: time.Unix(1e9, 0), echoed: map[uint16]bool{}}
+	p.role = ruleset.Role{VIP: first, Owner: true}
+	p.setSpeaker(true)
+	return p
+}
+
+func (p *probing) setSpeaker(alive bool) {
+	nic := nicWith("203.0.113.12/24")
+	nic.Up = true
+	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &election.Network{
+		Interfaces:     []election.Interface{{Index: 1, Interface: nicWith("203.0.113.11/24")}},
+		Speakers:       []chain.Speaker{{Node: "peer", Alive: alive, Membership: chain.Membership{Forwarding: true}}},
+		PeerInterfaces: map[model.NodeName][]replication.Interface{"peer": {nic}},
+	})
+}
+
+// run steps the Prober whenever it asks for that within some time.
+func (p *probing) run(d time.Duration, passes bool) {
+	for end := p.now.Add(d); p.now.Before(end); p.now = p.now.Add(ruleset.ProbeInterval) {
+		if p.Next().IsZero() || p.now.Before(p.Next()) {
+			continue
+		}
+		for _, probe := range p.Step(p.now, p.echoed) {
+			p.echoed[probe.ID] = passes
+			p.sent++
+		}
+	}
+}
+
+func (p *probing) expect(unreachable, reported bool) {
+	p.t.Helper()
+	if p.IsUnreachable("peer") != unreachable || (p.Problem() != "") != reported {
+		p.t.Fatalf("unreachable are %v, and the problem is %q", p.Unreachable(), p.Problem())
+	}
+}
+
+func TestBlockedPathIsFoundBeforeFirstMove(t *testing.T) {
+	t.Parallel()
+	p := newProbing(t)
+	p.run(time.Minute, true)
+	p.expect(false, false)
+	if p.sent < 4 || p.sent > 12 {
+		t.Errorf("%d probes in a minute at rest", p.sent)
+	}
+	p.run(17*time.Second, false)
+	p.expect(true, true)
+	p.run(17*time.Second, true)
+	p.expect(false, false)
+}
+
+func TestNodeWithoutSpeaker(t *testing.T) {
+	t.Parallel()
+	p := newProbing(t)
+	p.role.After = []ruleset.Member{{Node: "peer"}}
+	p.setSpeaker(false)
+	for range 10 { // only consecutive losses count
+		p.run(2*ruleset.ProbeInterval, false)
+		p.run(ruleset.ProbeInterval, true)
+		p.expect(false, false)
+	}
+	p.run(4*ruleset.ProbeInterval, false)
+	p.expect(true, false)
+	if !p.Next().IsZero() {
+		t.Error("a dead node is still probed")
+	}
+	p.setSpeaker(true)
+	p.run(3*ruleset.ProbeInterval, true)
+	p.expect(true, false)
+	p.run(ruleset.ProbeInterval, true)
+	p.expect(false, false)
+}
