@@ -35,7 +35,7 @@ type Options struct {
 	// SecondSubnet gives each node, and each client on the LAN, the NIC pub0. Its addresses are in SecondRange4 and
 	// SecondRange6, and end as those on the LAN. The switch has the bridge "pub" for it, with the ports NODE-pub0.
 	SecondSubnet bool
-	// ProxyMode is kube-proxy's: nftables (default) or iptables.
+	// ProxyMode is kube-proxy's: nftables (default) or iptables. With ebpf, an imitation of Cilium replaces kube-proxy.
 	ProxyMode string
 	// Families is ipv4 (default), ipv6 or dual.
 	Families string
@@ -216,8 +216,8 @@ func (o Options) validate() error {
 	check(namePattern.MatchString(o.Name), "name %q: want up to 32 lower-case letters, digits and dashes", o.Name)
 	check(o.Nodes >= 1 && o.Nodes <= maxNodes, "nodes %d: want 1 to %d", o.Nodes, maxNodes)
 	check(o.Clients >= 0 && o.Clients <= maxClients, "clients %d: want 0 to %d", o.Clients, maxClients)
-	check(o.ProxyMode == "nftables" || o.ProxyMode == "iptables", "proxy mode %q: want nftables or iptables",
-		o.ProxyMode)
+	check(o.ProxyMode == "nftables" || o.ProxyMode == "iptables" || o.ProxyMode == "ebpf",
+		"proxy mode %q: want nftables, iptables or ebpf", o.ProxyMode)
 	check(o.Families == "ipv4" || o.Families == "ipv6" || o.Families == "dual",
 		"families %q: want ipv4, ipv6 or dual", o.Families)
 	check(o.Subnet.Addr().Is4() && o.Subnet.Bits() <= 24, "subnet %s: want an IPv4 prefix of /24 or shorter", o.Subnet)

@@ -26,7 +26,7 @@ func TestOptionsValidate(t *testing.T) {
 		{"no clients", Options{NoClients: true}, ""},
 		{"a name for a path", Options{Name: "../x"}, `name "../x"`},
 		{"too many nodes", Options{Nodes: 81}, "nodes 81: want 1 to 80"},
-		{"IPVS", Options{ProxyMode: "ipvs"}, `proxy mode "ipvs": want nftables or iptables`},
+		{"IPVS", Options{ProxyMode: "ipvs"}, `proxy mode "ipvs": want nftables, iptables or ebpf`},
 		{"families", Options{Families: "both"}, `families "both": want ipv4, ipv6 or dual`},
 		{"a small subnet", Options{Subnet: netip.MustParsePrefix("10.0.0.0/26")}, "subnet 10.0.0.0/26: want"},
 		{"a LAN in the Service range", Options{Subnet: netip.MustParsePrefix("10.96.7.0/24")},

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
+	"github.com/heraldlb/herald/e2etest/internal/ebpfagent"
 	"github.com/heraldlb/herald/e2etest/internal/kubelet"
 	"github.com/heraldlb/herald/e2etest/internal/supervisor"
 )
@@ -36,6 +37,8 @@ func run(args []string) int {
 			return boot.Main(args[1:])
 		case supervisor.Role:
 			return supervisor.Main(ctx, args[1:])
+		case ebpfagent.Role:
+			return ebpfagent.Main(ctx, args[1:])
 		case kubelet.Role:
 			return kubelet.Main(ctx, args[1:])
 		}

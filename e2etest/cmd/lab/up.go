@@ -66,7 +66,8 @@ to a router (--link node1=tor1: interface tor1 on node1, interface node1 on tor1
 		"give nodes and clients a second NIC, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
 	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false,
 		"leave out mesh_host, the interface that stands for that of a CNI")
-	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "kube-proxy's mode: nftables or iptables")
+	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables",
+		"kube-proxy's mode: nftables or iptables; ebpf replaces kube-proxy with an imitation of Cilium")
 	f.StringVar(&o.Families, "families", "ipv4", "address families: ipv4, ipv6 or dual")
 	f.StringVar(&subnet, "subnet", "192.168.2.0/24", "IPv4 subnet of nodes and clients")
 	f.StringVar(&subnet6, "subnet6", "fd00:2::/64", "IPv6 subnet of nodes and clients")

@@ -19,6 +19,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/heraldlb/herald/e2etest/internal/boot"
+	"github.com/heraldlb/herald/e2etest/internal/ebpfagent"
 )
 
 // Config is what a node has to know.
@@ -77,11 +80,14 @@ func (c Config) writeKubeconfig(path, token string) error {
 	return clientcmd.WriteToFile(*config, path)
 }
 
-// runProxy keeps kube-proxy running; dir is a directory for its files.
+// runProxy keeps kube-proxy or its replacement running; dir is a directory for its files.
 func (c Config) runProxy(ctx context.Context, log *slog.Logger, dir string) error {
 	path := filepath.Join(dir, "kube-proxy.kubeconfig")
 	if err := c.writeKubeconfig(path, c.ProxyToken); err != nil {
 		return fmt.Errorf("kube-proxy: %w", err)
+	}
+	if c.ProxyMode == "ebpf" {
+		return c.keepRunning(ctx, log, "kube-proxy", boot.Self, ebpfagent.Role, c.Node, path)
 	}
 	// After a reboot, the Node may still have the node's old address: name the one for node ports.
 	var own []string
