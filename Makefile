@@ -86,11 +86,11 @@ test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-everyday
-test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 16m | 12m | level 6: everyday events must cost clients nothing, with default values (root); RUN=NAME picks events
+test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 29m | 25m | level 6: everyday events must cost clients nothing, with and without speaker.netAdmin (root); RUN=NAME picks events, VALUES=default or netAdmin one half
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs ## 117m | 72m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
+test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs ## 130m | 85m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels
 
 ##@ Build

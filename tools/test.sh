@@ -4,6 +4,7 @@
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios or everyday events with these names
+#   VALUES=NAME   only one half of the everyday events: default or netAdmin
 #   GUESTS=N      how many guests the level kernels runs at the same time
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -69,7 +70,10 @@ level() {
 		has_scenario e2etest/scenarios || return
 		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
 		;;
-	everyday) run everyday e2etest -run "^TestEvents\$/^(${RUN:-.*})\$" ./everyday -lab ;;
+	everyday)
+		[[ ${VALUES:-} =~ ^(default|netAdmin)?$ ]] || { echo "VALUES must be default or netAdmin" >&2; return 1; }
+		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./everyday -lab
+		;;
 	kernels)
 		[[ $(uname -m) == x86_64 ]] || { leave "$1" "an x86-64 host"; return; }
 		has_scenario e2etest/kernels/scenarios || return

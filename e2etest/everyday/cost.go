@@ -66,11 +66,11 @@ func (e Event) Avoidable(cost Cost) Cost {
 	return avoidable
 }
 
-// worse reports whether Herald's cost exceeds MetalLB's in any kind. A count that depends on chance must be more than
+// worse reports whether a cost exceeds a baseline in any kind. A count that depends on chance must be more than
 // twice as high.
-func (e Event) worse(herald, metallb Cost) bool {
-	for kind, n := range herald {
-		limit := metallb[kind]
+func (e Event) worse(cost, baseline Cost) bool {
+	for kind, n := range cost {
+		limit := baseline[kind]
 		if e.inherent[kind] == unbounded {
 			limit *= 2
 		}

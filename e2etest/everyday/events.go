@@ -37,11 +37,13 @@ func Events() []Event {
 		{Name: "port-scan", run: portScan},
 		{Name: "syn-flood", run: synFlood},
 
+		{Name: "ruleset-reload", run: rulesetReload}, // before ufw, which leaves iptables rules behind
 		{Name: "firewall", run: clientsOnlyFirewall},
 		{Name: "ufw", run: ufwEnableAndReload},
 		{Name: "ufw-limit", run: ufwLimit},
 		{Name: "firewalld", run: firewalldStartAndReload},
 		{Name: "conntrack-flush", run: conntrackFlush},
+		{Name: "conntrack-flush-moved", run: conntrackFlushAfterMove},
 
 		{Name: "pool-edit", run: poolEdit},
 		{Name: "service-edit", run: serviceEdit},

@@ -26,48 +26,65 @@ func TestEvents(t *testing.T) {
 	if !*inLab {
 		t.Skip("make test-everyday runs this")
 	}
-	suite := startSuite(t)
-	ran := false
-	for _, e := range Events() {
-		t.Run(e.Name, func(t *testing.T) {
-			ran = true
-			cost, err := suite.Measure(t.Context(), e)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Logf("cost: %s", cost)
-			if avoidable := e.Avoidable(cost); len(avoidable) > 0 {
-				t.Errorf("avoidable cost: %s", avoidable)
-			}
-		})
-	}
-	if !ran {
-		t.Error("no event has such a name")
-	}
-}
-
-func startSuite(t *testing.T) *Suite {
-	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
+	var defaultCosts map[string]Cost
+	t.Run("default", func(t *testing.T) {
+		defaultCosts = runEvents(t, startSuite(t, root, HeraldRecord(root)), nil)
+	})
+	t.Run("netAdmin", func(t *testing.T) {
+		record := HeraldRecord(root) + "-netadmin"
+		runEvents(t, startSuite(t, root, record, "speaker.netAdmin=true"), defaultCosts)
+	})
+}
+
+// runEvents returns the costs by event. None may be avoidable, or exceed its entry in defaultCosts.
+func runEvents(t *testing.T, suite *Suite, defaultCosts map[string]Cost) map[string]Cost {
+	t.Helper()
+	costs := map[string]Cost{}
+	for _, e := range Events() {
+		t.Run(e.Name, func(t *testing.T) {
+			cost, err := suite.Measure(t.Context(), e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			costs[e.Name] = cost
+			t.Logf("cost: %s", cost)
+			if avoidable := e.Avoidable(cost); len(avoidable) > 0 {
+				t.Errorf("avoidable cost: %s", avoidable)
+			}
+			if baseline, measured := defaultCosts[e.Name]; measured && e.worse(cost, baseline) {
+				t.Errorf("the cost with default values is lower: %s", baseline)
+			}
+		})
+	}
+	if len(costs) == 0 && !t.Failed() {
+		t.Error("no event has such a name")
+	}
+	return costs
+}
+
+func startSuite(t *testing.T, root string, record Record, chartValues ...string) *Suite {
+	t.Helper()
 	options := LabOptions()
 	options.Name = fmt.Sprintf("everyday-%d", os.Getpid())
 	options.Root = root
+	options.ChartValues = chartValues
 	l, err := lab.Up(t.Context(), *options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			keepLogs(t, l, filepath.Join(root, "bin", "everyday", "logs"))
+			keepLogs(t, l, filepath.Join(root, "bin", "everyday", "logs", filepath.Base(t.Name())))
 		}
 		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
 			t.Error(err)
 		}
 	})
-	suite, err := NewSuite(t.Context(), l, root, HeraldRecord(root))
+	suite, err := NewSuite(t.Context(), l, root, record)
 	if err != nil {
 		t.Fatal(err)
 	}

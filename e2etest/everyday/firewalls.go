@@ -35,6 +35,46 @@ func conntrackFlush(t *trial) {
 	t.dial(allVIPs()...)
 }
 
+// conntrackFlushAfterMove is conntrackFlush for connections that began after the l2Local VIP had moved.
+func conntrackFlushAfterMove(t *trial) {
+	t.moveAway(l2Local)
+	conntrackFlush(t)
+}
+
+// moveAway excludes the owner of a VIP from the L2Advertisement, and waits for another owner.
+func (t *trial) moveAway(v vip) {
+	const patch = "kubectl patch -n " + namespace + " l2advertisements.metallb.io lan --type=merge -p "
+	previous := t.owners[v]
+	others := fmt.Sprintf(`{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [%q]}`, previous)
+	t.change("cp", patch+`'{"spec": {"nodeSelectors": [{"matchExpressions": [`+others+`]}]}}'`,
+		patch+`'{"spec": {"nodeSelectors": null}}'`)
+	t.await(func() error {
+		if err := t.ownersStable(); err != nil {
+			return err
+		}
+		if t.owners[v] == previous {
+			return fmt.Errorf("%s still owns %s", previous, v)
+		}
+		return nil
+	})
+	t.awaitResponse(l2VIPs()...)
+}
+
+// rulesetReload: an administrator saves the whole ruleset of each node, and reloads it. The file must also load
+// without the node's interfaces, as at boot.
+func rulesetReload(t *trial) {
+	const file = "/run/nftables.conf"
+	t.serve()
+	for _, node := range nodes() {
+		t.change(node, "(echo flush ruleset; nft list ruleset) >"+file, "rm "+file)
+		t.sh(node, "unshare --net nft -f "+file)
+	}
+	t.sleep(beforeReload)
+	for _, node := range nodes() {
+		t.sh(node, "nft -f "+file)
+	}
+}
+
 // withFirewalls runs a script on a node, in a mount namespace where Debian's ufw and firewalld appear to be installed.
 // Their configuration is in the node's /var.
 func (t *trial) withFirewalls(node, script string) {
