@@ -72,14 +72,23 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 		return err
 	}
 	printNotes(cmd, c)
-	if err := ctl.NewView(c).CheckDrain(node, wait); err != nil {
+	view := ctl.NewView(c)
+	if err := view.CheckDrain(node, wait); err != nil {
 		return err
 	}
+	printWarning(cmd, view.DrainWarning(node))
 	if err := ctl.SetDrained(cmd.Context(), api, node, true); err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Node %s stays drained until you run: heraldctl drain %[1]s --undo\n", node)
 	return followDrain(cmd, s, api, node, wait)
+}
+
+// printWarning prints a warning, unless it is empty.
+func printWarning(cmd *cobra.Command, warning string) {
+	if warning != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "heraldctl: warning:", warning)
+	}
 }
 
 // followDrain prints the state of a drained node whenever that changes, until the drain is done.

@@ -108,7 +108,8 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		return err
 	}
 	printNotes(cmd, c)
-	m, done, err := ctl.NewView(c).Move(key, to)
+	view := ctl.NewView(c)
+	m, done, err := view.Move(key, to)
 	if err != nil {
 		return err
 	}
@@ -116,6 +117,7 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		fmt.Fprintf(cmd.OutOrStdout(), "Node %s answers for Service %s already.\n", to, key)
 		return nil
 	}
+	printWarning(cmd, view.MoveWarning(m))
 	return applyMove(cmd, api, c.Namespace, m)
 }
 
@@ -158,7 +160,9 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 		return err
 	}
 	printNotes(cmd, c)
-	moves := ctl.NewView(c).Balance()
+	view := ctl.NewView(c)
+	moves := view.Balance()
+	printWarning(cmd, view.MoveWarning(moves...))
 	if len(moves) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 	}

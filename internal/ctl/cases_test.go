@@ -195,6 +195,7 @@ func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
 		return err
 	}
 	if !v.IsDrained(node) {
+		printWarning(w, v.DrainWarning(node))
 		_, err := fmt.Fprintln(w, "may begin")
 		return err
 	}
@@ -205,17 +206,27 @@ func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
 	return err
 }
 
+func printWarning(w io.Writer, warning string) {
+	if warning != "" {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+}
+
 // runL2 runs heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
 // what l2 move NS/NAME --to NODE and l2 balance would do.
 func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
 		m, done, err := v.Move(key(args[1]), args[3])
+		if err == nil && !done {
+			printWarning(w, v.MoveWarning(m))
+		}
 		if err == nil {
 			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
 		}
 		return err
 	case "balance":
+		printWarning(w, v.MoveWarning(v.Balance()...))
 		for _, m := range v.Balance() {
 			fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
 		}
