@@ -327,7 +327,7 @@ func TestTooLong(t *testing.T) {
 	if len(first.ready.TooLong) != 1 || len(first.ready.Monitor) > 0 || !first.ready.Announceable[vip(0)] {
 		t.Errorf("with too many nodes: %+v", first.ready)
 	}
-	c.nodes[1].dead = true
+	c.nodes[1].speakerDown = true
 	c.run(2 * time.Second)
 	if len(first.ready.TooLong) > 0 || first.ready.Longest != chain.MaxLength {
 		t.Errorf("with the most nodes: %+v", first.ready)

@@ -169,6 +169,9 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 		}
 	}
 	m.all = slices.Insert(m.all, before, Node{Name: t.cfg.Self})
+	if len(m.all) > MaxLength { // such a chain is not probed, so dead nodes would keep it too long for ever
+		m.all = slices.DeleteFunc(m.all, func(n Node) bool { return n.Name != t.cfg.Self && !t.byName[n.Name].current })
+	}
 	m.reachable = slices.DeleteFunc(slices.Clone(m.all), func(n Node) bool { return t.cfg.Unreachable(n.Name) })
 	return m
 }

@@ -24,6 +24,9 @@ const ProbeInterval = 500 * time.Millisecond
 const (
 	// threshold is how many consecutive probes must fail to make a node unreachable, or pass to make it reachable.
 	threshold = 3
+	// blockedThreshold replaces it for failures while the node's speaker is up. TCP outlasts a short outage, such as a
+	// firewall reload, but skipping the node resets its connections.
+	blockedThreshold = 10
 	// restIntervals is the average number of ProbeIntervals between two probes of a path that is not in doubt.
 	restIntervals = 20
 )
@@ -144,12 +147,14 @@ func (n *probedNode) evaluate(echoed map[uint16]bool) {
 	i := slices.IndexFunc(n.pending, func(probe Probe) bool { return !echoed[probe.ID] })
 	lost := i >= 0
 	n.blocked = nil
+	needed := threshold
 	if lost && n.speakerUp {
+		needed = blockedThreshold
 		n.blocked = &n.pending[i]
 	}
 	n.pending = nil
 	n.streak++
-	if lost == n.unreachable || n.streak == threshold {
+	if lost == n.unreachable || n.streak >= needed {
 		n.unreachable = lost
 		n.streak = 0
 	}

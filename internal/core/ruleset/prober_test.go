@@ -68,7 +68,12 @@ func TestBlockedPathIsFoundBeforeFirstMove(t *testing.T) {
 	if p.sent < 4 || p.sent > 12 {
 		t.Errorf("%d probes in a minute at rest", p.sent)
 	}
-	p.run(17*time.Second, false)
+	for range 20 {
+		p.run(4*time.Second, false)
+		p.run(time.Second, true)
+		p.expect(false, false)
+	}
+	p.run(21*time.Second, false)
 	p.expect(true, true)
 	p.run(17*time.Second, true)
 	p.expect(false, false)

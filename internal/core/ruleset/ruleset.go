@@ -61,6 +61,9 @@ type Desired struct {
 	// Drop are the VIPs whose chains end at this node, but are unsettled. Another node may know a packet after all, so
 	// it is dropped, and its sender retransmits it.
 	Drop []netip.Addr
+	// Left are the VIPs whose chains this node has left. No packet returns to it, so it forwards only those that other
+	// nodes still send to it.
+	Left []netip.Addr
 	// Echo says for each model.Family whether the node sends and echoes each Probe.
 	Echo [2]bool
 	// Tunnel carries those of them whose Hop has the TunnelInterface. It is zero if the node needs none.
@@ -136,6 +139,9 @@ func (d *Desired) addChain(in *Inputs, role Role) {
 	unreachable := func(m Member) bool { return slices.Contains(in.Unreachable, m.Node) }
 	role.Before = slices.DeleteFunc(slices.Clone(role.Before), unreachable)
 	role.After = slices.DeleteFunc(slices.Clone(role.After), unreachable)
+	if role.Left {
+		d.Left = append(d.Left, role.VIP)
+	}
 	if len(role.Before) > 0 {
 		d.ToHead = addForward(d.ToHead, role.Head(), role.VIP)
 	}

@@ -87,7 +87,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	roles := []Role{
 		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
 		{VIP: drained, Before: near},
-		{VIP: drained.Next(), Before: far, Unsettled: true},
+		{VIP: drained.Next(), Before: far, Left: true, Unsettled: true},
 	}
 	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
 	return desired

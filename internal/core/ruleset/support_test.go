@@ -28,7 +28,7 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionDraining: {"ToNext", "ToHead", "Returns", "Drop", "Echo", "Tunnel"},
+		model.ConnectionDraining: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo", "Tunnel"},
 		model.ConnectionReset:    {"Tickle", "Reset"},
 		model.PolicyRouting:      {"Gateways"},
 		model.Egress:             {"Egress", "Nodes", "Inside"},

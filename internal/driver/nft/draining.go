@@ -20,7 +20,7 @@ import (
 )
 
 // The TTL, or the hop limit of IPv6, tells at which stage of its chain a packet is. Clients start with 64, 128 or 255,
-// and are fewer than 50 hops away, so none of their packets has one of these values. Each node takes one off.
+// and are fewer than 50 hops away, so none of their packets has one of these values. Each "dup" takes one off.
 const (
 	// searchTTL is what a packet gets when it is first forwarded.
 	searchTTL = 205
@@ -69,6 +69,9 @@ func (t *speakerTable) addDraining(desired *ruleset.Desired) (toChains exprs) {
 		flows:        t.addDynamicSet("flows", flowKey, maxFlows),
 	}
 	d.addDetection(toChains)
+	if left := t.filter(desired.Left); len(left) > 0 {
+		d.unknown.addRule(t.destinationIn(t.addLeasedSet("left", left)), t.fromClient(), accept())
+	}
 	d.addTakeBack()
 	d.addLimits()
 	d.addForwards(toHead, toNext)
@@ -164,7 +167,10 @@ func (d *drainingRules) loadFlow() exprs {
 }
 
 // fromClient matches the packets that no node has forwarded.
-func (f ipFamily) fromClient() exprs { return f.matchTTLRange(expr.CmpOpNeq, returnTTL-1, searchTTL) }
+func (f ipFamily) fromClient() exprs { return f.matchTTLRange(expr.CmpOpNeq, returnTTL-2, searchTTL) }
+
+// wasForwarded matches all other packets, also after routing has taken one more off their TTL.
+func (f ipFamily) wasForwarded() exprs { return f.matchTTLRange(expr.CmpOpEq, returnTTL-2, searchTTL) }
 
 // inStage matches the packets that have got a TTL at most maxHops nodes ago.
 func (f ipFamily) inStage(ttl byte) exprs { return f.matchTTLRange(expr.CmpOpEq, ttl-maxHops, ttl) }
@@ -176,8 +182,7 @@ func (f ipFamily) isReturned() exprs { return f.matchTTL(expr.CmpOpEq, returnTTL
 // The node would route it back to the VIP, where it could begin the search again with a new TTL.
 func (t *speakerTable) addLoopGuard(toChains exprs) {
 	if toChains != nil {
-		forwarded := t.matchTTLRange(expr.CmpOpEq, returnTTL-2, searchTTL) // routing has taken one off
-		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(forwarded, toChains, drop())
+		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(t.wasForwarded(), toChains, drop())
 	}
 }
 
@@ -232,7 +237,7 @@ func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel, toChains exprs) {
 	}
 	if toChains != nil {
 		// The chain unknown has dropped the others.
-		inner.addRule(fromTunnel, toChains, matchTCP(), noFlag(syn), accept())
+		inner.addRule(fromTunnel, toChains, t.wasForwarded(), matchTCP(), noFlag(syn), accept())
 	}
 	inner.addRule(fromTunnel, drop())
 

@@ -423,7 +423,7 @@ spec:
                     type: integer
                   drainingBlocked:
                     description: |-
-                      drainingBlocked means that a firewall on this node drops the packets of connection draining.
+                      drainingBlocked means that the packets of connection draining do not pass between this node and another one.
                       firewall says how to fix that.
                     type: boolean
                   egress:
