@@ -51,8 +51,8 @@ type gateInput struct {
 
 // gateStatus is what a speaker reports about its gate.
 type gateStatus struct {
-	// hasKubeProxy means that kube-proxy runs on this node, or has run there.
-	hasKubeProxy bool
+	// node is the state of the data plane.
+	node readiness.Node
 	// kubeProxyFault is readiness.State.Fault.
 	kubeProxyFault readiness.KubeProxyState
 	// waiting are the Services whose routes are held back, sorted.
@@ -88,8 +88,7 @@ func (g *gate) run(ctx context.Context) error {
 			return nil
 		case input = <-g.inputs:
 		case state := <-g.drivers.dataPlane:
-			g.log.Info("checked the data plane",
-				"hasServiceRules", state.HasRules, "kubeProxy", state.KubeProxy, "proxyMode", state.ProxyMode)
+			g.setNode(state)
 			node = &state
 		case <-g.drivers.nodePorts.Changed():
 		case <-due:
@@ -106,6 +105,19 @@ func (g *gate) run(ctx context.Context) error {
 	}
 }
 
+// setNode passes the state of the data plane on without waiting for a plan, so that the first rules and the first
+// report can take it into account.
+func (g *gate) setNode(node readiness.Node) {
+	g.log.Info("checked the data plane", "dataPlane", node.DataPlane,
+		"hasServiceRules", node.HasRules, "kubeProxy", node.KubeProxy, "proxyMode", node.ProxyMode)
+	if g.drivers.rules != nil {
+		g.drivers.rules.SetDataPlane(node.DataPlane)
+	}
+	status := *g.status.Load()
+	status.node = node
+	g.status.Store(&status)
+}
+
 // apply passes the state of the gate on.
 func (g *gate) apply(p *planned, state *readiness.State) {
 	g.drivers.nodePorts.Set(healthCheckHosts(p.snapshot, p.plan.Self), state.Ports)
@@ -113,7 +125,7 @@ func (g *gate) apply(p *planned, state *readiness.State) {
 	open, _ := announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return state.Open[vip] })
 	g.drivers.router.Set(p.snapshot, open)
 
-	status := &gateStatus{hasKubeProxy: state.Node.KubeProxy != readiness.KubeProxyAbsent, kubeProxyFault: state.Fault}
+	status := &gateStatus{node: state.Node, kubeProxyFault: state.Fault}
 	if len(state.Waiting) > 0 {
 		_, status.waiting = announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return !state.Waiting[vip] })
 	}

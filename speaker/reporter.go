@@ -153,7 +153,8 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
 	gated := r.gate.status.Load()
-	n.HasKubeProxy = gated.hasKubeProxy
+	n.HasKubeProxy = gated.node.HasKubeProxy()
+	n.State.DataPlane = string(gated.node.DataPlane)
 	n.KubeProxyFault = gated.kubeProxyFault
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
 	r.sysctls.Store(new(n.Sysctls))

@@ -23,6 +23,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -225,6 +226,7 @@ func newDrivers(
 	watcher := netlink.NewWatcher(withComponent(log, "netlink"), notifyRoutes, notifyDatapath, notifyPrefixes)
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
 	dataPlane := healthcheck.NewDataPlane(apiServer)
+	dataPlane.ClusterIP = os.Getenv("KUBERNETES_PORT") // from the kubelet; users override KUBERNETES_SERVICE_HOST
 	ports := healthcheck.NewNodePorts()
 	routers := routes.New(routes.Config{
 		Node:               self,
@@ -276,6 +278,7 @@ func newDrivers(
 		forward(responder.Changed(), notify.report, d.leases.Trigger),
 	}
 	if o.NetAdmin {
+		dataPlane.Translated = netlink.Translated
 		rulesChanged := latest.NewSignal()
 		d.rules = datapath.New(datapath.Config{
 			Node:              self,

@@ -149,6 +149,12 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Leases map[string][]Lease `json:"leases,omitempty"`
 
+	// dataPlane is what forwards this node's Service traffic: kube-proxy, Netfilter (an unidentified
+	// proxy that uses netfilter or IPVS), Cilium, eBPF (any other eBPF data plane) or Unknown. With
+	// Cilium and eBPF, connection draining, connection reset and egress IPs are off.
+	// +optional
+	DataPlane string `json:"dataPlane,omitempty"`
+
 	// drained means that this speaker has seen the annotation heraldlb.io/drain on its node, and has
 	// given up the VIPs and routes of all Services. The node may still serve connections.
 	// +optional
@@ -214,7 +220,7 @@ type BondStatus struct {
 // HealthStatus is what the health checks have found wrong on one node.
 type HealthStatus struct {
 	// kubeProxy is Hung if the node's kube-proxy does not respond or says that it is unhealthy, and
-	// Down if it has ended. It is set after ten seconds.
+	// Down if it has ended. It is set after ten seconds, also for a replacement that serves port 10256.
 	// +optional
 	KubeProxy string `json:"kubeProxy,omitempty"`
 

@@ -158,6 +158,9 @@ func (v *View) whyChainTooLong(node model.NodeName) string {
 
 // whyNoDraining says why a node cannot forward packets to the node that has their connection, or returns "".
 func (v *View) whyNoDraining(node model.NodeName) string {
+	if why := v.whyDataPlaneCannotDrain(node); why != "" {
+		return why
+	}
 	state := v.states[string(node)]
 	unsupported := v.unsupported(node, model.ConnectionDraining)
 	switch {

@@ -201,7 +201,7 @@ func (v *View) explainSession(
 			"the session is up, but clients fail on the node, so the speaker leaves the Service to healthy nodes")
 		return why, fixOf(why.Code)
 	case v.holdsBack(node.Name, svc.Key):
-		return whyHeldBack(svc)
+		return v.whyHeldBack(svc)
 	case v.routesMissing(&s, desired, plan):
 		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
 			s.Prefixes, plural(s.Desired, "route"), lastError)
@@ -223,14 +223,14 @@ func (v *View) explainSession(
 }
 
 // whyHeldBack says why a node whose session is up does not announce a Service yet.
-func whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
+func (v *View) whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
 	if svc.HealthPort == 0 {
 		why = reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet")
 		return why, "Wait a moment. If this continues, see the log of the speaker."
 	}
 	why = reason.New(reason.ProxyNotReady,
-		"the session is up; the speaker waits until kube-proxy says at port %d that it serves the Service",
-		svc.HealthPort)
+		"the session is up; the speaker waits until %s says at port %d that it serves the Service",
+		v.serviceProxy(), svc.HealthPort)
 	return why, fixOf(reason.ProxyNotReady)
 }
 

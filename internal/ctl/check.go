@@ -200,7 +200,7 @@ func (c *checker) checkRoute() (proceed bool) {
 			"Give this host a route to the address, or run the check on a client that has one.")
 		return false
 	case c.runsOnNode():
-		c.skip(name, "this host is a node, so its own kube-proxy takes the connections: run the check on a client, too")
+		c.skip(name, "this host is a node, so it forwards the connections itself: run the check on a client, too")
 	case c.iface == "":
 		c.pass(name, fmt.Sprintf("from %s through a router", c.source))
 	default:
@@ -312,8 +312,9 @@ func (c *checker) whyNoAnswer() (text, fix string) {
 			"If this host is a client, add its address there. Behind NAT, the translated address counts."
 	}
 	if c.iface != "" {
-		return "no answer", "See whether a firewall or a NetworkPolicy is in the way, whether kube-proxy runs on the " +
-			"node, and whether targetPort names a port of the Pods. " + c.podsFix()
+		return "no answer", "See whether a firewall or a NetworkPolicy is in the way, whether " +
+			c.view.serviceProxy() + " runs on the node, " +
+			"and whether targetPort names a port of the Pods. " + c.podsFix()
 	}
 	if problem, fix := c.view.returnPathProblem(c.svc.Key, c.Address, c.owner); problem != "" {
 		return "no answer: " + problem, fix

@@ -82,6 +82,9 @@ func (v *View) checkCountsConnections(node string) error {
 		return fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status",
 			node)
 	}
+	if why := v.whyDataPlaneCannotDrain(name); why != "" {
+		return fmt.Errorf("%s. To drain the node although connections may break, leave out --wait", why)
+	}
 	if v.states[node].Rules == nil {
 		return errors.New("--wait needs speaker.netAdmin: true in the values of the chart. " +
 			"Without it, a drain breaks the connections of the node")
@@ -222,7 +225,7 @@ func (v *View) DrainProgress(node string, wait bool) (DrainProgress, error) {
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
 	switch {
-	case state.Rules == nil:
+	case state.Rules == nil, v.whyDataPlaneCannotDrain(name) != "": // its connections are not known
 	case state.Rules.Idle:
 		p.Done = true
 		p.Text = fmt.Sprintf("Node %s announces nothing, and serves no connection.", node)

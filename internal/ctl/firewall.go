@@ -33,7 +33,8 @@ func (s *Status) checkFirewalls(v *View) {
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(blockedFrom)) {
-		s.warning(named("Node", node), "", "neither kube-proxy nor the kubelet responds to the health checks of %s, "+
-			"so its VIPs would stay if it hung: open TCP port 10256 between the nodes", enumerate(blockedFrom[node], 3))
+		s.warning(named("Node", node), "", "neither %s nor the kubelet responds to the health checks of %s, "+
+			"so its VIPs would stay if it hung: open TCP port 10256 between the nodes",
+			v.serviceProxy(), enumerate(blockedFrom[node], 3))
 	}
 }

@@ -25,6 +25,8 @@ type Status struct {
 	// Leader is the Pod of the leading controller. It is empty if there is none, or if that is not known.
 	Leader  string          `json:"leader,omitempty"`
 	Speaker ComponentStatus `json:"speaker"`
+	// DataPlanes lists the nodes by what forwards their Service traffic.
+	DataPlanes map[model.DataPlane][]model.NodeName `json:"dataPlanes,omitempty"`
 	// Sessions counts the established BGP sessions, out of those that should exist.
 	Sessions Share `json:"bgpSessions"`
 	// Services counts the announced Services, out of those that Herald serves.
@@ -131,6 +133,7 @@ func (v *View) Status() Status {
 		Controller: v.componentStatus(api.ComponentController),
 		Leader:     v.cluster.Leader,
 		Speaker:    v.componentStatus(api.ComponentSpeaker),
+		DataPlanes: v.dataPlanes(),
 		Pools:      []PoolFill{},
 		Problems:   []Finding{},
 		Warnings:   []Finding{},

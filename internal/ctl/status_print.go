@@ -51,6 +51,9 @@ func (s *Status) summaryLines() []string {
 			s.Controller.Pods, strings.Join(s.Controller.Versions, ", "), leader),
 		fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", ")),
 	}
+	if len(s.DataPlanes) > 0 {
+		lines = append(lines, "data plane\t"+dataPlaneText(s.DataPlanes))
+	}
 	if s.ControlPlane != nil {
 		lines = append(lines, "control plane\t"+s.ControlPlane.Text)
 	}

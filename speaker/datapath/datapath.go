@@ -78,6 +78,7 @@ type Reconciler struct {
 	applied   latest.Value[uint64]
 	reports   chan connreset.Report
 
+	newDataPlane latest.Value[model.DataPlane]
 	newNetwork   latest.Value[*election.Network]
 	chainUpdates latest.Value[failover.ChainUpdate]
 
@@ -105,6 +106,7 @@ func New(cfg Config) *Reconciler {
 		applied:   latest.New[uint64](),
 		reports:   make(chan connreset.Report, reportBacklog),
 
+		newDataPlane: latest.New[model.DataPlane](),
 		newNetwork:   latest.New[*election.Network](),
 		chainUpdates: latest.New[failover.ChainUpdate](),
 	}
@@ -112,6 +114,9 @@ func New(cfg Config) *Reconciler {
 
 // SetInputs gives what the newest plan asks of this node.
 func (r *Reconciler) SetInputs(inputs *ruleset.Inputs) { r.newInputs.Put(inputs) }
+
+// SetDataPlane tells what forwards the node's Service traffic.
+func (r *Reconciler) SetDataPlane(dataPlane model.DataPlane) { r.newDataPlane.Put(dataPlane) }
 
 // SetRoles implements failover.Rules.
 func (r *Reconciler) SetRoles(roles ruleset.Roles) { r.newRoles.Put(roles) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -49,6 +50,8 @@ type loop struct {
 	*Reconciler
 	inputs *ruleset.Inputs // nil until SetInputs
 	roles  ruleset.Roles   // its Version is 0 until SetRoles
+
+	dataPlane model.DataPlane // empty until SetDataPlane
 
 	// unsupported is what the kernel lacks. reportedUnsupported is the part of it that mattered at the last reconcile.
 	unsupported         []ruleset.Unsupported
@@ -148,6 +151,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			return nil
 		case inputs := <-r.newInputs:
 			l.setInputs(*inputs)
+		case dataPlane := <-r.newDataPlane:
+			l.setDataPlane(dataPlane)
 		case roles := <-r.newRoles:
 			l.setRoles(roles)
 		case network := <-r.newNetwork:
@@ -193,8 +198,16 @@ func (l *loop) probeAgain() {
 	}
 }
 
+func (l *loop) setDataPlane(dataPlane model.DataPlane) {
+	l.dataPlane = dataPlane
+	if l.inputs != nil {
+		l.setInputs(*l.inputs)
+	}
+}
+
 func (l *loop) setInputs(inputs ruleset.Inputs) {
 	inputs.Unsupported = l.unsupported
+	inputs.DataPlane = cmp.Or(l.dataPlane, model.DataPlaneUnknown)
 	l.inputs = &inputs
 	l.reconcile(false)
 }

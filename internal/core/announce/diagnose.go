@@ -70,7 +70,9 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 	case slices.ContainsFunc(paths, func(p Path) bool { return sessionUp(p) && !p.Waiting }):
 		return reason.Reason{}
 	case slices.ContainsFunc(paths, sessionUp):
-		return reason.New(reason.ProxyNotReady, "but not %s: its routes wait for kube-proxy", ip)
+		node := paths[slices.IndexFunc(paths, sessionUp)].Node
+		return reason.New(reason.ProxyNotReady,
+			"but not %s: its routes wait for %s", ip, r.reports.Speakers[node].ServiceProxy())
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 	case inGroup:
@@ -179,10 +181,12 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 		return fmt.Sprintf("node %q has withdrawn the routes, because clients fail there", p.Node)
 	case svc.HealthPort != 0:
 		return fmt.Sprintf("node %q does not announce the Service yet: "+
-			"kube-proxy there does not say at port %d that it serves it", p.Node, svc.HealthPort)
+			"%s there does not say at port %d that it serves it",
+			p.Node, r.reports.Speakers[p.Node].ServiceProxy(), svc.HealthPort)
 	}
 	return fmt.Sprintf("node %q does not announce the Service yet: "+
-		"new routes wait for --announce-delay, and until kube-proxy on the node is healthy", p.Node)
+		"new routes wait for --announce-delay, and until %s on the node is healthy",
+		p.Node, r.reports.Speakers[p.Node].ServiceProxy())
 }
 
 // uncarriedIPs returns the IPs of a Service that a BGPAdvertisement covers, but whose family a path does not carry.

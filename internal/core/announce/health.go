@@ -53,13 +53,21 @@ func FailsHealthCheck(code reason.Code) bool {
 	return code == reason.ConnectionsUnanswered || slices.Contains(FailoverCodes(), code)
 }
 
-// The likely causes of unanswered connections, for when the node's speaker sees none.
-const (
-	nodeCauses = "restart kube-proxy there if a firewall reload has removed its rules, " +
-		"and check the node's FORWARD policy and its Pod network"
-	serviceCauses = "check that the Pods accept connections, that no NetworkPolicy or firewall drops them, " +
-		"that kube-proxy's rules are in place, and that the node can route the replies"
-)
+// nodeCauses explains connections that fail only on the speaker's node.
+func (s *Speaker) nodeCauses() string {
+	if s.DataPlane.BypassesNetfilter() {
+		return s.causesOr("check that " + s.ServiceProxy() + " runs there and is attached to the NIC, " +
+			"and check the node's Pod network")
+	}
+	return s.causesOr("restart " + s.ServiceProxy() + " there if a firewall reload has removed its rules, " +
+		"and check the node's FORWARD policy and its Pod network")
+}
+
+// serviceCauses explains unanswered connections for which the speaker's node is not known to be at fault.
+func (s *Speaker) serviceCauses() string {
+	return s.causesOr("check that the Pods accept connections, that no NetworkPolicy or firewall drops them, " +
+		"that " + s.ServiceProxy() + "'s rules are in place, and that the node can route the replies")
+}
 
 // Faults returns the nodes that fail a health check. It ignores what dead speakers have reported.
 func (r *Reports) Faults() map[model.NodeName]Fault {
@@ -69,31 +77,32 @@ func (r *Reports) Faults() map[model.NodeName]Fault {
 		delete(live, node)
 	}
 	for node, speaker := range live { // a map does not depend on the order
-		if why := speaker.Health.fault(node); why.Code != "" {
+		if why := speaker.fault(node); why.Code != "" {
 			faults[node] = Fault{why}
 		}
 	}
 	for _, speaker := range live {
 		for _, node := range speaker.Hung {
 			faults[node] = Fault{reason.New(reason.NodeHung,
-				"node %q hangs: its kernel answers, but its speaker, kubelet and kube-proxy do not; "+
-					"check its disk and its memory, or reboot it", node)}
+				"node %q hangs: its kernel answers, but its speaker, kubelet and %s do not; "+
+					"check its disk and its memory, or reboot it", node, r.Speakers[node].ServiceProxy())}
 		}
 	}
 	return faults
 }
 
-// fault returns what is wrong with the node that has this health, or the zero Reason. Clients that fail on all nodes
+// fault returns what is wrong with the speaker's node, or the zero Reason. Clients that fail on all nodes
 // say nothing about this one.
-func (h *Health) fault(node model.NodeName) reason.Reason {
+func (s *Speaker) fault(node model.NodeName) reason.Reason {
+	h := &s.Health
 	local := slices.DeleteFunc(slices.Clone(h.Failures), func(f health.Failure) bool { return !f.NodeAtFault() })
 	switch {
 	case len(local) > 0:
-		return reason.New(reason.DataPathFailed, "node %q: %s; %s", node, localText(local), h.causesOr(nodeCauses))
+		return reason.New(reason.DataPathFailed, "node %q: %s; %s", node, localText(local), s.nodeCauses())
 	case len(h.ForwardingOff) > 0:
 		return reason.New(reason.ForwardingOff, "node %q: %s", node, h.forwardingText())
 	case h.KubeProxy.Broken():
-		return reason.New(reason.KubeProxyDown, "node %q: %s", node, h.kubeProxyText())
+		return reason.New(reason.KubeProxyDown, "node %q: %s", node, s.proxyText())
 	}
 	return reason.Reason{}
 }
@@ -111,7 +120,8 @@ func localText(failures []health.Failure) string {
 
 // causesOr names the causes of unanswered connections that the node's speaker sees, each with its fix. If it sees none,
 // it returns the likely ones.
-func (h *Health) causesOr(likely string) string {
+func (s *Speaker) causesOr(likely string) string {
+	h := &s.Health
 	var causes []string
 	if len(h.ForwardingOff) > 0 {
 		causes = append(causes, h.forwardingText())
@@ -120,7 +130,7 @@ func (h *Health) causesOr(likely string) string {
 		causes = append(causes, "the conntrack table is full: raise net.netfilter.nf_conntrack_max")
 	}
 	if h.KubeProxy.Broken() {
-		causes = append(causes, h.kubeProxyText())
+		causes = append(causes, s.proxyText())
 	}
 	if len(causes) == 0 {
 		return likely
@@ -132,11 +142,12 @@ func (h *Health) forwardingText() string {
 	return "IP forwarding is off: set " + strings.Join(h.ForwardingOff, "=1 and ") + "=1"
 }
 
-func (h *Health) kubeProxyText() string {
-	if h.KubeProxy == readiness.KubeProxyDown {
-		return "kube-proxy is not running, so its rules are not updated: check why its Pod has exited"
+func (s *Speaker) proxyText() string {
+	if s.Health.KubeProxy == readiness.KubeProxyDown {
+		return s.ServiceProxy() + " is not running, so its rules are not updated: check why its Pod has exited"
 	}
-	return "kube-proxy is unresponsive or unhealthy, so its rules are not updated: check its log, and restart it"
+	return s.ServiceProxy() +
+		" is unresponsive or unhealthy, so its rules are not updated: check its log, and restart it"
 }
 
 // failedHealthCheck explains why clients of a Service fail on the node that owns it. It returns the zero Reason if they
@@ -175,11 +186,11 @@ func (r *Outcomes) failedClients(key model.ServiceKey, node model.NodeName) reas
 		if f.NodeAtFault() {
 			return reason.New(reason.DataPathFailed,
 				"but connections to %s fail on node %q, and succeed through node %q; %s",
-				f.Target, node, f.PassesThrough, h.causesOr(nodeCauses))
+				f.Target, node, f.PassesThrough, speaker.nodeCauses())
 		}
 		if f.Service == key {
 			return reason.New(reason.ConnectionsUnanswered, "but connections to %s get no answer on node %q; %s",
-				f.Target, node, h.causesOr(serviceCauses))
+				f.Target, node, speaker.serviceCauses())
 		}
 	}
 	return reason.Reason{}

@@ -87,6 +87,10 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 	if why := egressFailure(svc, owner, speakers[owner]); why.Code != "" {
 		return why
 	}
+	if speaker := speakers[owner]; speaker != nil && speaker.DataPlane == model.DataPlaneUnknown {
+		return reason.New(reason.DataPlaneUnknown,
+			"node %q cannot tell whether its Service traffic passes netfilter, so its rules may have no effect", owner)
+	}
 	return rulesApplied(svc)
 }
 
@@ -137,6 +141,11 @@ func rulesFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) re
 	switch {
 	case speaker == nil:
 		return reason.Reason{}
+	case speaker.DataPlane.BypassesNetfilter() && svc.Rules.Egress:
+		return reason.New(reason.NetfilterBypassed, "node %q: %s", owner, speaker.DataPlane.Prevents(model.Egress))
+	case speaker.DataPlane.BypassesNetfilter():
+		return reason.New(reason.NetfilterBypassed,
+			"node %q: %s", owner, speaker.DataPlane.Prevents(model.ConnectionReset))
 	case !speaker.NetAdmin:
 		return reason.New(reason.NeedsNetAdmin,
 			"the speaker of node %q may not set rules: set speaker.netAdmin: true in the values of the chart", owner)

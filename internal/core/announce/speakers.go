@@ -39,6 +39,8 @@ type Speaker struct {
 	Port int
 	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.
 	Interfaces []string
+	// DataPlane is what forwards the Service traffic of its node.
+	DataPlane model.DataPlane
 	// KubeletLost means that Kubernetes has lost contact with the node's kubelet.
 	KubeletLost bool
 	// NetAdmin means that it has CAP_NET_ADMIN, and sets rules in the kernel.
@@ -52,6 +54,14 @@ type Speaker struct {
 	// Egress has the Services whose Pods on its node use their egress IP. The value says which of their connections
 	// are dropped all the same, or is empty.
 	Egress map[model.ServiceKey]string
+}
+
+// ServiceProxy names kube-proxy or its replacement on the speaker's node. The Speaker may be nil.
+func (s *Speaker) ServiceProxy() string {
+	if s == nil {
+		return model.DataPlaneKubeProxy.Component()
+	}
+	return s.DataPlane.Component()
 }
 
 // reaches reports whether the speaker does not list a node as unreachable.

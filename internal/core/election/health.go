@@ -46,7 +46,7 @@ func newHealthChecks(m *Machine) healthChecks {
 func (m *Machine) SetReadiness(s readiness.State) {
 	m.health.openVIPs = s.Open
 	m.health.notReady = !s.Node.HasRules || s.Fault != ""
-	m.health.checker.SetSymmetric(s.Node.ProxyMode != "")
+	m.health.checker.SetSymmetric(s.Node.ProxyMode != "" && !s.Node.DataPlane.BypassesNetfilter())
 	for _, g := range m.plan.groups {
 		if g.gated {
 			g.gated = false

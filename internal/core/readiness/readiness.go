@@ -22,6 +22,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
@@ -38,7 +39,7 @@ const (
 	unreportedDelay = 500 * time.Millisecond
 )
 
-// KubeProxyState is what the health endpoint of a node's kube-proxy reports.
+// KubeProxyState is what the health endpoint of a node's kube-proxy, or of its replacement, reports.
 type KubeProxyState string
 
 const (
@@ -63,6 +64,8 @@ type Node struct {
 	// ProxyMode is the mode that kube-proxy has reported: iptables, ipvs or nftables. It is empty if that is unknown,
 	// as with a replacement of kube-proxy that serves only its health endpoint.
 	ProxyMode string
+	// DataPlane is the result of Identify.
+	DataPlane model.DataPlane
 }
 
 // PortState is kube-proxy's answer at the health check node port of a Service.

@@ -108,6 +108,9 @@ const (
 	RulesFailed   Code = "RulesFailed"
 	PodNotOnOwner Code = "PodNotOnOwner"
 	EgressPending Code = "EgressPending"
+
+	NetfilterBypassed Code = "NetfilterBypassed"
+	DataPlaneUnknown  Code = "DataPlaneUnknown"
 )
 
 // Reasons of the condition Valid of configuration objects.
@@ -364,7 +367,7 @@ func announcementReasons() []Info {
 			Code: ProxyNotReady, Subject: Announced,
 			Meaning: "The node does not advertise the Service until it can forward it: it needs Service rules, a " +
 				"healthy kube-proxy and, with externalTrafficPolicy Local, an answer at the health check node port.",
-			Fix: "See whether kube-proxy runs on the node, and what its log says.",
+			Fix: "See whether kube-proxy or its replacement runs on the node, and what its log says.",
 		},
 		{
 			Code: AddressConflict, Subject: Announced,
@@ -396,7 +399,7 @@ func healthReasons() []Info {
 			Code: DataPathFailed, Subject: Announced,
 			Meaning: "Clients get no answer through one node, and probes confirm that another node serves the VIP. " +
 				"The message names the cause if the speaker can see it. Also an event about that node.",
-			Fix: "Repair the node: kube-proxy's rules, IP forwarding, the firewall, or the Pod network. It gets " +
+			Fix: "Repair the node: its Service rules, IP forwarding, the firewall, or the Pod network. It gets " +
 				"VIPs again when the probes pass.",
 		},
 		{
@@ -423,10 +426,9 @@ func healthReasons() []Info {
 		},
 		{
 			Code: KubeProxyDown, Subject: NodeHealth,
-			Meaning: "kube-proxy on the node has been down or unhealthy for 10 seconds. Its rules still work, so the " +
-				"node keeps its VIPs and routes, but announces no new ones.",
-			Fix: "Unless kube-proxy is being upgraded, check its log. If you have removed kube-proxy, restart the " +
-				"speakers.",
+			Meaning: "kube-proxy or its replacement has been down or unhealthy for 10 seconds. Its rules still " +
+				"work, so the node keeps its VIPs and routes, but announces no new ones.",
+			Fix: "Unless it is being upgraded, check its log. If you have removed it, restart the speakers.",
 		},
 	}
 }
@@ -553,6 +555,18 @@ func rulesReasons() []Info {
 			Meaning: "A Pod does not run on the node that owns the VIP, so it cannot use the VIP as its source " +
 				"IP. Its node drops its connections to the outside of the cluster.",
 			Fix: "Run one replica, or keep all of them on one node with podAffinity.",
+		},
+		{
+			Code: NetfilterBypassed, Subject: Rules,
+			Meaning: "An eBPF data plane forwards the node's Service traffic, so egress IPs and connection reset " +
+				"are off. The outbound connections of the Pods are neither translated nor blocked.",
+			Fix: "Remove the annotation, and use the alternative that the message names.",
+		},
+		{
+			Code: DataPlaneUnknown, Subject: Rules,
+			Meaning: "The speaker writes its rules, but has not seen that netfilter handles Service traffic.",
+			Fix: "Check that the speaker reaches the API server through its ClusterIP, and that the kernel has " +
+				"nf_conntrack_netlink. With an eBPF data plane, remove the annotation.",
 		},
 		{
 			Code: EgressPending, Subject: Rules,

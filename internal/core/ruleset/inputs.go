@@ -36,6 +36,8 @@ type Inputs struct {
 	Tickling []netip.Addr
 	// Unsupported is what the node's kernel cannot do.
 	Unsupported []Unsupported
+	// DataPlane may prevent further features. NewInputs leaves it empty.
+	DataPlane model.DataPlane
 }
 
 // ReturnPath is a VIP with the advertisement that names its gateway.

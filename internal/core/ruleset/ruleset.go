@@ -100,6 +100,8 @@ type Gateway struct {
 	Mark uint32
 	// VIPs are those whose connections use the gateway.
 	VIPs []netip.Addr
+	// Sources are those of the VIPs whose replies are also routed by their source, because they may get no mark.
+	Sources []netip.Addr
 	// Pods are the IPs of the Pods whose new egress connections use the gateway.
 	Pods []netip.Addr
 }
@@ -128,7 +130,21 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 			problem = err.Error()
 		}
 	}
+	for i := range d.Gateways {
+		d.Gateways[i].Sources = in.routedBySource(d.Gateways[i].VIPs)
+	}
 	return d, problem
+}
+
+// routedBySource returns Gateway.Sources. Routing rules have no lease, so there are none where marks are known to work,
+// and none for the IP of a node.
+func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
+	if !in.DataPlane.BypassesNetfilter() && in.DataPlane != model.DataPlaneUnknown {
+		return nil
+	}
+	sources := slices.SortedFunc(slices.Values(vips), netip.Addr.Compare)
+	sources = slices.Compact(sources) // Services may share a VIP
+	return slices.DeleteFunc(sources, func(vip netip.Addr) bool { return slices.Contains(in.Nodes, vip) })
 }
 
 // addChain adds the rules that drain the connections of one VIP. A node that reaches no other member has none.

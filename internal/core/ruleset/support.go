@@ -31,12 +31,15 @@ func (u Unsupported) Matters(interfaces []Interface) bool {
 	return slices.ContainsFunc(interfaces, func(i Interface) bool { return slices.ContainsFunc(i.Addrs, ofFamily) })
 }
 
-// supports reports whether the kernel has a feature for the family of an IP.
+// supports reports whether the kernel and the data plane allow a feature for the family of an IP.
 func (in *Inputs) supports(feature model.Feature, ip netip.Addr) bool {
 	return in.supportsFamily(feature, model.FamilyOf(ip))
 }
 
 func (in *Inputs) supportsFamily(feature model.Feature, family model.Family) bool {
+	if in.DataPlane.Prevents(feature) != "" {
+		return false
+	}
 	return !slices.ContainsFunc(in.Unsupported, func(u Unsupported) bool {
 		return u.Feature == feature && u.Family == family
 	})

@@ -71,7 +71,7 @@ func (c *converter) convertCilium() error {
 		kubectlIn(c.Namespace, "rollout restart deployment/cilium-operator"),
 		kubectlIn(c.Namespace, "rollout status deployment/cilium-operator --timeout=5m"),
 	}
-	c.addSwitchOff("Set enableLBIPAM: false in the Helm values of Cilium. " +
+	c.addSwitchOff("Set enableLBIPAM: false and defaultLBServiceIPAM: none in the Helm values of Cilium. " +
 		"Otherwise the next upgrade starts LB-IPAM again. " +
 		"Only then delete the CiliumLoadBalancerIPPools: LB-IPAM would take their IPs from the Services.")
 

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ const (
 	// livezURL tells whether kube-proxy keeps its rules up to date. /healthz would also fail on a node that the cluster
 	// autoscaler has tainted (KEP-3836).
 	livezURL = "http://127.0.0.1:10256/livez"
+	// healthzURL is the fallback for a replacement of kube-proxy that has no /livez, such as Cilium.
+	healthzURL = "http://127.0.0.1:10256/healthz"
 	// proxyModeURL tells its mode.
 	proxyModeURL = "http://127.0.0.1:10249/proxyMode"
 )
@@ -34,6 +37,8 @@ const (
 const (
 	// dataPlaneInterval is the pause between two checks. A check may take half as long.
 	dataPlaneInterval = 2 * time.Second
+	// checksPerObservation is how many checks pass until the data plane is identified again.
+	checksPerObservation = 30
 	// maxResponseSize is how many bytes of a response are read.
 	maxResponseSize = 1024
 )
@@ -41,9 +46,15 @@ const (
 // DataPlane finds out whether this node has Service rules, and whether kube-proxy keeps them up to date. If nothing has
 // ever listened at kube-proxy's endpoint, the cluster has no kube-proxy, or it has not started yet.
 type DataPlane struct {
-	livez, proxyMode, apiServer string
-	state                       latest.Value[readiness.Node]
-	client                      *http.Client
+	// ClusterIP is a URL with the API server's ClusterIP, in case the speaker uses another address. It may be set
+	// before Run.
+	ClusterIP string
+	// Translated reports whether conntrack shows DNAT for a TCP connection. It may be set before Run.
+	Translated func(client, server netip.AddrPort) bool
+
+	livez, healthz, proxyMode, apiServer string
+	state                                latest.Value[readiness.Node]
+	client                               *http.Client
 	// kubeProxyExists is set once a connection to kube-proxy has succeeded. A timeout proves nothing: on a busy node, a
 	// request may time out before it is refused.
 	kubeProxyExists atomic.Bool
@@ -54,6 +65,7 @@ type DataPlane struct {
 func NewDataPlane(apiServer string) *DataPlane {
 	return &DataPlane{
 		livez:     livezURL,
+		healthz:   healthzURL,
 		proxyMode: proxyModeURL,
 		apiServer: apiServer,
 		state:     latest.New[readiness.Node](),
@@ -68,6 +80,7 @@ func (d *DataPlane) State() <-chan readiness.Node { return d.state }
 func (d *DataPlane) Run(ctx context.Context) error {
 	defer d.client.CloseIdleConnections()
 	var last readiness.Node
+	checksLeft := 0 // until the next observation
 	for first := true; ; first = false {
 		node := d.check(ctx, last)
 		if ctx.Err() != nil {
@@ -76,6 +89,19 @@ func (d *DataPlane) Run(ctx context.Context) error {
 		if first || node != last {
 			last = node
 			d.state.Put(node)
+			checksLeft = 0
+		}
+		// The gate has its answer by now, so it does not wait for an unreachable API server.
+		if checksLeft <= 0 {
+			seen := d.observe(ctx)
+			last.DataPlane = node.Identify(seen)
+			if seen.Connected {
+				checksLeft = checksPerObservation
+			}
+		}
+		checksLeft--
+		if last != node {
+			d.state.Put(last)
 		}
 		select {
 		case <-ctx.Done():
@@ -113,10 +139,14 @@ func (d *DataPlane) askProxyMode(ctx context.Context) string {
 	return ""
 }
 
-// askKubeProxy sends one request to kube-proxy.
+// askKubeProxy returns the health of kube-proxy or its replacement.
 func (d *DataPlane) askKubeProxy(ctx context.Context) readiness.KubeProxyState {
+	return d.askHealth(ctx, d.livez)
+}
+
+func (d *DataPlane) askHealth(ctx context.Context, page string) readiness.KubeProxyState {
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { d.kubeProxyExists.Store(true) }}
-	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, d.livez, nil)
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, page, nil)
 	if err != nil {
 		return readiness.KubeProxyAbsent
 	}
@@ -130,11 +160,16 @@ func (d *DataPlane) askKubeProxy(ctx context.Context) readiness.KubeProxyState {
 		return readiness.KubeProxyHung
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound { // another program has the port, such as Cilium's agent
+	if resp.StatusCode == http.StatusNotFound && page == d.livez {
+		_, _ = io.CopyN(io.Discard, resp.Body, maxResponseSize) // frees the connection for reuse
+		return d.askHealth(ctx, d.healthz)
+	}
+	if resp.StatusCode == http.StatusNotFound { // an unrelated program has the port
 		d.kubeProxyExists.Store(false)
 		return readiness.KubeProxyAbsent
 	}
-	if resp.StatusCode == http.StatusServiceUnavailable || neverSynced(resp.Body) {
+	starting := neverSynced(resp.Body) && page == d.livez // a replacement may not maintain the time
+	if resp.StatusCode >= http.StatusInternalServerError || starting {
 		return readiness.KubeProxyHung
 	}
 	return readiness.KubeProxyHealthy
@@ -152,10 +187,18 @@ func neverSynced(body io.Reader) bool {
 
 // reachesAPIServer reports whether a connection to the API server is accepted or refused.
 func (d *DataPlane) reachesAPIServer(ctx context.Context) bool {
-	server, err := url.Parse(d.apiServer)
-	if err != nil || server.Host == "" {
+	address := addressOf(d.apiServer)
+	if address == "" {
 		return true // there is nothing to check with, and that must not keep the node from announcing
 	}
-	address := net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), server.Scheme))
 	return KernelAnswers(ctx, address, dataPlaneInterval/2)
+}
+
+// addressOf returns the host and port of a URL, or "" if it has no host.
+func addressOf(rawURL string) string {
+	server, err := url.Parse(rawURL)
+	if err != nil || server.Host == "" {
+		return ""
+	}
+	return net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), server.Scheme))
 }

@@ -5,6 +5,7 @@ package healthcheck
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -28,7 +29,9 @@ func firstState(t *testing.T, d *DataPlane) readiness.Node {
 	running.Go(func() { _ = d.Run(ctx) })
 	defer running.Wait()
 	defer stop()
-	return <-d.State()
+	node := <-d.State()
+	node.DataPlane = "" // it may have been identified already
+	return node
 }
 
 func TestKubeProxy(t *testing.T) {
@@ -86,7 +89,8 @@ func TestProxyMode(t *testing.T) {
 	for pages, want := range map[string]readiness.Node{
 		"/livez /proxyMode": {HasRules: true, KubeProxy: healthy, ProxyMode: "nftables"},
 		"/livez":            {HasRules: true, KubeProxy: healthy},
-		"/healthz":          {},
+		"/healthz":          {HasRules: true, KubeProxy: healthy},
+		"/other":            {},
 	} {
 		mux := http.NewServeMux()
 		for page := range strings.FieldsSeq(pages) {
@@ -95,10 +99,26 @@ func TestProxyMode(t *testing.T) {
 		server := httptest.NewServer(mux)
 		d := NewDataPlane(unroutableURL)
 		d.livez = server.URL + "/livez"
+		d.healthz = server.URL + "/healthz"
 		d.proxyMode = server.URL + "/proxyMode"
 		if got := firstState(t, d); got != want {
 			t.Errorf("with %s: got %+v, want %+v", pages, got, want)
 		}
 		server.Close()
+	}
+}
+
+func TestObserveOrdinaryConnection(t *testing.T) {
+	t.Parallel()
+	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+		if err != nil {
+			t.Skip(err)
+		}
+		got := NewDataPlane("https://" + listener.Addr().String()).observe(t.Context())
+		if !got.Connected || got.Redirected {
+			t.Errorf("%s: got %+v", address, got)
+		}
+		_ = listener.Close()
 	}
 }

@@ -88,6 +88,33 @@ func DeleteFlows(isStale func(ruleset.Flow) bool) (complete bool, err error) {
 	return err == nil && deleted < maxDeletedFlows, err
 }
 
+// Translated reports whether conntrack knows a TCP connection, and expects its replies from another address than the
+// server's. That covers DNAT, and IPVS with net.ipv4.vs.conntrack. It needs CAP_NET_ADMIN.
+func Translated(client, server netip.AddrPort) bool {
+	family := byte(unix.AF_INET6)
+	tuple := nl.NewRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_ORIG, nil)
+	ips := tuple.AddRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_IP, nil)
+	if server.Addr().Is4() {
+		family = unix.AF_INET
+		ips.AddRtAttr(nl.CTA_IP_V4_SRC, client.Addr().Unmap().AsSlice())
+		ips.AddRtAttr(nl.CTA_IP_V4_DST, server.Addr().AsSlice())
+	} else {
+		ips.AddRtAttr(nl.CTA_IP_V6_SRC, client.Addr().AsSlice())
+		ips.AddRtAttr(nl.CTA_IP_V6_DST, server.Addr().AsSlice())
+	}
+	ports := tuple.AddRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_PROTO, nil)
+	ports.AddRtAttr(nl.CTA_PROTO_NUM, []byte{unix.IPPROTO_TCP})
+	ports.AddRtAttr(nl.CTA_PROTO_SRC_PORT, nl.BEUint16Attr(client.Port()))
+	ports.AddRtAttr(nl.CTA_PROTO_DST_PORT, nl.BEUint16Attr(server.Port()))
+	body := slices.Concat([]byte{family, nl.NFNETLINK_V0, 0, 0}, tuple.Serialize())
+	replies, err := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_ACK, body).Execute(unix.NETLINK_NETFILTER, 0)
+	if err != nil || len(replies) == 0 {
+		return false
+	}
+	flow := attributes(replies[0][nl.SizeofNfgenmsg:])
+	return connectionOf(flow.find(nl.CTA_TUPLE_REPLY)).Client != server
+}
+
 // ProbeConntrack returns an error if the kernel cannot list its connections, as VisitConnections and DeleteFlows need.
 func ProbeConntrack() error {
 	const getStatistics = 5 // IPCTNL_MSG_CT_GET_STATS, which costs nothing however large the table is

@@ -7,10 +7,12 @@ package netlink
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	rtnl "github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
+	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -37,6 +39,7 @@ const (
 //	ip route add default via GATEWAY dev INTERFACE onlink table TABLE proto kernel
 //
 // So the gateway replaces only the default route. Package nft sets the marks; without them these rules do nothing.
+// Each of the gateway's Sources gets the same two rules with "from SOURCE" in place of the mark.
 //
 // It is idempotent and needs CAP_NET_ADMIN. It continues after a failure, and returns all errors joined.
 func SetPolicyRoutes(gateways []ruleset.Gateway) error {
@@ -48,14 +51,34 @@ func SetPolicyRoutes(gateways []ruleset.Gateway) error {
 				continue
 			}
 			errs = append(errs, setDefaultRoute(g))
-			desired = append(desired,
-				newRule(family, g.Mark, mainRulePriority, unix.RT_TABLE_MAIN),
-				newRule(family, g.Mark, gatewayRulePriority, tableOf(g.Mark)),
-			)
+			desired = append(desired, gatewayRules(family, g)...)
 		}
 		errs = append(errs, setRules(family, desired))
 	}
 	return errors.Join(errs...)
+}
+
+// gatewayRules returns the rules of one gateway.
+func gatewayRules(family int, g ruleset.Gateway) []rtnl.Rule {
+	byMark := []rtnl.Rule{
+		newRule(family, g.Mark, mainRulePriority, unix.RT_TABLE_MAIN),
+		newRule(family, g.Mark, gatewayRulePriority, tableOf(g.Mark)),
+	}
+	rules := slices.Clone(byMark)
+	for _, source := range g.Sources {
+		for _, rule := range byMark {
+			rules = append(rules, bySource(rule, netipx.AddrIPNet(source)))
+		}
+	}
+	return rules
+}
+
+// bySource returns a rule that matches a source instead of its mark.
+func bySource(rule rtnl.Rule, source *net.IPNet) rtnl.Rule {
+	rule.Mark = 0
+	rule.Mask = nil
+	rule.Src = source
+	return rule
 }
 
 // ProbePolicyRoutes returns an error if the kernel has no routing rules for an IP family, as SetPolicyRoutes needs.
@@ -79,7 +102,11 @@ func HasPolicyRoutes(gateways []ruleset.Gateway) bool {
 	}
 	rules, _ := rtnl.RuleList(rtnl.FAMILY_ALL)
 	own := slices.DeleteFunc(rules, func(rule rtnl.Rule) bool { return !isOwnRule(rule) })
-	if len(own) != 2*len(gateways) {
+	selectors := len(gateways)
+	for _, g := range gateways {
+		selectors += len(g.Sources)
+	}
+	if len(own) != 2*selectors {
 		return false
 	}
 	return !slices.ContainsFunc(gateways, func(g ruleset.Gateway) bool { return !hasDefaultRoute(g) })
@@ -126,24 +153,40 @@ func setDefaultRoute(g ruleset.Gateway) error {
 	return nil
 }
 
+// ruleKey tells Herald's rules of one address family apart.
+type ruleKey struct {
+	mark   uint32
+	source string
+	table  int
+}
+
+func keyOfRule(rule *rtnl.Rule) ruleKey {
+	return ruleKey{mark: rule.Mark, source: rule.Src.String(), table: rule.Table}
+}
+
 // setRules makes the desired rules Herald's only ones in an address family.
 func setRules(family int, desired []rtnl.Rule) error {
 	var errs []error
-	missing := slices.Clone(desired)
+	missing := map[ruleKey]bool{}
+	for i := range desired {
+		missing[keyOfRule(&desired[i])] = true
+	}
 	existing, _ := rtnl.RuleList(family) // the kernel may lack the family
 	for _, rule := range existing {
 		if !isOwnRule(rule) {
 			continue
 		}
-		matches := func(other rtnl.Rule) bool { return other.Mark == rule.Mark && other.Table == rule.Table }
-		if slices.ContainsFunc(missing, matches) {
-			missing = slices.DeleteFunc(missing, matches)
+		if key := keyOfRule(&rule); missing[key] {
+			delete(missing, key)
 			continue
 		}
 		errs = append(errs, deleteRule(family, rule))
 	}
-	for i := range missing {
-		if err := rtnl.RuleAdd(&missing[i]); err != nil {
+	for i := range desired {
+		if !missing[keyOfRule(&desired[i])] {
+			continue
+		}
+		if err := rtnl.RuleAdd(&desired[i]); err != nil {
 			errs = append(errs, fmt.Errorf("add a rule of policy routing: %w", err))
 		}
 	}
@@ -167,6 +210,9 @@ func newRule(family int, mark uint32, priority, table int) rtnl.Rule {
 
 // isOwnRule reports whether SetPolicyRoutes can have created a rule. Other rules are never touched.
 func isOwnRule(rule rtnl.Rule) bool {
+	if rule.Src != nil {
+		return isOwnSourceRule(rule)
+	}
 	isMainRule := rule.Priority == mainRulePriority && rule.Table == unix.RT_TABLE_MAIN
 	isGatewayRule := rule.Priority == gatewayRulePriority && rule.Table == tableOf(rule.Mark)
 	if !isMainRule && !isGatewayRule {
@@ -177,11 +223,25 @@ func isOwnRule(rule rtnl.Rule) bool {
 	return ownMask && ownMark
 }
 
-// deleteRule deletes a rule, and the routes of its table unless that is the main one.
+// isOwnSourceRule is isOwnRule for a rule that matches a source.
+func isOwnSourceRule(rule rtnl.Rule) bool {
+	if rule.Protocol != ownProtocol {
+		return false
+	}
+	if rule.Table == unix.RT_TABLE_MAIN {
+		return rule.Priority == mainRulePriority && rule.SuppressPrefixlen == 0
+	}
+	gateway := rule.Table - tableOf(ruleset.FirstMark)
+	return rule.Priority == gatewayRulePriority && gateway >= 0 && gateway < ruleset.MaxGateways
+}
+
+// deleteRule deletes a rule. The routes of a gateway's table are deleted with the rule for its mark.
 func deleteRule(family int, listed rtnl.Rule) error {
 	rule := newRule(family, listed.Mark, listed.Priority, listed.Table)
 	rule.Protocol = listed.Protocol
-	if rule.Table != unix.RT_TABLE_MAIN {
+	if listed.Src != nil {
+		rule = bySource(rule, listed.Src)
+	} else if rule.Table != unix.RT_TABLE_MAIN {
 		routes, _ := rtnl.RouteListFiltered(rule.Family, &rtnl.Route{Table: rule.Table}, rtnl.RT_FILTER_TABLE)
 		for i := range routes {
 			_ = rtnl.RouteDel(&routes[i]) // a leftover route does nothing without its rule

@@ -139,3 +139,43 @@ func TestProtocolIsKernel(t *testing.T) {
 		}
 	}
 }
+
+// A rule by source replaces only the default route, and only for its VIP.
+func TestPolicyRoutesBySource(t *testing.T) {
+	t.Parallel()
+	addr := netip.MustParseAddr
+	ns := netns.New(t)
+	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
+	for _, ip := range []string{"192.0.2.11/24", "203.0.113.5/32", "203.0.113.6/32"} {
+		ns.AddAddr(t, "eth0", netip.MustParsePrefix(ip))
+	}
+	runIP(t, ns, "route add default via 192.0.2.1")
+	runIP(t, ns, "route add 10.0.0.0/8 via 192.0.2.10")
+	runIP(t, ns, "rule add priority 32000 from 203.0.113.9 lookup main suppress_prefixlength 0")
+	before := runIP(t, ns, "rule")
+	to := ruleset.Hop{Interface: ns.Link(t, "eth0").Attrs().Index, Addr: addr("192.0.2.2")}
+	vips := []netip.Addr{addr("203.0.113.5"), addr("203.0.113.6")}
+	for _, sources := range [][]netip.Addr{vips, vips[:1]} {
+		gateways := []ruleset.Gateway{{To: to, Mark: ruleset.FirstMark, Sources: sources}}
+		ns.Do(t, func() error {
+			err := netlink.SetPolicyRoutes(gateways)
+			if !netlink.HasPolicyRoutes(gateways) {
+				t.Errorf("the rules for %v are not found", sources)
+			}
+			return err
+		})
+	}
+	for packet, want := range map[string]string{
+		"198.51.100.7 from 203.0.113.5": "via 192.0.2.2 ",
+		"198.51.100.7 from 203.0.113.6": "via 192.0.2.1 ",
+		"10.0.0.1 from 203.0.113.5":     "via 192.0.2.10 ",
+	} {
+		if got := runIP(t, ns, "route get "+packet); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	ns.Do(t, func() error { return netlink.SetPolicyRoutes(nil) })
+	if after := runIP(t, ns, "rule"); after != before {
+		t.Errorf("before: %s\nafter: %s", before, after)
+	}
+}

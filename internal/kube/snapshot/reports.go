@@ -38,6 +38,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 		}
 		speaker := &announce.Speaker{
 			Node:        node,
+			DataPlane:   model.DataPlane(s.Status.DataPlane),
 			Interfaces:  s.Status.Interfaces,
 			Port:        int(s.Status.Port),
 			Proxying:    nodeNames(s.Status.ProxyingFor),

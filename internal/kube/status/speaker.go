@@ -107,6 +107,7 @@ func SpeakerState(
 	desired.StrictRPFSubnets = observed.StrictRPFSubnets
 	desired.IPVS = observed.IPVS
 	desired.Drained = observed.Drained
+	desired.DataPlane = observed.DataPlane
 	desired.Rules = observed.Rules
 	desired.PreferredPrefixes = observed.PreferredPrefixes
 	desired.Leases = observed.Leases

@@ -195,6 +195,12 @@ spec:
                 required:
                 - addresses
                 type: object
+              dataPlane:
+                description: |-
+                  dataPlane is what forwards this node's Service traffic: kube-proxy, Netfilter (an unidentified
+                  proxy that uses netfilter or IPVS), Cilium, eBPF (any other eBPF data plane) or Unknown. With
+                  Cilium and eBPF, connection draining, connection reset and egress IPs are off.
+                type: string
               drained:
                 description: |-
                   drained means that this speaker has seen the annotation heraldlb.io/drain on its node, and has
@@ -311,7 +317,7 @@ spec:
                   kubeProxy:
                     description: |-
                       kubeProxy is Hung if the node's kube-proxy does not respond or says that it is unhealthy, and
-                      Down if it has ended. It is set after ten seconds.
+                      Down if it has ended. It is set after ten seconds, also for a replacement that serves port 10256.
                     type: string
                 type: object
               hung:

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package readiness
+
+import (
+	"cmp"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Observation is what happened to one connection from the node to a ClusterIP. It is zero if that failed.
+type Observation struct {
+	Connected bool
+	// Redirected means that the socket itself was connected to another address, which only an eBPF program does.
+	Redirected bool
+	// Translated means that conntrack shows DNAT for the connection. Reading that requires NET_ADMIN.
+	Translated bool
+	// CiliumInterface means that the node has Cilium's interface, as it also does when Cilium is only the CNI.
+	CiliumInterface bool
+}
+
+// Identify returns the node's data plane after an observation. Only positive evidence changes it.
+func (n Node) Identify(o Observation) model.DataPlane {
+	switch {
+	case o.Redirected && o.CiliumInterface:
+		return model.DataPlaneCilium
+	case o.Redirected:
+		return model.DataPlaneEBPF
+	case o.Connected && n.ProxyMode != "":
+		return model.DataPlaneKubeProxy
+	case o.Translated:
+		return model.DataPlaneNetfilter
+	}
+	return cmp.Or(n.DataPlane, model.DataPlaneUnknown)
+}
+
+// HasKubeProxy reports whether kube-proxy forwards the node's Service traffic, even if its process has exited.
+func (n Node) HasKubeProxy() bool {
+	return n.KubeProxy != KubeProxyAbsent && !n.DataPlane.BypassesNetfilter()
+}
