@@ -22,7 +22,8 @@ import (
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[strict] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables|ebpf] [families=ipv4|ipv6|dual] " +
+			usage: "[strict] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables|ebpf] " +
+				"[families=ipv4|ipv6|dual] " +
 				"[subnets=2] [namespace=NS] [grace=10s] [set=KEY=VALUE] [router=NAME=frr|bird:FILE] " +
 				"[behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=BINARY]",
 			help: "Get an empty lab, with Herald newly installed from its chart. Scenarios take turns in one lab " +
