@@ -61,7 +61,7 @@ func NewARPTable(vip, own netip.Addr) *ARPTable {
 		Len:            ipv4().addrSize,
 		SourceRegister: unix.NFT_REG_1,
 	}
-	out.addRule(fromVIP, loadValue(unix.NFT_REG_1, own.AsSlice()), exprs{setSender})
+	out.addRule(fromVIP, loadValue(own.AsSlice()), exprs{setSender})
 	return t
 }
 

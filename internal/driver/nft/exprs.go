@@ -148,7 +148,7 @@ func (f ipFamily) setTTL(ttl byte) exprs {
 		Len:            1,
 		SourceRegister: unix.NFT_REG_1,
 	}
-	return append(loadValue(unix.NFT_REG_1, []byte{ttl}), write)
+	return append(loadValue([]byte{ttl}), write)
 }
 
 // setDestination writes an IP into the header of one packet, and updates the checksums. It is not NAT.
@@ -165,17 +165,17 @@ func (f ipFamily) setDestination(ip netip.Addr) exprs {
 		write.CsumType = expr.CsumTypeInet
 		write.CsumOffset = ipv4Checksum
 	}
-	return append(loadValue(unix.NFT_REG_1, ip.AsSlice()), write)
+	return append(loadValue(ip.AsSlice()), write)
 }
 
 // nat translates the source or the destination of a connection to an IP.
 func (f ipFamily) nat(kind expr.NATType, to netip.Addr) exprs {
 	nat := &expr.NAT{Type: kind, Family: uint32(f.tableFamily), RegAddrMin: unix.NFT_REG_1}
-	return append(loadValue(unix.NFT_REG_1, to.AsSlice()), nat)
+	return append(loadValue(to.AsSlice()), nat)
 }
 
-func loadValue(register uint32, value []byte) exprs {
-	return exprs{&expr.Immediate{Register: register, Data: value}}
+func loadValue(value []byte) exprs {
+	return exprs{&expr.Immediate{Register: unix.NFT_REG_1, Data: value}}
 }
 
 func loadMeta(key expr.MetaKey) exprs { return exprs{&expr.Meta{Key: key, Register: unix.NFT_REG_1}} }
@@ -351,7 +351,7 @@ func rejectWithReset() exprs { return exprs{&expr.Reject{Type: unix.NFT_REJECT_T
 // duplicateTo sends a copy of the packet to a neighbour. The copy gets a new checksum for its IPv4 header.
 func duplicateTo(to ruleset.Hop) exprs {
 	return slices.Concat(
-		loadValue(unix.NFT_REG_1, to.Addr.AsSlice()),
+		loadValue(to.Addr.AsSlice()),
 		// This is a constant. But "nft list" would print a plain one as the interface's name, and a saved ruleset would
 		// then fail to load at boot, before the interface exists.
 		exprs{&expr.Numgen{
