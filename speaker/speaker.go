@@ -83,7 +83,7 @@ type router interface {
 type signals struct {
 	// plan triggers the planReconciler.
 	plan latest.Signal
-	// report triggers the reportReconciler. alarm does so sooner, because a node has died.
+	// report triggers the reportReconciler. alarm does so sooner, for a dead node or a blocked API port.
 	report, alarm latest.Signal
 	// save triggers the saveReconciler.
 	save latest.Signal
@@ -155,6 +155,9 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		return err
 	}
 	if err := mgr.Add(manager.RunnableFunc(s.followControlPlane)); err != nil {
+		return err
+	}
+	if err := mgr.Add(manager.RunnableFunc(s.watchAPIPort)); err != nil {
 		return err
 	}
 	var page telemetry.PlanPage

@@ -361,6 +361,11 @@ type ControlPlaneStatus struct {
 	// +optional
 	APIPort int32 `json:"apiPort,omitempty"`
 
+	// apiPortBlocked means that a Service shares a VIP, and that this node gets no answer at apiPort of
+	// that VIP, although the VIP answers ping and the owner's API server responds at the owner's own IP.
+	// +optional
+	APIPortBlocked bool `json:"apiPortBlocked,omitempty"`
+
 	// firstNodePort begins the range of ports of the VIPs that lead to the NodePorts of this node.
 	// +optional
 	FirstNodePort int32 `json:"firstNodePort,omitempty"`

@@ -132,6 +132,12 @@ type ControlPlanePool struct {
 	// +kubebuilder:validation:items:Minimum=1
 	// +kubebuilder:validation:items:Maximum=65535
 	ReservedPorts []int32 `json:"reservedPorts,omitempty"`
+
+	// allowEBPF lets Services get the VIP even if the data plane uses eBPF, or is not known yet. By default,
+	// Cilium drops traffic to all other ports of a LoadBalancer IP, including the API port. Set Cilium's
+	// defaultLBServiceIPAM Helm value to none before you set this field.
+	// +optional
+	AllowEBPF bool `json:"allowEBPF,omitempty"`
 }
 
 // Sharing is the scope within which Services can share an IP.
@@ -255,7 +261,8 @@ type IPAddressPoolStatus struct {
 
 	// conditions holds the condition Valid, which says what is wrong with the
 	// pool. If a pool becomes invalid, Services keep their addresses, and the
-	// pool allocates no new ones.
+	// pool allocates no new ones. A pool with spec.controlPlane may also have
+	// the APIPortBlocked condition.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

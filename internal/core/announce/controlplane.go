@@ -22,6 +22,8 @@ type ControlPlane struct {
 	// APIPort (TCP) and NodePorts are translated to the node's own IP, so they reach no Service that has the VIP.
 	APIPort   uint16
 	NodePorts model.PortRange
+	// APIPortBlocked is the verdict of the node's controlplane.PortMonitor.
+	APIPortBlocked bool
 }
 
 // ControlPlaneNodes returns the nodes that report that they serve an IP as the control-plane VIP, sorted.
@@ -34,6 +36,24 @@ func (r *Reports) ControlPlaneNodes(ip netip.Addr) []model.NodeName {
 	}
 	slices.Sort(nodes)
 	return nodes
+}
+
+// APIPortBlocked reports whether the control-plane VIP in a pool has live backups, and all of them find its API port
+// blocked. If only some do, the fault is theirs.
+func (r *Reports) APIPortBlocked(pool *model.Pool) (blocked bool) {
+	dead := r.Dead()
+	for node, s := range r.Speakers { // the result does not depend on the order
+		report := &s.ControlPlane
+		running := !dead[node] && report.APIPort != 0
+		if !running || report.Serving || !slices.ContainsFunc(report.VIPs, pool.Contains) {
+			continue
+		}
+		if !report.APIPortBlocked {
+			return false
+		}
+		blocked = true
+	}
+	return blocked
 }
 
 // ControlPlaneVIPs returns those IPs of a Service that are from a pool with spec.controlPlane.

@@ -113,7 +113,7 @@ func (p *pool) whyHarmsCluster(svc *service) string {
 }
 
 // whyReportsForbid says why svc must not get the control-plane VIP according to the speakers, or returns "". Only new
-// allocations depend on it: a report must never take an IP away.
+// allocations depend on it: these reports show a risk, not a fault.
 func (p *pool) whyReportsForbid(svc *service) string {
 	if p.ControlPlane == nil {
 		return ""
@@ -128,6 +128,30 @@ func (p *pool) whyReportsForbid(svc *service) string {
 			return fmt.Sprintf("port %d/TCP of the VIP in pool %q leads to the API server: give the Service "+
 				"another port, and add this one to spec.controlPlane.reservedPorts", port.Number, p.Name)
 		}
+	}
+	return p.whyDataPlaneForbids()
+}
+
+// ebpfFix tells the user how to share the control-plane VIP on an eBPF data plane.
+const ebpfFix = "with Cilium, set its defaultLBServiceIPAM Helm value to none and restart its agents; " +
+	"then set spec.controlPlane.allowEBPF of the pool to true"
+
+// APIPortBlockedText explains why a pool with model.ControlPlanePool.APIPortBlocked assigns no IP, and how to fix that.
+const APIPortBlockedText = "the API port was blocked while a Service shared the VIP: " + ebpfFix +
+	" (if it is true already, set it to false first)"
+
+// whyDataPlaneForbids says why the data plane might block the API port if a Service got the pool's control-plane VIP.
+// It returns "" if there is no such risk.
+func (p *pool) whyDataPlaneForbids() string {
+	switch {
+	case p.ControlPlane.AllowEBPF:
+		return ""
+	case p.ControlPlane.Unreported:
+		return fmt.Sprintf("pool %q has the control-plane VIP, and waits for a speaker to report the data plane: "+
+			"check that the speakers are running", p.Name)
+	case p.ControlPlane.EBPFNode != "":
+		return fmt.Sprintf("pool %q has the control-plane VIP, and the eBPF data plane of node %q may block the "+
+			"API port of a LoadBalancer IP: %s", p.Name, p.ControlPlane.EBPFNode, ebpfFix)
 	}
 	return ""
 }
@@ -154,6 +178,9 @@ func (p *pool) isControlPlaneVIP(svc *service, ip netip.Addr) bool {
 func (p *pool) whyNotBesideControlPlane(svc *service) string {
 	if p.ControlPlane == nil {
 		return ""
+	}
+	if p.ControlPlane.APIPortBlocked {
+		return fmt.Sprintf("pool %q has the control-plane VIP, and %s", p.Name, APIPortBlockedText)
 	}
 	if svc.spec.Local {
 		return fmt.Sprintf("pool %q has the control-plane VIP, which follows the API servers and not the Pods: "+

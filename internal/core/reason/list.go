@@ -294,8 +294,9 @@ func allocationReasons() []Info {
 			Meaning: "The Service requests an IP that the cluster itself uses. The message names the node, the API " +
 				"server or the CIDR. Or it requests the IP of a node, and uses a port that the node needs. " +
 				"Or it requests the control-plane VIP, with a reserved port or the port of the API server, " +
-				"with externalTrafficPolicy Local, or while kube-proxy runs in IPVS mode.",
-			Fix: "Ask for another address, or change the port, policy or mode that the message names.",
+				"with externalTrafficPolicy Local, or while kube-proxy runs in IPVS mode. " +
+				"Or the data plane may block the API port of that VIP, or has done so.",
+			Fix: "Ask for another address, or change the port, policy or setting that the message names.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,

@@ -70,7 +70,7 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
 	for i := range s.Pools {
-		addControlPlaneReports(&s.Pools[i], o.ConfigurationStates)
+		addControlPlaneReports(&s.Pools[i], o)
 	}
 	s.Occupied = occupied(o, s.Pools)
 	s.Reservations = reservations(o.Reservations)

@@ -81,9 +81,10 @@ func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
 		return announce.ControlPlane{}
 	}
 	out := announce.ControlPlane{
-		Serving:   s.Serving,
-		APIPort:   uint16(s.APIPort),
-		NodePorts: model.PortRange{First: uint16(s.FirstNodePort), Last: uint16(s.LastNodePort)},
+		Serving:        s.Serving,
+		APIPort:        uint16(s.APIPort),
+		NodePorts:      model.PortRange{First: uint16(s.FirstNodePort), Last: uint16(s.LastNodePort)},
+		APIPortBlocked: s.APIPortBlocked,
 	}
 	for _, text := range s.Addresses {
 		if ip, err := netip.ParseAddr(text); err == nil {
@@ -94,13 +95,13 @@ func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
 }
 
 // addControlPlaneReports fills in what the speakers report about a pool, if it has spec.controlPlane.
-func addControlPlaneReports(p *model.Pool, states []*v1beta1.ConfigurationState) {
+func addControlPlaneReports(p *model.Pool, o Objects) {
 	if p.ControlPlane == nil {
 		return
 	}
 	var apiPorts []uint16
 	var ipvsNodes []model.NodeName
-	for _, s := range states {
+	for _, s := range o.ConfigurationStates {
 		report := controlPlaneReport(s.Status.ControlPlane)
 		if slices.ContainsFunc(report.VIPs, p.Contains) {
 			apiPorts = append(apiPorts, report.APIPort)
@@ -114,6 +115,14 @@ func addControlPlaneReports(p *model.Pool, states []*v1beta1.ConfigurationState)
 	if len(ipvsNodes) > 0 {
 		p.ControlPlane.IPVSNode = slices.Min(ipvsNodes)
 	}
+	reports := announce.Reports{Speakers: speakerReports(o.ConfigurationStates, o.Nodes)}
+	p.ControlPlane.BlockReported = reports.APIPortBlocked(p)
+	p.ControlPlane.Unreported = !slices.ContainsFunc(o.ConfigurationStates, isSpeakerReport)
+}
+
+// isSpeakerReport reports whether a speaker has written the status of s. The object is created without one.
+func isSpeakerReport(s *v1beta1.ConfigurationState) bool {
+	return s.Labels[api.LabelNodeName] != "" && s.Status.Result != ""
 }
 
 // egressReports converts the list of a speaker to announce.Speaker.Egress.

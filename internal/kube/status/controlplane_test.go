@@ -3,6 +3,7 @@
 package status_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -22,13 +23,17 @@ func askingForVIP() snapshot.Objects {
 	o := cluster(service("a", asking(controlPlaneVIP)))
 	o.Pools[0].Spec.Addresses = []string{controlPlaneVIP + "/32"}
 	o.Pools[0].Spec.ControlPlane = &v1beta1.ControlPlanePool{}
+	addReport(&o, v1beta1.ConfigurationStateStatus{})
 	return o
 }
 
+// addReport adds the report of one more node. The nodes are named n0, n1, and so on.
 func addReport(o *snapshot.Objects, report v1beta1.ConfigurationStateStatus) {
+	node := fmt.Sprintf("n%d", len(snapshot.Reports(*o).Speakers))
+	report.Result = v1beta1.ConfigurationValid
 	o.ConfigurationStates = append(o.ConfigurationStates, &v1beta1.ConfigurationState{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "herald", Name: "speaker-n1", Labels: map[string]string{api.LabelNodeName: "n1"},
+			Namespace: "herald", Name: "speaker-" + node, Labels: map[string]string{api.LabelNodeName: node},
 		},
 		Status: report,
 	})
@@ -40,7 +45,7 @@ func servingAPI(vip string, port int32) v1beta1.ConfigurationStateStatus {
 	}
 }
 
-// Reports keep a Service from getting the control-plane VIP, and never take it away.
+// Reports of a risk keep a Service from getting the control-plane VIP, and never take it away.
 func TestReportsGuardControlPlaneVIP(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -69,6 +74,97 @@ func TestReportsGuardControlPlaneVIP(t *testing.T) {
 		if len(snapshot.Assigned(o.Services[0])) != 1 {
 			t.Errorf("%s: the report has taken the VIP away", name)
 		}
+	}
+}
+
+// reconcileVIP runs one reconcile, and returns whether the Service then has the VIP, and its Allocated message.
+func reconcileVIP(t *testing.T, o *snapshot.Objects) (assigned bool, message string) {
+	t.Helper()
+	s, _ := snapshot.Build(*o, snapshot.Options{Namespace: "herald"})
+	withPools := opt
+	withPools.Pools = s.Pools
+	*o = apply(t, *o, reconcile(*o, withPools))
+	c := meta.FindStatusCondition(o.Services[0].Status.Conditions, api.ConditionAllocated)
+	return len(snapshot.Assigned(o.Services[0])) > 0, c.Message
+}
+
+func TestControlPlaneVIPWaitsForDataPlane(t *testing.T) {
+	t.Parallel()
+	o := askingForVIP()
+	o.ConfigurationStates[0].Status = v1beta1.ConfigurationStateStatus{}
+	if assigned, message := reconcileVIP(t, &o); assigned || !strings.Contains(message, "waits for a speaker") {
+		t.Errorf("without a report: %s", message)
+	}
+	o.Pools[0].Spec.ControlPlane.AllowEBPF = true
+	if assigned, message := reconcileVIP(t, &o); !assigned {
+		t.Errorf("with allowEBPF: %s", message)
+	}
+	o.Pools[0].Spec.ControlPlane.AllowEBPF = false
+	if assigned, message := reconcileVIP(t, &o); !assigned {
+		t.Errorf("the Service lost the VIP: %s", message)
+	}
+}
+
+func blockedAPI(vip string) v1beta1.ConfigurationStateStatus {
+	report := servingAPI(vip, 6443)
+	report.ControlPlane.APIPortBlocked = true
+	return report
+}
+
+func TestBackupsMustAgreeOnBlockedAPIPort(t *testing.T) {
+	t.Parallel()
+	type reports = []v1beta1.ConfigurationStateStatus
+	blocked := blockedAPI(controlPlaneVIP)
+	passing := servingAPI(controlPlaneVIP, 6443)
+	owner := servingAPI(controlPlaneVIP, 6443)
+	owner.ControlPlane.Serving = true
+	firstIsDead := v1beta1.ConfigurationStateStatus{Unreachable: []string{"n1"}}
+	for name, tt := range map[string]struct {
+		reports reports
+		keeps   bool
+	}{
+		"all backups":           {reports{owner, blocked, blocked}, false},
+		"one of two":            {reports{owner, blocked, passing}, true},
+		"no backup":             {reports{owner}, true},
+		"another VIP":           {reports{blockedAPI("192.0.2.2")}, true},
+		"only a dead backup":    {reports{blocked, firstIsDead}, true},
+		"all but a dead backup": {reports{passing, blocked, firstIsDead}, false},
+		"speaker vip has ended": {reports{servingAPI(controlPlaneVIP, 0), blocked}, false},
+	} {
+		o := askingForVIP()
+		reconcileVIP(t, &o)
+		for _, report := range tt.reports {
+			addReport(&o, report)
+		}
+		reconcileVIP(t, &o)
+		if assigned, message := reconcileVIP(t, &o); assigned != tt.keeps {
+			t.Errorf("%s: assigned is %t, want %t: %s", name, assigned, tt.keeps, message)
+		}
+	}
+}
+
+func TestBlockedAPIPortLastsUntilPoolChanges(t *testing.T) {
+	t.Parallel()
+	o := askingForVIP()
+	o.Pools[0].Spec.ControlPlane.AllowEBPF = true
+	reconcileVIP(t, &o)
+	addReport(&o, blockedAPI(controlPlaneVIP))
+	if assigned, _ := reconcileVIP(t, &o); !assigned {
+		t.Error("the Service lost the VIP before the pool recorded the block")
+	}
+	o.ConfigurationStates = nil
+	reconcileVIP(t, &o) // the IP is revoked first, and the condition follows
+	for range 3 {
+		if assigned, message := reconcileVIP(t, &o); assigned || !strings.Contains(message, "defaultLBServiceIPAM") {
+			t.Errorf("after the block: %s", message)
+		}
+	}
+	o.Pools[0].Generation++
+	if assigned, message := reconcileVIP(t, &o); !assigned {
+		t.Errorf("after an edit of the pool: %s", message)
+	}
+	if c := meta.FindStatusCondition(o.Pools[0].Status.Conditions, api.ConditionAPIPortBlocked); c != nil {
+		t.Errorf("the pool still has %v", c)
 	}
 }
 

@@ -162,6 +162,11 @@ spec:
                       the API server.
                     format: int32
                     type: integer
+                  apiPortBlocked:
+                    description: |-
+                      apiPortBlocked means that a Service shares a VIP, and that this node gets no answer at apiPort of
+                      that VIP, although the VIP answers ping and the owner's API server responds at the owner's own IP.
+                    type: boolean
                   apiServer:
                     description: |-
                       apiServer is the result of probing /readyz on the API server of this node: Ready, Responding

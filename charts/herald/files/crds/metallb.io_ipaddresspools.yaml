@@ -130,6 +130,12 @@ spec:
                   externalTrafficPolicy Cluster use their other ports. A Service must request the IP or the pool,
                   whatever autoAssign says. "speaker vip" announces these IPs, and no advertisement applies to them.
                 properties:
+                  allowEBPF:
+                    description: |-
+                      allowEBPF lets Services get the VIP even if the data plane uses eBPF, or is not known yet. By default,
+                      Cilium drops traffic to all other ports of a LoadBalancer IP, including the API port. Set Cilium's
+                      defaultLBServiceIPAM Helm value to none before you set this field.
+                    type: boolean
                   reservedPorts:
                     default:
                     - 6443
@@ -546,7 +552,8 @@ spec:
                 description: |-
                   conditions holds the condition Valid, which says what is wrong with the
                   pool. If a pool becomes invalid, Services keep their addresses, and the
-                  pool allocates no new ones.
+                  pool allocates no new ones. A pool with spec.controlPlane may also have
+                  the APIPortBlocked condition.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
