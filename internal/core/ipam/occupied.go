@@ -146,9 +146,9 @@ func (p *pool) whyDataPlaneForbids() string {
 	switch {
 	case p.ControlPlane.AllowEBPF:
 		return ""
-	case p.ControlPlane.Unreported:
-		return fmt.Sprintf("pool %q has the control-plane VIP, and waits for a speaker to report the data plane: "+
-			"check that the speakers are running", p.Name)
+	case p.ControlPlane.DataPlaneUnknown:
+		return fmt.Sprintf("pool %q has the control-plane VIP, and waits for a speaker to identify the data plane: "+
+			"if none does, and you do not run Cilium, set spec.controlPlane.allowEBPF of the pool to true", p.Name)
 	case p.ControlPlane.EBPFNode != "":
 		return fmt.Sprintf("pool %q has the control-plane VIP, and the eBPF data plane of node %q may block the "+
 			"API port of a LoadBalancer IP: %s", p.Name, p.ControlPlane.EBPFNode, ebpfFix)

@@ -130,7 +130,7 @@ func (p *Pool) Contains(a netip.Addr) bool {
 type ControlPlanePool struct {
 	// ReservedPorts are the TCP ports that no Service may use.
 	ReservedPorts []uint16
-	// AllowEBPF means that the administrator vouches for the data plane: EBPFNode and Unreported do not apply.
+	// AllowEBPF means that the administrator vouches for the data plane: EBPFNode and DataPlaneUnknown do not apply.
 	AllowEBPF bool
 	// APIPortBlocked means that the pool's status records a blocked API port. No Service gets or keeps the VIP.
 	APIPortBlocked bool
@@ -144,8 +144,8 @@ type ControlPlanePool struct {
 	IPVSNode NodeName
 	// EBPFNode is the first node by name that has an eBPF data plane, or empty.
 	EBPFNode NodeName
-	// Unreported means that no speaker reports anything, so the data plane is not known.
-	Unreported bool
+	// DataPlaneUnknown means that no speaker has identified its data plane.
+	DataPlaneUnknown bool
 	// BlockReported means that all backups report a blocked API port. The controller records that in the pool's status
 	// before it acts, because the reports end as soon as no Service has the VIP.
 	BlockReported bool

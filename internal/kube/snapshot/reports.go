@@ -117,12 +117,15 @@ func addControlPlaneReports(p *model.Pool, o Objects) {
 	}
 	reports := announce.Reports{Speakers: speakerReports(o.ConfigurationStates, o.Nodes)}
 	p.ControlPlane.BlockReported = reports.APIPortBlocked(p)
-	p.ControlPlane.Unreported = !slices.ContainsFunc(o.ConfigurationStates, isSpeakerReport)
-}
-
-// isSpeakerReport reports whether a speaker has written the status of s. The object is created without one.
-func isSpeakerReport(s *v1beta1.ConfigurationState) bool {
-	return s.Labels[api.LabelNodeName] != "" && s.Status.Result != ""
+	p.ControlPlane.DataPlaneUnknown = true
+	for node, speaker := range reports.Speakers { // the result does not depend on the order
+		if speaker.DataPlane != "" && speaker.DataPlane != model.DataPlaneUnknown {
+			p.ControlPlane.DataPlaneUnknown = false
+		}
+		if speaker.DataPlane.BypassesNetfilter() {
+			p.ControlPlane.EBPFNode = min(cmp.Or(p.ControlPlane.EBPFNode, node), node)
+		}
+	}
 }
 
 // egressReports converts the list of a speaker to announce.Speaker.Egress.

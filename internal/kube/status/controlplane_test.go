@@ -23,14 +23,13 @@ func askingForVIP() snapshot.Objects {
 	o := cluster(service("a", asking(controlPlaneVIP)))
 	o.Pools[0].Spec.Addresses = []string{controlPlaneVIP + "/32"}
 	o.Pools[0].Spec.ControlPlane = &v1beta1.ControlPlanePool{}
-	addReport(&o, v1beta1.ConfigurationStateStatus{})
+	addReport(&o, v1beta1.ConfigurationStateStatus{DataPlane: "kube-proxy"})
 	return o
 }
 
 // addReport adds the report of one more node. The nodes are named n0, n1, and so on.
 func addReport(o *snapshot.Objects, report v1beta1.ConfigurationStateStatus) {
 	node := fmt.Sprintf("n%d", len(snapshot.Reports(*o).Speakers))
-	report.Result = v1beta1.ConfigurationValid
 	o.ConfigurationStates = append(o.ConfigurationStates, &v1beta1.ConfigurationState{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: "herald", Name: "speaker-" + node, Labels: map[string]string{api.LabelNodeName: node},
@@ -56,6 +55,7 @@ func TestReportsGuardControlPlaneVIP(t *testing.T) {
 		"the API port": {servingAPI(controlPlaneVIP, 80), "port 80/TCP of the VIP", 0},
 		"another port": {servingAPI(controlPlaneVIP, 8443), "from pool", 1},
 		"another VIP":  {servingAPI("192.0.2.2", 80), "from pool", 1},
+		"Cilium":       {v1beta1.ConfigurationStateStatus{DataPlane: "Cilium"}, "defaultLBServiceIPAM", 0},
 		"IPVS":         {v1beta1.ConfigurationStateStatus{IPVS: true}, `IPVS mode would cut node "n1" off`, 0},
 	} {
 		o := askingForVIP()
@@ -91,9 +91,9 @@ func reconcileVIP(t *testing.T, o *snapshot.Objects) (assigned bool, message str
 func TestControlPlaneVIPWaitsForDataPlane(t *testing.T) {
 	t.Parallel()
 	o := askingForVIP()
-	o.ConfigurationStates[0].Status = v1beta1.ConfigurationStateStatus{}
+	o.ConfigurationStates[0].Status.DataPlane = "Unknown"
 	if assigned, message := reconcileVIP(t, &o); assigned || !strings.Contains(message, "waits for a speaker") {
-		t.Errorf("without a report: %s", message)
+		t.Errorf("with an unknown data plane: %s", message)
 	}
 	o.Pools[0].Spec.ControlPlane.AllowEBPF = true
 	if assigned, message := reconcileVIP(t, &o); !assigned {
