@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// DrainWarning warns that draining a node resets connections for lack of speaker.netAdmin, or returns "".
+// DrainWarning warns that draining a node resets connections for lack of connection draining, or returns "".
 func (v *View) DrainWarning(node string) string {
 	name := model.NodeName(node)
 	if len(v.l2Handovers(name)) == 0 && len(v.bgpHandovers(name)) == 0 {
@@ -17,7 +17,7 @@ func (v *View) DrainWarning(node string) string {
 	return v.resetWarning(node)
 }
 
-// MoveWarning warns that some moves reset connections for lack of speaker.netAdmin, or returns "".
+// MoveWarning warns that some moves reset connections for lack of connection draining, or returns "".
 func (v *View) MoveWarning(moves ...Move) string {
 	for _, m := range moves {
 		// It is the new owner that forwards the connections.
@@ -28,8 +28,12 @@ func (v *View) MoveWarning(moves ...Move) string {
 	return ""
 }
 
-// resetWarning returns a warning if a node's speaker is known to run without speaker.netAdmin.
+// resetWarning returns a warning if a node's data plane prevents connection draining, or if its speaker is known to run
+// without speaker.netAdmin.
 func (v *View) resetWarning(node string) string {
+	if why := v.whyDataPlaneCannotDrain(model.NodeName(node)); why != "" {
+		return "established connections may be reset: " + why
+	}
 	if state := v.states[node]; state == nil || state.Rules != nil {
 		return ""
 	}
