@@ -92,13 +92,14 @@ test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 29m | 25m |
 .PHONY: test-all
 test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs ## 130m | 85m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels
+	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
 
 ##@ Build
 
 .PHONY: build
 build: ## 2m | 5s | the binaries of cmd/ into bin/
 	@mkdir -p bin
-	go build -ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/...
+	go build $(if $(TAGS),-tags $(TAGS) )-ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/...
 	@# kubectl finds its plugins by these names: kubectl herald.
 	@ln -sf heraldctl bin/kubectl-herald && ln -sf heraldctl bin/kubectl_complete-herald
 
@@ -130,6 +131,11 @@ test-race: driver-programs ## 10m | 2m | levels 1 to 4 with the race detector
 .PHONY: test-api
 test-api: api-programs ## 5m | 1m | level 5: the controller and the CRDs against a real kube-apiserver, and the chart
 	@tools/test.sh api
+
+CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-stack|bgp-frr|bgp-bfd
+.PHONY: test-noalpha
+test-noalpha: ## 8m | 4m | level 6: the core scenarios, with a speaker that is built without the alpha features (root)
+	@trap '$(MAKE) build' EXIT; $(MAKE) test-e2e TAGS=noalpha RUN='$(CORE_SCENARIOS)'
 
 .PHONY: test-images
 test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a registry on loopback, pulled and run (root)

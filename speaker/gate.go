@@ -110,8 +110,8 @@ func (g *gate) run(ctx context.Context) error {
 func (g *gate) setNode(node readiness.Node) {
 	g.log.Info("checked the data plane", "dataPlane", node.DataPlane,
 		"hasServiceRules", node.HasRules, "kubeProxy", node.KubeProxy, "proxyMode", node.ProxyMode)
-	if g.drivers.rules != nil {
-		g.drivers.rules.SetDataPlane(node.DataPlane)
+	for _, setDataPlane := range g.drivers.features.dataPlane {
+		setDataPlane(node.DataPlane)
 	}
 	status := *g.status.Load()
 	status.node = node

@@ -20,6 +20,14 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
+// Defaults of connection draining.
+const (
+	// DefaultDrainRate is in packets per second: 1.2 Gbit/s at 1,500 bytes, and more where the NIC merges them (GRO).
+	DefaultDrainRate = 100_000
+	// DefaultDrainPort is not one of VXLAN's usual ports, which a CNI may use.
+	DefaultDrainPort = 7949
+)
+
 // Options are the settings of a speaker. cmd/speaker fills them from flags.
 type Options struct {
 	snapshot.Options

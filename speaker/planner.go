@@ -23,15 +23,11 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
-	"github.com/heraldlb/herald/speaker/datapath"
-	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
@@ -69,9 +65,7 @@ type planReconciler struct {
 	log      *slog.Logger
 	engine   *failover.Engine
 	gate     *gate
-	rules    *datapath.Reconciler // nil without NET_ADMIN
-	prefixes *dynamicpools.Prefixes
-	leases   *dynamicpools.Leases
+	features features
 	ping     *arpndp.Ping // may be nil
 	metrics  *telemetry.Metrics
 	notify   signals
@@ -86,11 +80,13 @@ type planReconciler struct {
 type planned struct {
 	at    time.Time
 	input planInput
-	// snapshot is that of input, without the IPs whose DHCP leases have expired.
+	// snapshot is that of input, as features.beforePlan has left it.
 	snapshot *model.Snapshot
 	problems []snapshot.Problem
 	plan     announce.Result
-	// nextExpiry is when the next DHCP lease expires; zero if there is none.
+	// leasedIPs are the VIPs that can expire and be renewed without the API server.
+	leasedIPs []netip.Addr
+	// nextExpiry is when the next of them expires; zero if there is none.
 	nextExpiry time.Time
 }
 
@@ -147,7 +143,7 @@ func (r *planReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Re
 // followLeases plans again from the last input. DHCP leases also expire and are renewed while the API server is
 // unreachable.
 func (r *planReconciler) followLeases() {
-	if p := r.planned.Load(); p != nil && len(dynamic.LeasedIPs(p.input.Snapshot)) > 0 {
+	if p := r.planned.Load(); p != nil && len(p.leasedIPs) > 0 {
 		r.planAndApply(p.input, p.problems)
 	}
 }
@@ -170,8 +166,6 @@ func (r *planReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	self := model.NodeName(r.opts.NodeName)
 	snap, problems := snapshot.Build(objs, r.opts.Options)
-	r.prefixes.Set(&snap)
-	r.leases.Set(&snap)
 	input := planInput{
 		Node:     self,
 		Peers:    findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
@@ -183,15 +177,17 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 
 // planAndApply computes a plan, publishes it, and passes it to the datapath, the failover engine and BGP.
 func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Problem) {
-	p := &planned{at: time.Now(), input: input, problems: problems}
-	p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, r.leases.Requested(), p.at)
+	p := &planned{at: time.Now(), input: input, snapshot: input.Snapshot, problems: problems}
+	for _, prepare := range r.features.beforePlan {
+		prepare(p)
+	}
 	p.plan = announce.Plan(p.snapshot, input.Node)
 	nodes := make([]model.NodeName, len(p.snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = p.snapshot.Nodes[i].Name
 	}
-	if r.rules != nil {
-		r.rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, r.opts.ClusterNetworks))
+	for _, apply := range r.features.afterPlan {
+		apply(p)
 	}
 	if r.ping != nil {
 		r.ping.Set(r.pingIPs(p))
@@ -210,7 +206,7 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 // it to another host (RFC 2131 section 2.2).
 func (r *planReconciler) pingIPs(p *planned) []netip.Addr {
 	if !r.opts.L2AnswerPing {
-		return dynamic.LeasedIPs(p.snapshot)
+		return p.leasedIPs
 	}
 	var ips []netip.Addr
 	for i := range p.plan.Groups {

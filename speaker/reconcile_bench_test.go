@@ -29,7 +29,6 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
-	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/report"
@@ -120,7 +119,6 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			up:      true,
 			since:   time.Now(),
 		}, controlPlane: &atomic.Pointer[controlplane.Status]{},
-		prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{},
 	}, notify, log)
 	if err != nil {
 		b.Fatal(err)

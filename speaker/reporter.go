@@ -163,11 +163,8 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.KubeProxyFault = gated.kubeProxyFault
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
 	r.sysctls.Store(new(n.Sysctls))
-	n.State.Rules = r.drivers.rules.Status()
-	n.State.PreferredPrefixes = status.Prefixes(r.drivers.prefixes.Preferred())
-	n.State.Leases = map[string][]v1beta1.Lease{}
-	for pool, leases := range r.drivers.leases.Requested() { // order is irrelevant: it fills another map
-		n.State.Leases[pool] = status.Leases(leases)
+	for _, addState := range r.drivers.features.report {
+		addState(&n.State)
 	}
 	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(
 		n.Interfaces, n.State.Interfaces, func(name string) bool { return n.Sysctls.Interfaces[name].StrictRPF })

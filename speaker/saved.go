@@ -240,7 +240,6 @@ func (r *planReconciler) loadSavedOnce() {
 	}
 	r.log.Info("using the saved plan until the API server answers",
 		"savedAt", input.Saved, "services", len(input.Snapshot.Services))
-	r.leases.Set(input.Snapshot)
 	r.planAndApply(input, nil)
 }
 

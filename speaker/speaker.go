@@ -49,15 +49,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
-	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
-	"github.com/heraldlb/herald/speaker/datapath"
-	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
 	vipnode "github.com/heraldlb/herald/speaker/vip"
@@ -105,11 +102,8 @@ type drivers struct {
 	// dataPlane and nodePorts are the inputs of the readiness gate.
 	dataPlane <-chan readiness.Node
 	nodePorts nodePorts
-	// rules programs nftables and policy routing. It is nil without NET_ADMIN.
-	rules *datapath.Reconciler
-	// prefixes discovers IPv6 prefixes, and leases obtains DHCP leases, for dynamic pools.
-	prefixes *dynamicpools.Prefixes
-	leases   *dynamicpools.Leases
+	// features are the optional features that are built in and enabled.
+	features features
 	// ping answers ICMP echo requests for VIPs. It may be nil.
 	ping *arpndp.Ping
 	// controlPlane is the last status of "speaker vip" on this node. It holds nil if that does not run here.
@@ -222,11 +216,7 @@ func newDrivers(
 	if err != nil {
 		return drivers{}, err
 	}
-	// A Signal has one receiver, so each subscriber to interface changes has its own.
-	notifyRoutes := latest.NewSignal()
-	notifyDatapath := latest.NewSignal()
-	notifyPrefixes := latest.NewSignal()
-	watcher := netlink.NewWatcher(withComponent(log, "netlink"), notifyRoutes, notifyDatapath, notifyPrefixes)
+	watcher := netlink.NewWatcher(withComponent(log, "netlink"))
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
 	dataPlane := healthcheck.NewDataPlane(apiServer)
 	dataPlane.ClusterIP = os.Getenv("KUBERNETES_PORT") // from the kubelet; users override KUBERNETES_SERVICE_HOST
@@ -237,7 +227,7 @@ func newDrivers(
 		NoBFD:              o.NoBFD,
 		ConnectionDraining: o.drainTimeout() > 0,
 		Interfaces:         watcher.Snapshot,
-		InterfacesChanged:  notifyRoutes,
+		InterfacesChanged:  watcher.Subscribe(),
 		Changed:            notify.report.Notify,
 		Logger:             log,
 		Gateways:           netlink.DefaultGateways,
@@ -257,52 +247,27 @@ func newDrivers(
 		controlPlane: &atomic.Pointer[controlplane.Status]{},
 		readSysctls:  netlink.ReadSysctls,
 	}
-	d.prefixes = &dynamicpools.Prefixes{
-		Interfaces: watcher.Snapshot,
-		Trigger:    notifyPrefixes,
-		Solicit:    arpndp.SolicitRouters,
-		Changed:    notify.report.Notify,
-		Logger:     log,
-	}
-	d.leases = &dynamicpools.Leases{
-		Node:       self,
-		Interfaces: watcher.Snapshot,
-		Conflicts:  func() []l2.Conflict { return responder.State().Conflicts },
-		Trigger:    latest.NewSignal(),
-		Obtain:     dhcp.Obtain,
-		Release:    dhcp.Release,
-		Changed:    notify.plan.Notify, // a report follows each plan
-		Logger:     log,
-	}
 	d.ping = arpndp.NewPing(responder)
-	d.tasks = []task{
-		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run,
-		d.prefixes.Run, d.leases.Run, d.ping.Run,
-		forward(responder.Changed(), notify.report, d.leases.Trigger),
+	host := featureHost{
+		opts:             o,
+		log:              log,
+		notify:           notify,
+		key:              key,
+		drivers:          &d,
+		gossip:           transport,
+		watcher:          watcher,
+		routes:           routers,
+		dataPlane:        dataPlane,
+		responderChanged: []latest.Signal{notify.report},
 	}
-	if o.NetAdmin {
-		dataPlane.Translated = netlink.Translated
-		rulesChanged := latest.NewSignal()
-		d.rules = datapath.New(datapath.Config{
-			Node:              self,
-			Lease:             o.rulesLease(),
-			DrainTimeout:      o.drainTimeout(),
-			ForwardRate:       o.ConnectionDrainRate,
-			Tunnel:            netlink.Tunnel{Local: o.tunnelAddr(), Secret: key},
-			Announceable:      routers.SetAnnounceable,
-			Interfaces:        watcher.Snapshot,
-			InterfacesChanged: notifyDatapath,
-			RulesChanged:      rulesChanged,
-			Probe:             datapath.ProbeKernel,
-			Send:              transport.SendReport,
-			Changed:           notify.report.Notify,
-			Logger:            withComponent(log, "rules"),
-		})
-		d.Rules = d.rules
-		d.tasks = append(d.tasks, d.rules.Run, func(ctx context.Context) error {
-			return netlink.WatchRules(ctx, rulesChanged, withComponent(log, "netlink"))
-		})
+	host.addAlphaFeatures()
+	if o.NetAdmin && d.Rules == nil {
+		return drivers{}, errors.New("--net-admin: this speaker was built without the alpha features")
 	}
+	d.tasks = append(d.tasks,
+		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run, d.ping.Run,
+		forward(responder.Changed(), host.responderChanged...),
+	)
 	if o.HealthChecks {
 		userSpace := healthcheck.NewUserSpace(healthcheck.NodeDaemons())
 		dataPath := healthcheck.NewDataPath(withComponent(log, "health"))
@@ -315,12 +280,6 @@ func newDrivers(
 	}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
-}
-
-// rulesLease returns the lease of the nftables rules. They must work for as long as the node keeps its VIPs without a
-// speaker: until a backup has noticed that, has proxied for the whole timeout, and has probed the VIPs.
-func (o *Options) rulesLease() time.Duration {
-	return datapath.LeaseFor(o.FailoverAfter + o.L2ProxyTimeout + o.L2.Probe)
 }
 
 // forward returns a task that notifies all of to for each receive on from.
@@ -361,9 +320,7 @@ func newSpeaker(
 		log:      log,
 		engine:   engine,
 		gate:     g,
-		rules:    d.rules,
-		prefixes: d.prefixes,
-		leases:   d.leases,
+		features: d.features,
 		ping:     d.ping,
 		metrics:  metrics,
 		notify:   notify,
@@ -511,8 +468,8 @@ func (s *speaker) view() telemetry.PlanView {
 		return telemetry.PlanView{}
 	}
 	state := map[string]any{"l2": s.drivers.Responder.State(), "bgp": s.drivers.router.State()}
-	if s.drivers.rules != nil {
-		state["rules"] = s.drivers.rules.View()
+	for _, addView := range s.drivers.features.view {
+		addView(state)
 	}
 	s.engine.Query(func(m *election.Machine) {
 		state["claims"] = m.Claims()

@@ -38,7 +38,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/routes"
@@ -301,7 +300,7 @@ func (w *world) start(name model.NodeName) {
 		objects,
 		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
 			dataPlane: withRules(), nodePorts: servingPorts{},
-			prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}, readSysctls: n.readSysctls},
+			readSysctls: n.readSysctls},
 		notify,
 		log,
 	)

@@ -22,7 +22,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/speaker"
 )
@@ -131,9 +130,9 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.ConnectionDrainTimeout, "connection-drain-timeout", election.DefaultDrainTimeout,
 		"with --net-admin, how long a node keeps serving established connections "+
 			"to a VIP that it no longer announces; 0: no connection draining")
-	f.Uint32Var(&o.ConnectionDrainRate, "connection-drain-rate", ruleset.DefaultForwardRate,
+	f.Uint32Var(&o.ConnectionDrainRate, "connection-drain-rate", speaker.DefaultDrainRate,
 		"with --net-admin, the most packets per second that a node forwards to others for connection draining")
-	f.Uint16Var(&o.ConnectionDrainPort, "connection-drain-port", ruleset.DefaultTunnelPort,
+	f.Uint16Var(&o.ConnectionDrainPort, "connection-drain-port", speaker.DefaultDrainPort,
 		"with --net-admin, the UDP port of the VXLAN tunnel for connection draining between subnets")
 	const clusterNetworkHelp = "with --net-admin, a Pod CIDR that is not among the podCIDRs of the Nodes; " +
 		"may be repeated"

@@ -10,17 +10,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/api/v1beta1"
+
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/telemetry"
-	"github.com/heraldlb/herald/speaker/failover"
 )
 
 // chains is the part of the loop that drives the chains of BGP, and probes the paths of all chains.
 type chains struct {
+	cfg     *Config
 	tracker *chain.Tracker
-	network *election.Network // nil until SetNetwork
+	network *ruleset.Network // nil until SetNetwork
 	// ready is the output of the tracker's last step, and timer fires when the next one is due.
 	ready chain.Ready
 	timer *time.Timer
@@ -41,7 +44,7 @@ func newChains(cfg *Config) *chains {
 		Timeout:     cfg.DrainTimeout,
 		Lease:       cfg.Lease,
 	})
-	return &chains{tracker: tracker, timer: stoppedTimer(), prober: prober, probeTimer: stoppedTimer()}
+	return &chains{cfg: cfg, tracker: tracker, timer: stoppedTimer(), prober: prober, probeTimer: stoppedTimer()}
 }
 
 func stoppedTimer() *time.Timer {
@@ -51,52 +54,45 @@ func stoppedTimer() *time.Timer {
 }
 
 // setNetwork takes what the engine knows of the other nodes.
-func (l *loop) setNetwork(network *election.Network) {
-	l.chains.network = network
-	l.chains.tracker.SetSpeakers(network.Speakers)
-	l.reconcile(false)
+func (c *chains) setNetwork(network *ruleset.Network) {
+	c.network = network
+	c.tracker.SetSpeakers(network.Speakers)
 }
 
-// stepChains brings the chains up to date. It reports false if they are not known yet: the rules of the last speaker
-// are better than incomplete ones.
-func (l *loop) stepChains() (known bool) {
-	c := l.chains
-	if l.cfg.DrainTimeout == 0 {
-		return true
+// step returns the roles of L2 mode together with those of BGP. It reports false if the chains are not known yet: the
+// rules of the last speaker are better than incomplete ones.
+func (c *chains) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
+	if !in.Draining {
+		return l2, true
 	}
 	if c.network == nil {
-		return false
+		return nil, false
 	}
 	now := time.Now()
-	c.tracker.SetVIPs(now, ruleset.ChainVIPs(l.inputs, l.roles.List))
+	c.tracker.SetVIPs(now, ruleset.ChainVIPs(in, l2))
 	c.ready = c.tracker.Step(now)
-	l.limits.ObserveChains(now, &c.ready)
-	if c.ready.Active {
-		l.idle = false
-	}
 	c.resetTimers()
-	return c.ready.Known
+	return ruleset.WithChains(l2, c.ready.Chains, c.network), c.ready.Known
 }
 
-// publishChains tells the other speakers of which chains this node is a member, and BGP what it may announce. Call it
-// after each reconcile: a node whose rules could not be written is not Forwarding, but its routes do not wait.
-func (l *loop) publishChains(roles []ruleset.Role) {
-	c := l.chains
-	if l.cfg.DrainTimeout == 0 {
-		return
+// publish tells BGP what it may announce, and returns what to tell the other speakers. Call it after each attempt to
+// write the rules: a node without them is no member, but its routes do not wait.
+func (c *chains) publish(in *ruleset.Inputs, roles []ruleset.Role, hasRules bool) (extension election.Extension) {
+	if !in.Draining {
+		return extension
 	}
-	update := failover.ChainUpdate{Monitor: c.ready.Monitor}
-	if l.tablesErr == nil {
-		update.Membership = c.ready.Membership
+	extension.Monitor = c.ready.Monitor
+	if hasRules {
+		extension.Data = c.ready.Membership.Encode()
 	}
-	l.chainUpdates.Put(update)
 	c.tracker.SetPublished(time.Now())
-	c.prober.SetRoles(l.inputs, roles, c.network)
+	c.prober.SetRoles(in, roles, c.network)
 	c.resetTimers()
 	if !maps.Equal(c.announceable, c.ready.Announceable) {
 		c.announceable = c.ready.Announceable
-		l.cfg.Announceable(c.announceable)
+		c.cfg.Announceable(c.announceable)
 	}
+	return extension
 }
 
 func (c *chains) resetTimers() {
@@ -108,16 +104,22 @@ func (c *chains) resetTimers() {
 	}
 }
 
-// probePaths evaluates and sends the probes that are due, and updates the rules if a path has failed or recovered.
-func (l *loop) probePaths() {
-	c := l.chains
-	for _, probe := range c.prober.Step(time.Now(), l.tables.Echoes()) {
-		if err := l.tables.SendProbe(probe); err != nil { // it counts as lost, as it is if the firewall refuses it
-			l.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
+// probePaths evaluates and sends the probes that are due, and reports whether a path has failed or recovered.
+func (c *chains) probePaths(tables nft.Written) (changed bool) {
+	before := c.prober.Unreachable()
+	for _, probe := range c.prober.Step(time.Now(), tables.Echoes()) {
+		if err := tables.SendProbe(probe); err != nil { // it counts as lost, as it is if the firewall refuses it
+			c.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
 		}
 	}
-	if !slices.Equal(l.inputs.Unreachable, c.prober.Unreachable()) {
-		l.reconcile(false)
-	}
 	c.resetTimers()
+	return !slices.Equal(before, c.prober.Unreachable())
+}
+
+func (c *chains) addStatus(status *v1beta1.RulesStatus) {
+	status.LongestChain = int32(c.ready.Longest)
+	if problem := c.prober.Problem(); problem != "" {
+		status.Firewall = append(status.Firewall, problem)
+		status.DrainingBlocked = true
+	}
 }

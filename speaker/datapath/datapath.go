@@ -6,8 +6,8 @@
 // core/ruleset, core/chain and core/connreset decide.
 //
 //	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing, tunnel
-//	engine -----SetRoles, SetNetwork--->  | Reconciler | <--- conntrack
-//	engine <----Applied, ChainUpdates---  |            | <--> other nodes: reports of connections, probes
+//	engine -----assignments, network--->  | Reconciler | <--- conntrack
+//	engine <----Applied, Extension------  |            | <--> other nodes: reports of connections, probes
 //	BGP <-------Announceable------------  +------------+ ---> clients: tickle ACKs
 package datapath
 
@@ -25,7 +25,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
-	"github.com/heraldlb/herald/speaker/failover"
 )
 
 const (
@@ -80,7 +79,7 @@ type Reconciler struct {
 
 	newDataPlane latest.Value[model.DataPlane]
 	newNetwork   latest.Value[*election.Network]
-	chainUpdates latest.Value[failover.ChainUpdate]
+	extension    latest.Value[election.Extension]
 
 	mu     sync.Mutex // guards the rest
 	status v1beta1.RulesStatus
@@ -108,7 +107,7 @@ func New(cfg Config) *Reconciler {
 
 		newDataPlane: latest.New[model.DataPlane](),
 		newNetwork:   latest.New[*election.Network](),
-		chainUpdates: latest.New[failover.ChainUpdate](),
+		extension:    latest.New[election.Extension](),
 	}
 }
 
@@ -118,14 +117,14 @@ func (r *Reconciler) SetInputs(inputs *ruleset.Inputs) { r.newInputs.Put(inputs)
 // SetDataPlane tells what forwards the node's Service traffic.
 func (r *Reconciler) SetDataPlane(dataPlane model.DataPlane) { r.newDataPlane.Put(dataPlane) }
 
-// SetRoles implements failover.Rules.
-func (r *Reconciler) SetRoles(roles ruleset.Roles) { r.newRoles.Put(roles) }
+// SetAssignments implements failover.Rules.
+func (r *Reconciler) SetAssignments(all *election.Assignments) { r.newRoles.Put(ruleset.NewRoles(all)) }
 
 // SetNetwork implements failover.Rules.
 func (r *Reconciler) SetNetwork(network *election.Network) { r.newNetwork.Put(network) }
 
-// ChainUpdates implements failover.Rules.
-func (r *Reconciler) ChainUpdates() <-chan failover.ChainUpdate { return r.chainUpdates }
+// Extension implements failover.Rules.
+func (r *Reconciler) Extension() <-chan election.Extension { return r.extension }
 
 // Applied implements failover.Rules.
 func (r *Reconciler) Applied() <-chan uint64 { return r.applied }
@@ -138,11 +137,8 @@ func (r *Reconciler) ReceiveReport(report connreset.Report) {
 	}
 }
 
-// Status returns what the speaker reports of its rules in its ConfigurationState. It is nil for a nil Reconciler.
+// Status returns what the speaker reports of its rules in its ConfigurationState.
 func (r *Reconciler) Status() *v1beta1.RulesStatus {
-	if r == nil {
-		return nil
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return new(r.status)

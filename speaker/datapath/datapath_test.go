@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -54,7 +54,7 @@ func start(
 	changed := latest.NewSignal()
 	r := New(Config{
 		Lease:        time.Minute,
-		ForwardRate:  ruleset.DefaultForwardRate,
+		ForwardRate:  1000,
 		Interfaces:   func() []netlink.Interface { return []netlink.Interface{eth0} },
 		RulesChanged: changed,
 		Probe:        probe,
@@ -73,7 +73,7 @@ func start(
 	path := ruleset.ReturnPath{VIP: netip.MustParseAddr("192.0.2.128"), Advertisement: ad}
 	in.ReturnPaths = []ruleset.ReturnPath{path}
 	r.SetInputs(&in)
-	r.SetRoles(ruleset.Roles{Version: 1, List: roles})
+	r.newRoles.Put(ruleset.Roles{Version: 1, List: roles})
 	<-r.Applied()
 	return ns, r
 }
@@ -137,24 +137,24 @@ func TestFight(t *testing.T) {
 	})
 }
 
-// TestCleanupHasItsOwnPause: stale flows do not wait for the long pause after a slow scan.
-func TestCleanupHasItsOwnPause(t *testing.T) {
+// TestScannerPauses: after a slow scan, and after one that has failed.
+func TestScannerPauses(t *testing.T) {
 	t.Parallel()
-	const slow = time.Minute
-	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
-	l := &loop{chains: newChains(&Config{}), resets: connreset.NewTracker("n1", ruleset.ReportRetention)}
-	l.finishScan(scan{census: census, duration: slow})
-	if l.scanIsDue(time.Now()) {
-		t.Error("there is no pause between two scans")
-	}
-	l.staleFlows = true
-	if !l.scanIsDue(time.Now()) {
-		t.Error("stale flows wait for the next scan")
-	}
-	l.finishScan(scan{census: census, duration: slow, cleanup: &egressCleanup{}})
-	if l.scanIsDue(time.Now()) || !l.scanIsDue(time.Now().Add(cleanupPauseFactor*slow)) {
-		t.Errorf("the next cleanup is in %v", time.Until(l.nextCleanup))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for pause, result := range map[time.Duration]scanResult{
+			2 * time.Minute: {duration: time.Minute},
+			checkInterval:   {err: errors.ErrUnsupported},
+		} {
+			s := newScanner(2)
+			s.finish(result)
+			time.Sleep(pause - 1)
+			early := s.due()
+			time.Sleep(time.Nanosecond)
+			if early || !s.due() {
+				t.Errorf("after %+v, the pause is not %v", result, pause)
+			}
+		}
+	})
 }
 
 // TestUnsupported: the status names the feature that the kernel lacks, and only its rules are left out.

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/chain"
-	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/core/tcpip"
@@ -66,7 +65,7 @@ func inAllFamilies(t *testing.T, test func(*racks)) {
 func newRacks(t *testing.T, underlay model.Family, vip netip.Addr) *racks {
 	t.Helper()
 	r := &racks{t: t, router: netns.New(t), underlay: underlay, vip: vip, written: make([]nft.Written, 3)}
-	r.settings = nft.Settings{Lease: time.Hour, ForwardRate: 1e6, TunnelPort: ruleset.DefaultTunnelPort}
+	r.settings = nft.Settings{Lease: time.Hour, ForwardRate: 1e6, TunnelPort: 7949}
 	r.router.Sysctl(t, "net/ipv4/ip_forward", "1")
 	r.router.Sysctl(t, "net/ipv6/conf/all/forwarding", "1")
 	r.client = r.addHost(clientSubnet)
@@ -118,7 +117,7 @@ func (r *racks) serve(node *netns.NS) {
 
 // tunnel returns the driver of a node's tunnel.
 func (r *racks) tunnel(node int) *netlink.Tunnel {
-	local := netip.AddrPortFrom(hostIn(r.underlay, node, 2), ruleset.DefaultTunnelPort)
+	local := netip.AddrPortFrom(hostIn(r.underlay, node, 2), 7949)
 	return &netlink.Tunnel{Local: local, Secret: []byte("secret")}
 }
 
@@ -129,7 +128,7 @@ func (r *racks) roles(node int, settled bool) []ruleset.Role {
 		c.Nodes = append(c.Nodes, chain.Node{Name: model.NodeName(strconv.Itoa(i)), Addr: hostIn(r.underlay, i, 2)})
 	}
 	self := c.Nodes[node]
-	return ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: self.Name, Addr: self.Addr})
+	return ruleset.WithChains(nil, []chain.Chain{c}, &ruleset.Network{Self: self.Name, Addr: self.Addr})
 }
 
 // desired returns the rules of a node.

@@ -12,13 +12,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ring"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
@@ -27,18 +25,18 @@ import (
 type chainNode struct {
 	engine   *Engine
 	networks latest.Value[*election.Network]
-	chains   latest.Value[ChainUpdate]
+	chains   latest.Value[election.Extension]
 }
 
 func (n *chainNode) SetNetwork(network *election.Network) { n.networks.Put(network) }
-func (n *chainNode) ChainUpdates() <-chan ChainUpdate     { return n.chains }
-func (*chainNode) SetRoles(ruleset.Roles)                 {}
+func (n *chainNode) Extension() <-chan election.Extension { return n.chains }
+func (*chainNode) SetAssignments(*election.Assignments)   {}
 func (*chainNode) Applied() <-chan uint64                 { return nil }
 func (*chainNode) ReceiveReport(connreset.Report)         {}
 
 func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *chainNode {
 	name := nodes[index]
-	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[ChainUpdate]()}
+	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[election.Extension]()}
 	n.engine = New(Config{
 		Drivers: Drivers{
 			Responder:  &fake.Responder{},
@@ -76,11 +74,11 @@ func TestChains(t *testing.T) {
 		}
 		a := nodes["a"]
 		far := ring.New(names...).Nearest("a", len(names))[liveness.RingNeighbours]
-		seen := func() chain.Speaker {
+		seen := func() election.Speaker {
 			time.Sleep(5 * time.Second)
 			synctest.Wait()
 			speakers := (<-a.networks).Speakers
-			return speakers[slices.IndexFunc(speakers, func(s chain.Speaker) bool { return s.Node == far })]
+			return speakers[slices.IndexFunc(speakers, func(s election.Speaker) bool { return s.Node == far })]
 		}
 		monitors := func() (monitored bool) {
 			a.engine.Query(func(m *election.Machine) {
@@ -89,13 +87,13 @@ func TestChains(t *testing.T) {
 			})
 			return monitored
 		}
-		if got := seen(); !got.Alive || got.Membership.Forwarding || monitors() {
+		if got := seen(); !got.Alive || got.Extension != "" || monitors() {
 			t.Fatalf("at first, %s is %+v; monitored: %v", far, got, monitors())
 		}
-		membership := chain.Membership{Forwarding: true, VIPs: chain.VIPSet{netip.MustParseAddr("198.51.100.1")}}
-		nodes[far].chains.Put(ChainUpdate{Membership: membership})
-		a.chains.Put(ChainUpdate{Monitor: []model.NodeName{far}})
-		if got := seen(); !got.Membership.Equal(membership) || !monitors() {
+		const membership = "opaque"
+		nodes[far].chains.Put(election.Extension{Data: membership})
+		a.chains.Put(election.Extension{Monitor: []model.NodeName{far}})
+		if got := seen(); got.Extension != membership || !monitors() {
 			t.Fatalf("as a member, %s is %+v; monitored: %v", far, got, monitors())
 		}
 		network.Cut(far)

@@ -15,7 +15,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
@@ -122,8 +121,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(e.updateInterfaces)
 		case version := <-optional.rulesApplied:
 			e.step(func() { e.machine.SetRulesApplied(version) })
-		case chains := <-optional.chains:
-			e.step(func() { e.machine.SetChains(chains.Membership, chains.Monitor) })
+		case extension := <-optional.extension:
+			e.step(func() { e.machine.SetExtension(extension) })
 		case peers := <-optional.bgpPeers:
 			e.step(func() { e.machine.SetBGPPeers(peers) })
 		case query := <-e.queries:
@@ -139,7 +138,7 @@ func (e *Engine) Run(ctx context.Context) error {
 // optionalInputs are the channels of the drivers that an Engine may lack. Nothing arrives on a nil channel.
 type optionalInputs struct {
 	rulesApplied     <-chan uint64
-	chains           <-chan ChainUpdate
+	extension        <-chan election.Extension
 	userSpaceResults <-chan healthcheck.UserSpaceResult
 	outcomes         <-chan health.Outcome
 	bgpPeers         <-chan model.EstablishedPeers
@@ -148,7 +147,7 @@ type optionalInputs struct {
 func (e *Engine) optionalInputs() (in optionalInputs) {
 	if e.cfg.Rules != nil {
 		in.rulesApplied = e.cfg.Rules.Applied()
-		in.chains = e.cfg.Rules.ChainUpdates()
+		in.extension = e.cfg.Rules.Extension()
 	}
 	if e.cfg.UserSpace != nil {
 		in.userSpaceResults = e.cfg.UserSpace.Results()
@@ -280,7 +279,7 @@ func (e *Engine) execute(r *election.Ready) {
 		e.cfg.Rules.SetNetwork(r.Network)
 	}
 	if r.Assignments != nil {
-		e.cfg.Rules.SetRoles(ruleset.NewRoles(r.Assignments))
+		e.cfg.Rules.SetAssignments(r.Assignments)
 	}
 	e.cfg.Responder.Lease(e.machine.Lease())
 	for _, probe := range r.Probes {

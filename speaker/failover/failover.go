@@ -16,14 +16,12 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -89,22 +87,16 @@ type Tap interface {
 
 // Rules keeps the packet rules in the kernel (speaker/datapath). None of its methods blocks.
 type Rules interface {
-	// SetRoles gives the role of this node for each VIP: the whole desired state.
-	SetRoles(ruleset.Roles)
-	// Applied receives Roles.Version when the rules in the kernel follow it.
+	// SetAssignments gives all VIPs that this node owns, has owned, or is about to take.
+	SetAssignments(*election.Assignments)
+	// Applied receives Assignments.Version when the rules in the kernel follow it.
 	Applied() <-chan uint64
 	// ReceiveReport takes a page of the connections of another node.
 	ReceiveReport(connreset.Report)
-	// SetNetwork gives what this node knows of the others, for the connection draining of BGP.
+	// SetNetwork gives what this node knows of the others.
 	SetNetwork(*election.Network)
-	// ChainUpdates receives what that asks of the engine.
-	ChainUpdates() <-chan ChainUpdate
-}
-
-// ChainUpdate has the arguments of election.Machine.SetChains.
-type ChainUpdate struct {
-	Membership chain.Membership
-	Monitor    []model.NodeName
+	// Extension receives what to publish in this node's record, and which nodes to monitor.
+	Extension() <-chan election.Extension
 }
 
 // Routes announces VIPs with BGP (speaker/routes). None of its methods blocks.

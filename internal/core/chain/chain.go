@@ -23,7 +23,6 @@ package chain
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -62,11 +61,6 @@ type Membership struct {
 	VIPs VIPSet
 	// Addr is the IP of the speaker. The other nodes need it also while the node has no speaker Pod.
 	Addr netip.Addr
-}
-
-// Equal reports whether two values say the same.
-func (m Membership) Equal(other Membership) bool {
-	return m.Forwarding == other.Forwarding && m.Addr == other.Addr && slices.Equal(m.VIPs, other.VIPs)
 }
 
 // Speaker is what gossip says about the speaker of another node.

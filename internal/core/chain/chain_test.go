@@ -53,7 +53,10 @@ type inputs struct {
 }
 
 func (in inputs) equal(other inputs) bool {
-	sameSpeaker := func(a, b chain.Speaker) bool { return a.Alive == b.Alive && a.Membership.Equal(b.Membership) }
+	sameSpeaker := func(a, b chain.Speaker) bool {
+		sameVIPs := slices.Equal(a.Membership.VIPs, b.Membership.VIPs)
+		return a.Current() == b.Current() && sameVIPs
+	}
 	return slices.Equal(in.vips, other.vips) && slices.EqualFunc(in.speakers, other.speakers, sameSpeaker)
 }
 

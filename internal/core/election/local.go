@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -29,8 +28,6 @@ type localNode struct {
 	interfaces []*localInterface
 	// bgpPeers are the routers with which this node has a session.
 	bgpPeers model.EstablishedPeers
-	// chains tells for which BGP VIPs it takes part in connection draining.
-	chains chain.Membership
 	// scratch is reused for the interfaces of the record, which is rebuilt in every step.
 	scratch []replication.Interface
 }
@@ -110,7 +107,7 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 	}
 	m.local.interfaces = nics
 	m.peers.SetInterfaces(specs)
-	m.chains.stale = true
+	m.extension.stale = true
 	m.responder.stale = true
 }
 
@@ -150,7 +147,7 @@ func (m *Machine) publishRecord() {
 	m.local.scratch = nics
 	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: !m.healthy(), Interfaces: nics}
 	record.BGPPeers = m.local.bgpPeers
-	record.Membership = m.local.chains
+	record.Extension = m.extension.Data
 	if change, changed := m.replicator.Publish(record); changed {
 		m.cluster.onRecordChanged(change)
 		m.scheduler.requestSweep()

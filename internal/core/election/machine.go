@@ -37,7 +37,7 @@ type Machine struct {
 	reselectPeers bool
 	responder     responderOutput
 	draining      drainingOutput
-	chains        chainSupport
+	extension     extensionState
 	reporter      statusReporter
 	ready         Ready // collects the output of the current step
 }
@@ -108,7 +108,7 @@ func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 		}
 		if detected.AnySpeakerChanged {
 			m.scheduler.requestLazySweep()
-			m.chains.stale = true
+			m.extension.stale = true
 		}
 		m.expireJoin()
 		m.publishRecord()
@@ -150,14 +150,14 @@ func (m *Machine) selectPeers() {
 }
 
 // wantedPeers yields the owner of each group that this node is a backup of, each node that answers for a group of this
-// node, and the nodes that its chains depend on.
+// node, and the nodes of the Extension.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
 		if node := cmp.Or(g.monitor.owner, m.replyingNode(g)); node != "" && !yield(node) {
 			return
 		}
 	}
-	for _, node := range m.chains.monitored {
+	for _, node := range m.extension.Monitor {
 		if !yield(node) {
 			return
 		}

@@ -38,7 +38,7 @@ func (m *Machine) ReceivePacket(p l2.Packet) {
 // onRecordReceived is called when the record of another node has changed.
 func (m *Machine) onRecordReceived(change replication.RecordChange) {
 	m.cluster.onRecordChanged(change)
-	m.chains.stale = true
+	m.extension.stale = true
 	if !change.Before.Known() {
 		m.coldStart.lastArrival = m.now
 	}

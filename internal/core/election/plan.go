@@ -43,7 +43,7 @@ func (m *Machine) SetPlan(p Plan) {
 	if !nodesChanged {
 		return
 	}
-	m.chains.stale = true
+	m.extension.stale = true
 	for _, removed := range m.replicator.SetCluster(p.Nodes, m.cluster.speakers) {
 		m.cluster.onRecordChanged(replication.RecordChange{Before: removed})
 	}

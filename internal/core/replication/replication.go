@@ -23,7 +23,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -127,8 +126,8 @@ type NodeRecord struct {
 	Interfaces []Interface
 	// BGPPeers are the routers with which the node has a session: at most MaxBGPPeers for each family.
 	BGPPeers model.EstablishedPeers
-	// Membership tells for which BGP VIPs the node takes part in connection draining.
-	Membership chain.Membership
+	// Extension is opaque data of an optional feature: at most MaxExtension bytes. The election never reads it.
+	Extension string
 }
 
 // Limits on the size of a NodeRecord.
@@ -137,6 +136,7 @@ const (
 	MaxAddrs      = 8
 	MaxMemberMACs = 7
 	MaxBGPPeers   = 8
+	MaxExtension  = 9000
 )
 
 // Known reports whether this is a record that its node has published, and not the zero record of an unknown node.
@@ -167,7 +167,7 @@ func (r *NodeRecord) Equal(other *NodeRecord) bool {
 		r.Stage == other.Stage &&
 		r.Unhealthy == other.Unhealthy &&
 		r.BGPPeers.Equal(other.BGPPeers) &&
-		r.Membership.Equal(other.Membership) &&
+		r.Extension == other.Extension &&
 		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
 }
 

@@ -9,7 +9,30 @@ import (
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
+
+// Network is an election.Network whose extensions are decoded.
+type Network struct {
+	Self       model.NodeName
+	Addr       netip.Addr
+	Interfaces []election.Interface
+	Speakers   []chain.Speaker
+	// PeerInterfaces has the NICs of each speaker.
+	PeerInterfaces map[model.NodeName][]replication.Interface
+}
+
+// NewNetwork decodes what the other speakers have published.
+func NewNetwork(from *election.Network) *Network {
+	n := &Network{Self: from.Self, Addr: from.Addr, Interfaces: from.Interfaces}
+	n.PeerInterfaces = map[model.NodeName][]replication.Interface{}
+	for _, s := range from.Speakers {
+		speaker := chain.Speaker{Node: s.Node, Alive: s.Alive, Membership: chain.Decode(s.Extension)}
+		n.Speakers = append(n.Speakers, speaker)
+		n.PeerInterfaces[s.Node] = s.Interfaces
+	}
+	return n
+}
 
 // ChainVIPs returns the VIPs for chain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
 // has one chain, so its owner counts as announcing it. A node that cannot forward the packets of a VIP is no member.
@@ -28,7 +51,7 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 
 // WithChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
 // both, the chain of BGP replaces the other one.
-func WithChains(l2 []Role, chains []chain.Chain, network *election.Network) []Role {
+func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
@@ -66,7 +89,7 @@ func (h *chainHops) isFor(c chain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-func newChainHops(c chain.Chain, network *election.Network) chainHops {
+func newChainHops(c chain.Chain, network *Network) chainHops {
 	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
 	side := &h.before
 	for _, node := range c.Nodes {
@@ -81,7 +104,7 @@ func newChainHops(c chain.Chain, network *election.Network) chainHops {
 
 // bgpMember returns the way to another node: on the subnet of both speakers, or else through the tunnel. No other
 // subnet counts, so that two nodes agree on whether they need the tunnel.
-func bgpMember(network *election.Network, to chain.Node, family model.Family) Member {
+func bgpMember(network *Network, to chain.Node, family model.Family) Member {
 	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
 		return !nic.OnSubnet(network.Addr)
 	})

@@ -29,7 +29,7 @@ func TestChainsOfBGP(t *testing.T) {
 	self := chain.Node{Name: "self"}
 	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
 	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
-	network := &election.Network{
+	network := &ruleset.Network{
 		Self: "self",
 		Addr: addr("192.0.2.11"),
 		Interfaces: []election.Interface{

@@ -64,8 +64,6 @@ type Census struct {
 	Watched map[netip.Addr]int
 	// Reportable are the connections to report to the backups: at most MaxReported.
 	Reportable []connreset.Connection
-	// Owner means that the node owns at least one VIP.
-	Owner bool
 
 	inputs       *Inputs
 	drainingVIPs map[netip.Addr]bool
@@ -76,9 +74,6 @@ type Census struct {
 func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 	c := &Census{inputs: in, drainingVIPs: map[netip.Addr]bool{}, quota: map[netip.Addr]int{}}
 	for _, role := range roles {
-		if role.Owner {
-			c.Owner = true
-		}
 		if slices.Contains(role.PreviousOwners, self) && in.supports(model.ConnectionDraining, role.VIP) {
 			c.drainingVIPs[role.VIP] = true
 		}

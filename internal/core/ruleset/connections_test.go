@@ -110,8 +110,8 @@ func TestCensus(t *testing.T) {
 			c.Add(one)
 		}
 	}
-	if c.Draining != 3 || len(c.Reportable) != ruleset.MaxReported/2+3 || !c.Owner {
-		t.Errorf("%d are draining, and %d would be reported; owner: %v", c.Draining, len(c.Reportable), c.Owner)
+	if c.Draining != 3 || len(c.Reportable) != ruleset.MaxReported/2+3 {
+		t.Errorf("%d are draining, and %d would be reported", c.Draining, len(c.Reportable))
 	}
 	if c.IsDraining(connections(first, client, 1)[0]) || !c.IsDraining(connections(second, client, 1)[0]) {
 		t.Error("the kernel must forget the ended connections of the second VIP, and only these")

@@ -10,10 +10,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/chain"
 )
 
-// DefaultForwardRate is the default for the most packets per second that a node forwards for connection draining:
-// 1.2 Gbit/s in packets of 1,500 bytes, and more where the NIC merges them (GRO).
-const DefaultForwardRate = 100_000
-
 // limitReportTime is how long a limit is reported after it was last met.
 const limitReportTime = 10 * time.Minute
 

@@ -66,7 +66,7 @@ type probedNode struct {
 
 // SetRoles sets the paths to test: those to the other members of this node's chains. An owner in L2 mode also tests
 // the path to one other node, so that a problem is reported before the first VIP moves.
-func (p *Prober) SetRoles(in *Inputs, roles []Role, network *election.Network) {
+func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	paths := map[model.NodeName][]Probe{}
 	var sampled [2]bool // by model.Family
 	for _, role := range roles {
@@ -106,7 +106,7 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Spe
 }
 
 // anyNeighbour returns one node that echoes probes and shares a subnet with this one, or nil.
-func anyNeighbour(network *election.Network, vip netip.Addr) []Member {
+func anyNeighbour(network *Network, vip netip.Addr) []Member {
 	isDown := func(nic replication.Interface) bool { return !nic.Up }
 	for _, speaker := range network.Speakers {
 		peer := election.Peer{

@@ -33,7 +33,7 @@ func newProbing(t *testing.T) *probing {
 func (p *probing) setSpeaker(alive bool) {
 	nic := nicWith("203.0.113.12/24")
 	nic.Up = true
-	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &election.Network{
+	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &ruleset.Network{
 		Interfaces:     []election.Interface{{Index: 1, Interface: nicWith("203.0.113.11/24")}},
 		Speakers:       []chain.Speaker{{Node: "peer", Alive: alive, Membership: chain.Membership{Forwarding: true}}},
 		PeerInterfaces: map[model.NodeName][]replication.Interface{"peer": {nic}},

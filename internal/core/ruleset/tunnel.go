@@ -14,8 +14,6 @@ import (
 const (
 	// TunnelName is the name of the Tunnel's device.
 	TunnelName = "herald-drain"
-	// DefaultTunnelPort is the default of its UDP port: not one of VXLAN's usual ones, which a CNI may have.
-	DefaultTunnelPort = 7949
 	// TunnelInterface stands for the index of that device in a Hop. The kernel chooses the real one.
 	TunnelInterface = -1
 )

@@ -12,7 +12,6 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/heraldlb/herald/internal/core/bond"
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/health"
@@ -174,25 +173,14 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 		Unhealthy: w.Unhealthy,
 		BGPPeers:  model.EstablishedPeers{model.IPv4: v.bgpPeers(w.BGPPeers4), model.IPv6: v.bgpPeers(w.BGPPeers6)},
 	}
-	record.Membership.VIPs = v.vipSet(w.ChainVIPs)
-	if len(w.ChainAddr) > 0 {
-		record.Membership.Forwarding = w.Forwarding
-		record.Membership.Addr = v.ip(w.ChainAddr)
-	}
+	record.Extension = string(w.Extension)
+	v.require(len(w.Extension) <= replication.MaxExtension, "extension too large")
 	v.require(record.Stage <= replication.StageReady, "unknown stage")
 	v.require(len(w.Interfaces) <= replication.MaxInterfaces, "too many interfaces")
 	for i := range w.Interfaces {
 		record.Interfaces = append(record.Interfaces, v.networkInterface(&w.Interfaces[i]))
 	}
 	return record
-}
-
-func (v *validator) vipSet(w [][]byte) (set chain.VIPSet) {
-	for _, bound := range w {
-		set = append(set, v.ip(bound))
-	}
-	v.require(set.Valid(), "bounds of VIPs not ascending, or too many")
-	return set
 }
 
 func (v *validator) bgpPeers(w []string) (names []string) {

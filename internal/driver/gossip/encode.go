@@ -149,11 +149,7 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage), Unhealthy: r.Unhealthy}
 	w.BGPPeers4 = r.BGPPeers[model.IPv4]
 	w.BGPPeers6 = r.BGPPeers[model.IPv6]
-	w.Forwarding = r.Membership.Forwarding
-	w.ChainAddr = r.Membership.Addr.AsSlice()
-	for _, bound := range r.Membership.VIPs {
-		w.ChainVIPs = append(w.ChainVIPs, bound.AsSlice())
-	}
+	w.Extension = []byte(r.Extension)
 	for i := range r.Interfaces {
 		w.Interfaces = append(w.Interfaces, interfaceToWire(&r.Interfaces[i]))
 	}

@@ -52,7 +52,7 @@ type wireClaim struct {
 	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`
 }
 
-// wireRecord is a replication.NodeRecord. Key 10 is retired.
+// wireRecord is a replication.NodeRecord. Keys 8 to 11 are retired.
 type wireRecord struct {
 	Node       model.NodeName  `cbor:"1,keyasint"`
 	Version    uint64          `cbor:"2,keyasint"`
@@ -61,9 +61,7 @@ type wireRecord struct {
 	Interfaces []wireInterface `cbor:"5,keyasint,omitempty"`
 	BGPPeers4  []string        `cbor:"6,keyasint,omitempty"`
 	BGPPeers6  []string        `cbor:"7,keyasint,omitempty"`
-	Forwarding bool            `cbor:"8,keyasint,omitempty"`
-	ChainVIPs  [][]byte        `cbor:"9,keyasint,omitempty"`
-	ChainAddr  []byte          `cbor:"11,keyasint,omitempty"`
+	Extension  []byte          `cbor:"12,keyasint,omitempty"`
 }
 
 // wireInterface is a replication.Interface.

@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/health"
@@ -147,8 +146,7 @@ func TestRoundTrip(t *testing.T) {
 	notUTF8.Records[0].Interfaces[0].Name = "eth\xff"
 	withBGP := sampleMessage()
 	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
-	withBGP.Records[0].Membership = chain.Membership{Forwarding: true, Addr: netip.MustParseAddr("192.0.2.11")}
-	withBGP.Records[0].Membership.VIPs = chain.VIPSet{ip("192.0.2.1"), ip("fd00::1")}
+	withBGP.Records[0].Extension = "\x00\xff"
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
 	withBond.Records[0].Interfaces[0].MemberMACs = []l2.MAC{{2, 0, 0, 0, 1, 1}}
@@ -262,8 +260,8 @@ func TestDecodeRefuses(t *testing.T) {
 		"too many BGP peers": with(func(m *message) {
 			m.Records[0].BGPPeers[model.IPv6] = make([]string, replication.MaxBGPPeers+1)
 		}),
-		"bounds of VIPs that descend": with(func(m *message) {
-			m.Records[0].Membership.VIPs = chain.VIPSet{ip("192.0.2.2"), ip("192.0.2.1")}
+		"an extension that is too large": with(func(m *message) {
+			m.Records[0].Extension = strings.Repeat("x", replication.MaxExtension+1)
 		}),
 		"too many IPs": with(func(m *message) {
 			iface := &m.Records[0].Interfaces[0]

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && !noalpha
 
 package netlink
 
@@ -24,11 +24,6 @@ const (
 	mainRulePriority = 32000
 	// gatewayRulePriority is the priority of the rules that look in a gateway's own table.
 	gatewayRulePriority = mainRulePriority + 1
-	// tableBase plus a gateway's mark is the number of its routing table.
-	tableBase = 0x48520000
-	// ownProtocol is the origin that Herald gives its routes and routing rules: "proto kernel". systemd-networkd
-	// deletes all others when it configures an interface (https://github.com/systemd/systemd/issues/19106).
-	ownProtocol = unix.RTPROT_KERNEL
 )
 
 // SetPolicyRoutes routes marked packets through the given gateways, and removes Herald's rules for all others. For

@@ -8,8 +8,6 @@ import (
 
 	rtnl "github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 // routeKey identifies the routes of which the kernel uses only the one with the lowest metric.
@@ -43,11 +41,6 @@ func IPv4Reach() (map[int]Reach, error) {
 		}
 	}
 	return reach, nil
-}
-
-// isGatewayTable reports whether a routing table is one of those of SetPolicyRoutes.
-func isGatewayTable(table int) bool {
-	return table >= tableOf(ruleset.FirstMark) && table < tableOf(ruleset.FirstMark+ruleset.MaxGateways)
 }
 
 // addReach raises the Reach of the interfaces of a route, which may be a multipath route.

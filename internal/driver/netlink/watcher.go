@@ -50,9 +50,14 @@ type Watcher struct {
 	snapshot    atomic.Pointer[[]Interface]
 }
 
-// NewWatcher returns a Watcher that does nothing until Run. It notifies the subscribers whenever it signals Changed.
-func NewWatcher(log *slog.Logger, subscribers ...latest.Signal) *Watcher {
-	return &Watcher{log: log, changed: latest.NewSignal(), subscribers: subscribers}
+// NewWatcher returns a Watcher that does nothing until Run.
+func NewWatcher(log *slog.Logger) *Watcher { return &Watcher{log: log, changed: latest.NewSignal()} }
+
+// Subscribe returns another signal like Changed, for another reader. Call it before Run.
+func (w *Watcher) Subscribe() latest.Signal {
+	signal := latest.NewSignal()
+	w.subscribers = append(w.subscribers, signal)
+	return signal
 }
 
 // Snapshot returns the interfaces sorted by name, or nil before the first listing. Callers must not change it.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && !noalpha
 
 package nft
 
@@ -250,4 +250,20 @@ func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel, toChains exprs) {
 	outer := t.addFilter("tunnel-outer", nftables.ChainHookInput, beforeFirewalls)
 	outer.addRule(toTunnel, fromNodes, accept())
 	outer.addRule(toTunnel, drop())
+}
+
+// duplicateTo sends a copy of the packet to a neighbour. The copy gets a new checksum for its IPv4 header.
+func duplicateTo(to ruleset.Hop) exprs {
+	return slices.Concat(
+		loadValue(to.Addr.AsSlice()),
+		// This is a constant. But "nft list" would print a plain one as the interface's name, and a saved ruleset would
+		// then fail to load at boot, before the interface exists.
+		exprs{&expr.Numgen{
+			Register: unix.NFT_REG_2,
+			Type:     unix.NFT_NG_RANDOM,
+			Modulus:  1,
+			Offset:   uint32(to.Interface),
+		}},
+		exprs{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}},
+	)
 }

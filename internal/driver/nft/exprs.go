@@ -15,7 +15,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 // registerSize is the size in bytes of a register. Each part of a concatenated key is padded to a multiple of it.
@@ -312,23 +311,6 @@ func passesBridge(mac l2.MAC) exprs {
 	)
 }
 
-// hasMark matches the packets that have a value in Herald's bits of the packet mark.
-func hasMark(mark uint32) exprs {
-	return slices.Concat(
-		loadMeta(expr.MetaKeyMARK),
-		compareMasked(hostOrder(ruleset.MarkMask), expr.CmpOpEq, hostOrder(mark)),
-	)
-}
-
-// setMark sets Herald's bits of the packet mark, and keeps the others.
-func setMark(mark uint32) exprs {
-	return slices.Concat(
-		loadMeta(expr.MetaKeyMARK),
-		bitwise(hostOrder(^uint32(ruleset.MarkMask)), hostOrder(mark)),
-		exprs{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true}},
-	)
-}
-
 // overRate matches the packets beyond so many per second. A tenth of them may come at once.
 func overRate(perSecond uint32) exprs {
 	return exprs{&expr.Limit{
@@ -347,22 +329,6 @@ func drop() exprs { return exprs{&expr.Verdict{Kind: expr.VerdictDrop}} }
 func goTo(c chain) exprs { return exprs{&expr.Verdict{Kind: expr.VerdictGoto, Chain: c.chain.Name}} }
 
 func rejectWithReset() exprs { return exprs{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}} }
-
-// duplicateTo sends a copy of the packet to a neighbour. The copy gets a new checksum for its IPv4 header.
-func duplicateTo(to ruleset.Hop) exprs {
-	return slices.Concat(
-		loadValue(to.Addr.AsSlice()),
-		// This is a constant. But "nft list" would print a plain one as the interface's name, and a saved ruleset would
-		// then fail to load at boot, before the interface exists.
-		exprs{&expr.Numgen{
-			Register: unix.NFT_REG_2,
-			Type:     unix.NFT_NG_RANDOM,
-			Modulus:  1,
-			Offset:   uint32(to.Interface),
-		}},
-		exprs{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}},
-	)
-}
 
 // untrackTickle hides tickle ACKs, which have the sequence number 0, from connection tracking. Otherwise the clients'
 // answers would belong to connections that are not translated.

@@ -10,15 +10,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 // probeTableName is the name of the tables in which rules are tried. The version of a kernel says little: distributions
@@ -27,26 +24,6 @@ const probeTableName = "herald-probe"
 
 // ErrInconclusive means that a probe has failed for a reason that may pass, or that is no fault of the kernel.
 var ErrInconclusive = errors.New("the probe is inconclusive")
-
-// Probe tries the speaker's rules for a feature in an IP family, without any effect on traffic. If the kernel does not
-// support them, the error says what it needs. After any other failure it is ErrInconclusive.
-func Probe(feature model.Feature, family model.Family) error {
-	t := newSpeakerTables()[family]
-	t.settings = Settings{Lease: time.Second, ForwardRate: 1, TunnelIndex: 1}
-	t.build(new(ruleset.Example(feature, family)))
-	return t.probe(t.setDefinitions(), speakerNeeds(feature, family))
-}
-
-// speakerNeeds names what a kernel needs for the rules of a feature.
-func speakerNeeds(feature model.Feature, family model.Family) string {
-	suffix := "_" + strings.ToLower(family.String())
-	return map[model.Feature]string{
-		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
-		model.ConnectionReset:    "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
-		model.PolicyRouting:      modules("nf_tables", "nft_ct"),
-		model.Egress:             modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
-	}[feature]
-}
 
 // modules names some kernel modules, and the options that build them.
 func modules(names ...string) string {

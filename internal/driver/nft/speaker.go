@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && !noalpha
 
 package nft
 
@@ -9,11 +9,15 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 	"go4.org/netipx"
+	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -247,4 +251,41 @@ func (t *speakerTable) addSet(set *nftables.Set, elements []nftables.SetElement)
 	set.ID = uint32(t.tableFamily)<<24 + uint32(len(t.sets)) // unique in the batch, which has both tables
 	t.sets = append(t.sets, setWithElements{set: set, elements: elements})
 	return set
+}
+
+// hasMark matches the packets that have a value in Herald's bits of the packet mark.
+func hasMark(mark uint32) exprs {
+	return slices.Concat(
+		loadMeta(expr.MetaKeyMARK),
+		compareMasked(hostOrder(ruleset.MarkMask), expr.CmpOpEq, hostOrder(mark)),
+	)
+}
+
+// setMark sets Herald's bits of the packet mark, and keeps the others.
+func setMark(mark uint32) exprs {
+	return slices.Concat(
+		loadMeta(expr.MetaKeyMARK),
+		bitwise(hostOrder(^uint32(ruleset.MarkMask)), hostOrder(mark)),
+		exprs{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true}},
+	)
+}
+
+// Probe tries the speaker's rules for a feature in an IP family, without any effect on traffic. If the kernel does not
+// support them, the error says what it needs. After any other failure it is ErrInconclusive.
+func Probe(feature model.Feature, family model.Family) error {
+	t := newSpeakerTables()[family]
+	t.settings = Settings{Lease: time.Second, ForwardRate: 1, TunnelIndex: 1}
+	t.build(new(ruleset.Example(feature, family)))
+	return t.probe(t.setDefinitions(), speakerNeeds(feature, family))
+}
+
+// speakerNeeds names what a kernel needs for the rules of a feature.
+func speakerNeeds(feature model.Feature, family model.Family) string {
+	suffix := "_" + strings.ToLower(family.String())
+	return map[model.Feature]string{
+		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
+		model.ConnectionReset:    "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
+		model.PolicyRouting:      modules("nf_tables", "nft_ct"),
+		model.Egress:             modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
+	}[feature]
 }

@@ -7,12 +7,57 @@ package datapath
 import (
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
+
+// support knows which features the kernel lacks. It keeps trying these: where containers cannot make the kernel load
+// modules, another program may load them later.
+type support struct {
+	cfg     *Config
+	missing []ruleset.Unsupported
+	// reported is the part of missing that matters on this node.
+	reported []v1beta1.UnsupportedFeature
+	// retry receives when to call probe again, after a pause that doubles each time.
+	retry <-chan time.Time
+	pause time.Duration
+}
+
+func newSupport(cfg *Config) *support {
+	s := &support{cfg: cfg, pause: checkInterval}
+	s.probe()
+	return s
+}
+
+func (s *support) probe() {
+	s.missing = s.cfg.Probe(s.missing)
+	if len(s.missing) > 0 {
+		s.pause *= 2
+		s.retry = time.After(s.pause)
+	}
+}
+
+// report updates s.reported, and logs what is new in it.
+func (s *support) report(interfaces []ruleset.Interface) {
+	before := s.reported
+	s.reported = nil
+	for _, u := range s.missing {
+		if !u.Matters(interfaces) {
+			continue
+		}
+		report := v1beta1.UnsupportedFeature{Feature: string(u.Feature), Problem: u.Problem()}
+		s.reported = append(s.reported, report)
+		if !slices.Contains(before, report) {
+			s.cfg.Logger.Warn("the kernel lacks a feature", telemetry.KeyError, report.Problem)
+		}
+	}
+}
 
 // ProbeKernel tries each feature in each IP family, and returns those that the kernel does not support. before is its
 // last result, which an inconclusive probe leaves as it is.

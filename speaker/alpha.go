@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux && !noalpha
+
+package speaker
+
+import (
+	"context"
+	"time"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/arpndp"
+	"github.com/heraldlb/herald/internal/driver/dhcp"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/speaker/datapath"
+	"github.com/heraldlb/herald/speaker/dynamicpools"
+)
+
+// addAlphaFeatures wires the alpha features into the speaker. The noalpha build tag leaves them out.
+func (h *featureHost) addAlphaFeatures() {
+	h.addPrefixPools()
+	h.addDHCPPools()
+	if h.opts.NetAdmin {
+		h.addKernelRules()
+	}
+}
+
+// addPrefixPools adds the discovery of IPv6 prefixes.
+func (h *featureHost) addPrefixPools() {
+	prefixes := &dynamicpools.Prefixes{
+		Interfaces: h.watcher.Snapshot,
+		Trigger:    h.watcher.Subscribe(),
+		Solicit:    arpndp.SolicitRouters,
+		Changed:    h.notify.report.Notify,
+		Logger:     h.log,
+	}
+	h.drivers.tasks = append(h.drivers.tasks, prefixes.Run)
+	f := &h.drivers.features
+	f.beforePlan = append(f.beforePlan, onNewSnapshot(prefixes.Set))
+	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
+		state.PreferredPrefixes = status.Prefixes(prefixes.Preferred())
+	})
+}
+
+// addDHCPPools adds the DHCP client, and keeps IPs with expired leases out of the plan.
+func (h *featureHost) addDHCPPools() {
+	responder := h.drivers.Responder
+	leases := &dynamicpools.Leases{
+		Node:       model.NodeName(h.opts.NodeName),
+		Interfaces: h.watcher.Snapshot,
+		Conflicts:  func() []l2.Conflict { return responder.State().Conflicts },
+		Trigger:    latest.NewSignal(),
+		Obtain:     dhcp.Obtain,
+		Release:    dhcp.Release,
+		Changed:    h.notify.plan.Notify, // a report follows each plan
+		Logger:     h.log,
+	}
+	h.responderChanged = append(h.responderChanged, leases.Trigger)
+	h.drivers.tasks = append(h.drivers.tasks, leases.Run)
+	f := &h.drivers.features
+	f.beforePlan = append(f.beforePlan, onNewSnapshot(leases.Set), func(p *planned) {
+		p.leasedIPs = dynamic.LeasedIPs(p.snapshot)
+		p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(p.snapshot, leases.Requested(), p.at)
+	})
+	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
+		state.Leases = map[string][]v1beta1.Lease{}
+		for pool, requested := range leases.Requested() { // into another map
+			state.Leases[pool] = status.Leases(requested)
+		}
+	})
+}
+
+// onNewSnapshot returns a hook that calls set once for each snapshot of the cluster, however often that is planned.
+func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
+	var last *model.Snapshot
+	return func(p *planned) {
+		if p.input.Snapshot != last {
+			last = p.input.Snapshot
+			set(last)
+		}
+	}
+}
+
+// addKernelRules adds what needs NET_ADMIN: connection draining, connection reset, gateways and egress IPs.
+func (h *featureHost) addKernelRules() {
+	o := h.opts
+	rulesChanged := latest.NewSignal()
+	rules := datapath.New(datapath.Config{
+		Node:              model.NodeName(o.NodeName),
+		Lease:             o.rulesLease(),
+		DrainTimeout:      o.drainTimeout(),
+		ForwardRate:       o.ConnectionDrainRate,
+		Tunnel:            netlink.Tunnel{Local: o.tunnelAddr(), Secret: h.key},
+		Announceable:      h.routes.SetAnnounceable,
+		Interfaces:        h.watcher.Snapshot,
+		InterfacesChanged: h.watcher.Subscribe(),
+		RulesChanged:      rulesChanged,
+		Probe:             datapath.ProbeKernel,
+		Send:              h.gossip.SendReport,
+		Changed:           h.notify.report.Notify,
+		Logger:            withComponent(h.log, "rules"),
+	})
+	h.dataPlane.Translated = netlink.Translated
+	h.drivers.Rules = rules
+	h.drivers.tasks = append(h.drivers.tasks, rules.Run, func(ctx context.Context) error {
+		return netlink.WatchRules(ctx, rulesChanged, withComponent(h.log, "netlink"))
+	})
+	f := &h.drivers.features
+	f.afterPlan = append(f.afterPlan, func(p *planned) {
+		rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, o.ClusterNetworks))
+	})
+	f.dataPlane = append(f.dataPlane, rules.SetDataPlane)
+	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) { state.Rules = rules.Status() })
+	f.view = append(f.view, func(view map[string]any) { view["rules"] = rules.View() })
+}
+
+// rulesLease returns the lease of the nftables rules. They must work for as long as the node keeps its VIPs without a
+// speaker: until a backup has noticed that, has proxied for the whole timeout, and has probed the VIPs.
+func (o *Options) rulesLease() time.Duration {
+	return datapath.LeaseFor(o.FailoverAfter + o.L2ProxyTimeout + o.L2.Probe)
+}

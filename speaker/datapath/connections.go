@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+)
+
+// countInterval is the shortest time between two changes of the number of connections in the status, unless it
+// changes from or to 0.
+const countInterval = 10 * time.Second
+
+// connectionCounter counts the connections that the node is draining.
+type connectionCounter struct {
+	scanner scanner
+	// census is that of the running or last scan, and rolesVersion that of the roles for which it was made.
+	census       *ruleset.Census
+	rolesVersion uint64
+
+	// draining is the number of connections in the status, as of updated.
+	draining int32
+	updated  time.Time
+	// idle means that the node owns no VIP, announces none with BGP, and has no connections to drain.
+	idle bool
+}
+
+func newConnectionCounter() *connectionCounter {
+	const pauseFactor = 20
+	return &connectionCounter{scanner: newScanner(pauseFactor)}
+}
+
+// start begins to give all connections to a census.
+func (c *connectionCounter) start(census *ruleset.Census, rolesVersion uint64) {
+	c.census = census
+	c.rolesVersion = rolesVersion
+	c.scanner.start(func() error {
+		if !census.Needed() {
+			return nil
+		}
+		return netlink.VisitConnections(census.Add, census.IsDraining)
+	})
+}
+
+// finish takes the result. serves and rolesVersion describe the node's present roles.
+func (c *connectionCounter) finish(result scanResult, serves bool, rolesVersion uint64) {
+	c.scanner.finish(result)
+	drained := c.census.Draining == 0
+	wasDrained := c.draining == 0
+	if drained != wasDrained || time.Since(c.updated) >= countInterval {
+		c.draining = int32(c.census.Draining)
+		c.updated = time.Now()
+	}
+	// A scan for outdated roles can end the idle state, but not begin it.
+	if result.err != nil || !drained || serves {
+		c.idle = false
+	} else if c.rolesVersion == rolesVersion {
+		c.idle = true
+	}
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+)
+
+// egressCleaner deletes the flows whose source IP contradicts the egress rules.
+type egressCleaner struct {
+	scanner scanner
+	// needed means that conntrack may have such flows, and that no scan has begun since.
+	needed bool
+	// formerVIPs are those that may have lost their egress rule since all stale flows were last deleted.
+	formerVIPs []netip.Addr
+	// verified are the Services whose rules the kernel had when that was done.
+	verified []v1beta1.EgressStatus
+
+	// scanned are the Services of the running or last scan, and complete means that it has deleted all stale flows.
+	scanned  []ruleset.EgressService
+	complete bool
+}
+
+func newEgressCleaner() *egressCleaner {
+	const pauseFactor = 2 // it is small, because the rules drop stale flows until the next scan
+	return &egressCleaner{scanner: newScanner(pauseFactor)}
+}
+
+// observe takes a change of the rules. While the kernel lacked them, flows may have begun with any source IP.
+func (e *egressCleaner) observe(before, after *ruleset.Desired, rulesWereMissing bool) {
+	disturbed := rulesWereMissing || !reflect.DeepEqual(before.Gateways, after.Gateways)
+	mayHaveLeaked := disturbed && len(after.Egress) > 0
+	if !mayHaveLeaked && reflect.DeepEqual(before.Egress, after.Egress) {
+		return
+	}
+	e.needed = true
+	for _, egress := range before.Egress {
+		if !slices.Contains(e.formerVIPs, egress.VIP) {
+			e.formerVIPs = append(e.formerVIPs, egress.VIP)
+		}
+	}
+}
+
+// clean starts a scan if one is needed and due.
+func (e *egressCleaner) clean(in *ruleset.Inputs, desired *ruleset.Desired, interfaces func() []ruleset.Interface) {
+	if !e.needed || !e.scanner.due() {
+		return
+	}
+	e.needed = false
+	e.scanned = desired.EgressServices(interfaces())
+	stale := ruleset.NewStaleFlows(in, desired.Egress, e.formerVIPs)
+	e.scanner.start(func() (err error) {
+		e.complete, err = netlink.DeleteFlows(stale.Has)
+		return err
+	})
+}
+
+func (e *egressCleaner) finish(result scanResult) {
+	e.scanner.finish(result)
+	if !e.complete {
+		e.needed = true
+		return
+	}
+	e.verified = nil
+	for _, s := range e.scanned {
+		e.verified = append(e.verified, v1beta1.EgressStatus{Service: s.Service.String(), Problem: s.Problem})
+	}
+	if !e.needed { // otherwise the rules have changed during the scan
+		e.formerVIPs = nil
+	}
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"cmp"
+	"reflect"
+	"time"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/driver/nft"
+)
+
+// restoreBurst is how often removed rules are restored immediately. After that it is once a second, so that a fight
+// with another program costs little.
+const restoreBurst = 10
+
+// kernel keeps the nftables tables, the policy routes and the tunnel as desired: it writes, renews and restores them.
+type kernel struct {
+	cfg     *Config
+	desired ruleset.Desired
+	// rewrite makes the next call of set write the rules even if they have not changed.
+	rewrite bool
+
+	written   time.Time // of the last attempt to write the rules; zero before the first one
+	tables    nft.Written
+	tablesErr error
+	writeErr  error // tablesErr, or that of the policy routes
+	// tunnelIndex is the kernel's index of the tunnel's device, or 0 if there is none. tunnelErr is the error of the
+	// last attempt to set it up. The other rules work without it, so only the next write tries again.
+	tunnelIndex int
+	tunnelErr   error
+
+	// damaged means that another program has removed rules, and they are not restored yet.
+	damaged bool
+	// restores limits how often that is done, and lastThrottled is when it last made a restore wait.
+	restores      pace.TokenBucket
+	lastThrottled time.Time
+
+	firewall ruleset.Firewall
+	limits   ruleset.Limits
+}
+
+func newKernel(cfg *Config) *kernel {
+	return &kernel{cfg: cfg, restores: pace.TokenBucket{Rate: 1, Size: restoreBurst}}
+}
+
+// set writes the policy routes and the tunnel, and then the rules that send packets there, unless nothing has changed.
+func (k *kernel) set(desired ruleset.Desired) {
+	if !k.rewrite && !k.written.IsZero() && reflect.DeepEqual(k.desired, desired) {
+		return
+	}
+	k.desired = desired
+	k.limits.ObserveDrops(time.Now(), k.tables.OverRate())
+	routesErr := netlink.SetPolicyRoutes(desired.Gateways)
+	k.tunnelIndex, k.tunnelErr = k.cfg.Tunnel.Set(&desired.Tunnel)
+	k.tables, k.tablesErr = k.tables.Update(&desired, nft.Settings{
+		Lease:       k.cfg.Lease,
+		ForwardRate: k.cfg.ForwardRate,
+		TunnelPort:  k.cfg.Tunnel.Local.Port(),
+		TunnelIndex: k.tunnelIndex,
+		ProbeToken:  k.cfg.Tunnel.ProbeToken(),
+	})
+	k.writeErr = cmp.Or(k.tablesErr, routesErr)
+	k.written = time.Now()
+	k.rewrite = false
+	k.damaged = false
+	if k.tables.Tables() == 0 {
+		k.firewall = ruleset.Firewall{}
+	}
+}
+
+// lacksRules reports whether the desired rules may not be in effect.
+func (k *kernel) lacksRules() bool {
+	return k.damaged || k.writeErr != nil || nft.LeaseAge(k.written) >= k.cfg.Lease
+}
+
+// tick asks for a rewrite after damage, after an error, or to renew the lease.
+func (k *kernel) tick() {
+	needsRenewal := k.tables.Tables() > 0 || k.tunnelErr != nil
+	switch {
+	case k.damaged:
+		k.restore()
+	case k.writeErr != nil:
+		k.rewrite = true
+	case needsRenewal && nft.LeaseAge(k.written) >= renewInterval:
+		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
+		k.firewall.Observe(k.tables.Counts())
+		k.rewrite = true
+	}
+}
+
+// interfacesChanged asks for a rewrite if routes may be missing: an interface that was down has lost them.
+func (k *kernel) interfacesChanged() {
+	switch {
+	case len(k.desired.Gateways) > 0:
+		k.rewrite = true
+	case k.desired.Tunnel.Needed():
+		k.inspect()
+	}
+}
+
+// inspect asks for a rewrite if another program has removed rules. Those of the previous process are not its concern,
+// and tick takes care of known damage.
+func (k *kernel) inspect() {
+	if k.written.IsZero() || k.writeErr != nil || k.damaged {
+		return
+	}
+	tunnelDamaged := k.tunnelErr == nil && !k.cfg.Tunnel.Intact(&k.desired.Tunnel, k.tunnelIndex)
+	if tunnelDamaged || !k.tables.Intact() || !netlink.HasPolicyRoutes(k.desired.Gateways) {
+		k.damaged = true
+		k.restore()
+	}
+}
+
+// restore asks for a rewrite, unless that has happened too often.
+func (k *kernel) restore() {
+	if !k.restores.Take(time.Now(), 1) {
+		k.lastThrottled = time.Now()
+		return
+	}
+	if !k.inFight() {
+		k.cfg.Logger.Info("restoring rules that another program has removed")
+	}
+	k.rewrite = true
+}
+
+// inFight reports whether another program has removed the rules faster than they are restored, within the last lease.
+func (k *kernel) inFight() bool { return time.Since(k.lastThrottled) < k.cfg.Lease }
+
+// addStatus adds what keeps written rules from working.
+func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
+	status.Tunnel = k.tunnelIndex != 0
+	status.Firewall = k.firewall.Problems()
+	for _, met := range k.limits.Met(time.Now()) {
+		status.Limits = append(status.Limits, v1beta1.DrainingLimit{Limit: string(met.Limit), Problem: met.Problem})
+	}
+	if k.inFight() {
+		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +
+			"herald-speaker, and the routing rules with the priorities 32000 to 32002"
+		status.Firewall = append(status.Firewall, status.Problem)
+	}
+}

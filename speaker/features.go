@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package speaker
+
+import (
+	"log/slog"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/driver/gossip"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/speaker/routes"
+)
+
+// features are the points at which optional features attach to a speaker. No function may block.
+type features struct {
+	// beforePlan may replace the snapshot from which the plan is made. afterPlan gets the finished plan.
+	beforePlan, afterPlan []func(*planned)
+	// dataPlane gets what forwards the node's Service traffic.
+	dataPlane []func(model.DataPlane)
+	// report adds to the node's ConfigurationState, and view to /debug/plan.
+	report []func(*v1beta1.ConfigurationStateStatus)
+	view   []func(map[string]any)
+}
+
+// featureHost is what an optional feature is built from. The feature adds its hooks and tasks to drivers.
+type featureHost struct {
+	opts    Options
+	log     *slog.Logger
+	notify  signals
+	key     []byte // the speakers' shared secret
+	drivers *drivers
+
+	gossip    *gossip.Driver
+	watcher   *netlink.Watcher
+	routes    *routes.Routes
+	dataPlane *healthcheck.DataPlane
+	// responderChanged are notified when the state of the ARP/NDP responder has changed.
+	responderChanged []latest.Signal
+}
