@@ -51,7 +51,7 @@ func sessionsCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.Sessions(f)
+			list, err := v.BGP().Sessions(f)
 			if err != nil {
 				return err
 			}
@@ -94,7 +94,7 @@ func routesCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.Routes(f)
+			list, err := v.BGP().Routes(f)
 			if err != nil {
 				return err
 			}
@@ -134,7 +134,7 @@ func explainBGPCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			explanation, err := v.ExplainBGP(f)
+			explanation, err := v.BGP().Explain(f)
 			if err != nil {
 				return err
 			}

@@ -72,11 +72,11 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 		return err
 	}
 	printNotes(cmd, c)
-	view := ctl.NewView(c)
-	if err := view.CheckDrain(node, wait); err != nil {
+	drain := ctl.NewView(c).Drain(node)
+	if err := drain.Check(wait); err != nil {
 		return err
 	}
-	printWarning(cmd, view.DrainWarning(node))
+	printWarning(cmd, drain.Warning())
 	if err := ctl.SetDrained(cmd.Context(), api, node, true); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 		if err != nil {
 			return err
 		}
-		progress, err := ctl.NewView(c).DrainProgress(node, wait)
+		progress, err := ctl.NewView(c).Drain(node).Progress(wait)
 		if err != nil {
 			return err
 		}

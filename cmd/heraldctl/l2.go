@@ -52,11 +52,11 @@ func ownersCommand(s *source) *cobra.Command {
 				return err
 			}
 			f.Namespace = s.namespace
-			list, err := v.Owners(f)
+			list, err := v.L2().Owners(f)
 			if err != nil {
 				return err
 			}
-			return ctl.PrintOwners(cmd.OutOrStdout(), list, v.Shares(), output)
+			return ctl.PrintOwners(cmd.OutOrStdout(), list, v.L2().Shares(), output)
 		},
 	}
 	s.addFromFlag(cmd)
@@ -108,8 +108,8 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		return err
 	}
 	printNotes(cmd, c)
-	view := ctl.NewView(c)
-	m, done, err := view.Move(key, to)
+	l2 := ctl.NewView(c).L2()
+	m, done, err := l2.Move(key, to)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		fmt.Fprintf(cmd.OutOrStdout(), "Node %s answers for Service %s already.\n", to, key)
 		return nil
 	}
-	printWarning(cmd, view.MoveWarning(m))
+	printWarning(cmd, l2.MoveWarning(m))
 	return applyMove(cmd, api, c.Namespace, m)
 }
 
@@ -160,9 +160,9 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 		return err
 	}
 	printNotes(cmd, c)
-	view := ctl.NewView(c)
-	moves := view.Balance()
-	printWarning(cmd, view.MoveWarning(moves...))
+	l2 := ctl.NewView(c).L2()
+	moves := l2.Balance()
+	printWarning(cmd, l2.MoveWarning(moves...))
 	if len(moves) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 	}

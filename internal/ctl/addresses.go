@@ -63,7 +63,7 @@ func (f Filter) admits(namespace, pool string) bool {
 // pool that does not exist, and from which no Service has an IP.
 func (v *View) Addresses(f Filter) ([]Address, error) {
 	out := []Address{}
-	cache := map[routingKey]routing{}
+	l := addressLister{view: v, routings: map[routingKey]routing{}}
 	poolKnown := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p model.Pool) bool { return p.Name == f.Pool })
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
@@ -71,7 +71,7 @@ func (v *View) Addresses(f Filter) ([]Address, error) {
 			pool := v.poolOf(svc, j)
 			poolKnown = poolKnown || pool == f.Pool
 			if f.admits(svc.Key.Namespace, pool) {
-				out = append(out, v.address(svc, ip, pool, v.routing(cache, svc.Key, ip)))
+				out = append(out, l.address(svc, ip, pool, l.routing(svc.Key, ip)))
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (v *View) Addresses(f Filter) ([]Address, error) {
 		return nil, fmt.Errorf("there is no IPAddressPool %q in namespace %s: %s",
 			f.Pool, v.cluster.Namespace, v.poolNames())
 	}
-	for _, a := range v.unusedReservedIPs() {
+	for _, a := range l.unusedReservedIPs() {
 		if f.admits(a.Namespace, a.Pool) {
 			out = append(out, a)
 		}
@@ -94,6 +94,12 @@ func (v *View) Addresses(f Filter) ([]Address, error) {
 	return out, nil
 }
 
+// addressLister describes IPs for one call of Addresses: who announces them, their reservations and their quotas.
+type addressLister struct {
+	view     *View
+	routings map[routingKey]routing // a cache
+}
+
 // routing lists the nodes that announce an IP with BGP, and the routers that have their routes.
 type routing struct{ nodes, routers []string }
 
@@ -105,32 +111,32 @@ type routingKey struct {
 }
 
 // routing returns the routing of one IP of a Service, from the cache if possible. Its slices are shared.
-func (v *View) routing(cache map[routingKey]routing, key model.ServiceKey, ip netip.Addr) routing {
-	paths := v.bgpPaths[key]
+func (l *addressLister) routing(key model.ServiceKey, ip netip.Addr) routing {
+	paths := l.view.bgpPaths[key]
 	if len(paths) == 0 {
 		return routing{}
 	}
 	cacheKey := routingKey{paths: &paths[0], family: model.FamilyOf(ip)}
-	if r, ok := cache[cacheKey]; ok {
+	if r, ok := l.routings[cacheKey]; ok {
 		return r
 	}
 	var nodes, routers []string
 	for i := range paths {
 		p := &paths[i]
-		carrying := slices.DeleteFunc(slices.Clone(p.Up), func(peer string) bool { return !v.carries(peer, ip) })
+		carrying := slices.DeleteFunc(slices.Clone(p.Up), func(peer string) bool { return !l.carries(peer, ip) })
 		if len(carrying) > 0 && p.Announces() {
 			nodes = append(nodes, string(p.Node))
 			routers = append(routers, carrying...)
 		}
 	}
 	slices.Sort(routers)
-	cache[cacheKey] = routing{nodes: slices.Clip(nodes), routers: slices.Compact(routers)}
-	return cache[cacheKey]
+	l.routings[cacheKey] = routing{nodes: slices.Clip(nodes), routers: slices.Compact(routers)}
+	return l.routings[cacheKey]
 }
 
 // address describes one IP of a Service.
-func (v *View) address(svc *model.Service, ip netip.Addr, pool string, routed routing) Address {
-	obj := v.objects[svc.Key]
+func (l *addressLister) address(svc *model.Service, ip netip.Addr, pool string, routed routing) Address {
+	obj := l.view.objects[svc.Key]
 	a := Address{
 		Address:    ip,
 		Namespace:  svc.Key.Namespace,
@@ -140,9 +146,9 @@ func (v *View) address(svc *model.Service, ip netip.Addr, pool string, routed ro
 		Nodes:      routed.nodes,
 		Routers:    routed.routers,
 		SharingKey: svc.SharingKey,
-		Quota:      v.quota(pool, svc.Key.Namespace, model.FamilyOf(ip)),
+		Quota:      l.quota(pool, svc.Key.Namespace, model.FamilyOf(ip)),
 	}
-	if h := v.reservationOf(ip); h != nil {
+	if h := l.reservationOf(ip); h != nil {
 		a.Reservation = h.Key.String()
 	}
 	if c := condition(obj, api.ConditionAllocated); a.Since == "" && c != nil && c.Status == metav1.ConditionTrue {
@@ -151,17 +157,17 @@ func (v *View) address(svc *model.Service, ip netip.Addr, pool string, routed ro
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
-	if slices.Contains(v.announce.ControlPlaneVIPs(svc.Key), ip) {
-		for _, node := range v.live.ControlPlaneNodes(ip) {
+	if slices.Contains(l.view.announce.ControlPlaneVIPs(svc.Key), ip) {
+		for _, node := range l.view.live.ControlPlaneNodes(ip) {
 			a.Nodes = append(a.Nodes, string(node))
 		}
 		return a
 	}
 	// A node reports whole Services. If advertisements cover only one IP of a Service, it answers only for that one.
-	if g, ok := v.announce.Group(svc.Key); ok && !g.Has(ip) {
+	if g, ok := l.view.announce.Group(svc.Key); ok && !g.Has(ip) {
 		return a
 	}
-	for _, o := range v.owners(svc.Key) {
+	for _, o := range l.view.owners(svc.Key) {
 		if !slices.Contains(a.Nodes, o.node) {
 			a.Nodes = append(a.Nodes, o.node)
 		}
@@ -204,4 +210,11 @@ func PrintAddresses(w io.Writer, list []Address, format string) error {
 			}
 		},
 	}.print(w, format, list, map[string]any{"addresses": list})
+}
+
+// carries reports whether the sessions with a BGPPeer are configured for the family of an IP.
+func (l *addressLister) carries(peer string, ip netip.Addr) bool {
+	return slices.ContainsFunc(l.view.snap.Peers, func(p model.Peer) bool {
+		return p.Name == peer && p.Carries(model.FamilyOf(ip))
+	})
 }

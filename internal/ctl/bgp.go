@@ -84,10 +84,16 @@ func (f *BGPFilter) admits(node, session string) bool {
 	return admits(f.Node, node) && admits(f.Peer, peer)
 }
 
-// planBGP plans the sessions and routes of one node as its speaker does, but without passwords.
-func (v *View) planBGP(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
+// BGP compares the sessions and routes that the nodes should have with those that they report.
+type BGP struct{ view *View }
+
+// BGP returns the sessions and routes of the cluster.
+func (v *View) BGP() BGP { return BGP{view: v} }
+
+// plan plans the sessions and routes of one node as its speaker does, but without passwords.
+func (b BGP) plan(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
 	// Only the node sees its default routes, so its gateways are taken from the sessions that it reports.
-	resolver := bgp.Resolver{Node: node, Known: v.gateways[node]}
+	resolver := bgp.Resolver{Node: node, Known: b.view.gateways[node]}
 	noGateways := func() []bgp.Gateway { return nil }
 	return bgp.Plan(resolver.Resolve(s, noGateways, nil), node, announcements, bgp.Inputs{Secret: noPassword})
 }
@@ -95,13 +101,13 @@ func (v *View) planBGP(s *model.Snapshot, node model.NodeName, announcements []a
 func noPassword(string) (bgp.Password, error) { return "", nil }
 
 // eachSession calls visit for each desired session that the filter selects, with its node and that node's whole plan.
-func (v *View) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *bgp.Desired)) {
-	for i := range v.snap.Nodes {
-		node := v.snap.Nodes[i].Name
+func (b BGP) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *bgp.Desired)) {
+	for i := range b.view.snap.Nodes {
+		node := b.view.snap.Nodes[i].Name
 		if !admits(f.Node, string(node)) {
 			continue
 		}
-		plan := v.planBGP(&v.snap, node, announce.Plan(&v.snap, node).BGP)
+		plan := b.plan(&b.view.snap, node, announce.Plan(&b.view.snap, node).BGP)
 		for j := range plan.Sessions {
 			if f.admits(string(node), plan.Sessions[j].Peer) {
 				visit(node, &plan.Sessions[j], &plan)
@@ -112,44 +118,44 @@ func (v *View) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session,
 
 // desiredSessions returns the sessions that should exist. It does not plan their routes, which takes long in a large
 // cluster.
-func (v *View) desiredSessions() []Session {
+func (b BGP) desiredSessions() []Session {
 	out := []Session{}
-	for i := range v.snap.Nodes {
-		node := v.snap.Nodes[i].Name
-		plan := v.planBGP(&v.snap, node, nil)
+	for i := range b.view.snap.Nodes {
+		node := b.view.snap.Nodes[i].Name
+		plan := b.plan(&b.view.snap, node, nil)
 		for j := range plan.Sessions {
-			out = append(out, v.session(node, &plan.Sessions[j]))
+			out = append(out, b.session(node, &plan.Sessions[j]))
 		}
 	}
 	return out
 }
 
 // validateFilter returns an error if the filter names an object that does not exist.
-func (v *View) validateFilter(f BGPFilter) error {
-	if f.Node != "" && !v.hasNode(f.Node) {
+func (b BGP) validateFilter(f BGPFilter) error {
+	if f.Node != "" && !b.view.hasNode(f.Node) {
 		return fmt.Errorf("there is no node %q", f.Node)
 	}
-	if f.Peer != "" && !slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool { return p.Name == f.Peer }) {
-		return fmt.Errorf("there is no valid BGPPeer %q in namespace %s", f.Peer, v.cluster.Namespace)
+	if f.Peer != "" && !slices.ContainsFunc(b.view.snap.Peers, func(p model.Peer) bool { return p.Name == f.Peer }) {
+		return fmt.Errorf("there is no valid BGPPeer %q in namespace %s", f.Peer, b.view.cluster.Namespace)
 	}
 	if f.Service != (model.ServiceKey{}) {
-		if _, ok := v.service(f.Service); !ok {
-			return v.notServedError(f.Service)
+		if _, ok := b.view.service(f.Service); !ok {
+			return b.view.notServedError(f.Service)
 		}
 	}
 	return nil
 }
 
 // Sessions lists the BGP sessions, sorted by node and peer. It returns an error if the filter names an unknown object.
-func (v *View) Sessions(f BGPFilter) ([]Session, error) {
-	if err := v.validateFilter(f); err != nil {
+func (b BGP) Sessions(f BGPFilter) ([]Session, error) {
+	if err := b.validateFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Session{}
-	v.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) {
-		out = append(out, v.session(node, s))
+	b.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) {
+		out = append(out, b.session(node, s))
 	})
-	for _, obj := range v.cluster.Sessions { // add those that are reported, but no longer desired
+	for _, obj := range b.view.cluster.Sessions { // add those that are reported, but no longer desired
 		id := sessionIDOf(obj)
 		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.node && s.Peer == id.peer })
 		if !listed && f.admits(id.node, id.peer) {
@@ -196,10 +202,10 @@ func reportedSession(obj *v1alpha1.BGPSession) Session {
 }
 
 // session combines a desired session with the node's report of it.
-func (v *View) session(node model.NodeName, desired *bgp.Session) Session {
+func (b BGP) session(node model.NodeName, desired *bgp.Session) Session {
 	s := Session{Node: string(node), Peer: desired.Peer}
-	obj := v.sessions[sessionID{node: s.Node, peer: s.Peer}]
-	stale := v.whyStale(node)
+	obj := b.view.sessions[sessionID{node: s.Node, peer: s.Peer}]
+	stale := b.view.whyStale(node)
 	switch {
 	case obj != nil:
 		s = reportedSession(obj)
@@ -220,13 +226,13 @@ func (v *View) session(node model.NodeName, desired *bgp.Session) Session {
 
 // Routes lists the routes that nodes should announce, sorted by node, peer and prefix. It returns an error if the
 // filter names an unknown object.
-func (v *View) Routes(f BGPFilter) ([]Route, error) {
-	if err := v.validateFilter(f); err != nil {
+func (b BGP) Routes(f BGPFilter) ([]Route, error) {
+	if err := b.validateFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Route{}
-	v.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
-		out = append(out, v.routes(node, s, plan, f.Service)...)
+	b.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
+		out = append(out, b.routes(node, s, plan, f.Service)...)
 	})
 	slices.SortStableFunc(out, func(a, b Route) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
@@ -235,9 +241,9 @@ func (v *View) Routes(f BGPFilter) ([]Route, error) {
 }
 
 // routes returns the desired routes of a session for one Service or, if the key is zero, for all.
-func (v *View) routes(node model.NodeName, s *bgp.Session, plan *bgp.Desired, service model.ServiceKey) []Route {
+func (b BGP) routes(node model.NodeName, s *bgp.Session, plan *bgp.Desired, service model.ServiceKey) []Route {
 	var out []Route
-	established := v.session(node, s).State == string(v1alpha1.SessionEstablished)
+	established := b.session(node, s).State == string(v1alpha1.SessionEstablished)
 	internal := s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal"
 	services := servicesByPrefix(s, plan)
 	for _, desired := range s.Routes {
@@ -339,11 +345,4 @@ func upOrDown(up bool) string {
 		return "up"
 	}
 	return "down"
-}
-
-// carries reports whether the sessions with a BGPPeer are configured for the family of an IP.
-func (v *View) carries(peer string, ip netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool {
-		return p.Name == peer && p.Carries(model.FamilyOf(ip))
-	})
 }

@@ -191,15 +191,15 @@ func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
 
 // runDrain says whether heraldctl drain NODE [--wait] may begin or, if the node is drained already, how far it is.
 func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
-	if err := v.CheckDrain(node, wait); err != nil {
+	if err := v.Drain(node).Check(wait); err != nil {
 		return err
 	}
-	if !v.IsDrained(node) {
-		printWarning(w, v.DrainWarning(node))
+	if !v.Drain(node).Started() {
+		printWarning(w, v.Drain(node).Warning())
 		_, err := fmt.Fprintln(w, "may begin")
 		return err
 	}
-	progress, err := v.DrainProgress(node, wait)
+	progress, err := v.Drain(node).Progress(wait)
 	if err == nil {
 		fmt.Fprintf(w, "%s Withdrawn: %v. Done: %v\n", progress.Text, progress.Withdrawn, progress.Done)
 	}
@@ -217,17 +217,17 @@ func printWarning(w io.Writer, warning string) {
 func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
-		m, done, err := v.Move(key(args[1]), args[3])
+		m, done, err := v.L2().Move(key(args[1]), args[3])
 		if err == nil && !done {
-			printWarning(w, v.MoveWarning(m))
+			printWarning(w, v.L2().MoveWarning(m))
 		}
 		if err == nil {
 			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
 		}
 		return err
 	case "balance":
-		printWarning(w, v.MoveWarning(v.Balance()...))
-		for _, m := range v.Balance() {
+		printWarning(w, v.L2().MoveWarning(v.L2().Balance()...))
+		for _, m := range v.L2().Balance() {
 			fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
 		}
 		return nil
@@ -244,11 +244,11 @@ func runL2(w io.Writer, v *ctl.View, args []string) error {
 			output = args[i+1]
 		}
 	}
-	list, err := v.Owners(f)
+	list, err := v.L2().Owners(f)
 	if err != nil {
 		return err
 	}
-	return ctl.PrintOwners(w, list, v.Shares(), output)
+	return ctl.PrintOwners(w, list, v.L2().Shares(), output)
 }
 
 // runBGP runs heraldctl bgp sessions, routes and explain.
@@ -272,19 +272,19 @@ func runBGP(w io.Writer, v *ctl.View, args []string) error {
 	}
 	switch command {
 	case "sessions":
-		list, err := v.Sessions(f)
+		list, err := v.BGP().Sessions(f)
 		if err != nil {
 			return err
 		}
 		return ctl.PrintSessions(w, list, output)
 	case "explain":
-		explanation, err := v.ExplainBGP(f)
+		explanation, err := v.BGP().Explain(f)
 		if err != nil {
 			return err
 		}
 		return ctl.PrintBGPExplanation(w, explanation, output)
 	}
-	list, err := v.Routes(f)
+	list, err := v.BGP().Routes(f)
 	if err != nil {
 		return err
 	}

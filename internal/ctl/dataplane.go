@@ -3,7 +3,6 @@
 package ctl
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -37,19 +36,6 @@ func (v *View) serviceProxy() string {
 		common = dataPlane
 	}
 	return common.Component()
-}
-
-// whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection draining, or may do so.
-func (v *View) whyDataPlaneCannotDrain(node model.NodeName) string {
-	dataPlane := v.dataPlane(node)
-	if why := dataPlane.Prevents(model.ConnectionDraining); why != "" {
-		return fmt.Sprintf("node %q: %s", node, why)
-	}
-	if dataPlane == model.DataPlaneUnknown && v.speakerState(string(node)).Rules != nil {
-		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes netfilter, "+
-			"which connection draining requires", node)
-	}
-	return ""
 }
 
 // dataPlaneText describes Status.DataPlanes. It names the nodes only if they differ.

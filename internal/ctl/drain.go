@@ -4,7 +4,6 @@ package ctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -39,31 +38,40 @@ func SetDrained(ctx context.Context, c client.Client, node string, drained bool)
 	return nil
 }
 
-// IsDrained reports whether a node has the annotation that SetDrained sets.
-func (v *View) IsDrained(node string) bool {
-	return slices.ContainsFunc(v.snap.Nodes, func(n model.Node) bool { return string(n.Name) == node && n.Drained })
+// Drain judges whether one node can be taken out of service, and follows its progress. It changes nothing.
+type Drain struct {
+	view *View
+	node model.NodeName
 }
 
-// CheckDrain returns an error if draining a node would leave a Service unannounced. With wait, it also returns one if
+// Drain returns the drain of a node, which need not have started.
+func (v *View) Drain(node string) Drain { return Drain{view: v, node: model.NodeName(node)} }
+
+// Started reports whether the node has the annotation that SetDrained sets.
+func (d Drain) Started() bool {
+	return slices.ContainsFunc(d.view.snap.Nodes, func(n model.Node) bool { return n.Name == d.node && n.Drained })
+}
+
+// Check returns an error if draining the node would leave a Service unannounced. With wait, it also returns one if
 // connection draining does not work on the nodes involved.
-func (v *View) CheckDrain(node string, wait bool) error {
-	if !v.hasNode(node) {
+func (d Drain) Check(wait bool) error {
+	node := string(d.node)
+	if !d.view.hasNode(node) {
 		return fmt.Errorf("there is no node %q", node)
 	}
 	if wait {
-		if err := v.checkCountsConnections(node); err != nil {
+		if err := d.view.connectionDraining().checkCountsConnections(node); err != nil {
 			return err
 		}
 	}
-	if v.IsDrained(node) {
+	if d.Started() {
 		return nil // its Services are leaving already
 	}
-	name := model.NodeName(node)
-	handovers := slices.Concat(v.l2Handovers(name), v.bgpHandovers(name))
-	if err := checkSuccessors(name, handovers); err != nil || !wait {
+	handovers := slices.Concat(d.l2Handovers(), d.bgpHandovers())
+	if err := checkSuccessors(d.node, handovers); err != nil || !wait {
 		return err
 	}
-	if why := v.whyChainTooLong(name); why != "" {
+	if why := d.view.connectionDraining().whyChainTooLong(d.node); why != "" {
 		return fmt.Errorf("%s. To accept that, leave out --wait", why)
 	}
 	for _, h := range handovers {
@@ -71,26 +79,6 @@ func (v *View) CheckDrain(node string, wait bool) error {
 			return fmt.Errorf("the connections of Service %s would break: %s. To accept that, leave out --wait",
 				h.service, h.whyBreaks)
 		}
-	}
-	return nil
-}
-
-// checkCountsConnections returns an error unless a node's speaker can drain connections, and report how many are left.
-func (v *View) checkCountsConnections(node string) error {
-	name := model.NodeName(node)
-	if v.states[node] == nil || v.dead[name] {
-		return fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status",
-			node)
-	}
-	if why := v.whyDataPlaneCannotDrain(name); why != "" {
-		return fmt.Errorf("%s. To drain the node although connections may break, leave out --wait", why)
-	}
-	if v.states[node].Rules == nil {
-		return errors.New("--wait needs speaker.netAdmin: true in the values of the chart. " +
-			"Without it, a drain breaks the connections of the node")
-	}
-	if why := v.whyNoDraining(name); why != "" {
-		return errors.New(why)
 	}
 	return nil
 }
@@ -123,57 +111,57 @@ func checkSuccessors(node model.NodeName, handovers []handover) error {
 		node, enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
 
-// l2Handovers returns a handover for the oldest Service of each VIP group that a node owns.
-func (v *View) l2Handovers(node model.NodeName) (out []handover) {
-	for i := range v.announce.Groups {
-		g := &v.announce.Groups[i]
-		if !slices.Contains(v.ownership(g).Nodes, string(node)) {
+// l2Handovers returns a handover for the oldest Service of each VIP group that the node owns.
+func (d Drain) l2Handovers() (out []handover) {
+	for i := range d.view.announce.Groups {
+		g := &d.view.announce.Groups[i]
+		if !slices.Contains(d.view.L2().ownership(g).Nodes, string(d.node)) {
 			continue
 		}
 		// The speakers choose one of these, so each of them must be able to forward the connections.
-		successors := mostPreferred(g, func(c announce.Candidate) bool { return v.canTakeOver(g, c, node) })
+		successors := mostPreferred(g, func(c announce.Candidate) bool { return d.canTakeOver(g, c) })
 		out = append(out, handover{
 			service:   g.Services[0],
 			orphaned:  len(successors) == 0,
-			whyBreaks: firstReason(successors, v.whyNoDraining),
+			whyBreaks: firstReason(successors, d.view.connectionDraining().whyNoDraining),
 		})
 	}
 	return out
 }
 
 // canTakeOver reports whether clients would reach the VIPs of a group on a candidate, in place of their owner.
-func (v *View) canTakeOver(g *announce.Group, c announce.Candidate, owner model.NodeName) bool {
-	if c.Node == owner || v.dead[c.Node] || !v.canServe(g, c.Node) {
+func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
+	if c.Node == d.node || d.view.dead[c.Node] || !d.view.L2().canServe(g, c.Node) {
 		return false
 	}
-	speaker := v.speakers[c.Node]
+	speaker := d.view.speakers[c.Node]
 	if speaker == nil {
 		return true // nothing is known about its interfaces
 	}
 	if g.IdleReason(c.Node, speaker).Code == reason.NodeNoInterface {
 		return false
 	}
-	outsideSubnet := func(vip netip.Addr) bool { return v.hasSubnetOf(owner, vip) && !v.hasSubnetOf(c.Node, vip) }
+	outsideSubnet := func(vip netip.Addr) bool { return d.hasSubnetOf(d.node, vip) && !d.hasSubnetOf(c.Node, vip) }
 	return c.Interfaces != nil || !slices.ContainsFunc(g.Addresses, outsideSubnet)
 }
 
 // hasSubnetOf reports whether a node reports an interface in the subnet of an IP.
-func (v *View) hasSubnetOf(node model.NodeName, ip netip.Addr) bool {
-	return anyContains(v.speakerState(string(node)).Subnets, ip)
+func (d Drain) hasSubnetOf(node model.NodeName, ip netip.Addr) bool {
+	return anyContains(d.view.speakerState(string(node)).Subnets, ip)
 }
 
-// bgpHandovers returns a handover for each Service that a node announces with BGP.
-func (v *View) bgpHandovers(node model.NodeName) (out []handover) {
-	for i := range v.snap.Services {
-		svc := &v.snap.Services[i]
-		paths := v.bgpPaths[svc.Key]
-		own := announce.PathOf(paths, node)
+// bgpHandovers returns a handover for each Service that the node announces with BGP.
+func (d Drain) bgpHandovers() (out []handover) {
+	for i := range d.view.snap.Services {
+		svc := &d.view.snap.Services[i]
+		paths := d.view.bgpPaths[svc.Key]
+		own := announce.PathOf(paths, d.node)
 		if own == nil || !own.Announces() {
 			continue
 		}
 		h := handover{service: svc.Key, orphaned: isOnlyPath(own, paths)}
 		if hasTCPPort(svc) {
-			h.whyBreaks = v.whyNoChain(announcers(paths))
+			h.whyBreaks = d.view.connectionDraining().whyNoChain(announcers(paths))
 		}
 		out = append(out, h)
 	}
@@ -201,31 +189,32 @@ type DrainProgress struct {
 	Text string
 }
 
-// DrainProgress returns the state of a node after SetDrained. With wait, it is done only when the node serves no
+// Progress returns the state of the node after SetDrained. With wait, it is done only when the node serves no
 // connection. It returns an error if the node is no longer drained, or if wait cannot be kept.
-func (v *View) DrainProgress(node string, wait bool) (DrainProgress, error) {
-	if !v.IsDrained(node) {
+func (d Drain) Progress(wait bool) (DrainProgress, error) {
+	node := string(d.node)
+	if !d.Started() {
 		return DrainProgress{}, fmt.Errorf("node %q was deleted, or has lost the annotation %s",
 			node, api.AnnotationDrain)
 	}
 	if wait {
-		if err := v.checkCountsConnections(node); err != nil {
+		if err := d.view.connectionDraining().checkCountsConnections(node); err != nil {
 			return DrainProgress{}, err
 		}
 	}
-	name := model.NodeName(node)
-	state := v.states[node]
-	if state == nil || v.dead[name] {
+	state := d.view.states[node]
+	if state == nil || d.view.dead[d.node] {
 		text := fmt.Sprintf("No speaker reports from node %s. Routers keep its routes until their timers expire.", node)
 		return DrainProgress{Done: true, Text: text}, nil
 	}
 	// A report without drained may be older than the annotation, and then its idle means nothing.
-	if !state.Drained || len(v.l2Handovers(name)) > 0 {
+	if !state.Drained || len(d.l2Handovers()) > 0 {
 		return DrainProgress{Text: fmt.Sprintf("Node %s gives up its VIPs and routes.", node)}, nil
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
 	switch {
-	case state.Rules == nil, v.whyDataPlaneCannotDrain(name) != "": // its connections are not known
+	case state.Rules == nil, d.view.connectionDraining().whyDataPlaneCannotDrain(d.node) != "":
+		// Its connections are not known.
 	case state.Rules.Idle:
 		p.Done = true
 		p.Text = fmt.Sprintf("Node %s announces nothing, and serves no connection.", node)
@@ -248,4 +237,12 @@ func (s *Status) checkDrainedNodes(v *View) {
 		}
 		s.warning(named("Node", node), reason.NodeDrained, "%s. To put it back: heraldctl drain %s --undo", text, node)
 	}
+}
+
+// Warning warns that draining the node resets connections for lack of connection draining, or returns "".
+func (d Drain) Warning() string {
+	if len(d.l2Handovers()) == 0 && len(d.bgpHandovers()) == 0 {
+		return ""
+	}
+	return d.view.connectionDraining().resetWarning(string(d.node))
 }

@@ -54,7 +54,7 @@ func TestSetDrainedForbidden(t *testing.T) {
 func TestDrainUndone(t *testing.T) {
 	t.Parallel()
 	v := ctl.NewView(read(t, threeNodes(t), []string{"drain"}))
-	_, err := v.DrainProgress("node1", false)
+	_, err := v.Drain("node1").Progress(false)
 	if err == nil || !strings.Contains(err.Error(), "has lost the annotation heraldlb.io/drain") {
 		t.Errorf("the error is %v", err)
 	}
@@ -96,7 +96,7 @@ func TestChainLength(t *testing.T) {
 			objects = append(objects, fmt.Sprintf(announcingNode, i))
 		}
 		v := ctl.NewView(read(t, strings.Join(objects, ""), []string{"bgp"}))
-		e, err := v.ExplainBGP(ctl.BGPFilter{Service: key("shop/web")})
+		e, err := v.BGP().Explain(ctl.BGPFilter{Service: key("shop/web")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,7 +76,7 @@ func (e *explanation) l2Announcement() announcement {
 	}
 	if len(a.causes) == 0 || len(owners) > 0 {
 		var shown []nodeGroup
-		a.nodes, shown = summarizeNodes(e.view.l2NodeLines(e.key))
+		a.nodes, shown = summarizeNodes(e.l2NodeLines())
 		if a.code == reason.NoCandidate {
 			e.adviseOnNodes(shown)
 		}
@@ -115,7 +115,7 @@ func despiteOwner(code reason.Code) bool {
 func (e *explanation) l2WithoutOwner() announcement {
 	why := e.view.announce.Verdict(announce.ProtocolL2, e.key)
 	if why.Code == "" {
-		if e.view.noSpeakerReady(e.key) {
+		if e.view.L2().noSpeakerReady(e.key) {
 			return announcement{code: reason.NoSpeaker}
 		}
 		why = failureOf(condition(e.obj, api.ConditionAnnounced))
@@ -144,7 +144,7 @@ func failureOf(c *metav1.Condition) reason.Reason {
 
 // bgpAnnouncement summarizes which routers have the routes of the Service. Any number of nodes may announce them.
 func (e *explanation) bgpAnnouncement() announcement {
-	paths := e.view.paths(e.svc, BGPFilter{Service: e.key})
+	paths := e.view.pathTracer().paths(e.svc, BGPFilter{Service: e.key})
 	if len(paths) == 1 && paths[0].Node == "" { // one reason applies to all nodes
 		e.advise(paths[0].Fix)
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement)

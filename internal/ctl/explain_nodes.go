@@ -115,27 +115,27 @@ func (e *explanation) couldServe(node string) bool {
 	return !e.svc.Local || slices.ContainsFunc(e.svc.Endpoints, onNode)
 }
 
-// l2NodeLines describes each node's role for a Service: first the owners, then the other nodes by name. The planner
+// l2NodeLines describes each node's role for the Service: first the owners, then the other nodes by name. The planner
 // decides whether a node is eligible. Whether it answers is taken from its ServiceL2Status.
-func (v *View) l2NodeLines(key model.ServiceKey) []nodeLine {
-	owners := v.owners(key)
-	group, _ := v.announce.Group(key)
+func (e *explanation) l2NodeLines() []nodeLine {
+	owners := e.view.owners(e.key)
+	group, _ := e.view.announce.Group(e.key)
 	var ownerLines, otherLines []nodeLine
-	for i := range v.snap.Nodes {
-		name := v.snap.Nodes[i].Name
-		why := v.announce.Explain(announce.ProtocolL2, key, name)
+	for i := range e.view.snap.Nodes {
+		name := e.view.snap.Nodes[i].Name
+		why := e.view.announce.Explain(announce.ProtocolL2, e.key, name)
 		if at := slices.IndexFunc(owners, func(o owner) bool { return o.node == string(name) }); at >= 0 {
-			ownerLines = append(ownerLines, v.ownerLine(owners[at], group, why))
+			ownerLines = append(ownerLines, e.ownerLine(owners[at], group, why))
 			continue
 		}
 		eligible := why.Code == "" && group != nil
 		if eligible {
-			why = v.candidateReason(group, name, len(owners) > 0)
+			why = e.candidateReason(group, name, len(owners) > 0)
 		}
 		otherLines = append(otherLines, nodeLine{name: string(name), reason: why, eligible: eligible})
 	}
 	for _, o := range owners {
-		if !v.hasNode(o.node) {
+		if !e.view.hasNode(o.node) {
 			deleted := reason.New(reason.NodeNotSelected, "node %q does not exist any more", o.node)
 			ownerLines = append(ownerLines, nodeLine{name: o.node, reason: ownerReason(o, deleted), eligible: true})
 		}
@@ -145,7 +145,7 @@ func (v *View) l2NodeLines(key model.ServiceKey) []nodeLine {
 
 // ownerLine describes an existing node that answers for a VIP group. The group may be nil. The reason is the planner's
 // objection to the node, if it has one.
-func (v *View) ownerLine(o owner, group *announce.Group, objection reason.Reason) nodeLine {
+func (e *explanation) ownerLine(o owner, group *announce.Group, objection reason.Reason) nodeLine {
 	name := model.NodeName(o.node)
 	why := ownerReason(o, objection)
 	isNode := func(c announce.Candidate) bool { return c.Node == name }
@@ -153,11 +153,11 @@ func (v *View) ownerLine(o owner, group *announce.Group, objection reason.Reason
 		why = ownerReason(o, reason.Reason{})
 		why.Text += " until its endpoints have terminated"
 	}
-	if proxy := v.proxies[name]; proxy != "" {
+	if proxy := e.view.proxies[name]; proxy != "" {
 		why.Text += fmt.Sprintf("; its speaker is unreachable, so %s answers on its behalf (see heraldctl status)",
 			proxy)
 	}
-	if fault := v.harmfulFault(group, name); fault.Code != "" {
+	if fault := e.view.L2().harmfulFault(group, name); fault.Code != "" {
 		why.Text += fmt.Sprintf("; it fails a health check: %s (see heraldctl status)", fault.Code)
 	}
 	return nodeLine{name: o.node, reason: why, eligible: true}
@@ -175,29 +175,18 @@ func ownerReason(o owner, objection reason.Reason) reason.Reason {
 	return reason.New(objection.Code, "reports that it answers%s, but may not: %s", on, objection.Text)
 }
 
-// noSpeakerReady reports whether it is known that no speaker is ready on any node that may announce the Service.
-func (v *View) noSpeakerReady(key model.ServiceKey) bool {
-	g, ok := v.announce.Group(key)
-	if !ok {
-		return false
-	}
-	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-		return !v.down(api.ComponentSpeaker, string(c.Node))
-	})
-}
-
 // candidateReason says why an eligible node does not answer for a VIP group. If hasOwner is true, another node does.
-func (v *View) candidateReason(g *announce.Group, name model.NodeName, hasOwner bool) reason.Reason {
-	if fault := v.harmfulFault(g, name); fault.Code != "" {
+func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, hasOwner bool) reason.Reason {
+	if fault := e.view.L2().harmfulFault(g, name); fault.Code != "" {
 		return fault
 	}
-	if v.down(api.ComponentSpeaker, string(name)) {
+	if e.view.down(api.ComponentSpeaker, string(name)) {
 		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
 	}
-	if v.dead[name] {
+	if e.view.dead[name] {
 		return reason.New(reason.NodeNotAlive, "is unreachable for the other speakers")
 	}
-	if s := v.speakers[name]; !hasOwner && s != nil {
+	if s := e.view.speakers[name]; !hasOwner && s != nil {
 		if why := g.IdleReason(name, s); why.Code == reason.NodeNoInterface {
 			return why
 		}
@@ -214,7 +203,7 @@ func (v *View) candidateReason(g *announce.Group, name model.NodeName, hasOwner 
 	if hasOwner {
 		text = "could take over"
 	}
-	if fault := v.faults[name]; fault.Code != "" {
+	if fault := e.view.faults[name]; fault.Code != "" {
 		details = append(details, fmt.Sprintf("but see heraldctl status: %s", fault.Code))
 	}
 	if len(details) > 0 {
@@ -226,7 +215,7 @@ func (v *View) candidateReason(g *announce.Group, name model.NodeName, hasOwner 
 // deadNodeLines describes each dead node that has Pods of the Service. The controller marks such Pods not ready, or
 // explains in an event why it does not.
 func (e *explanation) deadNodeLines() []string {
-	hasReadyPod := e.view.deadNodesWithEndpoints(e.key)
+	hasReadyPod := e.deadNodesWithEndpoints()
 	var lines []string
 	for _, node := range slices.Sorted(maps.Keys(hasReadyPod)) {
 		text := "no speaker reaches it; its Pods are not ready, so connections go to others"
@@ -239,12 +228,12 @@ func (e *explanation) deadNodeLines() []string {
 	return lines
 }
 
-// deadNodesWithEndpoints returns the dead nodes that have endpoints of a Service, each with whether any of these is
+// deadNodesWithEndpoints returns the dead nodes that have endpoints of the Service, each with whether any of these is
 // ready. A node with a proxy is left out: only its speaker is down.
-func (v *View) deadNodesWithEndpoints(key model.ServiceKey) map[model.NodeName]bool {
+func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 	out := map[model.NodeName]bool{}
-	for _, slice := range v.cluster.EndpointSlices {
-		if slice.Namespace != key.Namespace || slice.Labels[discoveryv1.LabelServiceName] != key.Name {
+	for _, slice := range e.view.cluster.EndpointSlices {
+		if slice.Namespace != e.key.Namespace || slice.Labels[discoveryv1.LabelServiceName] != e.key.Name {
 			continue
 		}
 		for _, ep := range slice.Endpoints {
@@ -252,7 +241,7 @@ func (v *View) deadNodesWithEndpoints(key model.ServiceKey) map[model.NodeName]b
 				continue
 			}
 			node := model.NodeName(*ep.NodeName)
-			if v.dead[node] && v.proxies[node] == "" {
+			if e.view.dead[node] && e.view.proxies[node] == "" {
 				ready := ep.Conditions.Ready == nil || *ep.Conditions.Ready
 				out[node] = out[node] || ready
 			}

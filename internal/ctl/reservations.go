@@ -13,9 +13,9 @@ import (
 )
 
 // reservationOf returns the reservation that holds an IP, or nil.
-func (v *View) reservationOf(ip netip.Addr) *ipam.Holding {
-	for i := range v.ipam.Reservations {
-		h := &v.ipam.Reservations[i]
+func (l *addressLister) reservationOf(ip netip.Addr) *ipam.Holding {
+	for i := range l.view.ipam.Reservations {
+		h := &l.view.ipam.Reservations[i]
 		if slices.ContainsFunc(h.Addresses, func(held ipam.Held) bool { return held.Address == ip }) {
 			return h
 		}
@@ -24,11 +24,11 @@ func (v *View) reservationOf(ip netip.Addr) *ipam.Holding {
 }
 
 // unusedReservedIPs lists the reserved IPs that no Service has.
-func (v *View) unusedReservedIPs() []Address {
+func (l *addressLister) unusedReservedIPs() []Address {
 	var out []Address
-	for _, h := range v.ipam.Reservations {
+	for _, h := range l.view.ipam.Reservations {
 		for _, held := range h.Addresses {
-			if v.assigned(held.Address) {
+			if l.assigned(held.Address) {
 				continue
 			}
 			out = append(out, Address{
@@ -36,7 +36,7 @@ func (v *View) unusedReservedIPs() []Address {
 				Namespace:   h.Key.Namespace,
 				Pool:        held.Pool,
 				Reservation: h.Key.String(),
-				Quota:       v.quota(held.Pool, h.Key.Namespace, model.FamilyOf(held.Address)),
+				Quota:       l.quota(held.Pool, h.Key.Namespace, model.FamilyOf(held.Address)),
 			})
 		}
 	}
@@ -44,50 +44,51 @@ func (v *View) unusedReservedIPs() []Address {
 }
 
 // assigned reports whether an IP is in the status of a Service. An IP that is only planned for one is not.
-func (v *View) assigned(ip netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Services, func(s model.Service) bool { return slices.Contains(s.Assigned, ip) })
+func (l *addressLister) assigned(ip netip.Addr) bool {
+	hasIP := func(s model.Service) bool { return slices.Contains(s.Assigned, ip) }
+	return slices.ContainsFunc(l.view.snap.Services, hasIP)
 }
 
 // quota returns a namespace's use of a pool in one family as "used/limit", or "" if there is no limit.
-func (v *View) quota(pool, namespace string, f model.Family) string {
-	for i := range v.snap.Pools {
-		p := &v.snap.Pools[i]
+func (l *addressLister) quota(pool, namespace string, f model.Family) string {
+	for i := range l.view.snap.Pools {
+		p := &l.view.snap.Pools[i]
 		if p.Name != pool {
 			continue
 		}
-		limit := p.Limit(v.namespace(namespace), f)
+		limit := p.Limit(l.namespace(namespace), f)
 		if limit == model.NoLimit {
 			return ""
 		}
-		return fmt.Sprintf("%d/%d", v.quotaUsed(p, namespace, f), limit)
+		return fmt.Sprintf("%d/%d", l.quotaUsed(p, namespace, f), limit)
 	}
 	return ""
 }
 
 // namespace returns the namespace of that name, without labels if it is unknown.
-func (v *View) namespace(name string) model.Namespace {
-	if i := slices.IndexFunc(v.snap.Namespaces, func(n model.Namespace) bool { return n.Name == name }); i >= 0 {
-		return v.snap.Namespaces[i]
+func (l *addressLister) namespace(name string) model.Namespace {
+	if i := slices.IndexFunc(l.view.snap.Namespaces, func(n model.Namespace) bool { return n.Name == name }); i >= 0 {
+		return l.view.snap.Namespaces[i]
 	}
 	return model.Namespace{Name: name}
 }
 
 // quotaUsed counts the IPs of a pool and family that the Services and reservations of a namespace have.
-func (v *View) quotaUsed(p *model.Pool, namespace string, f model.Family) int {
+func (l *addressLister) quotaUsed(p *model.Pool, namespace string, f model.Family) int {
 	used := map[netip.Addr]bool{}
 	add := func(ip netip.Addr) {
 		if model.FamilyOf(ip) == f && p.Contains(ip) {
 			used[ip] = true
 		}
 	}
-	for _, d := range v.ipam.Services {
+	for _, d := range l.view.ipam.Services {
 		if d.Key.Namespace == namespace {
 			for _, ip := range d.Addresses {
 				add(ip)
 			}
 		}
 	}
-	for _, h := range v.ipam.Reservations {
+	for _, h := range l.view.ipam.Reservations {
 		if h.Key.Namespace == namespace {
 			for _, held := range h.Addresses {
 				add(held.Address)

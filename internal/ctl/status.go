@@ -332,12 +332,12 @@ func (s *Status) checkSessions(v *View) {
 			"speakers write no such objects, because nodes times Services with BGP are more than %d. "+
 				"Herald does not need them. If other tools do, raise speaker.bgpStatusLimit of the chart", limit)
 	}
-	for _, session := range v.desiredSessions() {
+	for _, session := range v.BGP().desiredSessions() {
 		s.Sessions.Total++
 		about := named("BGP session", session.Node+" to "+session.Peer)
 		if !session.working() {
 			f := newFinding(about, reason.NoSession, cmp.Or(session.Problem, "the session is "+orDash(session.State)))
-			f.Fix = v.sessionFix(model.NodeName(session.Node))
+			f.Fix = v.BGP().sessionFix(model.NodeName(session.Node))
 			s.Problems = append(s.Problems, f)
 			continue
 		}
@@ -433,7 +433,7 @@ func (v *View) whyNotAnnounced(key model.ServiceKey) reason.Reason {
 	if why := v.announce.Verdict(protocol, key); why.Code != "" {
 		return why
 	}
-	if v.noSpeakerReady(key) {
+	if v.L2().noSpeakerReady(key) {
 		return reason.New(reason.NoSpeaker, "no speaker is ready on the nodes that may announce the Service")
 	}
 	return reason.Reason{Text: "no node reports that it announces the Service"}

@@ -21,7 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// View is a Cluster together with the planners' results for it. The commands of heraldctl are its methods.
+// View is a Cluster together with the planners' results for it. It has the facts that the commands share.
 type View struct {
 	cluster  *Cluster
 	snap     model.Snapshot

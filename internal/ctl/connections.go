@@ -4,6 +4,7 @@ package ctl
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -30,19 +31,24 @@ const (
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
+// connectionDraining predicts whether established connections survive when a VIP or a route moves.
+type connectionDraining struct{ view *View }
+
+func (v *View) connectionDraining() connectionDraining { return connectionDraining{view: v} }
+
 // bgpConnections returns nil if no node announces the Service with BGP.
-func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
-	paths := v.bgpPaths[svc.Key]
+func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
+	paths := d.view.bgpPaths[svc.Key]
 	nodes := announcers(paths)
 	if len(nodes) == 0 {
 		return nil
 	}
 	why := "it covers only TCP"
 	if hasTCPPort(svc) {
-		why = v.whyNoChain(nodes)
+		why = d.whyNoChain(nodes)
 	}
 	if why == "" {
-		return v.drainedConnections(svc, nodes)
+		return d.drainedConnections(svc, nodes)
 	}
 
 	c := &BGPConnections{Notes: []string{
@@ -54,13 +60,16 @@ func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
 		c.Notes = append(c.Notes,
 			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
 	}
-	if peers := v.peersWithoutGracefulRestart(paths); len(peers) > 0 {
+	if peers := d.peersWithoutGracefulRestart(paths); len(peers) > 0 {
 		c.Notes = append(c.Notes, "- a speaker restarts, as in an upgrade of Herald")
 		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
 			"restart on the router. It keeps connections when a speaker restarts.", enumerate(peers, 3)))
 	}
 	c.Remedies = append(c.Remedies, hashingRemedy)
-	lacksNetAdmin := func(node model.NodeName) bool { return v.speakers[node] != nil && !v.speakers[node].NetAdmin }
+	lacksNetAdmin := func(node model.NodeName) bool {
+		speaker := d.view.speakers[node]
+		return speaker != nil && !speaker.NetAdmin
+	}
 	if hasTCPPort(svc) && slices.ContainsFunc(nodes, lacksNetAdmin) {
 		c.Remedies = append(c.Remedies, netAdminRemedy)
 	}
@@ -68,11 +77,11 @@ func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
 }
 
 // drainedConnections describes the connections of a Service whose announcing nodes all drain connections.
-func (v *View) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
+func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
 	c := &BGPConnections{Draining: true}
 	text := fmt.Sprintf("Connection draining keeps TCP connections when routes change. The Service is on %s",
 		plural(len(nodes), "node"))
-	hasTunnel := func(node model.NodeName) bool { return v.speakerState(string(node)).Rules.Tunnel }
+	hasTunnel := func(node model.NodeName) bool { return d.view.speakerState(string(node)).Rules.Tunnel }
 	switch {
 	case len(nodes) == 1:
 		text += "."
@@ -94,16 +103,16 @@ func (v *View) drainedConnections(svc *model.Service, nodes []model.NodeName) *B
 			"and then to another Pod.", enumerate(others, 5)))
 		c.Remedies = append(c.Remedies, hashingRemedy)
 	}
-	c.Notes = append(c.Notes, v.ruleWarnings(nodes)...)
+	c.Notes = append(c.Notes, d.ruleWarnings(nodes)...)
 	return c
 }
 
 // ruleWarnings returns a sentence for each limit of connection draining that some of the nodes have met, and for each
 // problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
-func (v *View) ruleWarnings(nodes []model.NodeName) (notes []string) {
+func (d connectionDraining) ruleWarnings(nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		rules := v.speakerState(string(node)).Rules
+		rules := d.view.speakerState(string(node)).Rules
 		for _, problem := range slices.Concat(limitProblems(rules), rules.Firewall) {
 			if !seen[problem] {
 				seen[problem] = true
@@ -115,9 +124,9 @@ func (v *View) ruleWarnings(nodes []model.NodeName) (notes []string) {
 }
 
 // peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
-func (v *View) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
-	for i := range v.snap.Peers {
-		peer := &v.snap.Peers[i]
+func (d connectionDraining) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
+	for i := range d.view.snap.Peers {
+		peer := &d.view.snap.Peers[i]
 		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
 		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
 			names = append(names, peer.Name)
@@ -128,8 +137,8 @@ func (v *View) peersWithoutGracefulRestart(paths []announce.Path) (names []strin
 
 // whyNoChain says why the nodes that announce a VIP with BGP do not pass its connections on to each other. It returns
 // "" if they do.
-func (v *View) whyNoChain(nodes []model.NodeName) string {
-	if why := firstReason(nodes, v.whyNoDraining); why != "" {
+func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
+	if why := firstReason(nodes, d.whyNoDraining); why != "" {
 		return why
 	}
 	if len(nodes) > chain.MaxLength {
@@ -137,18 +146,18 @@ func (v *View) whyNoChain(nodes []model.NodeName) string {
 			chain.MaxLength)
 	}
 	return firstReason(nodes, func(node model.NodeName) string {
-		if v.speakerState(string(node)).Rules.LongestChain > 0 {
+		if d.view.speakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
 		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionDrainTimeout: 0s", node)
-		return cmp.Or(v.whyChainTooLong(node), off)
+		return cmp.Or(d.whyChainTooLong(node), off)
 	})
 }
 
 // whyChainTooLong says which VIPs of a node have too many nodes for connection draining, or returns "". The node must
 // report its rules.
-func (v *View) whyChainTooLong(node model.NodeName) string {
-	for _, l := range v.speakerState(string(node)).Rules.Limits {
+func (d connectionDraining) whyChainTooLong(node model.NodeName) string {
+	for _, l := range d.view.speakerState(string(node)).Rules.Limits {
 		if l.Limit == string(ruleset.LimitChainLength) {
 			return fmt.Sprintf("node %q: %s", node, l.Problem)
 		}
@@ -157,12 +166,12 @@ func (v *View) whyChainTooLong(node model.NodeName) string {
 }
 
 // whyNoDraining says why a node cannot forward packets to the node that has their connection, or returns "".
-func (v *View) whyNoDraining(node model.NodeName) string {
-	if why := v.whyDataPlaneCannotDrain(node); why != "" {
+func (d connectionDraining) whyNoDraining(node model.NodeName) string {
+	if why := d.whyDataPlaneCannotDrain(node); why != "" {
 		return why
 	}
-	state := v.states[string(node)]
-	unsupported := v.unsupported(node, model.ConnectionDraining)
+	state := d.view.states[string(node)]
+	unsupported := d.view.unsupported(node, model.ConnectionDraining)
 	switch {
 	case state == nil:
 		return fmt.Sprintf("no speaker reports from node %q", node)
@@ -201,3 +210,49 @@ func announcers(paths []announce.Path) (nodes []model.NodeName) {
 func hasTCPPort(svc *model.Service) bool { return slices.ContainsFunc(svc.Ports, isTCP) }
 
 func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
+
+// whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection draining, or may do so.
+func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string {
+	dataPlane := d.view.dataPlane(node)
+	if why := dataPlane.Prevents(model.ConnectionDraining); why != "" {
+		return fmt.Sprintf("node %q: %s", node, why)
+	}
+	if dataPlane == model.DataPlaneUnknown && d.view.speakerState(string(node)).Rules != nil {
+		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes netfilter, "+
+			"which connection draining requires", node)
+	}
+	return ""
+}
+
+// checkCountsConnections returns an error unless a node's speaker can drain connections, and report how many are left.
+func (d connectionDraining) checkCountsConnections(node string) error {
+	name := model.NodeName(node)
+	if d.view.states[node] == nil || d.view.dead[name] {
+		return fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status",
+			node)
+	}
+	if why := d.whyDataPlaneCannotDrain(name); why != "" {
+		return fmt.Errorf("%s. To drain the node although connections may break, leave out --wait", why)
+	}
+	if d.view.states[node].Rules == nil {
+		return errors.New("--wait needs speaker.netAdmin: true in the values of the chart. " +
+			"Without it, a drain breaks the connections of the node")
+	}
+	if why := d.whyNoDraining(name); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// resetWarning returns a warning if a node's data plane prevents connection draining, or if its speaker is known to run
+// without speaker.netAdmin.
+func (d connectionDraining) resetWarning(node string) string {
+	if why := d.whyDataPlaneCannotDrain(model.NodeName(node)); why != "" {
+		return "established connections may be reset: " + why
+	}
+	if state := d.view.states[node]; state == nil || state.Rules != nil {
+		return ""
+	}
+	return fmt.Sprintf("established connections will be reset, because connection draining is off on node %q. "+
+		"To keep TCP connections, set speaker.netAdmin: true in the chart values", node)
+}
