@@ -1,6 +1,5 @@
 # golangci-lint v2. A linter is here because it finds what a reader would miss; each exception says why.
 # What no linter can say (who may import whom, by directory) is in internal/arch_test.go, which runs with the tests.
-# Line length and packed statements are checked by internal/stylecheck, which make lint runs too.
 version: "2"
 
 run:
@@ -37,6 +36,7 @@ linters:
     # readability
     - dupword
     - gocognit
+    - lll
     - misspell
     - nakedret
     - nolintlint
@@ -99,6 +99,8 @@ linters:
         - fieldalignment # the order of fields is for readers
         - shadow # err in an if statement is fine
 
+    lll: {line-length: 120, tab-width: 4}
+
     loggercheck: {slog: true}
 
     misspell: {mode: restricted} # no locale: this project uses British English
@@ -152,11 +154,16 @@ linters:
         linters: [forbidigo]
       - path: (^|/)e2etest/kube/
         linters: [forbidigo]
-      - path: (^|/)internal/(docgen|stylecheck)/
+      - path: (^|/)internal/docgen/
         linters: [forbidigo]
       # Tests have no caller to take a context from before t.Context exists (TestMain), and may keep tables.
       - path: _test\.go$
         linters: [forbidigo, gochecknoglobals, noctx, unparam, usestdlibvars]
+      # Markers of controller-gen cannot be wrapped. Neither can the manifests and recorded output in tests.
+      - source: ^\s*//( \+|go:)
+        linters: [lll]
+      - path: _test\.go$
+        linters: [lll]
       # The scheme of an API package is a package variable by the convention of all of Kubernetes.
       - path: (^|/)api/
         linters: [gochecknoglobals]

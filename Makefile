@@ -186,11 +186,10 @@ verify: bin/helm ## 5m | 1m | generated files and go.mod up to date, gofmt, char
 
 .PHONY: lint
 # Not e2etest/kube: its one file of 60 lines would make the linter load all of Kubernetes.
-lint: bin/golangci-lint ## 6m | 1m | golangci-lint, go vet and internal/stylecheck over the modules with code of our own
+lint: bin/golangci-lint ## 6m | 1m | golangci-lint and go vet over the modules with code of our own
 	@rc=0; for m in . e2etest; do \
 		echo "lint $$m"; (cd $$m && $(CURDIR)/bin/golangci-lint run -c $(CURDIR)/.golangci.yaml ./...) || rc=1; \
 	done; \
-	echo "stylecheck"; go run ./internal/stylecheck ./... || rc=1; \
 	exit $$rc
 
 .PHONY: lint-workflows

@@ -126,7 +126,6 @@ func layers() []layer {
 			may: []string{"internal/core", "internal/driver/gossip"},
 			why: "the simulation runs the real state machines, and counts real datagrams",
 		},
-		{dir: "internal/stylecheck", stdOnly: true, why: "it only parses files"},
 		{
 			dir: "internal/docgen",
 			may: []string{"internal/core", "internal/telemetry"},

@@ -30,7 +30,8 @@ apiServer: {extraArgs: [{name: token-auth-file, value: /etc/kubernetes/pki/token
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-syncFrequency: 10s # kubeadm join waits a minute for the mirror Pod of etcd. Without probes, that is made at the next sync
+# kubeadm join waits a minute for the mirror Pod of etcd. Without probes, that is made at the next sync.
+syncFrequency: 10s
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
