@@ -13,16 +13,6 @@ import (
 	"github.com/heraldlb/herald/internal/driver/localapi"
 )
 
-const (
-	// absentPollInterval is the time between two queries on a node where speaker vip does not run.
-	absentPollInterval = time.Second
-	// restartGrace is how long the last status counts after speaker vip has stopped answering, so that its restart
-	// changes no route.
-	restartGrace = 15 * time.Second
-	// forgetAfter is how long the VIPs of the last status count.
-	forgetAfter = 10 * time.Minute
-)
-
 // Follow runs in the speaker, and polls speaker vip on the same node. It reports the speaker's BGP sessions there, and
 // calls changed with each new status, or with nil when there is none any more. It returns nil when ctx ends.
 func Follow(
@@ -37,17 +27,17 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 	var answered time.Time
 	for {
 		next := last
-		pause := controlplane.PollInterval
+		pause := controlplane.HelloInterval
 		status, err := query()
 		switch {
 		case err == nil:
 			status.Standby = 0 // the speaker does not report that number, so it is no change
 			next = &status
 			answered = time.Now()
-		case time.Since(answered) >= forgetAfter:
+		case time.Since(answered) >= controlplane.Retention:
 			next = nil
-			pause = absentPollInterval
-		case time.Since(answered) >= restartGrace:
+			pause = controlplane.DiscoveryInterval
+		case time.Since(answered) >= controlplane.RestartGrace: // until then, a restart changes no route
 			next = endedStatus(last)
 		}
 		if !reflect.DeepEqual(next, last) {

@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// reportInterval is the time between two reports of the connections, and between two attempts after a failure.
-	reportInterval = time.Second
 	// renewInterval is the time after which the same state is written again, so that it does not expire.
 	renewInterval = 30 * time.Second
 	// routeLifetime is how long the local routes last after a write. They must expire before the nft.ARPTable does.
@@ -68,7 +66,7 @@ func newKernel(unsupported controlplane.Unsupported) *kernel {
 
 // run works until ctx ends, and leaves everything in place. It always returns nil.
 func (k *kernel) run(ctx context.Context) error {
-	ticker := time.NewTicker(reportInterval)
+	ticker := time.NewTicker(syncInterval)
 	defer ticker.Stop()
 	var setup *kernelSetup
 	for {

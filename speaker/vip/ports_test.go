@@ -238,7 +238,7 @@ func TestNoSecondOwner(t *testing.T) {
 	}
 }
 
-// TestRestoresAtOnce: the restoration does not wait for a timer. With one, each round would take reportInterval.
+// TestRestoresAtOnce: the restoration does not wait for a timer. With one, each round would take syncInterval.
 func TestRestoresAtOnce(t *testing.T) {
 	t.Parallel()
 	first, _, _ := pair(newLAN(t))
@@ -260,7 +260,7 @@ func TestRestoresAtOnce(t *testing.T) {
 			first.awaitKernel()
 		}
 	}
-	if took := time.Since(begun); took >= time.Duration(rounds*len(damages)-2)*reportInterval {
+	if took := time.Since(begun); took >= time.Duration(rounds*len(damages)-2)*syncInterval {
 		t.Errorf("it took %v", took)
 	}
 }

@@ -33,12 +33,9 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-const (
-	// While another host has the VIP, a node probes for it every conflictProbeInterval, and takes it after
-	// conflictProbeTime without a reply. So the outage after keepalived ends is below a second.
-	conflictProbeTime     = 500 * time.Millisecond
-	conflictProbeInterval = 250 * time.Millisecond
-)
+// conflictProbeInterval is how often a node probes for a VIP that another host has. It takes the VIP after two
+// intervals without a reply, so the outage after keepalived ends is below a second.
+const conflictProbeInterval = 250 * time.Millisecond
 
 // server is one attempt to serve, with one attachment and one set of secrets. Only the goroutine of loop uses the
 // machine.
@@ -142,7 +139,7 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 		return err
 	}
 	timers := l2.DefaultConfig()
-	timers.Probe = conflictProbeTime
+	timers.Probe = 2 * conflictProbeInterval
 	timers.MaxProbeBackoff = conflictProbeInterval
 	s.responder = arpndp.New(timers, s.logger("l2"))
 	userSpace := healthcheck.NewUserSpace([]healthcheck.Daemon{{Port: s.cfg.APIPort, TLS: true}})

@@ -31,8 +31,8 @@ import (
 )
 
 const (
-	// retryInterval is the pause before a failed task is started again, and between two reads of the secrets.
-	retryInterval = time.Second
+	// syncInterval is how often the secrets and the state of the kernel are read, and a failed task is retried.
+	syncInterval = time.Second
 	// minKeySize is the least number of bytes in a key. A shorter one could be guessed from a recorded hello.
 	minKeySize = 16
 )
@@ -99,7 +99,7 @@ func (d *daemon) retry(ctx context.Context, component string, task func() error)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(retryInterval):
+		case <-time.After(syncInterval):
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (d *daemon) watchSecrets(ctx context.Context, inUse secrets) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(retryInterval):
+		case <-time.After(syncInterval):
 		}
 		if current, err := d.readSecrets(); err == nil && !current.equal(inUse) {
 			return errSecretsChanged

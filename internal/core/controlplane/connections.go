@@ -14,7 +14,7 @@ import (
 const (
 	// MaxClients is how many connections of each IP family a node records. Further ones are not reset after a failover.
 	MaxClients = 4096
-	// pagesPerPeer is how many pages of connections a serving node sends in a helloInterval, for each peer.
+	// pagesPerPeer is how many pages of connections a serving node sends in a HelloInterval, for each peer.
 	pagesPerPeer = 12
 )
 

@@ -50,15 +50,6 @@ type ProbeResult struct {
 	CredentialsProblem string
 }
 
-const (
-	// ProbeInterval is the time between two health checks of an API server.
-	ProbeInterval = 500 * time.Millisecond
-	// Window is how long the result of a health check counts.
-	Window = 4 * time.Second
-	// slowResponse is the time without a response after which an API server is too slow to move the VIP to.
-	slowResponse = ProbeInterval + time.Second
-)
-
 // healthHistory has the recent results of checking an API server. Servers that become unhealthy together do not do so
 // in the same moment, and the one with the VIP has the most load. So the serving node is rated by its best result in
 // the Window, and the others by their worst.

@@ -12,19 +12,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const (
-	// helloInterval is the time between two hellos to each reachable peer.
-	helloInterval = 250 * time.Millisecond
-	// discoveryInterval is the time between two hellos to the whole L2 segment, and to peers that are not reachable.
-	discoveryInterval = time.Second
-	// replyInterval is the shortest time between two replies to a node. Anybody can replay a hello that asks for one.
-	replyInterval = 100 * time.Millisecond
-	// deadInterval is the time without a hello after which a peer is unreachable, if there is no bond.
-	deadInterval = 2 * time.Second
-	// peerRetention is the time without a hello after which a peer is forgotten.
-	peerRetention = 10 * time.Minute
-)
-
 // Hello is the message by which nodes discover each other and report their state (rule 1).
 type Hello struct {
 	Node
@@ -76,12 +63,12 @@ func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 		m.receiveForeign(now, hello)
 		return
 	}
-	if echoAge := time.Duration(m.clock(now) - hello.Echo); echoAge < 0 || echoAge >= deadInterval {
+	if echoAge := time.Duration(m.clock(now) - hello.Echo); echoAge < 0 || echoAge >= DeadInterval {
 		m.hellos.replies[hello.Addr] = max(m.hellos.replies[hello.Addr], hello.Clock)
 		return
 	}
 	p := m.peers[hello.Addr]
-	reachable := p != nil && now.Sub(p.lastHello) < deadInterval
+	reachable := p != nil && now.Sub(p.lastHello) < DeadInterval
 	if reachable && p.isReordered(hello) {
 		return
 	}
@@ -101,7 +88,7 @@ func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 // isReordered reports whether a hello was sent shortly before the last one received. A clock that is further behind
 // means that the peer has restarted.
 func (p *peer) isReordered(hello *Hello) bool {
-	return hello.Clock < p.clock && time.Duration(p.clock-hello.Clock) < deadInterval
+	return hello.Clock < p.clock && time.Duration(p.clock-hello.Clock) < DeadInterval
 }
 
 // clock returns the value for Hello.Clock. It does not jump when the wall clock of the node is set.
@@ -114,7 +101,8 @@ func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Enve
 		out = append(out, Envelope{To: to, Hello: hello})
 	}
 	h := &m.hellos
-	if len(h.replies) > 0 && now.Sub(h.lastReplies) >= replyInterval {
+	// Replies are rate-limited, because anybody can replay a hello that asks for one.
+	if len(h.replies) > 0 && now.Sub(h.lastReplies) >= Interval {
 		h.lastReplies = now
 		for _, to := range slices.SortedFunc(maps.Keys(h.replies), netip.Addr.Compare) {
 			add(to, h.replies[to], connreset.Page{})
@@ -122,7 +110,7 @@ func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Enve
 		clear(h.replies)
 	}
 
-	if now.Sub(h.lastDiscovery) >= discoveryInterval {
+	if now.Sub(h.lastDiscovery) >= DiscoveryInterval {
 		h.lastDiscovery = now
 		for _, to := range m.discoveryTargets(peers) {
 			add(to, 0, connreset.Page{})
@@ -130,7 +118,7 @@ func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Enve
 	}
 
 	changed := m.self != h.lastState
-	if !changed && now.Sub(h.lastSent) < helloInterval {
+	if !changed && now.Sub(h.lastSent) < HelloInterval {
 		return out
 	}
 	h.lastState = m.self

@@ -18,14 +18,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const (
-	// Interval is the longest allowed time between two calls of Step.
-	Interval = 100 * time.Millisecond
-	// startupDelay is how long a node that starts decides nothing. Meanwhile it learns about the other nodes, its API
-	// server and its speaker.
-	startupDelay = 1500 * time.Millisecond
-)
-
 // Translation says how the kernel treats one VIP (rule 3).
 type Translation struct {
 	// From is the VIP, and To is the node's own IP.
@@ -126,7 +118,7 @@ func New(now time.Time, cfg Config, host Host) *Machine {
 		health:   newHealthHistory(now),
 		peers:    map[netip.Addr]*peer{},
 		hellos:   helloSender{replies: map[netip.Addr]int64{}},
-		resets:   connectionResets{tracker: connreset.NewTracker(Name(host.Addr()), peerRetention)},
+		resets:   connectionResets{tracker: connreset.NewTracker(Name(host.Addr()), Retention)},
 	}
 	for _, addr := range cfg.Routers {
 		m.routers = append(m.routers, routerSession{Router: Router{Addr: addr}})
@@ -160,10 +152,10 @@ func (m *Machine) Step(now time.Time) Work {
 
 // updatePeers applies the timeouts for hellos. It returns all peers and the reachable ones, both sorted by IP.
 func (m *Machine) updatePeers(now time.Time) (peers, reachable []*peer) {
-	maps.DeleteFunc(m.peers, func(_ netip.Addr, p *peer) bool { return now.Sub(p.lastHello) >= peerRetention })
+	maps.DeleteFunc(m.peers, func(_ netip.Addr, p *peer) bool { return now.Sub(p.lastHello) >= Retention })
 	peers = m.sortedPeers()
 	for _, p := range peers {
-		p.Unreachable = now.Sub(p.lastHello) >= deadInterval+m.recoveryTime
+		p.Unreachable = now.Sub(p.lastHello) >= DeadInterval+m.recoveryTime
 		if !p.Unreachable {
 			reachable = append(reachable, p)
 		}

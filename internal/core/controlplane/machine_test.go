@@ -86,7 +86,7 @@ func TestStays(t *testing.T) {
 		},
 		"another node reboots": func(c *cluster, _ *node, others []*node) {
 			others[0].powerOff()
-			c.run(peerRetention + time.Second)
+			c.run(Retention + time.Second)
 			c.start(others[0])
 		},
 	} {
@@ -376,7 +376,7 @@ func TestReplayedHello(t *testing.T) {
 		recorded = append(recorded, dead.work.Send...)
 	}
 	dead.powerOff()
-	for range 2 * deadInterval / tick * 3 / 2 {
+	for range 2 * DeadInterval / tick * 3 / 2 {
 		for i := range recorded {
 			n.machine.Receive(c.now, &recorded[i].Hello, true)
 		}
@@ -454,7 +454,7 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	c.nodes[1].firewalled = true
-	c.run(2 * blockedAfter)
+	c.run(2 * RestartGrace)
 	if s := c.nodes[0].machine.Status(); !strings.Contains(
 		s.Problem(),
 		"192.0.2.12 is reachable on port 7948, but not on port 7947",
@@ -462,7 +462,7 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 		t.Errorf("the problem is %q", s.Problem())
 	}
 	c.nodes[1].firewalled = false
-	c.run(blockedAfter)
+	c.run(RestartGrace)
 	if s := c.nodes[0].machine.Status(); s.Problem() != "" {
 		t.Errorf("the problem stays: %q", s.Problem())
 	}
@@ -501,7 +501,7 @@ func TestHellosWaitForTheBond(t *testing.T) {
 	if missesOwner() {
 		t.Error("the owner is unreachable while a bond may be recovering")
 	}
-	c.run(deadInterval + Interval)
+	c.run(DeadInterval + Interval)
 	if !missesOwner() {
 		t.Error("the owner is still reachable")
 	}
@@ -698,17 +698,17 @@ type sessionRace struct {
 // the speakers can establish their sessions.
 func (r *sessionRace) run(d time.Duration, works bool) (least int, without time.Duration) {
 	least = len(r.nodes)
-	for range d / PollInterval {
+	for range d / HelloInterval {
 		sessions := 0
 		for i := range r.nodes {
 			if r.connect(i, works) {
 				sessions++
 			} else if i == 0 {
-				without += PollInterval
+				without += HelloInterval
 			}
 		}
 		least = min(least, sessions)
-		r.cluster.run(PollInterval)
+		r.cluster.run(HelloInterval)
 	}
 	return least, without
 }
@@ -747,7 +747,7 @@ func TestSharesSession(t *testing.T) {
 	if least, without := run(5*time.Minute, false); least == 0 || without == 0 || without > 20*time.Second {
 		t.Errorf("with a wrong BGPPeer, %d nodes had a session at times, and one had none for %v", least, without)
 	}
-	run(trialPause+3*trialTime, true)
+	run(trialPause+3*speakerTimeout, true)
 	if slices.ContainsFunc(speakers, func(h *SpeakerSession) bool { return !h.Up }) {
 		t.Fatal("a speaker does not get its session")
 	}
@@ -755,7 +755,7 @@ func TestSharesSession(t *testing.T) {
 		t.Errorf("the speaker cannot announce the address, and the problem is %q", s.Problem())
 	}
 	clear(speakers)
-	run(speakerReportTTL+time.Second, false)
+	run(speakerTimeout+time.Second, false)
 	if len(c.nodes[0].work.BGP.Sessions) != 0 || len(c.nodes[1].work.BGP.Sessions) != 1 {
 		t.Error("after the speakers have ended, only the session with graceful restart should wait")
 	}
@@ -769,7 +769,7 @@ func TestSharesSession(t *testing.T) {
 		[]SpeakerSession{{Router: c.cfg.Routers[0], Up: true, GracefulRestart: true}},
 	)
 	first.machine.SetSpeakerSessions(c.now, []SpeakerSession{})
-	c.run(trialTime + tick)
+	c.run(speakerTimeout + tick)
 	if len(first.work.BGP.Sessions) != 1 {
 		t.Error("the session waits for a speaker whose BGPPeer was deleted")
 	}

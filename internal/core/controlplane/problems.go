@@ -15,12 +15,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const (
-	// blockedAfter is how long the failover engine must fail to reach a peer whose hellos arrive, until that is
-	// reported.
-	blockedAfter = 10 * time.Second
-)
-
 // problems are the conditions that keep a node from serving. Each text is for people, and empty while all is well.
 type problems struct {
 	// conflict is set while another host answers ARP or NDP for the VIP.
@@ -203,7 +197,7 @@ func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem s
 		p.groupHasServed = true
 	}
 	// A node without an API server has nothing to offer in the place of the foreign nodes, so it goes on waiting.
-	mayReplace := now.Sub(p.lastForeignHello) >= 2*deadInterval && m.self.Best > NotListening
+	mayReplace := now.Sub(p.lastForeignHello) >= 2*DeadInterval && m.self.Best > NotListening
 	if p.groupHasServed || mayReplace {
 		p.foreignOwner = netip.Addr{}
 	}
@@ -225,7 +219,7 @@ func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 		if p.blockedSince.IsZero() {
 			p.blockedSince = now
 		}
-		if now.Sub(p.blockedSince) >= blockedAfter {
+		if now.Sub(p.blockedSince) >= RestartGrace {
 			problem = fmt.Sprintf(
 				"the node %s is reachable on port %d, but not on port %d: open that one for TCP and UDP",
 				p.Addr, m.cfg.HelloPort(), m.cfg.Port)

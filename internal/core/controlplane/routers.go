@@ -11,22 +11,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const (
-	// PollInterval is how often the speaker fetches the Status and reports its sessions.
-	PollInterval = 250 * time.Millisecond
-	// speakerReportTTL is how long such a report counts.
-	speakerReportTTL = 5 * time.Second
-	// trialTime is how long a session is left to a speaker that wants it. If it does not come up, as with a wrong
-	// BGPPeer, the next trial is trialPause later. The nodes take turns, so that the routers always have a route.
-	trialTime  = 5 * time.Second
-	trialPause = 2 * time.Minute
-	// reconnectTime is how long a session that the speaker has lost is left to it.
-	reconnectTime = 2 * time.Second
-	// restartTime replaces reconnectTime with graceful restart. The router keeps the speaker's routes for so long, and
-	// another session would remove those of the Services.
-	restartTime = 2 * time.Minute
-)
-
 // SpeakerSession is a BGP session that the speaker of this node wants.
 type SpeakerSession struct {
 	Router netip.Addr `json:"router"`
@@ -116,10 +100,10 @@ func (r *routerSession) setSpeaker(now time.Time, sessions []SpeakerSession) {
 	case r.speaker.Up && r.speaker.GracefulRestart:
 		r.yieldUntil = now.Add(restartTime)
 	case r.speaker.Up:
-		r.yieldUntil = now.Add(reconnectTime)
-	case r.yieldUntil.Sub(now) > trialTime:
+		r.yieldUntil = now.Add(DeadInterval) // if the speaker loses the session, it may reconnect first
+	case r.yieldUntil.Sub(now) > speakerTimeout:
 		// The speaker runs, so this is no restart: its BGPPeer may be gone, or wrong.
-		r.yieldUntil = now.Add(trialTime)
+		r.yieldUntil = now.Add(speakerTimeout)
 	}
 }
 
@@ -161,7 +145,7 @@ func (m *Machine) desiredSessions(now time.Time, peers []*peer) bgp.Desired {
 	m.self.Routed = false
 	for i := range m.routers {
 		r := &m.routers[i]
-		r.step(now, time.Duration(turn)*trialTime)
+		r.step(now, time.Duration(turn)*speakerTimeout)
 		if r.Up {
 			m.self.Routed = true
 		}
@@ -186,14 +170,14 @@ func (m *Machine) bgpPeer(router netip.Addr) model.Peer {
 		Password:      m.password,
 		HoldTime:      m.cfg.HoldTime,
 		KeepaliveTime: m.cfg.HoldTime / 3,
-		ConnectTime:   trialTime,
+		ConnectTime:   speakerTimeout,
 		DualStack:     len(m.vips) > 1 || router.Is4() != m.vips[0].Is4(),
 	}
 }
 
 // step decides who has the session. The first trial for a speaker begins after firstTrialDelay.
 func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
-	speakerWants := now.Sub(r.speakerReported) < speakerReportTTL
+	speakerWants := now.Sub(r.speakerReported) < speakerTimeout
 	ownUp := r.own.State == bgp.Established
 	switch {
 	case !speakerWants || r.speaker.Up:
@@ -201,7 +185,7 @@ func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
 	case ownUp && r.nextTrial.IsZero():
 		r.nextTrial = now.Add(firstTrialDelay)
 	case ownUp && !now.Before(r.nextTrial):
-		r.yieldUntil = now.Add(trialTime)
+		r.yieldUntil = now.Add(speakerTimeout)
 		r.nextTrial = now.Add(trialPause)
 	}
 	speakerUp := speakerWants && r.speaker.Up

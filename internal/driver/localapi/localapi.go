@@ -23,8 +23,6 @@ import (
 
 const (
 	socketName = "@herald-vip"
-	// timeout limits one whole exchange.
-	timeout = 2 * time.Second
 	// maxMessage is how many bytes of a message are read.
 	maxMessage = 1 << 20
 )
@@ -65,7 +63,7 @@ func Serve(
 }
 
 func writeStatus(conn net.Conn, status *controlplane.Status) error {
-	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(controlplane.DeadInterval)); err != nil {
 		return err
 	}
 	return json.NewEncoder(conn).Encode(status)
@@ -87,7 +85,7 @@ func Query(ctx context.Context, sessions func() []controlplane.SpeakerSession) (
 	if !isRoot(conn) {
 		return status, errors.New("a process that does not run as root listens on " + socketName)
 	}
-	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(controlplane.DeadInterval)); err != nil {
 		return status, err
 	}
 	if err := readJSON(conn, &status); err != nil {

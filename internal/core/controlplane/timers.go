@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controlplane
+
+import "time"
+
+// Interval is the longest allowed time between two calls of Step.
+const Interval = 100 * time.Millisecond
+
+// The timers between neighbors. They apply between two nodes, and between speaker vip and the speaker on its node.
+const (
+	// HelloInterval is how often neighbors exchange their state.
+	HelloInterval = 250 * time.Millisecond
+	// DiscoveryInterval is how often to look for neighbors that are unknown or unreachable.
+	DiscoveryInterval = 4 * HelloInterval
+	// DeadInterval is how long a neighbor may be silent. Between nodes, the recovery time of a bond is added.
+	DeadInterval = 8 * HelloInterval
+	// RestartGrace is how long a neighbor may be restarting before its absence is reported as a problem.
+	RestartGrace = 15 * time.Second
+	// Retention is how long a silent neighbor is remembered.
+	Retention = 10 * time.Minute
+)
+
+// The timers of the API server's health check.
+const (
+	// ProbeInterval is the time between two health checks.
+	ProbeInterval = 500 * time.Millisecond
+	// slowResponse is the time without a response after which an API server is too slow to move the VIP to.
+	slowResponse = 3 * ProbeInterval
+	// Window is how long the result of a health check counts.
+	Window = 8 * ProbeInterval
+)
+
+// startupDelay is how long a node that starts decides nothing. Meanwhile it learns about its neighbors and its API
+// server.
+const startupDelay = DiscoveryInterval + ProbeInterval
+
+// The timers for sharing a BGP session with the speaker (rule 5).
+const (
+	// speakerTimeout is how long a session is left to a speaker that does not establish it, or stops reporting.
+	speakerTimeout = 5 * time.Second
+	// trialPause is the time until the speaker's next trial, if its session did not come up, as with a wrong BGPPeer.
+	// The nodes take turns, so that the routers always have a route.
+	trialPause = 2 * time.Minute
+	// restartTime is how long a session with graceful restart is left to a speaker that has ended. The router keeps its
+	// routes for so long, and another session would remove those of the Services.
+	restartTime = 2 * time.Minute
+)
