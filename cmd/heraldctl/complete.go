@@ -6,15 +6,11 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/ctl"
 )
-
-// completeTimeout is how long a shell waits for names from the cluster.
-const completeTimeout = 2 * time.Second
 
 // complete returns a shell completion with the names of one kind in the cluster. After an error it completes nothing.
 func (s *source) complete(kind ctl.Kind) cobra.CompletionFunc {
@@ -22,7 +18,7 @@ func (s *source) complete(kind ctl.Kind) cobra.CompletionFunc {
 		if kind == ctl.Services && len(args) > 0 { // commands take only one Service
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), ctl.BestEffortTimeout)
 		defer cancel()
 		api, err := s.connect()
 		if err != nil {

@@ -24,12 +24,8 @@ node off. --wait changes nothing if connection draining does not work on the nod
 The node stays drained until you run the command with --undo, also after Ctrl-C or a reboot. You need the
 permission to patch the Node: the command sets the annotation heraldlb.io/drain.`
 
-const (
-	// drainPollInterval is the time between two checks of a node that is being drained.
-	drainPollInterval = 2 * time.Second
-	// withdrawalTimeout limits the wait until a drained node has given up its VIPs and routes.
-	withdrawalTimeout = time.Minute
-)
+// withdrawalTimeout limits the wait until a drained node has given up its VIPs and routes.
+const withdrawalTimeout = time.Minute
 
 func drainCommand(s *source) *cobra.Command {
 	var wait, undo bool
@@ -117,7 +113,7 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 			return fmt.Errorf("node %q has not given up its VIPs and routes after %s: "+
 				"see heraldctl status, and the log of its speaker", node, withdrawalTimeout)
 		}
-		if !sleep(cmd.Context(), drainPollInterval, nil) {
+		if !sleep(cmd.Context(), pollInterval, nil) {
 			return fmt.Errorf("stopped waiting: node %q stays drained", node)
 		}
 	}

@@ -69,8 +69,8 @@ func statusCommand(s *source) *cobra.Command {
 }
 
 const (
-	// watchInterval is the shortest pause between two reads of the cluster.
-	watchInterval = 2 * time.Second
+	// pollInterval is the shortest pause between two reads of the cluster.
+	pollInterval = 2 * time.Second
 	// watchPauseFactor lengthens that pause to a multiple of the time that a read took, so that at most a tenth of the
 	// time is spent reading.
 	watchPauseFactor = 9
@@ -99,7 +99,7 @@ func watchStatus(cmd *cobra.Command, s *source, output string) error {
 			fmt.Fprint(cmd.OutOrStdout(), text)
 		}
 		last = text
-		if !sleep(cmd.Context(), max(watchInterval, watchPauseFactor*time.Since(started)), nil) {
+		if !sleep(cmd.Context(), max(pollInterval, watchPauseFactor*time.Since(started)), nil) {
 			return nil
 		}
 	}

@@ -32,9 +32,6 @@ const uiExample = `  heraldctl ui
 const (
 	// uiPort is the default port of the page.
 	uiPort = 8470
-	// redrawInterval is the time after which the page is updated although no object has changed. That shows what
-	// depends only on time, such as the expiry of the leader's Lease.
-	redrawInterval = 10 * time.Second
 	// redrawPauseFactor is the pause after an update, as a multiple of the time that the update took. It bounds the
 	// CPU load in a large cluster.
 	redrawPauseFactor = 3
@@ -142,7 +139,7 @@ func (u *updater) run(ctx context.Context) {
 		if !sleep(ctx, redrawPauseFactor*time.Since(u.readStarted), nil) {
 			return
 		}
-		if !sleep(ctx, redrawInterval, u.changed) {
+		if !sleep(ctx, ctl.RefreshInterval, u.changed) {
 			return
 		}
 		readError = ""

@@ -18,12 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const (
-	// maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
-	maxSpeakersAsked = 32
-	// metricsTimeout limits the wait for the speakers. A firewall may drop the connections of the API server.
-	metricsTimeout = 2 * time.Second
-)
+// maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
+const maxSpeakersAsked = 32
 
 // MetricsReader returns the metrics of one of Herald's Pods, in the text format of Prometheus.
 type MetricsReader func(ctx context.Context, pod string) ([]byte, error)
@@ -51,7 +47,7 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 	})
 	speakers = speakers[:min(len(speakers), maxSpeakersAsked)]
 
-	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, BestEffortTimeout) // a firewall may drop the API server's connections
 	defer cancel()
 	v.clients = make([]clientReport, len(speakers))
 	var requests sync.WaitGroup

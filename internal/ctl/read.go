@@ -29,6 +29,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
+// BestEffortTimeout limits the wait for what a command can do without, such as completions or metrics.
+const BestEffortTimeout = 2 * time.Second
+
 // ReadOptions configure Read. Only Now is required.
 type ReadOptions struct {
 	// Namespace is Herald's. If it is empty, it is the namespace of the IPAddressPools.

@@ -14,8 +14,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// getInterval is how long a Watcher uses the response to a request for a single object, and how long it waits for it.
-const getInterval = 10 * time.Second
+// RefreshInterval is how often to call Watcher.Read although nothing has changed. That shows what is not watched, such
+// as the leader's Lease. It also limits each request for such an object.
+const RefreshInterval = 10 * time.Second
 
 // Watcher reads a cluster again and again. It lists from a cache, so that this costs the API server next to nothing. It
 // is not safe for concurrent use.
@@ -68,7 +69,8 @@ func (w *Watcher) startCache(ctx context.Context, namespace, poolNamespace strin
 }
 
 // watchedClient lists from a cache. It gets single objects from the API server, because the user may have no right to
-// watch them, but each only once in getInterval. The errors of these requests show when the API server is down.
+// watch them, but each only once in RefreshInterval. The errors of these requests show when the API server is
+// down.
 type watchedClient struct {
 	client.Client
 	// cache is for a Herald in namespace. It is nil before the first Read.
@@ -101,8 +103,8 @@ func (c *watchedClient) List(ctx context.Context, list client.ObjectList, opts .
 func (c *watchedClient) Get(ctx context.Context, key client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	request := getRequest{kind: reflect.TypeOf(obj), key: key}
 	response := c.responses[request]
-	if time.Since(response.at) > getInterval {
-		ctx, cancel := context.WithTimeout(ctx, getInterval)
+	if time.Since(response.at) > RefreshInterval {
+		ctx, cancel := context.WithTimeout(ctx, RefreshInterval)
 		defer cancel()
 		response.obj = obj.DeepCopyObject().(client.Object)
 		response.err = c.Client.Get(ctx, key, response.obj)

@@ -13,24 +13,24 @@ const DefaultConnect = 20 * time.Second
 
 // Timers of a Backoff.
 const (
-	// initialBackoff is the wait after the first failure. It doubles with each further one.
-	initialBackoff = 500 * time.Millisecond
+	// RetryInterval is the wait after the first failure, which doubles with each additional one. It stays constant
+	// while a session is InUse or is discovering its router, so the session starts within a second when it can.
+	RetryInterval = 500 * time.Millisecond
 	// reconnectInterval is the time between two attempts to reach a router that was up before. So the session is back
 	// within a second after the router is.
 	reconnectInterval = 850 * time.Millisecond
-	// inUseInterval is the time between two checks of a session that is InUse. So Herald takes over within a second
-	// after the other session ends.
-	inUseInterval = 500 * time.Millisecond
-	// inUseAttempts limits those checks to an hour. Each costs CPU time, and the other session may stay for ever.
-	inUseAttempts = int(time.Hour / inUseInterval)
+	// inUseAttempts limits the frequent checks of a session that is InUse to an hour. Each costs CPU time, and the
+	// other session may stay for ever.
+	inUseAttempts = int(time.Hour / RetryInterval)
 	// heldDownInterval is the time between two checks of a session that is HeldDown.
 	heldDownInterval = 10 * time.Second
 	// firstDialTimeout limits an attempt to reach a router that has never been up.
 	firstDialTimeout = 5 * time.Second
 	// minWait is the shortest wait after any failure.
 	minWait = 50 * time.Millisecond
-	// stableAfter is how long a session must have been up to reset the backoff.
-	stableAfter = 10 * time.Second
+	// StableAfter dampens flapping: a session must be up for so long to reset the backoff, and an error is shown for so
+	// long before another one replaces it.
+	StableAfter = 10 * time.Second
 )
 
 // Outcome is how a connection attempt ended.
@@ -80,7 +80,7 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 	case o == Lost:
 		b.wasUp = true
 		b.inUse = 0
-		if took >= stableAfter {
+		if took >= StableAfter {
 			b.failures = 0
 			return minWait
 		}
@@ -89,12 +89,12 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 	case o == InUse && b.inUse < inUseAttempts:
 		b.inUse++
 		b.failures = 0
-		return inUseInterval
+		return RetryInterval
 	case o == HeldDown:
 		b.failures = 0
 		return min(heldDownInterval, cmp.Or(b.Limit, DefaultConnect))
 	}
-	wait := min(initialBackoff<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
+	wait := min(RetryInterval<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
 	b.failures++
 	// Up to a quarter less, as in RFC 4271, section 10.
 	return time.Duration(float64(wait) * (1 - random/4))

@@ -17,10 +17,6 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// minErrorAge is how long a LastError stays before another one replaces it. While a router is down, errors may
-// alternate with each attempt.
-const minErrorAge = 10 * time.Second
-
 // session connects to one router, and reconnects whenever the connection ends.
 type session struct {
 	key              bgp.Key
@@ -202,7 +198,8 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 		st.Prefixes = 0
 		st.Notice = ""
 		st.Unsent = [2]bool{}
-		replaceable := wasUp || st.LastError == "" || now.Sub(s.lastErrorAt) >= minErrorAge
+		// While a router is down, errors may alternate with each attempt.
+		replaceable := wasUp || st.LastError == "" || now.Sub(s.lastErrorAt) >= bgp.StableAfter
 		isNew = text != "" && text != st.LastError && replaceable
 		if isNew {
 			st.LastError = text

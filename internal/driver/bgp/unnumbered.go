@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/mdlayher/ndp"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
 // routerDiscovery finds the router on an interface, for unnumbered sessions. Routers send Router Advertisements (RFC
@@ -32,9 +34,7 @@ type routerDiscovery struct {
 }
 
 const (
-	// solicitInterval is the time between our solicitations and advertisements until the router is found.
-	solicitInterval = 500 * time.Millisecond
-	// advertiseInterval is the time between them after that.
+	// advertiseInterval is the time between our solicitations and advertisements once the router is found.
 	advertiseInterval = 10 * time.Second
 	// connectDelay is the time from our first advertisement to the connection. When FRR learns our address, it prepares
 	// a session. If we connect at that time, it closes the new session again (seen with 8.4.4).
@@ -52,7 +52,12 @@ func discoverRouter(ctx context.Context, name string) (*routerDiscovery, error) 
 	if err != nil {
 		return nil, fmt.Errorf("interface %s has no usable IPv6 link-local address: %w", name, err)
 	}
-	d := &routerDiscovery{conn: conn, iface: iface, ticker: time.NewTicker(solicitInterval), stop: make(chan struct{})}
+	d := &routerDiscovery{
+		conn:   conn,
+		iface:  iface,
+		ticker: time.NewTicker(bgp.RetryInterval),
+		stop:   make(chan struct{}),
+	}
 	d.done.Go(d.advertise)
 	if err := d.awaitRouter(ctx, self); err != nil {
 		d.close()

@@ -14,19 +14,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-const (
-	// confirmTimeout lets the kernel retransmit a lost FIN three times.
-	confirmTimeout = 2 * time.Second
-	// confirmInterval is the time between two looks at the state of a connection. The kernel has no event for it.
-	confirmInterval = 10 * time.Millisecond
-)
+// confirmInterval is the time between two looks at the state of a connection. The kernel has no event for it.
+const confirmInterval = 10 * time.Millisecond
 
 // confirm finds out whether the server receives what follows the SYN. It sends a FIN, and returns tcpip.ErrStalled if
 // that is not acknowledged. The server's kernel acknowledges a FIN whatever the application does, also with
 // TCP_DEFER_ACCEPT, and the application gets no data.
 func confirm(ctx context.Context, conn *net.TCPConn) error {
 	_ = conn.CloseWrite() // it fails only if the connection has ended already, which the state shows too
-	deadline := time.Now().Add(confirmTimeout)
+	deadline := time.Now().Add(ackTimeout)
 	ticker := time.NewTicker(confirmInterval)
 	defer ticker.Stop()
 	for {

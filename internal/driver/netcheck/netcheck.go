@@ -21,8 +21,8 @@ import (
 const (
 	// resolveTime is how long Resolve collects replies. It does not stop at the first: a second host may reply too.
 	resolveTime = 500 * time.Millisecond
-	// connectTimeout lets the kernel retransmit a lost SYN once.
-	connectTimeout = 2 * time.Second
+	// ackTimeout lets the kernel retransmit a lost SYN once, or a lost FIN three times.
+	ackTimeout = 2 * time.Second
 	// discardPort is the port of RFC 863. Route needs some port, but sends nothing to it.
 	discardPort = 9
 )
@@ -148,7 +148,7 @@ func probeNDP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net
 // Connect opens a TCP connection, and closes it. It gives up if there is no answer within two seconds. On Linux, it
 // returns tcpip.ErrStalled if only the SYN gets through.
 func (Host) Connect(ctx context.Context, to netip.AddrPort) error {
-	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", to.String())
+	conn, err := (&net.Dialer{Timeout: ackTimeout}).DialContext(ctx, "tcp", to.String())
 	if err != nil {
 		return err
 	}
