@@ -309,7 +309,7 @@ FORCE:
 bin/lab: bin/podhelper
 bin/lab bin/demo bin/bench bin/podhelper: FORCE
 	@mkdir -p bin
-	cd e2etest && go build -o ../$@ ./cmd/$(@F)
+	cd e2etest && go build -ldflags "-s -w" -o ../$@ ./cmd/$(@F)
 
 bin/kube: $(wildcard e2etest/kube/*.go) e2etest/kube/go.mod e2etest/kube/go.sum
 	@mkdir -p bin

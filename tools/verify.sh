@@ -39,6 +39,17 @@ formatted() {
 	[[ -z $bad ]] || { echo "not gofmt-ed: $bad" >&2; return 1; }
 }
 
+# If one dependency of client-go differs, Go compiles most of client-go twice: for Herald, and for the lab.
+same_versions() {
+	awk '$2 !~ /^v[0-9]/ { next }
+		FILENAME == "go.mod" { version[$1] = $2; next }
+		$1 in version && version[$1] != $2 {
+			print $1 " is " version[$1] " in go.mod, but " $2 " in " FILENAME ": go get the newer one in both"
+			bad = 1
+		}
+		END { exit bad }' go.mod e2etest/go.mod >&2
+}
+
 rendered() { bin/helm template herald charts/herald --namespace metallb-system >/dev/null; }
 
 check "generated files" generated
@@ -46,6 +57,7 @@ check "gofmt" formatted
 for m in "$@"; do
 	check "go mod tidy: $m" go -C "$m" mod tidy -diff
 done
+check "same dependency versions in Herald and the lab" same_versions
 check "helm lint" bin/helm lint --strict --quiet charts/herald
 check "helm template" rendered
 exit $failed
