@@ -35,7 +35,7 @@ type Options struct {
 	Many int
 	// Cuts is how often a cable is cut; a speaker is frozen and killed half as often.
 	Cuts int
-	// Load is how long all cores are kept busy to see whether an address moves.
+	// Load is how long all cores are kept busy to see whether an address moves. It also limits quietWindow.
 	Load time.Duration
 	// Manifests and Images install another implementation of the same API instead of the chart, into Namespace.
 	Manifests []string
@@ -250,10 +250,22 @@ func groups() []group {
 			run:   chains(tunnelPrefix),
 		},
 		{
+			title: "10 speakers of MetalLB at rest",
+			names: quietNames(metalLBSuffix),
+			lab:   fleetLab, metallb: true,
+			run: quiet(metalLBSuffix),
+		},
+		{
+			title: "10 speakers at rest",
+			names: quietNames(""),
+			lab:   fleetLab,
+			run:   quiet(""),
+		},
+		{
 			title: "50 speakers of MetalLB",
 			names: []string{"fleet_metallb_cold_start_s", "fleet_cold_start_ratio"},
 			lab:   fleetLab, metallb: true,
-			run: fleetOf(50, "fleet_metallb_"),
+			run: fleetOf(50, 200, "fleet_metallb_"),
 		},
 		{
 			title: "50 speakers",
@@ -261,7 +273,13 @@ func groups() []group {
 				"fleet_cut_1_s", "fleet_cut_10_s", "fleet_cut_25_s", "fleet_cut_other_moves", "fleet_pause_moves",
 				"fleet_load_moves"},
 			lab: fleetLab,
-			run: fleetOf(50, "fleet_"),
+			run: fleetOf(50, 200, "fleet_"),
+		},
+		{
+			title: "60 speakers",
+			names: []string{"fleet_60_cold_start_s", "fleet_60_speaker_rss_mb", "fleet_60_failover_writes"},
+			lab:   fleetLab,
+			run:   fleetOf(60, 300, "fleet_60_"),
 		},
 		{
 			title: "100 speakers",
@@ -269,7 +287,7 @@ func groups() []group {
 				"fleet_100_cut_1_s", "fleet_100_cut_10_s", "fleet_100_cut_25_s", "fleet_100_cut_other_moves",
 				"fleet_100_pause_moves", "fleet_100_load_moves"},
 			lab: fleetLab,
-			run: fleetOf(100, "fleet_100_"),
+			run: fleetOf(100, 200, "fleet_100_"),
 		},
 		{
 			title: "1,000 nodes and 10,000 Services",

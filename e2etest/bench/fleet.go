@@ -22,7 +22,6 @@ import (
 )
 
 const (
-	fleetServices = 200
 	// startTime is the time in which all speakers are started.
 	startTime = 5 * time.Second
 	// steadyTime is how long no owner may change before a start counts as over.
@@ -34,10 +33,10 @@ const (
 // census is who answers for each address. An address is missing if nobody does, or several hosts do.
 type census map[netip.Addr]wire.MAC
 
-// fleetOf returns the measurements with so many real speakers. Their names begin with the prefix.
-func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result, error) {
+// fleetOf returns the measurements with so many real speakers and Services. Their names begin with the prefix.
+func fleetOf(nodes, services int, prefix string) func(context.Context, *cluster) ([]Result, error) {
 	return func(ctx context.Context, c *cluster) ([]Result, error) {
-		f, err := c.newFleet(ctx, nodes)
+		f, err := c.newFleet(ctx, nodes, services)
 		if err != nil {
 			return nil, err
 		}
@@ -73,6 +72,10 @@ func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result
 				},
 			)
 		}
+		if name := prefix + "speaker_rss_mb"; slices.Contains(c.names, name) {
+			ms = append(ms, c.memory(name, "speaker"))
+		}
+		add("failover_writes", "writes", f.failoverWrites)
 		add("idle_cpu_percent", "%", f.idle)
 		for _, n := range []int{1, 10, 25} {
 			add(fmt.Sprintf("cut_%d_s", n), "s", func(ctx context.Context) (float64, error) { return f.cut(ctx, n) })
@@ -120,14 +123,14 @@ func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census,
 func (f *fleet) steady(ctx context.Context, d time.Duration) (last census, since time.Time, err error) {
 	err = wait.Within(ctx, restLimit, 250*time.Millisecond, func(context.Context) error {
 		now, err := f.ask(f.addresses(), askPause, 300*time.Millisecond)
-		if len(now) < fleetServices || !maps.Equal(now, last) {
+		if len(now) < len(f.services) || !maps.Equal(now, last) {
 			last = now
 			since = time.Now()
 		}
 		if time.Since(since) < d {
 			return errors.Join(
 				err,
-				fmt.Errorf("%d of %d addresses have one owner, since %v", len(now), fleetServices,
+				fmt.Errorf("%d of %d addresses have one owner, since %v", len(now), len(f.services),
 					time.Since(since).Round(time.Second)),
 			)
 		}
@@ -198,6 +201,34 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 		}
 	}
 	return took.Seconds(), err
+}
+
+// failoverWrites cuts the cable of a node with an average number of addresses, and counts the API writes until there
+// are no more.
+func (f *fleet) failoverWrites(ctx context.Context) (float64, error) {
+	f.rest(ctx, longRest)
+	owners, _, err := f.steady(ctx, time.Second)
+	if err != nil {
+		return 0, err
+	}
+	owned := map[wire.MAC][]netip.Addr{}
+	for ip, mac := range owners {
+		owned[mac] = append(owned[mac], ip)
+	}
+	average := len(owners) / len(f.nodes)
+	enough := slices.DeleteFunc(slices.Clone(f.nodes), func(n fleetNode) bool { return len(owned[n.mac]) < average })
+	victim := slices.MinFunc(enough, func(a, b fleetNode) int { return len(owned[a.mac]) - len(owned[b.mac]) })
+	writes, what, err := f.written(ctx, func() error {
+		if err := f.cables(ctx, []fleetNode{victim}, "down"); err != nil {
+			return err
+		}
+		if err := f.answered(ctx, slices.Clone(owned[victim.mac])); err != nil {
+			return err
+		}
+		return f.atRest(ctx, steadyTime) // longer than memberlist takes to notice
+	})
+	f.say("writes for the failover of %d addresses: %s", len(owned[victim.mac]), what)
+	return writes, errors.Join(err, f.cables(ctx, []fleetNode{victim}, "up"))
 }
 
 // answered returns when a host has answered for each address. It asks for an address when that is announced, and for

@@ -63,7 +63,7 @@ func (n fleetNode) start() error {
 }
 
 // newFleet makes the nodes and the Services. The speakers do not run yet.
-func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
+func (c *cluster) newFleet(ctx context.Context, nodes, services int) (*fleet, error) {
 	f := &fleet{cluster: c}
 	// All network namespaces share one table of neighbours.
 	limit, _ := os.ReadFile("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
@@ -85,7 +85,7 @@ func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
 		func(ctx context.Context) error { return c.apply(ctx, pool(manyAddresses), byL2("")) }); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, fleetServices)); err != nil {
+	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, services)); err != nil {
 		return nil, err
 	}
 	for i := range nodes {

@@ -149,6 +149,31 @@ func cpuTime(stat string) (time.Duration, error) {
 	return time.Duration(user+system) * clockTick, errors.Join(err1, err2)
 }
 
+// runTime is like cpuTime, but exact: an idle process takes only a few clock ticks in a minute. It lacks the threads
+// that have ended, which is rare in a Go program.
+func (p process) runTime() (total time.Duration, err error) {
+	threads, err := os.ReadDir(filepath.Join(string(p), "task"))
+	for _, thread := range threads {
+		var ran time.Duration
+		if _, err := fmt.Sscan(p.read(filepath.Join("task", thread.Name(), "schedstat")), &ran); err != nil {
+			return 0, fmt.Errorf("read the schedstat of %s: %w", p, err)
+		}
+		total += ran
+	}
+	return total, err
+}
+
+// sentPackets returns how many packets eth0 has sent in the network namespace of the process.
+func (p process) sentPackets() (float64, error) {
+	const column = 9 // after eight for received packets, and the sent bytes
+	_, counters, _ := strings.Cut(p.read("net/dev"), " eth0:")
+	fields := strings.Fields(counters)
+	if len(fields) <= column {
+		return 0, fmt.Errorf("%s has no eth0", p)
+	}
+	return strconv.ParseFloat(fields[column], 64)
+}
+
 // cpuPercent returns the share of one core that a process uses while work runs.
 func cpuPercent(p process, work func() error) (float64, error) {
 	before, err := cpuTime(p.read("stat"))

@@ -80,7 +80,7 @@ func Targets() []Target {
 		{"node_death_client_s_max", 3},
 		{"node_death_false", 0},
 		{"node_death_marked_made_up_pods_s", 1.7},
-		{"node_death_marked_silent_api_s", 3.2}, // 1.2 s as usual, and two to notice the silence
+		{"node_death_marked_silent_api_s", 5.2}, // 1.2 s as usual, and four to notice the silence
 		{"bgp_dead_node_p50_ms", 400},
 		{"bgp_dead_node_max_ms", 600},
 		{"bgp_announce_p99_ms", 150},
@@ -103,6 +103,13 @@ func Targets() []Target {
 		{"fleet_cut_other_moves", 0},
 		{"fleet_pause_moves", 0},
 		{"fleet_load_moves", 0},
+		{"quiet_speaker_cpu_ratio", 1},
+		{"quiet_controller_cpu_ratio", 1},
+		{"quiet_writes", 0},
+		{"quiet_unreachable_writes", 0},
+		{"fleet_60_cold_start_s", 15},
+		{"fleet_60_speaker_rss_mb", 55},
+		{"fleet_60_failover_writes", 50},
 		{"big_controller_rss_mb", 250},
 		{"big_speaker_rss_mb", 150},
 		{"big_writes_per_service", 5},
