@@ -16,7 +16,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -46,8 +45,8 @@ const (
 type laggingCache interface {
 	// CatchUp returns when the given kinds are at least as new as the API server had them at the time of the call.
 	CatchUp(ctx context.Context, kinds []client.Object) error
-	// StateChanges is a source for the changes that no watch shows.
-	StateChanges() source.Source
+	// Source triggers a reconcile when objects of the given kinds change.
+	Source(kinds []client.Object, debounce time.Duration, filters ...predicate.Predicate) source.Source
 }
 
 // writer sends the writes that assign IPs. *kube.Writer implements it.
@@ -100,16 +99,13 @@ type allocationReconciler struct {
 
 // SetupWithManager registers the reconciler and its watches.
 func (r *allocationReconciler) SetupWithManager(mgr ctrl.Manager) error {
-	isAPIServers := builder.WithPredicates(predicate.NewPredicateFuncs(kube.IsAPIServerEndpoints))
-	b := ctrl.NewControllerManagedBy(mgr).
+	isAPIServers := predicate.NewPredicateFuncs(kube.IsAPIServerEndpoints)
+	return ctrl.NewControllerManagedBy(mgr).
 		Named("allocation").
 		WithOptions(kube.Pace{Interval: allocationInterval}.Options()).
-		Watches(&discoveryv1.EndpointSlice{}, kube.Enqueue(0), isAPIServers).
-		WatchesRawSource(r.cache.StateChanges())
-	for _, kind := range allocationKinds() {
-		b.Watches(kind, kube.Enqueue(0), builder.WithPredicates(kube.ContentChanged()))
-	}
-	return b.Complete(r)
+		WatchesRawSource(r.cache.Source(allocationKinds(), 0)).
+		WatchesRawSource(r.cache.Source([]client.Object{&discoveryv1.EndpointSlice{}}, 0, isAPIServers)).
+		Complete(r)
 }
 
 // checkApplied is a readiness check: the leader has applied a plan. A standby replica always passes.

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -40,7 +41,9 @@ type fakeCluster struct {
 
 func (f *fakeCluster) CatchUp(context.Context, []client.Object) error { return f.step("catch up") }
 
-func (*fakeCluster) StateChanges() source.Source { return nil }
+func (*fakeCluster) Source([]client.Object, time.Duration, ...predicate.Predicate) source.Source {
+	return nil
+}
 
 func (f *fakeCluster) TakeOver(context.Context) error        { return f.step("take over") }
 func (f *fakeCluster) ResolveInFlight(context.Context) error { return f.step("resolve") }

@@ -66,16 +66,11 @@ type announcementReconciler struct {
 
 // SetupWithManager registers the reconciler and its watches.
 func (r *announcementReconciler) SetupWithManager(mgr ctrl.Manager) error {
-	b := ctrl.NewControllerManagedBy(mgr).
+	return ctrl.NewControllerManagedBy(mgr).
 		Named("announcements").
 		WithOptions(kube.Pace{Interval: announcementsInterval, Rest: announcementsRest}.Options()).
-		WithEventFilter(r.cache.RelevantEndpoints()).
-		WithEventFilter(kube.ContentChanged()).
-		WatchesRawSource(r.cache.StateChanges())
-	for _, kind := range allKinds() {
-		b.Watches(kind, kube.Enqueue(announcementsDebounce))
-	}
-	return b.Complete(r)
+		WatchesRawSource(r.cache.Source(allKinds(), announcementsDebounce)).
+		Complete(r)
 }
 
 // Reconcile implements reconcile.Reconciler.

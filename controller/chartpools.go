@@ -96,8 +96,7 @@ func (r *chartPoolReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("chartpools").
 		WithOptions(kube.Pace{}.Options()).
-		Watches(&v1beta1.IPAddressPool{}, kube.Enqueue(0)).
-		WatchesRawSource(r.cache.StateChanges()).
+		WatchesRawSource(r.cache.Source([]client.Object{&v1beta1.IPAddressPool{}}, 0)).
 		Complete(r)
 }
 

@@ -60,6 +60,7 @@ type nodesByName map[model.NodeName]*corev1.Node
 //
 // It runs on every replica, because the leader may be on the node that fails.
 type deadNodeReconciler struct {
+	cache  *kube.Cache
 	client client.Client
 	events record.EventRecorder
 	// elected is closed when this replica has become the leader.
@@ -81,8 +82,7 @@ func (r *deadNodeReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("deadnodes").
 		WithOptions(options).
-		WithEventFilter(kube.ContentChanged()).
-		Watches(&v1beta1.ConfigurationState{}, kube.Enqueue(0)).
+		WatchesRawSource(r.cache.Source([]client.Object{&v1beta1.ConfigurationState{}}, 0)).
 		Complete(r)
 }
 

@@ -43,8 +43,7 @@ func (r *passwordReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("passwords").
 		WithOptions(kube.Pace{}.Options()).
-		Watches(&v1beta2.BGPPeer{}, kube.Enqueue(0)).
-		WatchesRawSource(r.cache.StateChanges()).
+		WatchesRawSource(r.cache.Source([]client.Object{&v1beta2.BGPPeer{}}, 0)).
 		Complete(r)
 }
 

@@ -51,7 +51,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	}
 	broadcaster := newBroadcaster()
 	defer broadcaster.Shutdown()
-	mgr, objects, err := newManager(ctx, cfg, o, broadcaster, log)
+	mgr, objects, err := newManager(cfg, o, broadcaster, log)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,6 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 
 // newManager returns the Manager of a replica, and its cache.
 func newManager(
-	ctx context.Context,
 	cfg *rest.Config,
 	o Options,
 	broadcaster record.EventBroadcaster,
@@ -100,7 +99,7 @@ func newManager(
 ) (ctrl.Manager, *kube.Cache, error) {
 	// The controller may read only a few of these objects, by name, so it cannot watch them.
 	uncached := []client.Object{&corev1.ConfigMap{}, &corev1.Secret{}, &rbacv1.Role{}}
-	return kube.NewManager(ctx, cfg, kube.ManagerOptions{
+	return kube.NewManager(cfg, kube.ManagerOptions{
 		UserAgent: "herald-controller",
 		Log:       log,
 		Options: ctrl.Options{
@@ -165,6 +164,7 @@ func (r *replica) newOtherReconcilers() []reconciler {
 			metrics: r.metrics,
 		},
 		&sweepReconciler{
+			cache:     r.cache,
 			client:    r.mgr.GetClient(),
 			apiReader: r.mgr.GetAPIReader(),
 			writer:    r.newWriter(api.EventSourceController, nil),
@@ -197,6 +197,7 @@ func (r *replica) newOtherReconcilers() []reconciler {
 	}
 	if r.opts.DeadNodes {
 		reconcilers = append(reconcilers, &deadNodeReconciler{
+			cache:     r.cache,
 			client:    r.mgr.GetClient(),
 			events:    r.recorderFor(api.EventSourceController),
 			elected:   r.mgr.Elected(),

@@ -27,6 +27,7 @@ const sweepInterval = 30 * time.Second
 // These reports outlive a speaker's Pod, so that a rollout need not write them again. One is deleted when two sweeps in
 // a row find it orphaned.
 type sweepReconciler struct {
+	cache  *kube.Cache
 	client client.Client
 	// apiReader lists the ServiceBGPStatus objects, which the cache does not have.
 	apiReader client.Reader
@@ -42,8 +43,7 @@ func (r *sweepReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("sweep").
 		WithOptions(kube.Pace{Interval: sweepInterval}.Options()).
-		WithEventFilter(kube.ContentChanged()).
-		Watches(&v1beta1.ConfigurationState{}, kube.Enqueue(0)).
+		WatchesRawSource(r.cache.Source([]client.Object{&v1beta1.ConfigurationState{}}, 0)).
 		Complete(r)
 }
 

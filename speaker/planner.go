@@ -17,7 +17,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
@@ -95,13 +94,8 @@ func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager)
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("plan").
 		WithOptions(kube.Pace{Rest: planRest}.Options()).
-		WithEventFilter(r.cache.RelevantEndpoints()).
-		WithEventFilter(kube.ContentChanged()).
-		WatchesRawSource(r.cache.StateChanges()).
+		WatchesRawSource(r.cache.Source(planKinds(), 0)).
 		WatchesRawSource(kube.Notifications(r.notify.plan, 0))
-	for _, kind := range planKinds() {
-		b.Watches(kind, kube.Enqueue(0))
-	}
 	if !r.opts.NetAdmin {
 		return b.Complete(r)
 	}
@@ -113,10 +107,8 @@ func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager)
 	if err := mgr.Add(r.nodePods); err != nil {
 		return err
 	}
-	pods := source.Kind[client.Object](r.nodePods, &corev1.Pod{}, kube.Enqueue(0), kube.ContentChanged())
 	return b.
-		WatchesRawSource(pods).
-		WatchesRawSource(r.nodePods.StateChanges()).
+		WatchesRawSource(r.nodePods.Source([]client.Object{&corev1.Pod{}}, 0)).
 		Complete(r)
 }
 

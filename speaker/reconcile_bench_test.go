@@ -102,7 +102,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
 	notify := newSignals()
 	log := slog.New(slog.DiscardHandler)
-	mgr, objects, err := newManager(b.Context(), &rest.Config{Host: "http://api"}, o, log)
+	mgr, objects, err := newManager(&rest.Config{Host: "http://api"}, o, log)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -66,6 +66,7 @@ func reportKinds() []client.Object {
 
 // reportReconciler brings the status objects of this node up to date.
 type reportReconciler struct {
+	cache  *kube.Cache
 	client client.Client
 	writer *kube.Writer
 
@@ -89,16 +90,13 @@ func (r *reportReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := mgr.Add(manager.RunnableFunc(r.watchSysctls)); err != nil {
 		return err
 	}
-	b := ctrl.NewControllerManagedBy(mgr).
+	return ctrl.NewControllerManagedBy(mgr).
 		Named("report").
 		WithOptions(kube.Pace{Interval: alarmDebounce}.Options()).
-		WithEventFilter(kube.ContentChanged()).
+		WatchesRawSource(r.cache.Source(reportKinds(), reportDebounce)).
 		WatchesRawSource(kube.Notifications(r.notify.report, reportDebounce)).
-		WatchesRawSource(kube.Notifications(r.notify.alarm, alarmDebounce))
-	for _, kind := range reportKinds() {
-		b.Watches(kind, kube.Enqueue(reportDebounce))
-	}
-	return b.Complete(r)
+		WatchesRawSource(kube.Notifications(r.notify.alarm, alarmDebounce)).
+		Complete(r)
 }
 
 // Reconcile implements reconcile.Reconciler.

@@ -132,7 +132,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	mgr, objects, err := newManager(ctx, cfg, o, log)
+	mgr, objects, err := newManager(cfg, o, log)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 }
 
 // newManager returns the Manager of a speaker, and its cache.
-func newManager(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) (ctrl.Manager, *kube.Cache, error) {
+func newManager(cfg *rest.Config, o Options, log *slog.Logger) (ctrl.Manager, *kube.Cache, error) {
 	speakers, err := labels.Parse(o.GossipLabels)
 	if err != nil {
 		return nil, nil, fmt.Errorf("--ml-labels: %w", err)
@@ -179,10 +179,9 @@ func newManager(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logg
 	if o.GossipLabels == "" {
 		speakers = labels.Nothing()
 	}
-	return kube.NewManager(ctx, cfg, kube.ManagerOptions{
-		UserAgent:      "herald-speaker",
-		BatchEndpoints: true,
-		Log:            log,
+	return kube.NewManager(cfg, kube.ManagerOptions{
+		UserAgent: "herald-speaker",
+		Log:       log,
 		Options: ctrl.Options{
 			Cache:            cache.Options{ByObject: kube.SpeakerSelection(o.Namespace, o.NodeName, speakers)},
 			PprofBindAddress: o.Ports.Profiles,
@@ -327,6 +326,7 @@ func newSpeaker(
 	}
 	writerOptions := kube.WriterOptions{Metrics: metrics.Client, Log: withComponent(log, "report")}
 	r := &reportReconciler{
+		cache:   objects,
 		client:  mgr.GetClient(),
 		writer:  kube.NewWriter(mgr.GetClient(), objects, writerOptions),
 		opts:    o,

@@ -276,7 +276,6 @@ func (w *world) start(name model.NodeName) {
 	notify := newSignals()
 	log := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	mgr, objects, err := newManager(
-		w.t.Context(),
 		&rest.Config{
 			Host:          "http://api",
 			Transport:     n.client,

@@ -10,19 +10,11 @@ import (
 	"os"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-)
-
-const (
-	// apiServersInterval is the time between two reads of the addresses of the API servers. They rarely change.
-	apiServersInterval = 10 * time.Minute
-	// apiServersRetry is that time after a read has failed.
-	apiServersRetry = 10 * time.Second
 )
 
 // apiServers has the addresses behind the Service default/kubernetes. A Pod reaches that Service through the rules of
@@ -54,16 +46,13 @@ type apiServerFollower struct {
 	servers *apiServers
 }
 
-// NeedLeaderElection implements manager.LeaderElectionRunnable.
-func (*apiServerFollower) NeedLeaderElection() bool { return false }
-
 // Start implements manager.Runnable. It keeps the last addresses while it cannot read any.
 func (f *apiServerFollower) Start(ctx context.Context) error {
 	for {
-		pause := apiServersInterval
+		pause := resyncPeriod
 		addresses, err := listAPIServers(ctx, f.reader)
 		if err != nil {
-			pause = apiServersRetry // the informers report what is wrong with the API server
+			pause = pollInterval // the informers report what is wrong with the API server
 		} else if len(addresses) > 0 {
 			f.servers.addresses.Store(&addresses)
 		}

@@ -26,26 +26,15 @@ const (
 	// minorInterval is the shortest time between two writes of an object that only update counters.
 	minorInterval = time.Second
 
-	// retryFirst and retryMax bound the backoff after a write has failed. So a status is right again within 30 seconds
-	// after the cause has been fixed.
-	retryFirst = time.Second
-	retryMax   = 20 * time.Second
-	// If the API server refuses many objects, the backoff may grow to refusedSpacing for each one, up to refusedMax.
-	refusedSpacing = 200 * time.Millisecond
-	refusedMax     = 5 * time.Minute
-	// unreachableMax replaces retryMax if the API server's host was unreachable. Such attempts cost it nothing.
-	unreachableMax = 2 * time.Second
+	// refusedPerRetry is how many refused objects are retried in retryMax. If there are more, each waits longer.
+	refusedPerRetry = 100
 
-	// conflictFirst and conflictMax bound the backoff after a conflict, which the next watch event usually resolves.
-	conflictFirst = 20 * time.Millisecond
-	conflictMax   = 5 * time.Second
 	// conflictsBeforeFallback is how many conflicts in a row a write may meet before its Fallback replaces it.
 	conflictsBeforeFallback = 2
 
 	// The Writer reverts another controller's changes to an object at once, up to driftBurst times. Then it backs off
-	// from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
+	// from retryFirst up to retryMax, until the other controller has left the object alone for twice retryMax.
 	driftBurst = 3
-	driftMax   = 25 * time.Second
 )
 
 // objectID identifies the target of a write, for backing off.
@@ -119,14 +108,14 @@ func retryDelay(err error, failures, waiting int) time.Duration {
 	isNetworkError := errors.As(err, new(net.Error))
 	switch {
 	case isConflict(err):
-		return exponential(conflictFirst, failures, conflictMax)
+		return exponential(retrySoon, failures, retryMax)
 	case isNetworkError && errors.Is(err, syscall.ETIMEDOUT):
-		return exponential(retryFirst, failures, unreachableMax)
+		return exponential(retryFirst, failures, pollInterval)
 	case isNetworkError:
 		return exponential(retryFirst, failures, retryMax)
 	}
-	limit := max(retryMax, time.Duration(waiting)*refusedSpacing)
-	return exponential(retryFirst, failures, min(limit, refusedMax))
+	limit := max(retryMax, retryMax*time.Duration(waiting)/refusedPerRetry)
+	return exponential(retryFirst, failures, min(limit, resyncPeriod))
 }
 
 // due returns the writes that may be sent now, and the shortest wait of the others, or 0 if there are none. It
@@ -148,7 +137,7 @@ func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, 
 			due = append(due, *write)
 		}
 	}
-	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*driftMax })
+	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*retryMax })
 	maps.DeleteFunc(w.backoffs, func(id objectID, b backoff) bool { return !desired[id] && !now.Before(b.until) })
 	return due, next
 }
@@ -184,7 +173,7 @@ func (w *Writer) noteFailure(id objectID, write *status.Write, err error, now ti
 	delay := retryDelay(err, failures, len(w.backoffs))
 	w.backoffs[id] = backoff{until: now.Add(delay), failures: failures + 1, refused: !isConflict(err)}
 	if write.Fallback != nil {
-		return min(delay, conflictFirst)
+		return min(delay, retrySoon)
 	}
 	return delay
 }
@@ -195,7 +184,7 @@ func (w *Writer) noteRevert(id objectID, write *status.Write, now time.Time) {
 	key := instance{objectID: id, uid: write.Object.GetUID()}
 	drift := driftBackoff{until: now, reverts: w.drifts[key].reverts + 1}
 	if drift.reverts >= driftBurst {
-		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, driftMax))
+		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, retryMax))
 	}
 	w.drifts[key] = drift
 	if drift.reverts == driftBurst {

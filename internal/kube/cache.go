@@ -20,17 +20,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Cache is controller-runtime's cache, but nothing waits for it.
-//
-// The library starts no controller until all informers have synced, and exits if that takes two minutes. Herald must
-// work without an API server, and must say which CRD is missing. So with this cache, the Manager and its controllers
-// start at once, and Get and List return *NotSyncedError for a kind that cannot be read yet, or any more.
+// Cache is controller-runtime's cache with reads that fail instead of blocking: Get and List return *NotSyncedError for
+// a kind that cannot be read yet, or any more. A reconciler can then use a saved plan, or report the missing CRD.
 //
 // It has the kinds of cache.Options.ByObject, and no others.
 type Cache struct {
@@ -40,12 +36,13 @@ type Cache struct {
 	options cache.Options
 	// apiReader reads from the API server directly.
 	apiReader client.Reader
-	dialer    *dialer
 	log       *slog.Logger
 	kinds     map[schema.GroupVersionKind]*cachedKind
+	// hasInformers is closed when addInformers has set the informer of each kind.
+	hasInformers chan struct{}
 
 	mu sync.Mutex // guards subscribers
-	// subscribers are called when the result of a List changes without an event; see StateChanges.
+	// subscribers are called when the result of a List changes without an event; see Source.
 	subscribers []func()
 }
 
@@ -58,7 +55,9 @@ type cachedKind struct {
 	listError atomic.Pointer[error]
 	// missing means that the API server does not know the kind.
 	missing atomic.Bool
-	written lastWrite
+	// connecting means that the informer is waiting for the API server to accept its watch.
+	connecting atomic.Bool
+	written    lastWrite
 	// tombstones is nil if the kind has none.
 	tombstones *tombstones
 }
@@ -66,15 +65,15 @@ type cachedKind struct {
 // String returns the kind as users write it, such as BGPPeer.metallb.io.
 func (k *cachedKind) String() string { return k.gvk.GroupKind().String() }
 
-// newCache creates the library's cache and all its informers. options must have a scheme and a mapper.
-func newCache(
-	ctx context.Context,
-	cfg *rest.Config,
-	options cache.Options,
-	d *dialer,
-	log *slog.Logger,
-) (*Cache, error) {
-	c := &Cache{config: cfg, options: options, dialer: d, log: log, kinds: map[schema.GroupVersionKind]*cachedKind{}}
+// newCache creates a cache without informers; see addInformers. options must have a scheme and a mapper.
+func newCache(cfg *rest.Config, options cache.Options, log *slog.Logger) (*Cache, error) {
+	c := &Cache{
+		config:       cfg,
+		options:      options,
+		log:          log,
+		kinds:        map[schema.GroupVersionKind]*cachedKind{},
+		hasInformers: make(chan struct{}),
+	}
 	for obj, selection := range options.ByObject {
 		gvk := KindOf(obj, options.Scheme)
 		c.kinds[gvk] = &cachedKind{gvk: gvk, selection: selection}
@@ -92,11 +91,6 @@ func newCache(
 	if c.Cache, err = cache.New(cfg, options); err != nil {
 		return nil, err
 	}
-	for obj := range options.ByObject {
-		if err := c.addInformer(ctx, obj); err != nil {
-			return nil, fmt.Errorf("make the informer for %T: %w", obj, err)
-		}
-	}
 	return c, nil
 }
 
@@ -105,14 +99,54 @@ func newCache(
 func (c *Cache) NewSibling(ctx context.Context, selection Selection) (*Cache, error) {
 	options := c.options
 	options.ByObject = selection
-	return newCache(ctx, c.config, options, c.dialer, c.log)
+	sibling, err := newCache(c.config, options, c.log)
+	if err != nil {
+		return nil, err
+	}
+	return sibling, sibling.addInformers(ctx)
 }
 
-// addInformer creates the informer of a kind. It runs when the cache starts.
+// addInformers creates the informers of all kinds, and does not wait for them to sync. It must be called once.
+func (c *Cache) addInformers(ctx context.Context) error {
+	for obj := range c.options.ByObject {
+		if err := c.addInformer(ctx, obj); err != nil {
+			return fmt.Errorf("make the informer for %T: %w", obj, err)
+		}
+	}
+	close(c.hasInformers)
+	return nil
+}
+
+// awaitInformers waits for addInformers, and reports whether ctx is still alive.
+func (c *Cache) awaitInformers(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-c.hasInformers:
+		return true
+	}
+}
+
+// hasSynced reports whether the first list of a kind has arrived.
+func (c *Cache) hasSynced(kind *cachedKind) bool {
+	select {
+	case <-c.hasInformers:
+		return kind.informer.HasSynced()
+	default:
+		return false
+	}
+}
+
+// addInformer creates the informer of a kind, with the handlers that the Cache itself needs.
 func (c *Cache) addInformer(ctx context.Context, obj client.Object) error {
-	informer, err := c.Cache.GetInformer(ctx, obj)
+	informer, err := c.GetInformer(ctx, obj, cache.BlockUntilSynced(false))
 	if err != nil {
 		return err
+	}
+	if kind := c.kinds[KindOf(obj, c.options.Scheme)]; kind.tombstones != nil {
+		if _, err := informer.AddEventHandler(kind.tombstones); err != nil {
+			return err
+		}
 	}
 	if _, isCustom := obj.(interface{ GetDecodeErrors() api.DecodeErrors }); !isCustom {
 		return nil
@@ -128,9 +162,12 @@ func (c *Cache) newInformer(
 	resync time.Duration,
 	indexers toolscache.Indexers,
 ) toolscache.SharedIndexInformer {
-	kind := c.kinds[KindOf(obj, c.options.Scheme)]
+	kind, err := c.kindOf(obj)
+	if err != nil {
+		panic(fmt.Sprintf("kube: %T is watched, but has no entry in the cache's Selection", obj))
+	}
 	answered := func(err error) { c.noteList(kind, err) }
-	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), c.dialer.silencedAt, answered)
+	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), &kind.connecting, answered)
 	kind.informer = toolscache.NewSharedIndexInformer(watch, obj, resync, indexers)
 	return kind.informer
 }
@@ -168,7 +205,7 @@ func (c *Cache) logDecodeErrors(obj client.Object) {
 func (c *Cache) Start(ctx context.Context) error {
 	for _, kind := range c.kinds {
 		go func() {
-			if toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()) {
+			if c.awaitInformers(ctx) && toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()) {
 				c.notify()
 			}
 		}()
@@ -181,44 +218,6 @@ func (c *Cache) Start(ctx context.Context) error {
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable, for a cache from NewSibling.
 func (*Cache) NeedLeaderElection() bool { return false }
-
-// WaitForCacheSync implements cache.Cache. It does not wait; see SyncedChecker.
-func (*Cache) WaitForCacheSync(context.Context) bool { return true }
-
-// GetInformer implements cache.Cache. Neither it nor a controller that watches the informer waits for the first list.
-func (c *Cache) GetInformer(
-	ctx context.Context,
-	obj client.Object,
-	opts ...cache.InformerGetOption,
-) (cache.Informer, error) {
-	if _, err := c.kindOf(obj); err != nil {
-		return nil, err
-	}
-	informer, err := c.Cache.GetInformer(ctx, obj, append(opts, cache.BlockUntilSynced(false))...)
-	if err != nil {
-		return nil, err
-	}
-	return nonBlockingInformer{informer}, nil
-}
-
-// nonBlockingInformer is an informer whose event handlers count as synced from the start.
-type nonBlockingInformer struct{ cache.Informer }
-
-// AddEventHandlerWithOptions implements cache.Informer. Controllers call it for each watch.
-func (i nonBlockingInformer) AddEventHandlerWithOptions(
-	handler toolscache.ResourceEventHandler,
-	options toolscache.HandlerOptions,
-) (toolscache.ResourceEventHandlerRegistration, error) {
-	registration, err := i.Informer.AddEventHandlerWithOptions(handler, options)
-	return syncedRegistration{registration}, err
-}
-
-type syncedRegistration struct {
-	toolscache.ResourceEventHandlerRegistration
-}
-
-// HasSynced implements toolscache.ResourceEventHandlerRegistration.
-func (syncedRegistration) HasSynced() bool { return true }
 
 // Get implements client.Reader. It returns *NotSyncedError if the kind cannot be read.
 func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
@@ -264,7 +263,7 @@ func (c *Cache) readableKind(obj runtime.Object) (*cachedKind, error) {
 	switch {
 	case kind.missing.Load():
 		notSynced.Missing = []string{kind.String()}
-	case !kind.informer.HasSynced():
+	case !c.hasSynced(kind):
 		notSynced.Waiting = []string{kind.String()}
 	default:
 		return kind, nil
@@ -288,23 +287,14 @@ func (c *Cache) SyncedChecker(kinds []client.Object) healthz.Checker {
 // Stale reports whether the content may be old, because the API server is down or refuses a list.
 func (c *Cache) Stale() bool {
 	for _, kind := range c.kinds {
-		if kind.listError.Load() != nil {
+		if kind.listError.Load() != nil || kind.connecting.Load() {
 			return true
 		}
 	}
-	return c.dialer.unconnected()
+	return false
 }
 
-// StateChanges is a source for changes that no watch shows: an informer has synced, a CRD has gone, or a tombstone has
-// expired.
-func (c *Cache) StateChanges() source.Source {
-	return source.Func(func(_ context.Context, q queue) error {
-		c.subscribe(func() { q.Add(wholeCluster()) })
-		return nil
-	})
-}
-
-// OnChange calls changed after each change of the content or the state, for users without a controller. changed must
+// OnChange calls changed after each change of the content or the state, for a cache from NewViewCache. changed must
 // not block.
 func (c *Cache) OnChange(changed func()) error {
 	c.subscribe(changed)

@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -81,8 +82,8 @@ func TestReconcileReadsEverything(t *testing.T) {
 	})
 }
 
-// TestStartWithoutAPIServer: controllers run, and the Manager does not give up. The library's own cache would start no
-// controller, and would end the Manager after two minutes.
+// TestStartWithoutAPIServer: controllers run, and the Manager does not give up. With the builder's Watches, no
+// controller would start, and the Manager would end after two minutes.
 func TestStartWithoutAPIServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,7 +91,11 @@ func TestStartWithoutAPIServer(t *testing.T) {
 		if _, err := f.lastRead(); !errors.As(err, new(*NotSyncedError)) {
 			t.Errorf("the first reconcile has read with error %v, want NotSyncedError", err)
 		}
-		advance(5 * time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		if f.cache.WaitForCacheSync(ctx) {
+			t.Error("the cache claims to have synced")
+		}
 		f.kinds[pools].Add(testPool("a"))
 		f.down.Store(false)
 		advance(relistTime)
@@ -110,7 +115,7 @@ func TestMissingKindAtStart(t *testing.T) {
 
 		f.kinds[pools].Add(testPool("a"))
 		f.kinds[pools].missing.Store(false)
-		advance(missingPoll + settleTime)
+		advance(pollInterval + settleTime)
 		wantPools(t, f, "a")
 	})
 }

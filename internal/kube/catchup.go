@@ -20,16 +20,15 @@ const (
 	catchUpPoll = 5 * time.Millisecond
 	// catchUpLists is the number of kinds that CatchUp lists at a time.
 	catchUpLists = 3
-	// catchUpLimit bounds the wait for one kind.
-	catchUpLimit = 20 * time.Second
-	// writtenLimit is how long a cache may need to show what this component has written.
-	writtenLimit = 10 * time.Second
 )
 
 // CatchUp returns when the cache holds what the API server held at the time of the call, or something newer, of the
 // given kinds. A cache may lag by any time, and a new leader must not plan before it has seen what the previous one has
 // written.
 func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
+	if !c.awaitInformers(ctx) {
+		return ctx.Err()
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(catchUpLists)
 	for _, obj := range kinds {
@@ -46,7 +45,7 @@ func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 
 // catchUp is CatchUp for one kind.
 func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
-	ctx, cancel := context.WithTimeout(ctx, catchUpLimit)
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout) // for the list, and for the events
 	defer cancel()
 	written, _ := kind.written.get()
 	live, err := c.listVersions(ctx, kind)
@@ -128,7 +127,7 @@ func (c *Cache) noteWrite(obj client.Object) {
 func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 	version, at := kind.written.get()
 	for storeVersion(kind.informer.GetStore()) < version {
-		if time.Since(at) > writtenLimit {
+		if time.Since(at) > requestTimeout {
 			return c.catchUp(ctx, kind)
 		}
 		if !sleep(ctx, catchUpPoll) {

@@ -138,7 +138,7 @@ func TestListShowsOwnWrites(t *testing.T) {
 
 		f.cache.noteWrite(pooled("a", "1000"))
 		f.cache.apiReader = livePool{version: "3"}
-		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, writtenLimit)
+		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, requestTimeout)
 		f.cache.apiReader = livePool{err: errors.New("it asks again")}
 		wantWait("after a look at the API server", &v1beta1.IPAddressPoolList{}, 0)
 	})

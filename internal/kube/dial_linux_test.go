@@ -5,6 +5,7 @@ package kube
 import (
 	"errors"
 	"net"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestDialNoticesSilence(t *testing.T) {
 	}{
 		{"dead during a watch", "", true, 10 * time.Second},
 		{"dead during a request", "GET", true, 10 * time.Second},
-		{"slow", "GET", false, 3 * time.Second},
+		{"slow", "GET", false, silenceLimit + keepaliveInterval},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -53,10 +54,23 @@ func TestDialNoticesSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = client.Read(make([]byte, 1))
-			if errors.Is(err, syscall.ETIMEDOUT) != tt.dead || d.silencedAt().IsZero() == tt.dead {
-				t.Errorf("read: %v; silenced at %v", err, d.silencedAt())
+			if errors.Is(err, syscall.ETIMEDOUT) != tt.dead {
+				t.Errorf("read: %v; want a timeout of the connection: %t", err, tt.dead)
 			}
 		})
+	}
+}
+
+// TestDialSurvivesLostKeepalives: two probes in a row get no answer.
+func TestDialSurvivesLostKeepalives(t *testing.T) {
+	t.Parallel()
+	client, server := connected(t, &dialer{})
+	silence(t, server)
+	if err := client.SetReadDeadline(time.Now().Add(3*keepaliveInterval + keepaliveInterval/4)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("read: %v; want the connection to be open when the third probe is sent", err)
 	}
 }
 

@@ -4,7 +4,10 @@
 
 package kube
 
-import "syscall"
+import (
+	"syscall"
+	"time"
+)
 
-// limitSilence does nothing: only Linux has TCP_USER_TIMEOUT.
-func limitSilence(_, _ string, _ syscall.RawConn) error { return nil }
+// setUserTimeout does nothing: only Linux has TCP_USER_TIMEOUT.
+func setUserTimeout(syscall.RawConn, time.Duration) error { return nil }

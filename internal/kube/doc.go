@@ -2,7 +2,7 @@
 
 // Package kube has what the controller, the speaker and heraldctl add to controller-runtime.
 //
-//	any event --> Enqueue (one key) --> Reconcile: Read --> plan --> Writer.Apply
+//	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
 // A reconciler maps all its watches to one key, and plans the whole cluster in each reconcile (queue.go). Read takes a
 // snapshot from the Manager's cache, which keeps only the fields that planners use (selection.go, transform.go). Writer
@@ -10,10 +10,10 @@
 //
 // NewManager plugs these into the library's extension points (docs/decisions/0026-controller-runtime.md):
 //
-//	cache.go       NewCache        nothing waits for the cache, and a half-read cluster is an error
+//	cache.go       NewCache        reading a half-synced cache is an error
 //	catchup.go     NewCache        a list shows the component's own writes
 //	tombstones.go  NewCache        deleting a CRD does not count as deleting its objects
 //	listwatch.go   NewInformer     a missing CRD is awaited, and an etcd restore is noticed
 //	scheme.go      MapperProvider  a Manager starts without an API server
-//	dial.go        Config.Dial     a silent API server is noticed within 2 s
+//	dial.go        Config.Dial     a silent API server is noticed within 4 s
 package kube

@@ -170,7 +170,7 @@ func start(t *testing.T, selection Selection, prepare func(*server)) *fixture {
 		prepare(f.server)
 	}
 	cfg := &rest.Config{Host: "http://api", Transport: f.server}
-	mgr, objects, err := NewManager(t.Context(), cfg, ManagerOptions{
+	mgr, objects, err := NewManager(cfg, ManagerOptions{
 		Options: manager.Options{Cache: cache.Options{ByObject: selection}},
 		Log:     slog.New(slog.DiscardHandler),
 	})
@@ -182,12 +182,7 @@ func start(t *testing.T, selection Selection, prepare func(*server)) *fixture {
 	b := builder.ControllerManagedBy(mgr).
 		Named("test").
 		WithOptions(Pace{}.Options()).
-		WithEventFilter(objects.RelevantEndpoints()).
-		WithEventFilter(ContentChanged()).
-		WatchesRawSource(objects.StateChanges())
-	for _, kind := range f.selected {
-		b.Watches(kind, Enqueue(0))
-	}
+		WatchesRawSource(objects.Source(f.selected, 0))
 	if err := b.Complete(f); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ import (
 // previous leader may have in flight. After an error it may be called again; after success it does nothing. The Writer
 // must have a journal.
 func (w *Writer) TakeOver(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return w.journal.Take(ctx)
 }
@@ -40,7 +40,7 @@ func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	if w.journal == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	err := w.journal.Commit(ctx, writes)
 	changesIPs := slices.ContainsFunc(writes, func(write status.Write) bool { return write.ChangesIPs })
@@ -99,7 +99,7 @@ func (w *Writer) ResolveInFlight(ctx context.Context) error {
 	services := make([]corev1.Service, len(open))
 	errs := make([]error, len(open))
 	started := w.inParallel(ctx, len(open), func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		errs[i] = w.apiReader.Get(ctx, open[i].Key(), &services[i])
 	})

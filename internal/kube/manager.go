@@ -3,7 +3,6 @@
 package kube
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -21,8 +20,6 @@ type ManagerOptions struct {
 	manager.Options
 	// UserAgent identifies the component in the API server's logs.
 	UserAgent string
-	// BatchEndpoints gives the watch of EndpointSlices a connection of its own, which is read in batches.
-	BatchEndpoints bool
 	// Log is required. What the library logs about its progress appears at the level debug.
 	Log *slog.Logger
 }
@@ -31,18 +28,18 @@ type ManagerOptions struct {
 //
 // It sets the scheme, the logger, and the extension points that the package comment lists. It turns the library's
 // metrics server off; see AddServers.
-func NewManager(ctx context.Context, cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, error) {
+func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = o.UserAgent
 	cfg.QPS = -1 // no client-side rate limit: the API server has a fairer one
 	connections := &dialer{}
-	if err := connections.configure(cfg, o.BatchEndpoints); err != nil {
-		return nil, nil, err
+	if cfg.Dial == nil && cfg.Transport == nil {
+		cfg.Dial = connections.dial
 	}
 
 	var herald *Cache
 	o.NewCache = func(cfg *rest.Config, options cache.Options) (_ cache.Cache, err error) {
-		herald, err = newCache(ctx, cfg, options, connections, o.Log)
+		herald, err = newCache(cfg, options, o.Log)
 		return herald, err
 	}
 	o.Scheme = NewScheme()
@@ -57,14 +54,23 @@ func NewManager(ctx context.Context, cfg *rest.Config, o ManagerOptions) (manage
 	if err != nil {
 		return nil, nil, fmt.Errorf("make the manager: %w", err)
 	}
-	if err := herald.keepTombstones(NewDefinitions(mgr.GetAPIReader())); err != nil {
-		return nil, nil, err
+	herald.keepTombstones(NewDefinitions(mgr.GetAPIReader()))
+	// A Manager starts nothing until the informers that already exist have synced. So, like those of an ordinary
+	// controller, they are created once it runs.
+	if err := mgr.Add(onEveryReplica{herald.addInformers}); err != nil {
+		return nil, nil, fmt.Errorf("add the informers: %w", err)
 	}
 	if usesKubernetesService(cfg) {
 		follower := &apiServerFollower{reader: mgr.GetAPIReader(), servers: &connections.apiServers}
-		if err := mgr.Add(follower); err != nil {
+		if err := mgr.Add(onEveryReplica{follower.Start}); err != nil {
 			return nil, nil, fmt.Errorf("follow the API servers: %w", err)
 		}
 	}
 	return mgr, herald, nil
 }
+
+// onEveryReplica is a manager.Runnable that does not wait for leader election.
+type onEveryReplica struct{ manager.RunnableFunc }
+
+// NeedLeaderElection implements manager.LeaderElectionRunnable.
+func (onEveryReplica) NeedLeaderElection() bool { return false }

@@ -16,10 +16,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-const (
-	permitTime    = time.Minute
-	permitTimeout = 10 * time.Second
-)
+// permitTime is how long a client's permission is cached.
+const permitTime = time.Minute
 
 // requirePermission returns a handler that answers only clients with the token of a user who may get this path, as the
 // API server itself does with its own paths: RBAC has nonResourceURLs for them.
@@ -60,7 +58,7 @@ func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // check returns the status for a client with this token. It asks the API server in the name of the client: so this
 // component needs no right to look into tokens.
 func (p *permitted) check(ctx context.Context, token, path string) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	key := sha256.Sum256([]byte(path + "\x00" + token))
 	p.mu.Lock()

@@ -5,6 +5,7 @@ package kube
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -31,12 +32,6 @@ const (
 	defaultInterval = 40 * time.Millisecond
 	// maxRest is the longest pause that Pace.Rest causes.
 	maxRest = 500 * time.Millisecond
-	// resyncPeriod is the longest time without a reconcile. Each wait is up to a tenth shorter, so that replicas and
-	// nodes spread out.
-	resyncPeriod = 10 * time.Minute
-	// errorDelayFirst and errorDelayMax bound the backoff after a reconcile has returned an error.
-	errorDelayFirst = 200 * time.Millisecond
-	errorDelayMax   = 20 * time.Second
 )
 
 // queue is the work queue of a controller.
@@ -47,9 +42,36 @@ func wholeCluster() reconcile.Request {
 	return reconcile.Request{NamespacedName: types.NamespacedName{Name: "cluster"}}
 }
 
-// Enqueue maps every event to the one key. The reconcile starts after debounce, so that it also covers the events that
+// Source returns a source that triggers a reconcile, after debounce, when an object of these kinds changes in a way
+// that can alter a plan and that passes the filters. It also triggers one for changes that no watch shows: an informer
+// has synced, a CRD has gone, or a tombstone has expired.
+//
+// It consists of source.Informers, so unlike with the builder's Watches, the controller starts before the cache has
+// synced.
+func (c *Cache) Source(kinds []client.Object, debounce time.Duration, filters ...predicate.Predicate) source.Source {
+	filters = append([]predicate.Predicate{c.relevantEndpoints(), contentChanged()}, filters...)
+	return source.Func(func(ctx context.Context, q queue) error {
+		if !c.awaitInformers(ctx) {
+			return nil
+		}
+		c.subscribe(func() { q.Add(wholeCluster()) })
+		for _, obj := range kinds {
+			kind, err := c.kindOf(obj)
+			if err != nil {
+				return err
+			}
+			events := &source.Informer{Informer: kind.informer, Handler: enqueue(debounce), Predicates: filters}
+			if err := events.Start(ctx, q); err != nil {
+				return fmt.Errorf("watch %s: %w", kind, err)
+			}
+		}
+		return nil
+	})
+}
+
+// enqueue maps every event to the one key. The reconcile starts after debounce, so that it also covers the events that
 // follow closely; 0 starts it at once.
-func Enqueue(debounce time.Duration) handler.EventHandler {
+func enqueue(debounce time.Duration) handler.EventHandler {
 	add := func(q queue) { q.AddAfter(wholeCluster(), debounce) }
 	return handler.Funcs{
 		CreateFunc: func(_ context.Context, _ event.CreateEvent, q queue) { add(q) },
@@ -58,7 +80,7 @@ func Enqueue(debounce time.Duration) handler.EventHandler {
 	}
 }
 
-// Notifications is a source for events from outside of Kubernetes. It enqueues the key, as Enqueue does, for each
+// Notifications is a source for events from outside of Kubernetes. It enqueues the key, as Source does, for each
 // receive from the channel.
 func Notifications(from <-chan struct{}, debounce time.Duration) source.Source {
 	return source.Func(func(ctx context.Context, q queue) error {
@@ -76,20 +98,20 @@ func Notifications(from <-chan struct{}, debounce time.Duration) source.Source {
 	})
 }
 
-// ContentChanged filters out the updates of fields that the cache does not keep, such as a node's heartbeats.
-func ContentChanged() predicate.Predicate {
+// contentChanged filters out the updates of fields that the cache does not keep, such as a node's heartbeats.
+func contentChanged() predicate.Predicate {
 	return predicate.Funcs{
 		UpdateFunc: func(e event.UpdateEvent) bool { return !sameButVersion(e.ObjectOld, e.ObjectNew) },
 	}
 }
 
-// RelevantEndpoints filters out the changes of EndpointSlices that cannot alter a plan, which are nearly all. It lets
-// the events of other kinds pass. The cache must have Services.
-func (c *Cache) RelevantEndpoints() predicate.Predicate {
-	services := c.kinds[KindOf(&corev1.Service{}, c.options.Scheme)].informer.GetStore()
+// relevantEndpoints filters out the changes of EndpointSlices that cannot alter a plan, which are nearly all. It lets
+// the events of other kinds pass. A cache with EndpointSlices must have Services.
+func (c *Cache) relevantEndpoints() predicate.Predicate {
+	services := c.kinds[KindOf(&corev1.Service{}, c.options.Scheme)]
 	// If the cache lacks a Service yet, the Service's own event follows.
 	lookUp := func(key model.ServiceKey) *corev1.Service {
-		obj, _, _ := services.GetByKey(key.String()) // a store in memory has no errors
+		obj, _, _ := services.informer.GetStore().GetByKey(key.String()) // a store in memory has no errors
 		svc, _ := obj.(*corev1.Service)
 		return svc
 	}
@@ -129,12 +151,12 @@ type Pace struct {
 }
 
 // Options returns the options of a controller with this pace. The controller reconciles when it starts, and at least
-// every 10 minutes. After an error it backs off from 200 ms to 20 s, but an event does not wait for that.
+// every 10 minutes. After an error it backs off from 20 ms to 20 s, but an event does not wait for that.
 func (p Pace) Options() controller.Options {
 	if p.Interval == 0 {
 		p.Interval = defaultInterval
 	}
-	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](errorDelayFirst, errorDelayMax)
+	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](retrySoon, retryMax)
 	return controller.Options{RateLimiter: backoff, NewQueue: p.newQueue}
 }
 
@@ -178,7 +200,7 @@ func (q *pacedQueue) Done(key reconcile.Request) {
 	took := time.Since(q.started)
 	rest := min(time.Duration(q.pace.Rest)*took, maxRest)
 	q.next = q.started.Add(max(q.pace.Interval, took+rest))
-	q.resync.Reset(resyncPeriod - rand.N(resyncPeriod/10))
+	q.resync.Reset(resyncPeriod - rand.N(resyncPeriod/10)) // the jitter spreads replicas and nodes out
 	q.PriorityQueue.Done(key)
 }
 

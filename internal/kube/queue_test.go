@@ -193,13 +193,8 @@ func TestQueueBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{err: errors.New("no")}, kube.Pace{}, 100*time.Second, func(latest.Signal) {})
 		want := []time.Duration{
-			200 * ms,
-			400 * ms,
-			800 * ms,
-			1600 * ms,
-			3200 * ms,
-			6400 * ms,
-			12800 * ms,
+			40 * ms, // not 20 ms, because of Pace.Interval
+			40 * ms, 80 * ms, 160 * ms, 320 * ms, 640 * ms, 1280 * ms, 2560 * ms, 5120 * ms, 10240 * ms,
 			20 * time.Second,
 			20 * time.Second,
 			20 * time.Second,
@@ -220,7 +215,7 @@ func TestQueueEventDoesNotWaitForBackOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{err: errors.New("no")}, kube.Pace{}, 9*time.Second, func(l latest.Signal) {
-			time.Sleep(8 * time.Second) // the next retry comes after 12 seconds
+			time.Sleep(8 * time.Second) // the next retry comes after 10 seconds
 			l.Notify()
 		})
 		if last := got[len(got)-1]; last != 8*time.Second {

@@ -21,9 +21,6 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// notSyncedRetry is the time between two reconciles while the cache cannot be read.
-const notSyncedRetry = time.Second
-
 // NotSyncedError says that the cache cannot be read completely. Nothing may be planned or changed then.
 type NotSyncedError struct {
 	// Waiting are the kinds whose first list has not arrived, sorted.
@@ -56,7 +53,7 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 	case err == nil:
 		return reconcile.Result{RequeueAfter: requeueAfter}, nil
 	case errors.As(err, new(*NotSyncedError)), errors.Is(err, context.Canceled):
-		return reconcile.Result{RequeueAfter: notSyncedRetry}, nil
+		return reconcile.Result{RequeueAfter: retryFirst}, nil
 	}
 	return reconcile.Result{}, err
 }

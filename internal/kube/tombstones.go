@@ -5,7 +5,6 @@ package kube
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"sync"
@@ -22,18 +21,11 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-const (
-	// definitionTimeout bounds the request for a CRD.
-	definitionTimeout = 10 * time.Second
-	// definitionRetry is the time until the next request after one has failed, or has shown that the CRD is gone.
-	definitionRetry = 5 * time.Second
-)
-
 // keepTombstones turns tombstones on for the configuration objects. It must be called before the cache starts.
 //
 // Pools have none: speakers announce the IPs of a pool that is gone, and the controller judges missing pools by itself
 // (controller/guard.go).
-func (c *Cache) keepTombstones(definitions Definitions) error {
+func (c *Cache) keepTombstones(definitions Definitions) {
 	for _, obj := range []client.Object{
 		&v1beta1.L2Advertisement{},
 		&v1beta1.BGPAdvertisement{},
@@ -55,11 +47,7 @@ func (c *Cache) keepTombstones(definitions Definitions) error {
 			known:       map[client.ObjectKey]client.Object{},
 			gone:        map[client.ObjectKey]client.Object{},
 		}
-		if _, err := kind.informer.AddEventHandler(kind.tombstones); err != nil {
-			return fmt.Errorf("watch %s: %w", kind, err)
-		}
 	}
-	return nil
 }
 
 // tombstones keeps the objects of one kind in its lists after they have gone, until it is known that a user has deleted
@@ -172,11 +160,11 @@ func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err err
 	if len(candidates) == 0 {
 		return 0, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, definitionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	grace, err := t.definitions.Missing(ctx, t.definition)
 	if err != nil {
-		return definitionRetry, err
+		return pollInterval, err
 	}
 	defer t.notify()
 	t.mu.Lock()

@@ -51,7 +51,11 @@ func (c *viewClient) List(ctx context.Context, list client.ObjectList, opts ...c
 func NewViewCache(ctx context.Context, cfg *rest.Config, selection Selection) (*Cache, error) {
 	scheme := NewScheme()
 	options := cache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: selection}
-	return newCache(ctx, cfg, options, &dialer{}, slog.New(slog.DiscardHandler))
+	c, err := newCache(cfg, options, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	return c, c.addInformers(ctx)
 }
 
 // ListInPages lists a kind in several requests, with the selectors and the transform of kind. apiReader

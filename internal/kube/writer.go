@@ -28,12 +28,11 @@ const (
 	// maxBatch is the largest number of writes that one Apply sends. A plan of 10,000 writes takes several reconciles,
 	// each with a fresh plan.
 	maxBatch = 400
-	// writeTimeout bounds one write, also during shutdown.
-	writeTimeout = 10 * time.Second
 	// An urgent patch is abandoned after urgentTimeout and sent again, up to urgentTries times. etcd loses the writes
-	// that arrive while it elects a leader, and reports that only after seven seconds.
+	// that arrive while it elects a leader, and reports that only after seven seconds. The tries also outlast
+	// silenceLimit, so the last ones use a new connection.
 	urgentTimeout = time.Second
-	urgentTries   = 3
+	urgentTries   = 5
 )
 
 // The values of the label "result" of the metric that counts writes.
@@ -179,7 +178,7 @@ func (w *Writer) inParallel(ctx context.Context, n int, do func(i int)) (started
 // send makes the requests of one write, and records its events if they succeed.
 func (w *Writer) send(ctx context.Context, write *status.Write) error {
 	// Not cancelled with ctx, so that a write in flight is completed at shutdown.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	obj := blank(write.Object)
 	if write.Delete {

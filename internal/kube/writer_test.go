@@ -184,7 +184,7 @@ func TestWriterConflictIsNoFailure(t *testing.T) {
 		f := testWriter(&fakeAPI{})
 		f.api.setFail("a", conflict)
 		out := f.Apply(t.Context(), []status.Write{write("a"), write("b")})
-		want := Outcome{Written: 1, Conflicts: 1, RequeueAfter: conflictFirst}
+		want := Outcome{Written: 1, Conflicts: 1, RequeueAfter: retrySoon}
 		if diff := cmp.Diff(want, out); diff != "" {
 			t.Errorf("outcome (-want +got):\n%s", diff)
 		}
@@ -237,7 +237,7 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 // TestRetryOfRefusedWrites: a few objects are tried again soon, however often they were refused. Many wait longer.
 func TestRetryOfRefusedWrites(t *testing.T) {
 	t.Parallel()
-	for objects, want := range map[int]time.Duration{1: 20 * time.Second, 500: 100 * time.Second, 9000: refusedMax} {
+	for objects, want := range map[int]time.Duration{1: 20 * time.Second, 500: 100 * time.Second, 9000: resyncPeriod} {
 		if got := retryDelay(errors.New("refused"), 100, objects); got != want {
 			t.Errorf("%d objects wait for %v, want %v", objects, got, want)
 		}
@@ -389,7 +389,7 @@ func TestWriterTriesFallback(t *testing.T) {
 		out := f.Apply(t.Context(), []status.Write{replaces})
 		time.Sleep(out.RequeueAfter)
 		next := f.Apply(t.Context(), []status.Write{replaces})
-		if out.Written != 0 || out.RequeueAfter > conflictFirst || next.Written != 1 {
+		if out.Written != 0 || out.RequeueAfter > retrySoon || next.Written != 1 {
 			t.Errorf("outcomes %+v and %+v", out, next)
 		}
 	})
@@ -437,7 +437,7 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 		}
 		warnedOnce := len(f.events.Events) == 1 &&
 			<-f.events.Events == "Warning Overwritten Again and again, it is undone"
-		if written < 10 || written > 20 || !warnedOnce {
+		if written != 21 || !warnedOnce { // 8 in the first 31 s, and then one in retryMax
 			t.Errorf("%d writes, %d events", written, len(f.events.Events))
 		}
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
@@ -467,7 +467,7 @@ func (e *electing) patchStatus(ctx context.Context, _ client.Object) error {
 
 func TestUrgentWrite(t *testing.T) {
 	t.Parallel()
-	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: writeTimeout} {
+	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: requestTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			w := testWriter(nil)
 			began := time.Now()

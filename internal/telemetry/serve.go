@@ -25,8 +25,7 @@ import (
 const (
 	maxConnections  = 16 // on each port
 	maxHeader       = 16 << 10
-	headerTimeout   = 5 * time.Second
-	requestTimeout  = 10 * time.Second
+	requestTimeout  = 5 * time.Second
 	responseTimeout = time.Minute
 	idleTimeout     = 2 * time.Minute
 	// pageTimeout limits the time to render a page, including the wait for other requests.
@@ -106,13 +105,12 @@ func NewServer(ctx context.Context, address string, secure *tls.Config, h http.H
 		l = tls.NewListener(l, secure)
 	}
 	server := &http.Server{
-		Handler:           h,
-		MaxHeaderBytes:    maxHeader,
-		Protocols:         new(http.Protocols),
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       requestTimeout,
-		WriteTimeout:      responseTimeout,
-		IdleTimeout:       idleTimeout,
+		Handler:        h,
+		MaxHeaderBytes: maxHeader,
+		Protocols:      new(http.Protocols),
+		ReadTimeout:    requestTimeout,
+		WriteTimeout:   responseTimeout,
+		IdleTimeout:    idleTimeout,
 	}
 	server.Protocols.SetHTTP1(true) // a connection of HTTP/2 could carry any number of requests
 	return &manager.Server{Server: server, Listener: l, ShutdownTimeout: new(shutdownTimeout)}, nil

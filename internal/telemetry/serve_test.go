@@ -107,7 +107,7 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 				_, _ = io.WriteString(c, request) // it may be closed already
 			}
 			// The answer does not wait until the connections of the attacker time out.
-			if got := fetch(t, "127.0.0.2", "http://"+health+"/healthz", headerTimeout*2/3); got != "ok" {
+			if got := fetch(t, "127.0.0.2", "http://"+health+"/healthz", requestTimeout*2/3); got != "ok" {
 				t.Errorf("/healthz says %q", got)
 			}
 			page := fetch(t, "127.0.0.2", "http://"+metrics+"/metrics", pageTimeout)

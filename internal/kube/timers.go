@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import "time"
+
+// The base values of all requests to the API server.
+const (
+	// requestTimeout is how long a working API server takes at most to respond, or to deliver an event.
+	requestTimeout = 10 * time.Second
+
+	// Retries back off exponentially up to retryMax, so a status is correct within 30 seconds after a fault is fixed.
+	// They begin at retrySoon if the next watch event is likely to resolve the failure, and otherwise at retryFirst.
+	retrySoon  = 20 * time.Millisecond
+	retryFirst = time.Second
+	retryMax   = 20 * time.Second
+
+	// pollInterval replaces that backoff while a CRD is missing or the API server is unreachable. Such attempts cost
+	// the API server next to nothing.
+	pollInterval = 2 * time.Second
+
+	// resyncPeriod is the longest time after which work is repeated without an event.
+	resyncPeriod = 10 * time.Minute
+)
