@@ -123,3 +123,17 @@ func (c *Cluster) nodeWithMAC(mac l2.MAC) model.NodeName {
 	}
 	return c.nodes[hostOfMAC(mac)-firstNodeHost].name
 }
+
+// HostName returns the name of the host that has a MAC address: that of a node, "client", "gateway", or "all" for a
+// broadcast or multicast address.
+func (c *Cluster) HostName(mac l2.MAC) string {
+	switch {
+	case !mac.IsUnicast():
+		return "all"
+	case hostOfMAC(mac) == clientHost:
+		return "client"
+	case hostOfMAC(mac) == gatewayHost:
+		return "gateway"
+	}
+	return string(c.nodeWithMAC(mac))
+}

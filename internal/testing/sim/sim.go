@@ -77,6 +77,8 @@ type Config struct {
 	RateLimit int
 	// NoHealthChecks turns off the checks of user space and of the data path.
 	NoHealthChecks bool
+	// FixedDelays replaces each random delay by a third of its limit, so that an extra packet shifts no other.
+	FixedDelays bool
 	// Fingerprint enables Cluster.Fingerprint.
 	Fingerprint bool
 	// Trace gets a line for each fault, update and move. Optional.
@@ -111,6 +113,8 @@ type Cluster struct {
 	FilterNeighbourPacket func(from model.NodeName, p *l2.Packet) bool
 	// OnSend is called with the number of datagrams whenever a speaker sends a message. Optional.
 	OnSend func(from model.NodeName, datagrams int)
+	// OnMessage is called for each receiver of each message, when the message is sent. Optional.
+	OnMessage func(to model.NodeName, msg *replication.Message, lost bool)
 	// WrapStep is called for each step of a speaker, and must call step once. It can measure the step, or look at its
 	// result. Optional.
 	WrapStep func(node model.NodeName, step func())
@@ -208,6 +212,9 @@ func (c *Cluster) every(interval time.Duration, event func()) {
 
 // upTo returns a random duration that is less than limit.
 func (c *Cluster) upTo(limit time.Duration) time.Duration {
+	if c.cfg.FixedDelays {
+		return limit / 3
+	}
 	return time.Duration(c.rng.next() % uint64(limit))
 }
 

@@ -227,7 +227,11 @@ func (c *Cluster) send(from *node, e *replication.Envelope) {
 	}
 	for _, name := range e.To {
 		to := c.byName[name]
-		if !c.delivers(from, to, &e.Message) {
+		lost := !c.delivers(from, to, &e.Message)
+		if c.OnMessage != nil {
+			c.OnMessage(name, &e.Message, lost || to.speaker == nil)
+		}
+		if lost {
 			continue
 		}
 		c.After(c.upTo(maxLatency), func() {
