@@ -3,44 +3,21 @@
 package election
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// claim returns the claim that counts for a group (section 3.1). It is the first of these that exists:
-//
-//  1. the claim on the group's key;
-//  2. a claim on another of its VIPs, as after two groups were merged;
-//  3. a claim of epoch 0 for the owner that the Services record, as after all speakers have restarted.
-func (m *Machine) claim(g *group) replication.Claim {
-	c := m.table.Claim(g.Key)
-	for i := 0; c.Owner == "" && i < len(g.Addresses); i++ {
-		if other := m.table.Claim(g.Addresses[i]); other.Owner != "" {
-			c = other
-		}
-	}
-	if recordedOwner := g.Owner; c.Epoch == 0 && recordedOwner != "" {
-		c.Owner = recordedOwner
-		c.ServiceID = g.IDs[0]
-		c.Announced = true
-	}
-	return c
+// claimWriter writes the claims of groups, and sends them to the speakers that must act on them (section 3.3).
+type claimWriter struct {
+	*view
+	replicator *replication.Replicator
+	cluster    *cluster
+	ranker     *ranker
 }
 
-// wasAnnounced reports whether some owner has announced a VIP for a Service of the group, so that clients may use it.
-func (m *Machine) wasAnnounced(g *group, vip netip.Addr) bool {
-	c := m.table.Claim(vip)
-	recordedOnService := !slices.Contains(g.Tentative, vip) // the controller has seen the VIP announced
-	if c.Epoch == 0 {
-		return recordedOnService && g.Owner != ""
-	}
-	return c.Announced && (recordedOnService || g.hasService(c.ServiceID))
-}
-
-// announcedFlag tells writeClaim how to set Claim.Announced for each VIP.
+// announcedFlag tells claimWriter.write how to set Claim.Announced for each VIP.
 type announcedFlag uint8
 
 const (
@@ -54,54 +31,60 @@ const (
 	announcedNone
 )
 
-// writeClaim writes a claim on all IPs of a group, with an epoch above all of theirs, and sends it to all speakers.
-func (m *Machine) writeClaim(g *group, c replication.Claim, flag announcedFlag) {
-	affected := m.affectedPeers(g, c)
+// write writes a claim on all IPs of a group, with an epoch above all of theirs, and sends it to all speakers.
+func (w *claimWriter) write(g *group, c replication.Claim, flag announcedFlag) {
+	affected := w.affectedPeers(g, c)
 	ips := g.claimedIPs()
 	c.Epoch = 0
 	for _, ip := range ips {
-		c.Epoch = max(c.Epoch, m.table.Claim(ip).Epoch+1)
+		c.Epoch = max(c.Epoch, w.table.Claim(ip).Epoch+1)
 	}
 	for _, ip := range ips {
 		c.VIP = ip
 		switch flag {
 		case announcedIfKnown:
-			c.Announced = m.wasAnnounced(g, ip)
+			c.Announced = w.wasAnnounced(g, ip)
 		case announcedUnchanged:
-			c.Announced = m.table.Claim(ip).Announced
+			c.Announced = w.table.Claim(ip).Announced
 		case announcedAll:
 			c.Announced = true
 		case announcedNone:
 			c.Announced = false
 		}
-		m.replicator.Write(c)
+		w.replicator.Write(c)
 		for _, node := range affected {
-			m.replicator.SendClaim(node, c)
+			w.replicator.SendClaim(node, c)
 		}
 	}
 }
 
 // affectedPeers returns the live speakers that must act on a new claim, and so cannot wait for the fan-out: the old and
 // the new owner, their backups, and the target of an offer. It leaves out monitored peers, which get updates at once.
-func (m *Machine) affectedPeers(g *group, next replication.Claim) []model.NodeName {
-	if len(m.cluster.speakers) <= 1+maxBackups {
+func (w *claimWriter) affectedPeers(g *group, next replication.Claim) []model.NodeName {
+	if len(w.cluster.speakers) <= 1+maxBackups {
 		return nil // all are monitored
 	}
-	m.locateVIPs(g)
-	oldOwner := m.claim(g).Owner
+	w.cluster.locateVIPs(g)
+	oldOwner := w.claim(g).Owner
 	nodes := []model.NodeName{oldOwner, next.Owner, next.OfferedTo}
-	nodes = append(nodes, m.backups(g, oldOwner)...)
-	nodes = append(nodes, m.backups(g, next.Owner)...)
+	nodes = append(nodes, w.ranker.backups(g, oldOwner)...)
+	nodes = append(nodes, w.ranker.backups(g, next.Owner)...)
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
-		return node == m.cfg.Self || !m.alive(node) || m.peers.Monitors(node)
+		return node == w.cfg.Self || !w.alive(node) || w.peers.Monitors(node)
 	})
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }
 
-// sendClaims sends the current claims of a group to one speaker.
-func (m *Machine) sendClaims(g *group, to model.NodeName) {
+// send sends the current claims of a group to one speaker.
+func (w *claimWriter) send(g *group, to model.NodeName) {
 	for _, ip := range g.claimedIPs() {
-		m.replicator.SendClaim(to, m.table.Claim(ip))
+		w.replicator.SendClaim(to, w.table.Claim(ip))
 	}
+}
+
+func (w *claimWriter) markAnnounced(c replication.Claim) {
+	c.Epoch++
+	c.Announced = true
+	w.replicator.Write(c)
 }

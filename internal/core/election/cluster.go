@@ -3,12 +3,15 @@
 package election
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ring"
@@ -16,8 +19,9 @@ import (
 
 // cluster is what this speaker knows of the nodes, from the plan and from their records.
 type cluster struct {
-	self  ring.Position
-	table *replication.Table
+	*view
+
+	self ring.Position
 
 	// nodes and speakerAddrs are Plan.Nodes and Plan.Speakers.
 	nodes        []model.NodeName
@@ -31,10 +35,6 @@ type cluster struct {
 	// topology counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
 	// were computed for.
 	topology uint64
-}
-
-func newCluster(self model.NodeName, table *replication.Table) cluster {
-	return cluster{self: ring.PositionOf(self), table: table, subnets: subnetIndex{}}
 }
 
 // Record implements liveness.Directory.
@@ -130,4 +130,42 @@ func (x subnetIndex) containing(ip netip.Addr) iter.Seq2[netip.Prefix, nodeSet] 
 			}
 		}
 	}
+}
+
+// ringsOf returns a ring of the candidates for each score, the highest first. It leaves out the candidates that neither
+// should run a speaker nor have run one: speakers may run on a few nodes of a thousand.
+func (c *cluster) ringsOf(candidates []announce.Candidate) (rings []ring.Ring) {
+	byScore := map[int][]model.NodeName{}
+	var scores []int
+	for _, candidate := range candidates {
+		if !c.hasSpeaker(candidate.Node) && !c.hasRecord(candidate.Node) {
+			continue
+		}
+		if byScore[candidate.Score] == nil {
+			scores = append(scores, candidate.Score)
+		}
+		byScore[candidate.Score] = append(byScore[candidate.Score], candidate.Node)
+	}
+	slices.SortFunc(scores, func(a, b int) int { return cmp.Compare(b, a) })
+	for _, score := range scores {
+		rings = append(rings, ring.New(byScore[score]...))
+	}
+	return rings
+}
+
+// publishedMACs returns the other nodes by the MAC addresses in their records.
+func (c *cluster) publishedMACs() map[l2.MAC]model.NodeName {
+	nodes := map[l2.MAC]model.NodeName{}
+	for _, record := range c.table.Records() {
+		if record.Node == c.cfg.Self {
+			continue
+		}
+		for _, nic := range record.Interfaces {
+			nodes[nic.MAC] = record.Node
+			for _, mac := range nic.MemberMACs {
+				nodes[mac] = record.Node
+			}
+		}
+	}
+	return nodes
 }

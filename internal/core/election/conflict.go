@@ -52,17 +52,17 @@ func (h *conflictHistory) recordDefence(now time.Time, against model.NodeName) {
 
 // resolveConflict handles a group that this node answers for, while the table has the winning claim of another node.
 // That is how a handover ends, and how two owners meet after a partition or a false suspicion.
-func (m *Machine) resolveConflict(g *group, theirs replication.Claim) {
-	if m.shouldDefend(g, theirs) {
-		m.defend(g, theirs)
+func (e *elector) resolveConflict(g *group, theirs replication.Claim) {
+	if e.shouldDefend(g, theirs) {
+		e.defend(g, theirs)
 	} else {
-		m.yield(g, theirs)
+		e.yield(g, theirs)
 	}
 }
 
 // shouldDefend reports whether this node has more to lose than the other owner: clients use this node's claim, and they
 // do not use the other one yet, or this node was on the larger side of a partition.
-func (m *Machine) shouldDefend(g *group, theirs replication.Claim) bool {
+func (e *elector) shouldDefend(g *group, theirs replication.Claim) bool {
 	inUse := g.serving.Announced && g.serving.OfferedTo == ""
 	if !inUse || !g.hasService(theirs.ServiceID) {
 		return false
@@ -70,103 +70,103 @@ func (m *Machine) shouldDefend(g *group, theirs replication.Claim) bool {
 	if !theirs.Announced {
 		return true
 	}
-	return m.wasPartitionedFrom(g, theirs) && m.partitionSize(g) > theirs.PartitionSize
+	return e.wasPartitionedFrom(g, theirs) && e.partitionSize(g) > theirs.PartitionSize
 }
 
 // wasPartitionedFrom reports whether this node could not reach the other owner of a group lately.
-func (m *Machine) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
-	aliveSince, alive := m.peers.AliveSince(theirs.Owner)
+func (e *elector) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
+	aliveSince, alive := e.peers.AliveSince(theirs.Owner)
 	if !alive {
 		return true
 	}
-	if m.peers.UnheardBy(theirs.Owner) {
+	if e.peers.UnheardBy(theirs.Owner) {
 		return false // this node cannot send, so the other one was right to take over
 	}
-	justReturned := aliveSince.After(m.sync.joinedAt) && m.now.Sub(aliveSince) < liveness.PartitionMemory
+	justReturned := aliveSince.After(e.sync.joinedAt) && e.now.Sub(aliveSince) < liveness.PartitionMemory
 	if justReturned {
 		return true
 	}
 	// A short partition from an unmonitored node goes unnoticed, so assume one. But not again and again, and not if
 	// this node may simply have taken over before the other one's claim could arrive.
-	defendedLately := m.now.Sub(g.conflicts.defendedAt) < liveness.PartitionMemory
-	tookOverLately := m.now.Before(m.replicator.ConvergedBy(g.conflicts.takenAt))
-	return m.takenByUnmonitoredNode(g, theirs) && !defendedLately && !tookOverLately
+	defendedLately := e.now.Sub(g.conflicts.defendedAt) < liveness.PartitionMemory
+	tookOverLately := e.now.Before(e.replicator.ConvergedBy(g.conflicts.takenAt))
+	return e.takenByUnmonitoredNode(g, theirs) && !defendedLately && !tookOverLately
 }
 
 // takenByUnmonitoredNode reports whether a node that this one does not monitor, or has only just begun to, has taken a
 // group from it unasked. It is false if both have taken over at the same time, which gives their claims the same epoch.
-func (m *Machine) takenByUnmonitoredNode(g *group, theirs replication.Claim) bool {
-	unmonitored := !m.peers.WouldNoticeOutage(theirs.Owner)
+func (e *elector) takenByUnmonitoredNode(g *group, theirs replication.Claim) bool {
+	unmonitored := !e.peers.WouldNoticeOutage(theirs.Owner)
 	return unmonitored && g.serving.OfferedTo == "" && theirs.Epoch > g.serving.Epoch
 }
 
 // partitionSize returns the size of this node's side of the last partition. It is 0 if this node itself was paused, or
 // isolated from the group's clients, since it took the group: then its backup was right to take over.
-func (m *Machine) partitionSize(g *group) uint64 {
-	clientInterfaces := m.localClientInterfaces(g)
-	for _, nic := range m.local.interfaces {
-		recent := nic.lastOutage.After(g.conflicts.takenAt) && m.now.Sub(nic.lastOutage) < liveness.PartitionMemory
+func (e *elector) partitionSize(g *group) uint64 {
+	clientInterfaces := e.cluster.localClientInterfaces(g)
+	for _, nic := range e.local.interfaces {
+		recent := nic.lastOutage.After(g.conflicts.takenAt) && e.now.Sub(nic.lastOutage) < liveness.PartitionMemory
 		if recent && slices.Contains(clientInterfaces, nic.Name) {
 			return 0
 		}
 	}
-	return uint64(m.peers.PartitionSize())
+	return uint64(e.peers.PartitionSize())
 }
 
 // defend writes this node's claim again, with a higher epoch and the size of its side. If the other owner was on a
 // still larger side, it defends in turn, and this node then yields.
-func (m *Machine) defend(g *group, theirs replication.Claim) {
+func (e *elector) defend(g *group, theirs replication.Claim) {
 	ours := g.serving
-	ours.PartitionSize = m.partitionSize(g)
-	g.conflicts.recordDefence(m.now, theirs.Owner)
-	m.writeClaim(g, ours, announcedAll)
-	m.actAsOwner(g, m.claim(g))
+	ours.PartitionSize = e.partitionSize(g)
+	g.conflicts.recordDefence(e.now, theirs.Owner)
+	e.claims.write(g, ours, announcedAll)
+	e.actAsOwner(g, e.claim(g))
 }
 
 // yield stops answering for a group.
-func (m *Machine) yield(g *group, theirs replication.Claim) {
+func (e *elector) yield(g *group, theirs replication.Claim) {
 	if g.serving.Announced {
-		m.requestAnnouncement(g, theirs) // clients may have learnt this node's MAC address last
+		e.requestAnnouncement(g, theirs) // clients may have learnt this node's MAC address last
 	}
 	g.conflicts.winner = theirs.Owner
-	if m.takenByUnmonitoredNode(g, theirs) {
+	if e.takenByUnmonitoredNode(g, theirs) {
 		// No heartbeats have come from the winner yet. Do not take that for a failure.
-		g.conflicts.holdDownUntil = m.now.Add(m.holdDownTime())
+		g.conflicts.holdDownUntil = e.now.Add(e.holdDownTime())
 	}
 	g.becomeObserver()
-	m.scheduler.schedule(g, m.now) // this node may be a backup of the winner
+	e.scheduler.schedule(g, e.now) // this node may be a backup of the winner
 }
 
 // requestAnnouncement makes the owner of a group announce its VIPs again, by repeating its claim with a higher epoch;
 // see Machine.onClaimReceived.
-func (m *Machine) requestAnnouncement(g *group, theirs replication.Claim) {
-	m.writeClaim(g, theirs, announcedUnchanged)
+func (e *elector) requestAnnouncement(g *group, theirs replication.Claim) {
+	e.claims.write(g, theirs, announcedUnchanged)
 	g.conflicts.announced = false
 }
 
 // redirectClients handles a group that this node has lost without a conflict, because it was isolated and did not
 // answer. Clients that were cut off with it have missed the announcements of the new owner. So it asks for more, when
 // its interfaces work again: then its table is current, too.
-func (m *Machine) redirectClients(g *group) {
+func (e *elector) redirectClients(g *group) {
 	if !g.conflicts.announced || (g.state != Observer && g.state != Backup) {
 		return
 	}
-	clientInterfaces := m.localClientInterfaces(g)
-	cutOff := slices.ContainsFunc(m.local.interfaces, func(nic *localInterface) bool {
+	clientInterfaces := e.cluster.localClientInterfaces(g)
+	cutOff := slices.ContainsFunc(e.local.interfaces, func(nic *localInterface) bool {
 		return !nic.usable() && slices.Contains(clientInterfaces, nic.Name)
 	})
-	c := m.claim(g)
+	c := e.claim(g)
 	settled := c.Announced && c.OfferedTo == ""
 	if settled && !cutOff {
-		m.requestAnnouncement(g, c)
+		e.requestAnnouncement(g, c)
 	}
 }
 
 // expireHoldDown forgets the winner of the last conflict once its speaker is known to be alive.
-func (m *Machine) expireHoldDown(g *group) {
-	if m.now.Before(g.conflicts.holdDownUntil) {
-		m.scheduler.schedule(g, g.conflicts.holdDownUntil)
-	} else if m.alive(g.conflicts.winner) {
+func (e *elector) expireHoldDown(g *group) {
+	if e.now.Before(g.conflicts.holdDownUntil) {
+		e.scheduler.schedule(g, g.conflicts.holdDownUntil)
+	} else if e.alive(g.conflicts.winner) {
 		g.conflicts.winner = ""
 	}
 }
@@ -174,10 +174,10 @@ func (m *Machine) expireHoldDown(g *group) {
 // informRival sends the claims of a group to the node that this one took it from, when that node comes back. It may
 // still be answering, and anti-entropy is slow in a large cluster. If the group has moved on since, only this node
 // knows of both owners.
-func (m *Machine) informRival(g *group) {
-	aliveSince, alive := m.peers.AliveSince(g.conflicts.rival)
+func (e *elector) informRival(g *group) {
+	aliveSince, alive := e.peers.AliveSince(g.conflicts.rival)
 	if alive && aliveSince.After(g.conflicts.rivalInformedAt) {
 		g.conflicts.rivalInformedAt = aliveSince
-		m.sendClaims(g, g.conflicts.rival)
+		e.claims.send(g, g.conflicts.rival)
 	}
 }

@@ -29,12 +29,12 @@ func afterTakeover() (m *Machine, g *group, others []model.NodeName) {
 	addrs := []netip.Prefix{netip.MustParsePrefix("10.0.0.99/24")}
 	m.SetInterfaces([]Interface{{Interface: replication.Interface{Name: "eth0", Up: true, Addrs: addrs}}})
 	m.peers.Ready()
-	m.becomeSynced()
+	m.sync.becomeSynced()
 	m.publishRecord()
 	g = m.plan.groups[0]
 	receiveClaim(m, g, others[0], 1)
-	m.locateVIPs(g)
-	m.takeOver(g, m.claim(g), CauseNodeFailed, false)
+	m.cluster.locateVIPs(g)
+	m.elector.takeOver(g, m.claim(g), CauseNodeFailed, false)
 	return m, g, others
 }
 
@@ -65,7 +65,7 @@ func TestLateBackupYields(t *testing.T) {
 		m.now = m.now.Add(after) // not Tick, which would take that for a pause
 		m.replicator.Tick(m.now)
 		receiveClaim(m, g, others[1], 9)
-		m.reconcile(g)
+		m.elector.reconcile(g)
 		if c := m.claim(g); (c.Owner == m.cfg.Self) != defends {
 			t.Errorf("%v after it took over, %s has the claim %+v", after, m.cfg.Self, c)
 		}
@@ -79,7 +79,7 @@ func TestFirstOwnerIsInformed(t *testing.T) {
 	for name, meet := range map[string]func(m *Machine, g *group, first model.NodeName){
 		"the first owner is back": func(m *Machine, g *group, first model.NodeName) {
 			m.SetMember(first, true)
-			m.reconcile(g)
+			m.elector.reconcile(g)
 		},
 		"the first owner sends its claim": func(m *Machine, g *group, first model.NodeName) {
 			receiveClaim(m, g, first, 1)
@@ -87,7 +87,7 @@ func TestFirstOwnerIsInformed(t *testing.T) {
 	} {
 		m, g, others := afterTakeover()
 		receiveClaim(m, g, others[1], 9)
-		m.reconcile(g)
+		m.elector.reconcile(g)
 		m.replicator.Flush(false)
 		m.Tick(m.now.Add(time.Millisecond))
 		meet(m, g, others[0])
@@ -119,13 +119,13 @@ func TestStaleRecordMovesNothing(t *testing.T) {
 	backup.SetMember(c.Owner, true)
 	backup.Receive(&replication.Message{Sender: others[2], Records: []replication.NodeRecord{stale}})
 	g = backup.plan.groups[0]
-	backup.locateVIPs(g)
-	if f, _ := backup.findFailover(g, c); f.cause != CauseInterfaceDown {
+	backup.cluster.locateVIPs(g)
+	if f, _ := backup.elector.findFailover(g, c); f.cause != CauseInterfaceDown {
 		t.Fatalf("with the stale record, the cause is %q", f.cause)
 	}
 	owner.Receive(flushTo(backup, c.Owner))
 	backup.Receive(flushTo(owner, backup.cfg.Self))
-	if f, found := backup.findFailover(g, c); found {
+	if f, found := backup.elector.findFailover(g, c); found {
 		t.Errorf("the backup takes over, with the cause %s", f.cause)
 	}
 }

@@ -49,8 +49,17 @@ type Peer struct {
 	Interfaces  []replication.Interface
 }
 
-// drainingOutput tracks the Assignments that the machine has emitted.
-type drainingOutput struct {
+// drainer keeps the previous owners of the groups, and tracks which Assignments the kernel has applied.
+type drainer struct {
+	*view
+	replicator *replication.Replicator
+	cluster    *cluster
+	scheduler  *scheduler
+	local      *localNode
+	plan       *groupPlan
+	ranker     *ranker
+	sync       *synchronizer
+
 	// stale means that the involvement of some group has changed since the last Assignments.
 	stale bool
 	// version is that of the last Assignments, and topology is the cluster.topology that they were made for.
@@ -66,7 +75,7 @@ type drainingOutput struct {
 type groupDraining struct {
 	involvement involvement
 	incoming    incomingHandover
-	// waiting means that the group is in drainingOutput.waiting.
+	// waiting means that the group is in drainer.waiting.
 	waiting bool
 }
 
@@ -89,39 +98,41 @@ type incomingHandover struct {
 }
 
 // SetRulesApplied tells that the kernel has the rules for the Assignments of a version, or that it never will.
-func (m *Machine) SetRulesApplied(version uint64) {
-	m.draining.applied = version
-	for _, g := range m.draining.waiting {
+func (m *Machine) SetRulesApplied(version uint64) { m.draining.setRulesApplied(version) }
+
+func (d *drainer) setRulesApplied(version uint64) {
+	d.applied = version
+	for _, g := range d.waiting {
 		g.draining.waiting = false
-		m.scheduler.schedule(g, m.now)
+		d.scheduler.schedule(g, d.now)
 	}
-	m.draining.waiting = nil
+	d.waiting = nil
 }
 
-// prepareDraining asks for the rules that forward unknown connections to the owner of an offered group, and reports
+// prepare asks for the rules that forward unknown connections to the owner of an offered group, and reports
 // whether this node may accept the offer. Without these rules, it would reset the owner's connections.
-func (m *Machine) prepareDraining(g *group, offer replication.Claim) (ready bool) {
-	if m.cfg.DrainTimeout == 0 || !offer.Announced {
+func (d *drainer) prepare(g *group, offer replication.Claim) (ready bool) {
+	if d.cfg.DrainTimeout == 0 || !offer.Announced {
 		return true
 	}
 	incoming := &g.draining.incoming
 	if incoming.from != offer.Owner {
-		*incoming = incomingHandover{from: offer.Owner, since: m.now, version: m.draining.version + 1}
-		m.draining.stale = true
+		*incoming = incomingHandover{from: offer.Owner, since: d.now, version: d.version + 1}
+		d.stale = true
 	}
-	if m.draining.applied >= incoming.version || m.elapsed(g, incoming.since, rulesTimeout) {
+	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, rulesTimeout) {
 		return true
 	}
 	if !g.draining.waiting {
 		g.draining.waiting = true
-		m.draining.waiting = append(m.draining.waiting, g)
+		d.waiting = append(d.waiting, g)
 	}
 	return false
 }
 
 // previousOwnersAfterTakeover returns the previous owners for the claim with which this node replaces an old one.
-func (m *Machine) previousOwnersAfterTakeover(g *group, old replication.Claim, cause Cause) replication.PreviousOwners {
-	if m.cfg.DrainTimeout == 0 || !old.Announced || !g.hasService(old.ServiceID) {
+func (d *drainer) previousOwnersAfterTakeover(g *group, old replication.Claim, cause Cause) replication.PreviousOwners {
+	if d.cfg.DrainTimeout == 0 || !old.Announced || !g.hasService(old.ServiceID) {
 		return replication.PreviousOwners{}
 	}
 	nodes := old.PreviousOwners.List()
@@ -129,115 +140,107 @@ func (m *Machine) previousOwnersAfterTakeover(g *group, old replication.Claim, c
 	if stillForwards && old.Owner != "" {
 		nodes = slices.Insert(nodes, 0, old.Owner)
 	}
-	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == m.cfg.Self })
+	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == d.cfg.Self })
 	return replication.NewPreviousOwners(nodes...)
 }
 
 // unexpiredPreviousOwners returns the previous owners in this node's claim that may still serve connections.
-func (m *Machine) unexpiredPreviousOwners(g *group, c replication.Claim) replication.PreviousOwners {
+func (d *drainer) unexpiredPreviousOwners(g *group, c replication.Claim) replication.PreviousOwners {
 	nodes := c.PreviousOwners.List()
 	if len(nodes) == 0 {
 		return replication.PreviousOwners{}
 	}
 	ownedSince := g.conflicts.takenAt
 	if ownedSince.IsZero() { // an earlier speaker of this node took the group
-		ownedSince = m.sync.joinedAt
+		ownedSince = d.sync.joinedAt
 	}
-	if m.elapsed(g, ownedSince, m.cfg.DrainTimeout) {
+	if d.scheduler.elapsed(g, ownedSince, d.cfg.DrainTimeout) {
 		return replication.PreviousOwners{}
 	}
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
-		if !m.replicator.InCluster(node) {
+		if !d.replicator.InCluster(node) {
 			return true
 		}
-		failedAt, failed := m.peers.FailedSince(node, m.localClientInterfaces(g))
-		return failed && m.elapsed(g, failedAt, previousOwnerTimeout)
+		failedAt, failed := d.peers.FailedSince(node, d.cluster.localClientInterfaces(g))
+		return failed && d.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
 
 // previousOwnersToMonitor returns up to liveness.MaxMonitored previous owners of this node's groups. Those whose
 // speaker is down come first: their nodes may have failed.
-func (m *Machine) previousOwnersToMonitor() []model.NodeName {
-	if m.cfg.DrainTimeout == 0 {
+func (d *drainer) previousOwnersToMonitor() []model.NodeName {
+	if d.cfg.DrainTimeout == 0 {
 		return nil
 	}
 	var nodes []model.NodeName
-	for _, g := range m.plan.groups {
-		if involved := &g.draining.involvement; involved.owner == m.cfg.Self {
+	for _, g := range d.plan.groups {
+		if involved := &g.draining.involvement; involved.owner == d.cfg.Self {
 			nodes = append(nodes, involved.previousOwners.List()...)
 		}
 	}
 	slices.Sort(nodes)
 	nodes = slices.Compact(nodes)
-	slices.SortStableFunc(nodes, func(a, b model.NodeName) int { return compareBool(m.alive(a), m.alive(b)) })
+	slices.SortStableFunc(nodes, func(a, b model.NodeName) int { return compareBool(d.alive(a), d.alive(b)) })
 	return nodes[:min(len(nodes), liveness.MaxMonitored)]
 }
 
 // updateAssignment recomputes how this node is involved in a group, after the group was reconciled.
-func (m *Machine) updateAssignment(g *group) {
-	if !m.cfg.Rules {
+func (d *drainer) updateAssignment(g *group) {
+	if !d.cfg.Rules {
 		return
 	}
-	c := m.claim(g)
+	c := d.claim(g)
 	incoming := &g.draining.incoming
-	if incoming.from != c.Owner || m.elapsed(g, incoming.since, incomingTTL) {
+	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, incomingTTL) {
 		*incoming = incomingHandover{}
 	}
 	next := involvement{handoverFrom: incoming.from}
-	if c.Owner == m.cfg.Self || slices.Contains(c.PreviousOwners[:], m.cfg.Self) {
+	if c.Owner == d.cfg.Self || slices.Contains(c.PreviousOwners[:], d.cfg.Self) {
 		next.owner = c.Owner
 		next.previousOwners = c.PreviousOwners
 		next.resetConnections = g.ResetConnections
 	}
-	if c.Owner == m.cfg.Self && g.ResetConnections {
-		copy(next.backups[:], m.backups(g, c.Owner))
+	if c.Owner == d.cfg.Self && g.ResetConnections {
+		copy(next.backups[:], d.ranker.backups(g, c.Owner))
 	}
 	if next == g.draining.involvement {
 		return
 	}
 	if next.previousOwners != g.draining.involvement.previousOwners {
-		m.reselectPeers = true
+		d.scheduler.reselectPeers = true
 	}
 	g.draining.involvement = next
-	m.draining.stale = true
+	d.stale = true
 }
 
-// emitAssignments puts the Assignments into Ready if they may have changed. It emits none while the groups are Inactive
+// emit puts the Assignments into Ready if they may have changed. It emits none while the groups are Inactive
 // or only partly reconciled: the rules that the last speaker has left in the kernel are better than incomplete ones.
-func (m *Machine) emitAssignments() {
-	inactive := m.sync.state == joining || m.local.lifecycle == restarting
-	if !m.cfg.Rules || inactive || m.scheduler.exhausted() {
+func (d *drainer) emit(ready *Ready) {
+	inactive := d.sync.state == joining || d.local.lifecycle == restarting
+	if !d.cfg.Rules || inactive || d.scheduler.exhausted() {
 		return
 	}
-	answersChanged := m.ready.Responder != nil
-	if !m.draining.stale && !answersChanged && m.draining.topology == m.cluster.topology {
+	answersChanged := ready.Responder != nil
+	if !d.stale && !answersChanged && d.topology == d.cluster.topology {
 		return
 	}
-	m.draining.stale = false
-	m.draining.version++
-	m.draining.topology = m.cluster.topology
+	d.stale = false
+	d.version++
+	d.topology = d.cluster.topology
 
-	a := &Assignments{Version: m.draining.version, Self: m.cfg.Self, Peers: map[model.NodeName]Peer{}}
-	a.Interfaces = m.indexedInterfaces()
-	for _, g := range m.plan.groups {
+	a := &Assignments{Version: d.version, Self: d.cfg.Self, Peers: map[model.NodeName]Peer{}}
+	a.Interfaces = d.local.indexedInterfaces()
+	for _, g := range d.plan.groups {
 		if g.draining.involvement != (involvement{}) {
-			m.addAssignments(a, g)
+			d.addAssignments(a, g)
 		}
 	}
-	m.ready.Assignments = a
-}
-
-// indexedInterfaces returns this node's NICs with their subnets and indexes, in a new slice.
-func (m *Machine) indexedInterfaces() (nics []Interface) {
-	for _, nic := range m.local.interfaces {
-		nics = append(nics, Interface{Interface: nic.Interface.Interface, Index: nic.Index})
-	}
-	return nics
+	ready.Assignments = a
 }
 
 // addAssignments adds the VIPs of a group, and the peers that they name.
-func (m *Machine) addAssignments(a *Assignments, g *group) {
+func (d *drainer) addAssignments(a *Assignments, g *group) {
 	involved := &g.draining.involvement
 	shared := Assignment{
 		Owner:            involved.owner,
@@ -253,14 +256,14 @@ func (m *Machine) addAssignments(a *Assignments, g *group) {
 	for _, vip := range g.Addresses {
 		assignment := shared
 		assignment.VIP = vip
-		if involved.owner == m.cfg.Self {
+		if involved.owner == d.cfg.Self {
 			assignment.AnnouncedOn = g.announcedOn(vip)
 		}
 		a.List = append(a.List, assignment)
 	}
 	for _, node := range append([]model.NodeName{shared.Owner, shared.HandoverFrom}, shared.PreviousOwners...) {
-		if node != "" && node != m.cfg.Self {
-			a.Peers[node] = Peer{SpeakerAddr: m.cluster.SpeakerAddr(node), Interfaces: m.table.Record(node).Interfaces}
+		if node != "" && node != d.cfg.Self {
+			a.Peers[node] = Peer{SpeakerAddr: d.cluster.SpeakerAddr(node), Interfaces: d.table.Record(node).Interfaces}
 		}
 	}
 }

@@ -21,7 +21,7 @@ const terminatingPenalty = 1 << 24
 //
 // Such a group follows its endpoints. When a Pod is replaced on another node, the node of the old Pod still has the
 // established connections, and the Pod serves them while it terminates. So that node stays a candidate for a while,
-// with a negative score. As the owner it keeps the group (see Machine.rankAsOwner), and otherwise it ranks last.
+// with a negative score. As the owner it keeps the group (see ranker.rankAsOwner), and otherwise it ranks last.
 //
 // Each speaker does this by its own clock. They may disagree for a moment, as they do whenever they get a change from
 // the API server at different times. The zero value is ready to use. It is not safe for concurrent use.

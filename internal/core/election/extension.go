@@ -49,7 +49,7 @@ type extensionState struct {
 // SetExtension replaces the Extension.
 func (m *Machine) SetExtension(e Extension) {
 	if !slices.Equal(e.Monitor, m.extension.Monitor) {
-		m.reselectPeers = true
+		m.scheduler.reselectPeers = true
 	}
 	m.extension.Extension = e
 }
@@ -60,7 +60,7 @@ func (m *Machine) emitNetwork() {
 		return
 	}
 	m.extension.stale = false
-	n := &Network{Self: m.cfg.Self, Addr: m.cfg.Addr, Interfaces: m.indexedInterfaces()}
+	n := &Network{Self: m.cfg.Self, Addr: m.cfg.Addr, Interfaces: m.local.indexedInterfaces()}
 	for _, node := range m.cluster.nodes {
 		record := m.table.Record(node)
 		hasSpeaker := record.Known() || m.cluster.hasSpeaker(node)

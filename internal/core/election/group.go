@@ -20,7 +20,7 @@ type group struct {
 
 	// rings has the candidates: one ring for each score, the highest first. Groups with the same candidates share them.
 	rings []ring.Ring
-	// onSubnet tells for each of Addresses whether it lies in a subnet of some candidate; see Machine.locateVIPs.
+	// onSubnet tells for each of Addresses whether it lies in a subnet of some candidate; see cluster.locateVIPs.
 	onSubnet []bool
 
 	// recreatedAt is when a plan last replaced all Services of the group, or added the group. The first plan does not

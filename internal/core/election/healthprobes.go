@@ -14,41 +14,45 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// runHealthChecks steps the checker, and sends the probes that it asks for.
-func (m *Machine) runHealthChecks() {
-	checked := m.health.checker.Ready()
-	m.ready.Watch = checked.Watch
+// run steps the checker, and sends the probes that it asks for.
+func (h *healthChecks) run() {
+	checked := h.checker.Ready()
+	h.ready.Watch = checked.Watch
 	if checked.Changed {
-		m.scheduler.requestSweep()
-		m.updateWithdrawn()
+		h.scheduler.requestSweep()
+		h.updateWithdrawn()
 	}
 	for _, r := range checked.Requests {
-		if r.Prober == m.cfg.Self {
-			m.sendSYN(r.Probe, r.Through, m.cfg.Self)
+		if r.Prober == h.cfg.Self {
+			h.sendSYN(r.Probe, r.Through, h.cfg.Self)
 		} else {
-			m.sendHealthMessage(r.Prober, health.Message{Probe: &r.Probe})
+			h.send(r.Prober, health.Message{Probe: &r.Probe})
 		}
 	}
 }
 
-func (m *Machine) sendHealthMessage(to model.NodeName, msg health.Message) {
-	msg.Sender = m.cfg.Self
-	m.ready.HealthMessages = append(m.ready.HealthMessages, health.Envelope{To: to, Message: msg})
+func (h *healthChecks) send(to model.NodeName, msg health.Message) {
+	msg.Sender = h.cfg.Self
+	h.ready.HealthMessages = append(h.ready.HealthMessages, health.Envelope{To: to, Message: msg})
 }
 
 // ReceiveHealthMessage takes an authenticated message about a data path probe from another speaker.
 func (m *Machine) ReceiveHealthMessage(msg *health.Message) {
-	if !m.cfg.HealthChecks || !m.running() {
-		return
+	if m.cfg.HealthChecks && m.running() {
+		m.health.receive(msg)
 	}
+}
+
+// receive takes the result of a probe from a peer, or sends the probe that the peer asks for.
+func (h *healthChecks) receive(msg *health.Message) {
 	if msg.Result != nil {
-		m.health.checker.Receive(*msg.Result)
+		h.checker.Receive(*msg.Result)
 		return
 	}
 	// A peer can only have VIPs probed, and only through itself.
-	isVIP := len(m.health.directory.ServicesAt(msg.Probe.Target.Addr())) > 0
-	if isVIP && m.health.peerBudget.Take(m.now, 1) {
-		m.sendSYN(*msg.Probe, msg.Sender, msg.Sender)
+	isVIP := len(h.directory.ServicesAt(msg.Probe.Target.Addr())) > 0
+	if isVIP && h.peerBudget.Take(h.now, 1) {
+		h.sendSYN(*msg.Probe, msg.Sender, msg.Sender)
 	}
 }
 
@@ -60,11 +64,13 @@ func (m *Machine) ReceiveTraffic(t *health.Traffic) {
 }
 
 // ReceiveOutcome takes the outcome of one of Ready.SYNs.
-func (m *Machine) ReceiveOutcome(outcome health.Outcome) {
-	if outcome.Requester == m.cfg.Self {
-		m.health.checker.Receive(outcome.Result)
+func (m *Machine) ReceiveOutcome(outcome health.Outcome) { m.health.receiveOutcome(outcome) }
+
+func (h *healthChecks) receiveOutcome(outcome health.Outcome) {
+	if outcome.Requester == h.cfg.Self {
+		h.checker.Receive(outcome.Result)
 	} else {
-		m.sendHealthMessage(outcome.Requester, health.Message{Result: &outcome.Result})
+		h.send(outcome.Requester, health.Message{Result: &outcome.Result})
 	}
 }
 
@@ -74,18 +80,18 @@ func (m *Machine) ReceiveUserSpaceResult(node model.NodeName, result liveness.Us
 }
 
 // sendSYN sends a probe through another node. It does nothing if this node has no IP on the segment of that node's NIC.
-func (m *Machine) sendSYN(probe health.Probe, through, requester model.NodeName) {
-	remotes := m.table.Record(through).Interfaces
+func (h *healthChecks) sendSYN(probe health.Probe, through, requester model.NodeName) {
+	remotes := h.table.Record(through).Interfaces
 	i := slices.IndexFunc(remotes, func(nic replication.Interface) bool { return nic.Name == probe.Interface })
 	if i < 0 {
 		return
 	}
-	for _, nic := range m.local.interfaces {
+	for _, nic := range h.local.interfaces {
 		source, ok := probeSource(nic.Assigned, &remotes[i], probe.Target.Addr())
 		if !ok || !nic.usable() {
 			continue
 		}
-		m.ready.SYNs = append(m.ready.SYNs, health.SYN{
+		h.ready.SYNs = append(h.ready.SYNs, health.SYN{
 			ID:        probe.ID,
 			Target:    probe.Target,
 			Requester: requester,
@@ -109,30 +115,26 @@ func probeSource(addrs []netip.Prefix, remote *replication.Interface, vip netip.
 	return netip.Addr{}, false
 }
 
-// healthCluster implements health.Cluster.
-type healthCluster struct{ m *Machine }
-
 // Services implements health.Cluster.
-func (h healthCluster) Services(vip netip.Addr) []*model.Service {
-	return h.m.health.directory.ServicesAt(vip)
+func (h *healthChecks) Services(vip netip.Addr) []*model.Service {
+	return h.directory.ServicesAt(vip)
 }
 
 // Role implements health.Cluster.
-func (h healthCluster) Role(vip netip.Addr) health.Role {
-	m := h.m
-	g := m.groupOf(vip)
+func (h *healthChecks) Role(vip netip.Addr) health.Role {
+	g := h.plan.groupOf(vip)
 	if g != nil && g.state.owns() {
 		return health.Announcing
 	}
-	advertises := m.advertises(m.cfg.Self, vip)
-	if advertises && !m.health.withdrawn[vip] {
+	advertises := h.advertises(h.cfg.Self, vip)
+	if advertises && !h.withdrawn[vip] {
 		return health.Announcing
 	}
 	if advertises {
 		return health.Standby
 	}
 	if g != nil {
-		if _, isCandidate := g.Candidate(m.cfg.Self); isCandidate {
+		if _, isCandidate := g.Candidate(h.cfg.Self); isCandidate {
 			return health.Standby
 		}
 	}
@@ -140,20 +142,19 @@ func (h healthCluster) Role(vip netip.Addr) health.Role {
 }
 
 // Peers implements health.Cluster: the nodes that would get the VIP from this one, or else those that advertise it.
-func (h healthCluster) Peers(vip netip.Addr, nic int) (peers []health.Peer) {
-	m := h.m
+func (h *healthChecks) Peers(vip netip.Addr, nic int) (peers []health.Peer) {
 	var nodes iter.Seq[model.NodeName]
 	var preferred []string // this node's NICs on which the clients arrive
-	if g := m.groupOf(vip); g != nil {
-		m.locateVIPs(g)
-		backups := m.backups(g, m.cfg.Self)
-		m.sortByRank(g, backups)
+	if g := h.plan.groupOf(vip); g != nil {
+		h.cluster.locateVIPs(g)
+		backups := h.ranker.backups(g, h.cfg.Self)
+		h.ranker.sortByRank(g, backups)
 		nodes = slices.Values(backups)
-		preferred = m.localClientInterfaces(g)
+		preferred = h.cluster.localClientInterfaces(g)
 	} else {
-		nodes = m.otherAdvertisers(vip)
+		nodes = h.otherAdvertisers(vip)
 	}
-	for _, local := range m.local.interfaces {
+	for _, local := range h.local.interfaces {
 		if local.Index == nic {
 			preferred = slices.Insert(preferred, 0, local.Name)
 		}
@@ -171,7 +172,7 @@ func (h healthCluster) Peers(vip netip.Addr, nic int) (peers []health.Peer) {
 
 // preferWithoutPods leaves out the peers that run a Pod behind a VIP, unless all do. A NetworkPolicy usually admits a
 // Pod's own node, so probes may pass there although the policy is meant to keep the clients out.
-func (h healthCluster) preferWithoutPods(peers []health.Peer, vip netip.Addr) []health.Peer {
+func (h *healthChecks) preferWithoutPods(peers []health.Peer, vip netip.Addr) []health.Peer {
 	services := h.Services(vip)
 	withoutPods := slices.DeleteFunc(slices.Clone(peers), func(peer health.Peer) bool {
 		return slices.ContainsFunc(services, func(svc *model.Service) bool { return svc.EndpointsOn(peer.Node) > 0 })
@@ -184,14 +185,14 @@ func (h healthCluster) preferWithoutPods(peers []health.Peer, vip netip.Addr) []
 
 // onCommonSegment finds two NICs over which this node and another can probe a VIP through each other. It tries the
 // preferred NICs of this node first, and then all.
-func (h healthCluster) onCommonSegment(node model.NodeName, vip netip.Addr, preferred []string) (health.Peer, bool) {
+func (h *healthChecks) onCommonSegment(node model.NodeName, vip netip.Addr, preferred []string) (health.Peer, bool) {
 	names := slices.Clone(preferred)
-	for _, local := range h.m.local.interfaces {
+	for _, local := range h.local.interfaces {
 		names = append(names, local.Name)
 	}
-	remotes := h.m.table.Record(node).Interfaces
+	remotes := h.table.Record(node).Interfaces
 	for _, name := range names {
-		local := h.m.local.interfaceNamed(name)
+		local := h.local.interfaceNamed(name)
 		if local == nil || !local.usable() {
 			continue
 		}
@@ -205,11 +206,11 @@ func (h healthCluster) onCommonSegment(node model.NodeName, vip netip.Addr, pref
 }
 
 // Unhealthy implements health.Cluster.
-func (h healthCluster) Unhealthy(node model.NodeName) bool { return h.m.unhealthy(node) }
+func (h *healthChecks) Unhealthy(node model.NodeName) bool { return h.unhealthy(node) }
 
 // IsLocalMAC implements health.Cluster.
-func (h healthCluster) IsLocalMAC(mac l2.MAC) bool {
-	return slices.ContainsFunc(h.m.local.interfaces, func(nic *localInterface) bool {
+func (h *healthChecks) IsLocalMAC(mac l2.MAC) bool {
+	return slices.ContainsFunc(h.local.interfaces, func(nic *localInterface) bool {
 		return nic.MAC == mac || slices.Contains(nic.MemberMACs, mac)
 	})
 }

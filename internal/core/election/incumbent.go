@@ -32,23 +32,23 @@ type nodeReplies struct {
 
 // onVIPReply records that the host with a MAC address has answered for an IP, if that host is another node and the IP
 // is a VIP of this one. Of several nodes that answer, the first one counts.
-func (m *Machine) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
-	g := m.plan.byVIP[ip]
+func (r *responderLink) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
+	g := r.plan.byVIP[ip]
 	if g == nil || !g.state.owns() {
 		return
 	}
-	node, isPeer := m.responder.peerMACs[mac]
+	node, isPeer := r.peerMACs[mac]
 	if !isPeer {
 		return
 	}
 	replies := &g.incumbency.replies
 	if at.Sub(replies.last) >= incumbentTTL {
 		*replies = nodeReplies{node: node, first: at}
-		m.reselectPeers = true
+		r.scheduler.reselectPeers = true
 	}
 	if replies.node == node && at.After(replies.last) {
 		replies.last = at
-		m.scheduler.schedule(g, m.now)
+		r.scheduler.schedule(g, r.now)
 	}
 }
 
@@ -61,8 +61,8 @@ func (i *incumbency) onClaim(now time.Time, state State, c replication.Claim) {
 }
 
 // replyingNode returns the other node that has lately answered for a group of this node, or the empty string.
-func (m *Machine) replyingNode(g *group) model.NodeName {
-	if replies := &g.incumbency.replies; g.state.owns() && m.now.Sub(replies.last) < incumbentTTL {
+func (g *group) replyingNode(now time.Time) model.NodeName {
+	if replies := &g.incumbency.replies; g.state.owns() && now.Sub(replies.last) < incumbentTTL {
 		return replies.node
 	}
 	return ""
@@ -70,38 +70,28 @@ func (m *Machine) replyingNode(g *group) model.NodeName {
 
 // isIncumbent reports whether a node counts as the incumbent of a group. That is never so on a node that does not own
 // the group.
-func (m *Machine) isIncumbent(g *group, node model.NodeName) bool {
+func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 	replies := g.incumbency.replies
-	if node == "" || node != m.replyingNode(g) {
+	if node == "" || node != g.replyingNode(rk.now) {
 		return false
 	}
-	if m.now.Sub(g.incumbency.handedOverAt) < incumbentHoldTime {
+	if rk.now.Sub(g.incumbency.handedOverAt) < incumbentHoldTime {
 		return false
 	}
-	if g.Owner == "" && !m.claim(g).Announced {
+	if g.Owner == "" && !rk.claim(g).Announced {
 		return true // no speaker has answered for the group yet
 	}
 	// The reply may be from the node's speaker, until that has got this node's claim. Only heartbeats show in time that
 	// it cannot get it, so this node monitors it.
-	since, alive := m.peers.AliveSince(node)
+	since, alive := rk.peers.AliveSince(node)
 	if replies.first.After(since) {
 		since = replies.first
 	}
-	return alive && m.peers.Monitors(node) && replies.last.Sub(since) >= incumbentConfirmTime
+	return alive && rk.peers.Monitors(node) && replies.last.Sub(since) >= incumbentConfirmTime
 }
 
 // isInherited reports whether a Service has got a VIP from another load balancer, and no speaker is known to have
 // announced it since.
 func (g *group) isInherited(vip netip.Addr) bool {
 	return g.Owner == "" && !slices.Contains(g.Tentative, vip)
-}
-
-// solicitationSource returns an IPv6 address of a local interface. It is not valid if the interface has none.
-func (m *Machine) solicitationSource(name string) netip.Addr {
-	for _, p := range m.local.interfaceNamed(name).Assigned {
-		if p.Addr().Is6() && !p.IsSingleIP() {
-			return p.Addr()
-		}
-	}
-	return netip.Addr{}
 }

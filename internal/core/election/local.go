@@ -23,6 +23,8 @@ const (
 
 // localNode is the state of this node, which it publishes in its record.
 type localNode struct {
+	*view
+
 	lifecycle lifecycle
 	// interfaces is nil until the first SetInterfaces.
 	interfaces []*localInterface
@@ -85,11 +87,18 @@ func (n *localNode) gateways() map[int]netip.Addr {
 // SetInterfaces sets the NICs on which this node may answer, also those without a carrier. It uses the first
 // replication.MaxInterfaces of them.
 func (m *Machine) SetInterfaces(interfaces []Interface) {
+	m.local.setInterfaces(interfaces)
+	m.extension.stale = true
+	m.responder.stale = true
+}
+
+// setInterfaces replaces the NICs. Those that stay keep their history.
+func (n *localNode) setInterfaces(interfaces []Interface) {
 	interfaces = interfaces[:min(len(interfaces), replication.MaxInterfaces)]
 	nics := make([]*localInterface, len(interfaces))
 	specs := make([]liveness.Interface, len(interfaces))
 	for i, given := range interfaces {
-		nic := m.local.interfaceNamed(given.Name)
+		nic := n.interfaceNamed(given.Name)
 		if nic == nil {
 			nic = &localInterface{}
 		}
@@ -105,10 +114,8 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 		nics[i] = nic
 		specs[i] = spec
 	}
-	m.local.interfaces = nics
-	m.peers.SetInterfaces(specs)
-	m.extension.stale = true
-	m.responder.stale = true
+	n.interfaces = nics
+	n.peers.SetInterfaces(specs)
 }
 
 // withRememberedAddrs returns the IPs of a NIC, followed by its earlier global IPs of each family of which it has none
@@ -129,11 +136,58 @@ func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
 // Interfaces returns this node's NICs as it has published them. Callers must not change them.
 func (m *Machine) Interfaces() []replication.Interface { return m.table.Record(m.cfg.Self).Interfaces }
 
-// publishRecord publishes the record of this node, if it has changed.
-func (m *Machine) publishRecord() {
-	nics := m.local.scratch[:0]
-	for _, nic := range m.local.interfaces {
-		m.updateIsolation(nic)
+// vipInterfaces returns the names of this node's interfaces on whose segments there is a VIP.
+func (n *localNode) vipInterfaces(groups []*group) (names []string) {
+	hasSpeakerIP := func(nic *localInterface) bool { return nic.OnSubnet(n.cfg.Addr) }
+	speakerIPOnNoNIC := !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
+	for _, nic := range n.interfaces {
+		// The clients of a VIP that is in no subnet of this node are expected here; see clientInterfaces.
+		isDefault := speakerIPOnNoNIC || hasSpeakerIP(nic)
+		if slices.ContainsFunc(groups, func(g *group) bool { return n.hasVIPOn(g, nic, isDefault) }) {
+			names = append(names, nic.Name)
+		}
+	}
+	return names
+}
+
+// hasVIPOn reports whether a VIP of a group is in the subnet of a local interface, is advertised on it by name, or is
+// in no node's subnet while the interface is the default for such VIPs.
+func (n *localNode) hasVIPOn(g *group, nic *localInterface, isDefault bool) bool {
+	for i, vip := range g.Addresses {
+		candidate, _ := g.CandidateFor(i, n.cfg.Self)
+		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
+		if nic.OnSubnet(vip) || slices.Contains(candidate.Interfaces, nic.Name) {
+			return true
+		}
+		if offSubnet && isDefault {
+			return true
+		}
+	}
+	return false
+}
+
+// solicitationSource returns an IPv6 address of a local interface. It is not valid if the interface has none.
+func (n *localNode) solicitationSource(name string) netip.Addr {
+	for _, p := range n.interfaceNamed(name).Assigned {
+		if p.Addr().Is6() && !p.IsSingleIP() {
+			return p.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+// indexedInterfaces returns this node's NICs with their subnets and indexes, in a new slice.
+func (n *localNode) indexedInterfaces() (nics []Interface) {
+	for _, nic := range n.interfaces {
+		nics = append(nics, Interface{Interface: nic.Interface.Interface, Index: nic.Index})
+	}
+	return nics
+}
+
+// publishedInterfaces returns the NICs as the record lists them. The result is valid until the next call.
+func (n *localNode) publishedInterfaces() []replication.Interface {
+	nics := n.scratch[:0]
+	for _, nic := range n.interfaces {
 		nics = append(nics, replication.Interface{
 			Name:         nic.Name,
 			MAC:          nic.MAC,
@@ -144,40 +198,6 @@ func (m *Machine) publishRecord() {
 			MemberMACs:   nic.MemberMACs[:min(len(nic.MemberMACs), replication.MaxMemberMACs)],
 		})
 	}
-	m.local.scratch = nics
-	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: !m.healthy(), Interfaces: nics}
-	record.BGPPeers = m.local.bgpPeers
-	record.Extension = m.extension.Data
-	if change, changed := m.replicator.Publish(record); changed {
-		m.cluster.onRecordChanged(change)
-		m.scheduler.requestSweep()
-	}
-}
-
-// stage returns the stage that this speaker publishes.
-func (m *Machine) stage() replication.Stage {
-	switch {
-	case m.local.lifecycle != operating:
-		return replication.StageStopped
-	case m.sync.state == joining:
-		return replication.StageJoining
-	}
-	return replication.StageReady
-}
-
-// updateIsolation isolates a NIC that does not work, and ends the isolation when the wait for the table times out.
-// Usually a heartbeat ends it sooner; see onMatchingDigest.
-func (m *Machine) updateIsolation(nic *localInterface) {
-	hasPeers := len(m.cluster.speakerAddrs) > 0
-	if hasPeers && m.peers.Isolated(nic.Name) {
-		nic.isolated = true
-		nic.isolatedAt = m.now
-		nic.lastOutage = m.now
-	} else if nic.isolated && m.now.Sub(nic.isolatedAt) >= resyncTimeout {
-		nic.isolated = false
-		m.reprobeInterface(nic.Name)
-	}
-	if !m.peers.Verified(nic.Name) && m.now.Sub(m.plan.firstAt) >= joinTimeout {
-		nic.lastOutage = m.now
-	}
+	n.scratch = nics
+	return nics
 }

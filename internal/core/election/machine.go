@@ -7,39 +7,38 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ring"
 )
 
 // Machine is the election on one node. In each step, call Tick, then any input methods, then Ready. It is not safe for
 // concurrent use.
+//
+// A Machine decides nothing itself. It passes each input to the part that it concerns, and runs the parts in order.
+// Each part uses only those that are listed before it.
 type Machine struct {
-	cfg Config
-	// grace is by how much the configured dead interval exceeds the default.
-	grace time.Duration
-	now   time.Time
-
-	peers      *liveness.Detector
-	table      *replication.Table // read here, written through the replicator
+	*view
 	replicator *replication.Replicator
 
-	local     localNode
-	sync      syncStatus
-	coldStart coldStart
-	cluster   cluster
-	plan      groupPlan
-	scheduler scheduler
-	health    healthChecks
+	cluster   *cluster        // the nodes, and their interfaces for each VIP
+	scheduler *scheduler      // when each group is reconciled
+	local     *localNode      // this node's NICs
+	plan      *groupPlan      // the groups
+	ranker    *ranker         // which nodes suit a group
+	claims    *claimWriter    // writes and sends claims
+	sync      *synchronizer   // whether the table can be trusted
+	responder *responderLink  // what to answer, and the results of VIP probes
+	health    *healthChecks   // whether this node can serve clients
+	draining  *drainer        // previous owners
+	reporter  *statusReporter // the Status
+	elector   *elector        // the rules
 
-	// reselectPeers means that the set of peers to monitor, or the status, may be out of date.
-	reselectPeers bool
-	responder     responderOutput
-	draining      drainingOutput
-	extension     extensionState
-	reporter      statusReporter
-	ready         Ready // collects the output of the current step
+	extension extensionState
+	ready     Ready // collects the output of the current step
 }
 
 // New returns a Machine. It does nothing until it has both a plan and interfaces. It panics if cfg.Self is empty.
@@ -47,22 +46,93 @@ func New(cfg Config) *Machine {
 	if cfg.Self == "" {
 		panic("election: Config.Self is empty")
 	}
-	table := replication.NewTable()
-	m := &Machine{
-		cfg:       cfg,
-		grace:     max(0, cfg.Liveness.DeadInterval-liveness.DefaultDeadInterval),
-		table:     table,
-		coldStart: coldStart{active: true},
-		cluster:   newCluster(cfg.Self, table),
-	}
-	m.peers = liveness.New(cfg.Liveness, &m.cluster)
-	m.replicator = replication.NewReplicator(
-		replication.Config{Self: cfg.Self, Seed: cfg.Liveness.Clock},
-		table,
-		m.peers,
-	)
-	m.health = newHealthChecks(m)
+	m := &Machine{view: &view{
+		cfg:   cfg,
+		grace: max(0, cfg.Liveness.DeadInterval-liveness.DefaultDeadInterval),
+		table: replication.NewTable(),
+	}}
+	m.cluster = &cluster{view: m.view, self: ring.PositionOf(cfg.Self), subnets: subnetIndex{}}
+	m.peers = liveness.New(cfg.Liveness, m.cluster)
+	replicatorConfig := replication.Config{Self: cfg.Self, Seed: cfg.Liveness.Clock}
+	m.replicator = replication.NewReplicator(replicatorConfig, m.table, m.peers)
+	m.addInputParts()
+	m.addOutputParts()
 	return m
+}
+
+// addInputParts creates the parts that keep track of the plan, the nodes and the table.
+func (m *Machine) addInputParts() {
+	m.scheduler = &scheduler{view: m.view}
+	m.local = &localNode{view: m.view}
+	m.plan = &groupPlan{view: m.view, replicator: m.replicator, cluster: m.cluster, scheduler: m.scheduler}
+	m.ranker = &ranker{view: m.view, cluster: m.cluster, scheduler: m.scheduler}
+	m.claims = &claimWriter{view: m.view, replicator: m.replicator, cluster: m.cluster, ranker: m.ranker}
+	m.sync = &synchronizer{
+		view:      m.view,
+		cluster:   m.cluster,
+		scheduler: m.scheduler,
+		local:     m.local,
+		plan:      m.plan,
+		claims:    m.claims,
+		coldStart: coldStart{active: true},
+	}
+}
+
+// addOutputParts creates the parts that contribute to Ready.
+func (m *Machine) addOutputParts() {
+	m.responder = &responderLink{
+		view:      m.view,
+		cluster:   m.cluster,
+		scheduler: m.scheduler,
+		local:     m.local,
+		plan:      m.plan,
+		claims:    m.claims,
+		sync:      m.sync,
+	}
+	m.health = &healthChecks{
+		view:       m.view,
+		cluster:    m.cluster,
+		scheduler:  m.scheduler,
+		local:      m.local,
+		plan:       m.plan,
+		ranker:     m.ranker,
+		ready:      &m.ready,
+		peerBudget: pace.TokenBucket{Rate: health.MaxRate, Size: health.MaxRate},
+	}
+	m.health.checker = health.New(m.cfg.Self, m.health, m.cfg.Liveness.Clock)
+	m.draining = &drainer{
+		view:       m.view,
+		replicator: m.replicator,
+		cluster:    m.cluster,
+		scheduler:  m.scheduler,
+		local:      m.local,
+		plan:       m.plan,
+		ranker:     m.ranker,
+		sync:       m.sync,
+	}
+	m.reporter = &statusReporter{
+		view:    m.view,
+		cluster: m.cluster,
+		local:   m.local,
+		plan:    m.plan,
+		sync:    m.sync,
+		health:  m.health,
+	}
+	m.elector = &elector{
+		view:       m.view,
+		replicator: m.replicator,
+		cluster:    m.cluster,
+		scheduler:  m.scheduler,
+		local:      m.local,
+		plan:       m.plan,
+		ranker:     m.ranker,
+		claims:     m.claims,
+		sync:       m.sync,
+		responder:  m.responder,
+		health:     m.health,
+		draining:   m.draining,
+		ready:      &m.ready,
+	}
 }
 
 // Tick sets the current time. A long gap since the last Tick tells the machine that its process was paused.
@@ -70,23 +140,23 @@ func (m *Machine) Tick(now time.Time) {
 	previous := m.now
 	m.now = now
 	m.replicator.Tick(now)
-	m.detectPause(previous)
-	m.expireResync()
+	m.sync.detectPause(previous)
+	m.sync.expireResync()
 	m.peers.Tick(now)
 	m.health.checker.Tick(now)
 }
 
 // Ready does the work that is due, and returns the output.
 func (m *Machine) Ready() Ready {
-	m.renewLease()
+	m.sync.renewLease()
 	if !m.running() {
 		return Ready{}
 	}
-	m.runHealthChecks()
+	m.health.run()
 	heartbeats := m.converge()
 	m.housekeeping()
-	m.emitResponder()
-	m.emitAssignments()
+	m.responder.emit(&m.ready)
+	m.draining.emit(&m.ready)
 	m.emitNetwork()
 	m.emitMessages(heartbeats)
 	ready := m.ready
@@ -110,10 +180,10 @@ func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 			m.scheduler.requestLazySweep()
 			m.extension.stale = true
 		}
-		m.expireJoin()
+		m.sync.expireJoin()
 		m.publishRecord()
-		m.reconcileDueGroups()
-		if !m.reselectPeers {
+		m.elector.reconcileDueGroups()
+		if !m.scheduler.reselectPeers {
 			return heartbeats
 		}
 		m.selectPeers()
@@ -126,12 +196,12 @@ func (m *Machine) housekeeping() {
 		return
 	}
 	m.scheduler.lastHousekeeping = m.now
-	m.expireColdStart()
+	m.sync.expireColdStart()
 	if m.reporter.omitsLatePeer || m.peers.CorrelatedFailure() {
 		m.selectPeers()
 	}
 	m.replicator.Expire()
-	m.updateWithdrawn()
+	m.health.updateWithdrawn()
 }
 
 // selectPeers tells the failure detector which peers this node depends on, and updates what follows from its choice.
@@ -140,20 +210,20 @@ func (m *Machine) selectPeers() {
 		Self:          m.cfg.Self,
 		Speakers:      m.cluster.speakers,
 		Wanted:        m.wantedPeers,
-		Required:      m.previousOwnersToMonitor(),
-		VIPInterfaces: m.vipInterfaces(),
+		Required:      m.draining.previousOwnersToMonitor(),
+		VIPInterfaces: m.local.vipInterfaces(m.plan.groups),
 	})
-	m.reselectPeers = false
-	m.expireColdStart()
-	m.updateStatus()
-	m.updateResponderSettings(monitored)
+	m.scheduler.reselectPeers = false
+	m.sync.expireColdStart()
+	m.reporter.update(&m.ready)
+	m.responder.updateSettings(monitored)
 }
 
 // wantedPeers yields the owner of each group that this node is a backup of, each node that answers for a group of this
 // node, and the nodes of the Extension.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
-		if node := cmp.Or(g.monitor.owner, m.replyingNode(g)); node != "" && !yield(node) {
+		if node := cmp.Or(g.monitor.owner, g.replyingNode(m.now)); node != "" && !yield(node) {
 			return
 		}
 	}
@@ -166,9 +236,6 @@ func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 
 // running reports whether the machine has both a plan and interfaces.
 func (m *Machine) running() bool { return m.plan.received && m.local.interfaces != nil }
-
-// alive reports whether a node is this one, or one whose speaker is alive.
-func (m *Machine) alive(node model.NodeName) bool { return m.peers.Alive(node) || node == m.cfg.Self }
 
 // Next returns when the next step is due: at most liveness.HeartbeatInterval from now. Call it after Ready.
 func (m *Machine) Next() time.Time {
@@ -208,3 +275,18 @@ func (m *Machine) Liveness() liveness.View { return m.peers.View() }
 
 // Claims returns all claims in this node's table, sorted by VIP.
 func (m *Machine) Claims() []replication.Claim { return m.table.Claims() }
+
+// publishRecord publishes the record of this node, if it has changed.
+func (m *Machine) publishRecord() {
+	for _, nic := range m.local.interfaces {
+		m.sync.updateIsolation(nic)
+	}
+	nics := m.local.publishedInterfaces()
+	record := replication.NodeRecord{Stage: m.sync.stage(), Unhealthy: !m.health.healthy(), Interfaces: nics}
+	record.BGPPeers = m.local.bgpPeers
+	record.Extension = m.extension.Data
+	if change, changed := m.replicator.Publish(record); changed {
+		m.cluster.onRecordChanged(change)
+		m.scheduler.requestSweep()
+	}
+}

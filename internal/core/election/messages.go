@@ -31,7 +31,7 @@ func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
 	if p.IsUnicastReply() {
 		ip, mac := p.Claim()
-		m.onVIPReply(ip, mac, m.now)
+		m.responder.onVIPReply(ip, mac, m.now)
 	}
 }
 
@@ -40,7 +40,7 @@ func (m *Machine) onRecordReceived(change replication.RecordChange) {
 	m.cluster.onRecordChanged(change)
 	m.extension.stale = true
 	if !change.Before.Known() {
-		m.coldStart.lastArrival = m.now
+		m.sync.coldStart.lastArrival = m.now
 	}
 	m.scheduler.requestLazySweep()
 	if m.peers.Monitors(change.After.Node) {
@@ -74,20 +74,20 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 	switch {
 	case !fresh:
 	case msg.Digest == 0:
-		m.onPeerPaused(msg.Sender, sentAfter)
+		m.sync.onPeerPaused(msg.Sender, sentAfter)
 	case msg.Digest == m.table.Digest():
-		m.onMatchingDigest(msg.Sender, sentAfter)
+		m.sync.onMatchingDigest(msg.Sender, sentAfter)
 	default:
 		m.replicator.RequestSync(msg.Sender, msg.Digest)
 	}
 	if m.peers.CanRelease(msg.Sender) {
-		m.reselectPeers = true
+		m.scheduler.reselectPeers = true
 	}
 }
 
 // emitMessages puts the updates of this step into Ready, and after them the heartbeats, whose digest includes them.
 func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
-	m.ready.Send = m.replicator.Flush(m.coldStart.active)
+	m.ready.Send = m.replicator.Flush(m.sync.coldStart.active)
 	for _, h := range heartbeats {
 		msg := replication.Message{Sender: m.cfg.Self, Clock: h.Clock, Echo: h.Echo, Monitoring: h.Monitoring}
 		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"math"
 	"net/netip"
 	"slices"
 
@@ -17,6 +18,16 @@ import (
 // maxBackups is the number of nodes that monitor the owner of a group. If all nodes are candidates, the backups are the
 // owner's ring neighbours, which monitor it anyway.
 const maxBackups = liveness.RingNeighbours
+
+// ranker chooses among the nodes: which can own a group, which are its backups, and which should get it (section 6.3).
+type ranker struct {
+	*view
+	cluster   *cluster
+	scheduler *scheduler
+
+	// scopes are shared by the groups that the same nodes can own.
+	scopes map[scopeKey]*scope
+}
 
 // rank is how well a node suits a group (section 6.3). The first field that differs decides. An owner hands a group
 // over to a node with a higher rank, so a new reason for a handover is a new field here.
@@ -51,29 +62,29 @@ func compareBool(a, b bool) int {
 }
 
 // rank returns the rank of a node that is known to be eligible for a group.
-func (m *Machine) rank(g *group, node model.NodeName) rank {
+func (rk *ranker) rank(g *group, node model.NodeName) rank {
 	candidate, _ := g.Candidate(node)
 	return rank{
 		eligible:  true,
-		requested: node == g.Move.To && m.movePending(g),
-		healthy:   !m.unhealthy(node),
+		requested: node == g.Move.To && rk.movePending(g),
+		healthy:   !rk.unhealthy(node),
 		score:     candidate.Score,
-		incumbent: m.isIncumbent(g, node),
+		incumbent: rk.isIncumbent(g, node),
 	}
 }
 
 // movePending reports whether the request to move a group is recent, and has not been carried out yet.
-func (m *Machine) movePending(g *group) bool {
-	return g.Move != g.fulfilledMove && m.now.Sub(g.Move.At).Abs() <= moveRequestTTL
+func (rk *ranker) movePending(g *group) bool {
+	return g.Move != g.fulfilledMove && rk.now.Sub(g.Move.At).Abs() <= moveRequestTTL
 }
 
 // compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first. Ties are broken in
 // the same order as in MetalLB, so that a cluster which migrates keeps its owners.
-func (m *Machine) compareNodes(g *group, a, b model.NodeName) int {
-	if order := m.rank(g, b).compare(m.rank(g, a)); order != 0 {
+func (rk *ranker) compareNodes(g *group, a, b model.NodeName) int {
+	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
 		return order
 	}
-	m.scheduler.work += workPerTieBreak
+	rk.scheduler.work += workPerTieBreak
 	hashA := tieBreaker(a, g.Key)
 	hashB := tieBreaker(b, g.Key)
 	return bytes.Compare(hashA[:], hashB[:])
@@ -89,22 +100,22 @@ func tieBreaker(node model.NodeName, key netip.Addr) [sha256.Size]byte {
 }
 
 // sortByRank sorts nodes so that the best owner of a group comes first.
-func (m *Machine) sortByRank(g *group, nodes []model.NodeName) {
-	slices.SortFunc(nodes, func(a, b model.NodeName) int { return m.compareNodes(g, a, b) })
+func (rk *ranker) sortByRank(g *group, nodes []model.NodeName) {
+	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b) })
 }
 
 // backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, healthy
 // ones first, then by score, then by their distance from the owner in the ring. Because the ring is the same for all
 // groups, a node has few owners to monitor, however many groups there are.
-func (m *Machine) backups(g *group, owner model.NodeName) []model.NodeName {
+func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	healthy := make([]model.NodeName, 0, maxBackups)
 	var unhealthy []model.NodeName
 	for _, r := range g.rings {
 		for node := range r.Around(owner) {
-			if !m.canOwn(g, node) {
+			if !rk.canOwn(g, node) {
 				continue
 			}
-			if m.unhealthy(node) {
+			if rk.unhealthy(node) {
 				unhealthy = append(unhealthy, node)
 				continue
 			}
@@ -120,18 +131,102 @@ func (m *Machine) backups(g *group, owner model.NodeName) []model.NodeName {
 
 // fallbackProxy returns the node that proxies for an owner without backups: the nearest ready speaker in the ring that
 // has a working interface on the owner's segment. It is empty if there is none.
-func (m *Machine) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
-	if eligible, _ := m.eligibility(g, owner); !eligible || len(g.Addresses) == 0 {
+func (rk *ranker) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
+	if eligible, _ := rk.cluster.eligibility(g, owner); !eligible || len(g.Addresses) == 0 {
 		return ""
 	}
-	ownerNIC := m.clientInterfaces(g, 0, owner)[0]
+	ownerNIC := rk.cluster.clientInterfaces(g, 0, owner)[0]
 	onSegment := func(nic replication.Interface) bool { return nic.Up && ownerNIC.SameSegment(&nic) }
-	for node := range m.cluster.speakers.Around(owner) {
-		record := m.table.Record(node)
-		ready := record.Stage == replication.StageReady && m.alive(node)
+	for node := range rk.cluster.speakers.Around(owner) {
+		record := rk.table.Record(node)
+		ready := record.Stage == replication.StageReady && rk.alive(node)
 		if ready && slices.ContainsFunc(record.Interfaces, onSegment) {
 			return node
 		}
 	}
 	return ""
+}
+
+// canOwn reports whether a node can take a group now (section 6.3): its speaker is alive and ready, it is eligible, and
+// its interfaces for the group are up.
+func (rk *ranker) canOwn(g *group, node model.NodeName) bool {
+	return rk.canOwnAtStage(g, node, replication.StageReady)
+}
+
+// canOwnSoon is canOwn, but also accepts a speaker that still waits for the table.
+func (rk *ranker) canOwnSoon(g *group, node model.NodeName) bool {
+	return rk.canOwnAtStage(g, node, replication.StageJoining)
+}
+
+func (rk *ranker) canOwnAtStage(g *group, node model.NodeName, minStage replication.Stage) bool {
+	rk.scheduler.work += workPerNode
+	if rk.table.Record(node).Stage < minStage || !rk.alive(node) {
+		return false
+	}
+	_, interfacesUp := rk.cluster.eligibility(g, node)
+	return interfacesUp
+}
+
+// backupDuty reports whether this node must monitor the owner of a group: because it is one of the backups, which it
+// then returns, or because there are none and it is the owner's nearest neighbour.
+func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.NodeName, monitors bool) {
+	// The first two tests only save the search for the backups, which may be long.
+	if rk.updateScope(g, c) {
+		return nil, false
+	}
+	if !rk.canOwn(g, rk.cfg.Self) && rk.fallbackProxy(g, c.Owner) != rk.cfg.Self {
+		return nil, false
+	}
+	backups = rk.backups(g, c.Owner)
+	if len(backups) == 0 {
+		return nil, rk.fallbackProxy(g, c.Owner) == rk.cfg.Self
+	}
+	return backups, slices.Contains(backups, rk.cfg.Self)
+}
+
+// handoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
+// best node only. The owner wins a tie, so no group moves for the sake of balance.
+func (rk *ranker) handoverTargets(g *group, c replication.Claim, canKeep bool) []model.NodeName {
+	targets := rk.backups(g, rk.cfg.Self)
+	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
+		if node != rk.cfg.Self && !slices.Contains(targets, node) && rk.canOwn(g, node) {
+			targets = append(targets, node)
+		}
+	}
+
+	own := rk.rankAsOwner(g, c, canKeep)
+	targets = slices.DeleteFunc(targets, func(node model.NodeName) bool { return rk.rank(g, node).compare(own) <= 0 })
+
+	if !canKeep || len(targets) == 0 {
+		rk.sortByRank(g, targets)
+		return targets
+	}
+	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b) })
+	if !rk.mayPreempt(g, best) {
+		return nil
+	}
+	return []model.NodeName{best}
+}
+
+// rankAsOwner returns the rank of this node for a group that it owns. An owner has the connections, so it does not lose
+// rank for what only speaks against getting a group.
+func (rk *ranker) rankAsOwner(g *group, c replication.Claim, canKeep bool) rank {
+	own := rk.rank(g, rk.cfg.Self)
+	own.eligible = canKeep
+	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
+	if c.Announced {
+		own.healthy = true // only healthChecks.betterOwner moves it for the sake of health
+	}
+	if own.score < 0 { // its endpoints are terminating; see EndpointDrain
+		own.score = math.MaxInt
+	}
+	return own
+}
+
+// mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for
+// that or clients use the node already, and otherwise when its speaker has been alive for preemptDelay.
+func (rk *ranker) mayPreempt(g *group, node model.NodeName) bool {
+	aliveSince, _ := rk.peers.AliveSince(node)
+	r := rk.rank(g, node)
+	return r.requested || r.incumbent || rk.scheduler.elapsed(g, aliveSince, preemptDelay)
 }

@@ -20,7 +20,7 @@ func TestMemberMACsBelongToTheNode(t *testing.T) {
 		record.Version++
 		record.Interfaces = []replication.Interface{{Name: "bond0", MAC: l2.MAC{2, 0, 0, 0, 0, 1}, MemberMACs: macs}}
 		m.Receive(&replication.Message{Sender: record.Node, Records: []replication.NodeRecord{record}})
-		m.updateResponderSettings(nil)
+		m.responder.updateSettings(nil)
 	}
 	if got := m.responder.peerMACs[member]; got != record.Node {
 		t.Errorf("got %q, want %q", got, record.Node)

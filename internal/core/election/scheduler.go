@@ -23,6 +23,8 @@ const (
 // scheduler decides when each group is reconciled. A change of a group's claim or plan, or one of its timers, makes
 // that group due. A change of a node may concern any group, and causes a sweep over all of them.
 type scheduler struct {
+	*view
+
 	// timers has the groups by when they are due, counted from origin. An entry is obsolete if the group's own timer
 	// says otherwise.
 	timers pace.TimerHeap[*group]
@@ -32,6 +34,9 @@ type scheduler struct {
 	sweepNow    bool
 	sweepLazily bool
 	sweepEnd    time.Time
+
+	// reselectPeers means that the set of peers to monitor, or the status, may be out of date.
+	reselectPeers bool
 
 	// work is the work done in this step.
 	work int
@@ -87,55 +92,11 @@ func (s *scheduler) popDue(now time.Time) *group {
 }
 
 // elapsed reports whether a duration has passed since a time. If it has not, it schedules a group for when it has.
-func (m *Machine) elapsed(g *group, since time.Time, d time.Duration) bool {
+func (s *scheduler) elapsed(g *group, since time.Time, d time.Duration) bool {
 	deadline := since.Add(d)
-	if m.now.Before(deadline) {
-		m.scheduler.schedule(g, deadline)
+	if s.now.Before(deadline) {
+		s.schedule(g, deadline)
 		return false
 	}
 	return true
-}
-
-// reconcileDueGroups reconciles the groups that are due, as far as the limit of work allows.
-func (m *Machine) reconcileDueGroups() {
-	s := &m.scheduler
-	s.pass++
-	lazySweepDue := s.sweepLazily && !m.now.Before(s.sweepEnd)
-	if s.sweepNow || lazySweepDue {
-		m.sweep()
-	}
-	for !s.exhausted() {
-		g := s.popDue(m.now)
-		if g == nil {
-			return
-		}
-		if inPlan := m.plan.byVIP[g.Key] == g; inPlan {
-			m.reconcile(g)
-		}
-	}
-}
-
-// sweep makes all groups due that may concern this node. Those that it owns or monitors come before everything else.
-// The others are spread over time.
-func (m *Machine) sweep() {
-	s := &m.scheduler
-	batchTime := func(index int) time.Time { return m.now.Add(time.Duration(index/sweepBatch) * sweepPause) }
-	s.sweepNow = false
-	s.sweepLazily = false
-	s.sweepEnd = batchTime(len(m.plan.groups))
-	m.reselectPeers = true
-	if m.sync.state == joining {
-		return
-	}
-	for i, g := range m.plan.groups {
-		// Skipping may use half of a step's work. The other half is for the groups that come first.
-		canSkip := g.scope.outOfScope && s.work < maxWorkPerStep/2
-		switch {
-		case canSkip && m.ownerOutOfScope(g):
-		case g.monitor.owner != "" || m.claim(g).Owner == m.cfg.Self:
-			s.schedule(g, s.origin)
-		default:
-			s.schedule(g, batchTime(i))
-		}
-	}
 }

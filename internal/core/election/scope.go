@@ -50,65 +50,65 @@ type groupScope struct {
 }
 
 // resetScopes drops all scopes, after a change of the plan.
-func (m *Machine) resetScopes() {
-	m.plan.scopes = map[scopeKey]*scope{}
-	for _, g := range m.plan.groups {
+func (rk *ranker) resetScopes(groups []*group) {
+	rk.scopes = map[scopeKey]*scope{}
+	for _, g := range groups {
 		g.scope.shared = nil
 	}
 }
 
 // updateScope notes the owner of a group, and reports whether this node can ignore it.
-func (m *Machine) updateScope(g *group, c replication.Claim) (outOfScope bool) {
+func (rk *ranker) updateScope(g *group, c replication.Claim) (outOfScope bool) {
 	if g.scope.owner.Node != c.Owner {
 		g.scope.owner = ring.PositionOf(c.Owner)
 	}
-	involved := c.OfferedTo == m.cfg.Self || g.conflicts.winner != "" || g.conflicts.announced
-	g.scope.outOfScope = !involved && m.ownerOutOfScope(g)
+	involved := c.OfferedTo == rk.cfg.Self || g.conflicts.winner != "" || g.conflicts.announced
+	g.scope.outOfScope = !involved && rk.ownerOutOfScope(g)
 	return g.scope.outOfScope
 }
 
 // ownerOutOfScope reports whether the last noted owner of a group has maxBackups other backups than this node.
-func (m *Machine) ownerOutOfScope(g *group) bool {
-	s := m.scopeOf(g)
+func (rk *ranker) ownerOutOfScope(g *group) bool {
+	s := rk.scopeOf(g)
 	if s == nil {
 		return false
 	}
-	if s.pass != m.scheduler.pass {
-		m.locateVIPs(g)
-		s.ahead = m.scopeLength(g, +1)
-		s.behind = m.scopeLength(g, -1)
-		s.pass = m.scheduler.pass
+	if s.pass != rk.scheduler.pass {
+		rk.cluster.locateVIPs(g)
+		s.ahead = rk.scopeLength(g, +1)
+		s.behind = rk.scopeLength(g, -1)
+		s.pass = rk.scheduler.pass
 	}
 	owner := g.scope.owner.Hash
-	self := m.cluster.self.Hash
+	self := rk.cluster.self.Hash
 	return owner-self > s.ahead && self-owner > s.behind
 }
 
 // scopeOf returns the scope of a group, or nil if it has so few candidates that every owner is in scope.
-func (m *Machine) scopeOf(g *group) *scope {
-	if g.scope.shared != nil && g.scope.topology == m.cluster.topology {
+func (rk *ranker) scopeOf(g *group) *scope {
+	if g.scope.shared != nil && g.scope.topology == rk.cluster.topology {
 		return g.scope.shared
 	}
 	if len(g.Candidates) <= 2*maxBackups || len(g.rings) == 0 {
 		return nil
 	}
-	key := m.scopeKeyOf(g)
-	if m.plan.scopes[key] == nil {
-		m.plan.scopes[key] = &scope{}
+	key := rk.scopeKeyOf(g)
+	if rk.scopes[key] == nil {
+		rk.scopes[key] = &scope{}
 	}
-	g.scope.shared = m.plan.scopes[key]
-	g.scope.topology = m.cluster.topology
+	g.scope.shared = rk.scopes[key]
+	g.scope.topology = rk.cluster.topology
 	return g.scope.shared
 }
 
-func (m *Machine) scopeKeyOf(g *group) scopeKey {
+func (rk *ranker) scopeKeyOf(g *group) scopeKey {
 	key := scopeKey{rings: &g.rings[0], vips: len(g.Addresses)}
 	renumbering := key.vips == 2 && sameInterfaceID(g.Addresses[0], g.Addresses[1]) // see allowedInterfaces
 	if g.Covers != nil || key.vips > len(key.subnets) || renumbering {
 		return scopeKey{only: g}
 	}
 	for i, vip := range g.Addresses {
-		for subnet := range m.cluster.subnets.containing(vip) {
+		for subnet := range rk.cluster.subnets.containing(vip) {
 			if subnet.Bits() > key.subnets[i].Bits() {
 				key.subnets[i] = subnet
 			}
@@ -118,20 +118,20 @@ func (m *Machine) scopeKeyOf(g *group) scopeKey {
 }
 
 // scopeLength returns how far the scope of a group extends in a direction of the ring: +1 or -1.
-func (m *Machine) scopeLength(g *group, direction int) uint64 {
+func (rk *ranker) scopeLength(g *group, direction int) uint64 {
 	for _, r := range g.rings {
-		self, inRing := r.Index(m.cluster.self)
+		self, inRing := r.Index(rk.cluster.self)
 		if !inRing {
 			continue
 		}
 		found := 0
 		for distance := 1; distance < min(len(r), maxScopeSearch); distance++ {
 			p := r.At(self + distance*direction)
-			if m.canOwn(g, p.Node) && !m.unhealthy(p.Node) {
+			if rk.canOwn(g, p.Node) && !rk.unhealthy(p.Node) {
 				found++
 			}
 			if found == maxBackups {
-				return (p.Hash - m.cluster.self.Hash) * uint64(direction) // wraps around as the ring does
+				return (p.Hash - rk.cluster.self.Hash) * uint64(direction) // wraps around as the ring does
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func TestScope(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		m, p := oneOfForty(rng)
 		for range 3 {
-			m.reconcileDueGroups()
+			m.elector.reconcileDueGroups()
 			for _, g := range m.plan.groups {
 				all += len(p.Nodes)
 				outOfScope += checkScope(t, m, g)
@@ -84,14 +84,14 @@ func TestScope(t *testing.T) {
 // checkScope tries each node as the owner of a group, and returns how many are out of scope.
 func checkScope(t *testing.T, m *Machine, g *group) (outOfScope int) {
 	t.Helper()
-	m.locateVIPs(g)
+	m.cluster.locateVIPs(g)
 	for _, owner := range m.cluster.nodes {
 		g.scope.owner = ring.PositionOf(owner)
-		if !m.ownerOutOfScope(g) {
+		if !m.ranker.ownerOutOfScope(g) {
 			continue
 		}
 		outOfScope++
-		if backups := m.backups(g, owner); len(backups) < maxBackups || slices.Contains(backups, m.cfg.Self) {
+		if backups := m.ranker.backups(g, owner); len(backups) < maxBackups || slices.Contains(backups, m.cfg.Self) {
 			t.Fatalf("%v at %s is out of the scope of %s, and has the backups %v", g.Key, owner, m.cfg.Self, backups)
 		}
 	}

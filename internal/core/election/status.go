@@ -12,6 +12,13 @@ import (
 
 // statusReporter holds the current Status, and what is needed to tell when it changes.
 type statusReporter struct {
+	*view
+	cluster *cluster
+	local   *localNode
+	plan    *groupPlan
+	sync    *synchronizer
+	health  *healthChecks
+
 	status Status
 	// failed are those of status.Unreachable that have not shut down in an orderly way.
 	failed []model.NodeName
@@ -22,49 +29,49 @@ type statusReporter struct {
 // Status returns what this speaker reports. Callers must not change its slices.
 func (m *Machine) Status() Status { return m.reporter.status }
 
-// updateStatus recomputes the status, and sets Ready.Changed and Ready.Alarm.
-func (m *Machine) updateStatus() {
-	old := m.reporter
-	m.reporter.omitsLatePeer = false
+// update recomputes the status, and sets Ready.Changed and Ready.Alarm.
+func (r *statusReporter) update(ready *Ready) {
+	old := *r
+	r.omitsLatePeer = false
 	status := Status{
-		Synced:        m.sync.state != joining,
+		Synced:        r.sync.state != joining,
 		Unreachable:   old.status.Unreachable,
-		ProxyingFor:   m.withoutLatePeers(m.proxiedOwners()),
-		Hung:          m.peers.HungPeers(),
-		ChecksBlocked: m.peers.BlockedPeers(),
-		Failures:      m.health.checker.Failures(),
+		ProxyingFor:   r.withoutLatePeers(r.proxiedOwners()),
+		Hung:          r.peers.HungPeers(),
+		ChecksBlocked: r.peers.BlockedPeers(),
+		Failures:      r.health.checker.Failures(),
 	}
-	status.UnmonitoredInterfaces = m.peers.UnmonitoredInterfaces()
+	status.UnmonitoredInterfaces = r.peers.UnmonitoredInterfaces()
 	// A node that is isolated or was paused would blame all others. It keeps its last list.
-	if !m.peers.HeartbeatInterfaceIsolated() && m.sync.state != resyncing {
-		nearest := m.cluster.speakers.Nearest(m.cfg.Self, announce.ReportedPeers)
-		status.Unreachable = m.withoutLatePeers(slices.DeleteFunc(nearest, m.alive))
+	if !r.peers.HeartbeatInterfaceIsolated() && r.sync.state != resyncing {
+		nearest := r.cluster.speakers.Nearest(r.cfg.Self, announce.ReportedPeers)
+		status.Unreachable = r.withoutLatePeers(slices.DeleteFunc(nearest, r.alive))
 		slices.Sort(status.Unreachable)
 	}
-	for _, nic := range m.local.interfaces {
+	for _, nic := range r.local.interfaces {
 		if !nic.usable() {
 			status.DownInterfaces = append(status.DownInterfaces, nic.Name)
 		}
 	}
 	failed := slices.DeleteFunc(slices.Clone(status.Unreachable), func(node model.NodeName) bool {
-		return m.table.Record(node).Stage == replication.StageStopped
+		return r.table.Record(node).Stage == replication.StageStopped
 	})
-	m.reporter.status = status
-	m.reporter.failed = failed
+	r.status = status
+	r.failed = failed
 
 	if !status.equal(&old.status) {
-		m.ready.Changed = true
+		ready.Changed = true
 	}
 	// During a correlated failure, one ordinary report a little later covers all nodes.
 	failuresChanged := !slices.Equal(failed, old.failed) || !slices.Equal(status.Hung, old.status.Hung)
-	if failuresChanged && !m.peers.CorrelatedFailure() {
-		m.ready.Alarm = true
+	if failuresChanged && !r.peers.CorrelatedFailure() {
+		ready.Alarm = true
 	}
 }
 
 // proxiedOwners returns the nodes that this one proxies for, sorted.
-func (m *Machine) proxiedOwners() (owners []model.NodeName) {
-	for _, g := range m.plan.groups {
+func (r *statusReporter) proxiedOwners() (owners []model.NodeName) {
+	for _, g := range r.plan.groups {
 		if g.monitor.owner != "" && len(g.answers) > 0 {
 			owners = append(owners, g.monitor.owner)
 		}
@@ -75,13 +82,13 @@ func (m *Machine) proxiedOwners() (owners []model.NodeName) {
 
 // withoutLatePeers removes the speakers whose heartbeats are merely late, and notes if there are any. On a busy host
 // they are late all the time, and each report makes work for the API server and for all nodes.
-func (m *Machine) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
+func (r *statusReporter) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
 	count := len(nodes)
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
-		return m.peers.Late(node) && m.table.Record(node).Stage == replication.StageReady
+		return r.peers.Late(node) && r.table.Record(node).Stage == replication.StageReady
 	})
 	if len(nodes) < count {
-		m.reporter.omitsLatePeer = true
+		r.omitsLatePeer = true
 	}
 	return nodes
 }

@@ -32,8 +32,15 @@ const (
 	resyncing
 )
 
-// syncStatus is the syncState with its data.
-type syncStatus struct {
+// synchronizer decides when this speaker, and each of its NICs, can trust the table (section 5).
+type synchronizer struct {
+	*view
+	cluster   *cluster
+	scheduler *scheduler
+	local     *localNode
+	plan      *groupPlan
+	claims    *claimWriter
+
 	state syncState
 	// joinedAt is when the speaker left the state joining.
 	joinedAt time.Time
@@ -43,24 +50,26 @@ type syncStatus struct {
 	pausedPeers nodeSet
 	// lease is the result of Machine.Lease.
 	lease time.Time
+
+	coldStart coldStart
 }
 
 // becomeSynced is the transition to synced.
-func (m *Machine) becomeSynced() {
-	if m.sync.state == joining {
-		m.sync.joinedAt = m.now
+func (s *synchronizer) becomeSynced() {
+	if s.state == joining {
+		s.joinedAt = s.now
 	}
-	m.sync.state = synced
-	m.scheduler.requestSweep()
+	s.state = synced
+	s.scheduler.requestSweep()
 }
 
 // becomeResyncing is the transition to resyncing.
-func (m *Machine) becomeResyncing() {
-	m.sync.state = resyncing
-	m.sync.resumedAt = m.now
-	m.sync.pausedPeers = nodeSet{}
-	for _, nic := range m.local.interfaces {
-		nic.onPause(m.now)
+func (s *synchronizer) becomeResyncing() {
+	s.state = resyncing
+	s.resumedAt = s.now
+	s.pausedPeers = nodeSet{}
+	for _, nic := range s.local.interfaces {
+		nic.onPause(s.now)
 	}
 }
 
@@ -68,35 +77,35 @@ func (m *Machine) becomeResyncing() {
 // its backup takes over, even if the responder itself keeps running. Call it after Ready.
 func (m *Machine) Lease() time.Time { return m.sync.lease }
 
-func (m *Machine) renewLease() {
-	if m.sync.state != resyncing {
-		m.sync.lease = m.now.Add(pauseThreshold + m.grace)
+func (s *synchronizer) renewLease() {
+	if s.state != resyncing {
+		s.lease = s.now.Add(pauseThreshold + s.grace)
 	}
 }
 
 // detectPause begins to resync if the time since the previous tick was long enough for a backup to take over.
-func (m *Machine) detectPause(previousTick time.Time) {
+func (s *synchronizer) detectPause(previousTick time.Time) {
 	// The wall clock counts too: the monotonic clock stands still while a virtual machine is suspended.
-	monotonicGap := m.now.Sub(previousTick)
-	wallClockGap := m.now.Round(0).Sub(previousTick.Round(0))
-	paused := max(monotonicGap, wallClockGap) >= pauseThreshold+m.grace
-	if paused && m.sync.state != joining && !m.peers.Alone() {
-		m.becomeResyncing()
+	monotonicGap := s.now.Sub(previousTick)
+	wallClockGap := s.now.Round(0).Sub(previousTick.Round(0))
+	paused := max(monotonicGap, wallClockGap) >= pauseThreshold+s.grace
+	if paused && s.state != joining && !s.peers.Alone() {
+		s.becomeResyncing()
 	}
 }
 
 // onMatchingDigest takes a heartbeat, sent after the given time, whose digest equals that of this node's table.
-func (m *Machine) onMatchingDigest(peer model.NodeName, sentAfter time.Time) {
-	if m.table.Record(peer).Stage != replication.StageReady {
+func (s *synchronizer) onMatchingDigest(peer model.NodeName, sentAfter time.Time) {
+	if s.table.Record(peer).Stage != replication.StageReady {
 		return
 	}
-	sentAfterPause := m.sync.state == resyncing && !sentAfter.Before(m.sync.resumedAt)
-	awaited := m.sync.state == joining || sentAfterPause
+	sentAfterPause := s.state == resyncing && !sentAfter.Before(s.resumedAt)
+	awaited := s.state == joining || sentAfterPause
 	// The table of a peer that was isolated may be just as stale as this one.
-	if awaited && !m.peers.ReportsHeartbeatPathDown(peer) {
-		m.becomeSynced()
+	if awaited && !s.peers.ReportsHeartbeatPathDown(peer) {
+		s.becomeSynced()
 	}
-	for _, nic := range m.local.interfaces {
+	for _, nic := range s.local.interfaces {
 		if nic.isolated && !sentAfter.Before(nic.isolatedAt) {
 			nic.isolated = false
 		}
@@ -105,47 +114,47 @@ func (m *Machine) onMatchingDigest(peer model.NodeName, sentAfter time.Time) {
 
 // onPeerPaused records that a peer was paused too. If all monitored peers were, none of them can have taken over, so
 // this node's table is still valid.
-func (m *Machine) onPeerPaused(peer model.NodeName, sentAfter time.Time) {
-	if m.sync.state != resyncing || sentAfter.Before(m.sync.resumedAt) {
+func (s *synchronizer) onPeerPaused(peer model.NodeName, sentAfter time.Time) {
+	if s.state != resyncing || sentAfter.Before(s.resumedAt) {
 		return
 	}
-	if !m.peers.Monitors(peer) || m.sync.pausedPeers[peer] {
+	if !s.peers.Monitors(peer) || s.pausedPeers[peer] {
 		return
 	}
-	m.sync.pausedPeers[peer] = true
-	maps.DeleteFunc(m.sync.pausedPeers, func(node model.NodeName, _ bool) bool { return !m.peers.Monitors(node) })
-	if len(m.sync.pausedPeers) >= m.peers.MonitoredCount() {
-		m.becomeSynced()
+	s.pausedPeers[peer] = true
+	maps.DeleteFunc(s.pausedPeers, func(node model.NodeName, _ bool) bool { return !s.peers.Monitors(node) })
+	if len(s.pausedPeers) >= s.peers.MonitoredCount() {
+		s.becomeSynced()
 	}
 }
 
 // expireJoin ends the wait for the table if it has taken too long, or if no speaker has a table.
-func (m *Machine) expireJoin() {
-	if m.sync.state != joining {
+func (s *synchronizer) expireJoin() {
+	if s.state != joining {
 		return
 	}
-	if m.joinTimedOut() || m.allPeersJoining() {
-		m.becomeSynced()
-		m.reprobeAll()
+	if s.joinTimedOut() || s.allPeersJoining() {
+		s.becomeSynced()
+		s.reprobeAll()
 	}
 }
 
 // joinTimedOut reports whether the speaker has waited long enough for the table. It waits longer while speakers keep
 // appearing, because they would get none of the VIPs that it took now. That includes the last one: its record may
 // arrive before it counts as alive.
-func (m *Machine) joinTimedOut() bool {
-	waited := m.now.Sub(m.plan.firstAt)
-	if waited < joinTimeout+m.grace {
+func (s *synchronizer) joinTimedOut() bool {
+	waited := s.now.Sub(s.plan.firstAt)
+	if waited < joinTimeout+s.grace {
 		return false
 	}
-	speakersArriving := m.now.Sub(m.coldStart.lastArrival) < joinTimeout
+	speakersArriving := s.now.Sub(s.coldStart.lastArrival) < joinTimeout
 	return !speakersArriving || waited >= maxJoinTime
 }
 
 // allPeersJoining reports whether all other speakers are alive, and wait for the table too.
-func (m *Machine) allPeersJoining() bool {
-	for node := range m.cluster.speakerAddrs {
-		if !m.alive(node) || m.table.Record(node).Stage != replication.StageJoining {
+func (s *synchronizer) allPeersJoining() bool {
+	for node := range s.cluster.speakerAddrs {
+		if !s.alive(node) || s.table.Record(node).Stage != replication.StageJoining {
 			return false
 		}
 	}
@@ -153,35 +162,35 @@ func (m *Machine) allPeersJoining() bool {
 }
 
 // expireResync ends the wait for the table after a pause, if it has taken too long.
-func (m *Machine) expireResync() {
-	if m.sync.state == resyncing && m.now.Sub(m.sync.resumedAt) >= resyncTimeout {
-		m.becomeSynced()
-		m.reprobeAll()
+func (s *synchronizer) expireResync() {
+	if s.state == resyncing && s.now.Sub(s.resumedAt) >= resyncTimeout {
+		s.becomeSynced()
+		s.reprobeAll()
 	}
 }
 
 // reprobeAll is reprobe for the groups on all interfaces.
-func (m *Machine) reprobeAll() {
-	m.reprobe(func([]string) bool { return true })
+func (s *synchronizer) reprobeAll() {
+	s.reprobe(func([]string) bool { return true })
 }
 
 // reprobeInterface is reprobe for the groups whose clients are on one interface.
-func (m *Machine) reprobeInterface(name string) {
-	m.reprobe(func(clientInterfaces []string) bool { return slices.Contains(clientInterfaces, name) })
+func (s *synchronizer) reprobeInterface(name string) {
+	s.reprobe(func(clientInterfaces []string) bool { return slices.Contains(clientInterfaces, name) })
 }
 
 // reprobe is called when a wait for the table has timed out. If a firewall seems to block the speakers' port, another
 // speaker may have taken over unnoticed. So this node probes its affected VIPs before it answers again (section 6.9).
-func (m *Machine) reprobe(affected func(clientInterfaces []string) bool) {
-	for _, g := range m.plan.groups {
-		c := m.claim(g)
-		if c.Owner != m.cfg.Self {
+func (s *synchronizer) reprobe(affected func(clientInterfaces []string) bool) {
+	for _, g := range s.plan.groups {
+		c := s.claim(g)
+		if c.Owner != s.cfg.Self {
 			continue
 		}
-		m.locateVIPs(g)
-		nics := m.localClientInterfaces(g)
-		if affected(nics) && m.peers.HeartbeatsBlocked(nics, "") {
-			m.writeClaim(g, c, announcedNone)
+		s.cluster.locateVIPs(g)
+		nics := s.cluster.localClientInterfaces(g)
+		if affected(nics) && s.peers.HeartbeatsBlocked(nics, "") {
+			s.claims.write(g, c, announcedNone)
 		}
 	}
 }
@@ -195,8 +204,36 @@ type coldStart struct {
 }
 
 // expireColdStart ends the cold start when no speaker is missing any more, or after maxColdStart.
-func (m *Machine) expireColdStart() {
-	if m.coldStart.active {
-		m.coldStart.active = m.cluster.missesSpeaker() && m.now.Sub(m.plan.firstAt) < maxColdStart
+func (s *synchronizer) expireColdStart() {
+	if s.coldStart.active {
+		s.coldStart.active = s.cluster.missesSpeaker() && s.now.Sub(s.plan.firstAt) < maxColdStart
+	}
+}
+
+// stage returns the stage that this speaker publishes.
+func (s *synchronizer) stage() replication.Stage {
+	switch {
+	case s.local.lifecycle != operating:
+		return replication.StageStopped
+	case s.state == joining:
+		return replication.StageJoining
+	}
+	return replication.StageReady
+}
+
+// updateIsolation isolates a NIC that does not work, and ends the isolation when the wait for the table times out.
+// Usually a heartbeat ends it sooner; see onMatchingDigest.
+func (s *synchronizer) updateIsolation(nic *localInterface) {
+	hasPeers := len(s.cluster.speakerAddrs) > 0
+	if hasPeers && s.peers.Isolated(nic.Name) {
+		nic.isolated = true
+		nic.isolatedAt = s.now
+		nic.lastOutage = s.now
+	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= resyncTimeout {
+		nic.isolated = false
+		s.reprobeInterface(nic.Name)
+	}
+	if !s.peers.Verified(nic.Name) && s.now.Sub(s.plan.firstAt) >= joinTimeout {
+		nic.lastOutage = s.now
 	}
 }

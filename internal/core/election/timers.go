@@ -15,7 +15,7 @@ const (
 )
 
 // The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a
-// comment says "plus grace", Machine.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
+// comment says "plus grace", view.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
 const (
 	// joinTimeout, plus grace, is how long a speaker that starts waits for the table.
 	joinTimeout = 3 * time.Second
@@ -78,28 +78,28 @@ const (
 )
 
 // claimTimeoutWithGrace is claimTimeout plus grace.
-func (m *Machine) claimTimeoutWithGrace() time.Duration { return claimTimeout + m.grace }
+func (v *view) claimTimeoutWithGrace() time.Duration { return claimTimeout + v.grace }
 
 // takeoverTimeoutWithGrace is takeoverTimeout plus grace.
-func (m *Machine) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + m.grace }
+func (v *view) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + v.grace }
 
 // offerTime is how long a node has to accept an offer.
-func (m *Machine) offerTime() time.Duration {
-	return min(m.takeoverTimeoutWithGrace(), maxOfferTimeout)
+func (v *view) offerTime() time.Duration {
+	return min(v.takeoverTimeoutWithGrace(), maxOfferTimeout)
 }
 
 // handoverTime is how long an owner makes offers before it backs off.
-func (m *Machine) handoverTime() time.Duration { return offersPerHandover * m.offerTime() }
+func (v *view) handoverTime() time.Duration { return offersPerHandover * v.offerTime() }
 
 // holdDownTime is the shortest hold-down for a winner that this node did not monitor; see conflictHistory.winner.
-func (m *Machine) holdDownTime() time.Duration { return 2 * m.takeoverTimeoutWithGrace() }
+func (v *view) holdDownTime() time.Duration { return 2 * v.takeoverTimeoutWithGrace() }
 
 // skewTime is how much later than the first backup the backup with this index takes over (the Skew_Time of VRRP, RFC
 // 9568 section 6.1): 0, 300, 400 and 500 ms by default. The later backups are needed only when several nodes fail
 // together. If two of them then take over at once, the group moves once more within milliseconds.
-func (m *Machine) skewTime(index int) time.Duration {
+func (v *view) skewTime(index int) time.Duration {
 	if index == 0 {
 		return 0
 	}
-	return m.takeoverTimeoutWithGrace() * time.Duration(2+index) / 3
+	return v.takeoverTimeoutWithGrace() * time.Duration(2+index) / 3
 }

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// This file derives what the responder answers for a group: as its owner (section 6.9), or as a proxy (section 6.5).
+
+// ownerAnswers returns what this node answers for a group that it owns.
+func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
+	for i, vip := range g.Addresses {
+		probe := l2.NoProbe
+		if !r.wasAnnounced(g, vip) {
+			if _, interfacesUp := r.cluster.eligibility(g, r.cfg.Self); !interfacesUp {
+				continue // a probe on the remaining interfaces would prove nothing
+			}
+			probe = r.probeMode(g, vip)
+		}
+		nics := r.answeringInterfaces(g, i)
+		if probe != l2.NoProbe {
+			nics = r.probedInterfaces(g, vip, nics)
+		}
+		for _, nic := range nics {
+			answers = append(answers, r.ownerAnswer(g, vip, nic, probe))
+		}
+	}
+	return answers
+}
+
+// ownerAnswer returns what this node answers for one of its VIPs on one interface.
+func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, probe l2.ProbeMode) l2.VIP {
+	answer := l2.VIP{IP: vip, Interface: nic, Probe: probe, Generation: g.generation}
+	if probe == l2.NoProbe {
+		return answer
+	}
+	answer.PreviouslyAnnounced = g.Owner != ""
+	answer.ProxyWhileProbing = g.proxiedMAC(vip, nic)
+	if vip.Is6() && g.isInherited(vip) {
+		answer.SolicitFrom = r.local.solicitationSource(nic.Name)
+	}
+	return answer
+}
+
+// answeringInterfaces returns the interfaces on which this node answers for the i-th VIP of a group: the allowed ones
+// that are up. If the L2Advertisement names none, and some are on the VIP's subnet and known to work, it is only the
+// oldest of those. Clients must not learn the MAC address of an interface that comes and goes, such as a macvlan.
+func (r *responderLink) answeringInterfaces(g *group, i int) (nics []l2.Interface) {
+	var oldest *localInterface
+	for _, allowed := range r.cluster.allowedInterfaces(g, i, r.cfg.Self) {
+		nic := r.local.interfaceNamed(allowed.Name)
+		if nic == nil || !allowed.Up { // until the end of a step, the record may still have a NIC that is gone
+			continue
+		}
+		nics = append(nics, nic.L2())
+		preferred := nic.assignedSubnetContains(g.Addresses[i]) && r.peers.Verified(nic.Name)
+		if preferred && (oldest == nil || nic.Index < oldest.Index) {
+			oldest = nic
+		}
+	}
+	if candidate, _ := g.CandidateFor(i, r.cfg.Self); oldest != nil && candidate.Interfaces == nil {
+		return []l2.Interface{oldest.L2()}
+	}
+	return nics
+}
+
+// probedInterfaces returns those of some interfaces on which this node probes a VIP, in their memory. An owner that has
+// failed on the client interfaces may still answer on others, which must not keep this node from taking over.
+func (r *responderLink) probedInterfaces(g *group, vip netip.Addr, nics []l2.Interface) []l2.Interface {
+	if g.conflicts.cause != CauseNodeFailed || slices.Contains(g.Tentative, vip) {
+		return nics
+	}
+	clientInterfaces := r.cluster.localClientInterfaces(g)
+	return slices.DeleteFunc(nics, func(nic l2.Interface) bool { return !slices.Contains(clientInterfaces, nic.Name) })
+}
+
+// proxiedMAC returns the MAC address of the other node with which this one has answered for a VIP so far, or zero.
+func (g *group) proxiedMAC(vip netip.Addr, nic l2.Interface) l2.MAC {
+	for _, a := range g.answers {
+		if a.IP == vip && a.Interface == nic {
+			return cmp.Or(a.ProxyFor, a.ProxyWhileProbing)
+		}
+	}
+	return l2.MAC{}
+}
+
+// probeMode decides whose reply keeps this node from announcing a VIP (section 6.9). Only a node of the cluster may
+// take a VIP that was announced for a Service before. But any host counts if that node's MAC address may be unknown.
+func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
+	if slices.Contains(g.Tentative, vip) {
+		return l2.ProbeAll
+	}
+	ownerMayBeUnknown := r.sync.coldStart.active
+	if g.Owner != "" {
+		record := r.table.Record(g.Owner)
+		ownerMayBeUnknown = !record.Known()
+	}
+	if ownerMayBeUnknown {
+		return l2.ProbeAll
+	}
+	return l2.ProbeNodes
+}
+
+// proxy answers for the announced VIPs of a group with the MAC addresses of its owner, as far as they are known.
+func (r *responderLink) proxy(g *group, owner model.NodeName) {
+	var answers []l2.VIP
+	for i, vip := range g.Addresses {
+		if !r.wasAnnounced(g, vip) {
+			continue
+		}
+		for _, nic := range r.local.interfaces {
+			if mac, known := r.ownerMAC(g, i, owner, nic); known && nic.usable() {
+				answers = append(answers, l2.VIP{IP: vip, Interface: nic.L2(), ProxyFor: mac})
+			}
+		}
+	}
+	if len(answers) > 0 {
+		g.becomeProxying(answers)
+	}
+}
+
+// ownerMAC returns the MAC address with which the owner would answer for the i-th VIP of a group, on the segment of a
+// local interface. It comes from the owner's record or, if this node has none, from the replies to its probes.
+func (r *responderLink) ownerMAC(g *group, i int, owner model.NodeName, nic *localInterface) (mac l2.MAC, known bool) {
+	theirs := r.cluster.allowedInterfaces(g, i, owner)
+	if k := slices.IndexFunc(theirs, nic.SameSegment); k >= 0 {
+		return theirs[k].MAC, theirs[k].MAC != l2.MAC{}
+	}
+	if slices.ContainsFunc(r.cluster.allowedInterfaces(g, i, r.cfg.Self), nic.SameSegment) {
+		mac, _ = r.peers.MAC(owner, nic.Name)
+	}
+	return mac, mac != l2.MAC{}
+}
+
+// isProbed reports whether the responder probes a VIP before it announces it.
+func isProbed(a l2.VIP) bool { return a.Probe != l2.NoProbe }
+
+// isProxied reports whether the responder answers for a VIP with the MAC address of another node.
+func isProxied(a l2.VIP) bool { return a.ProxyFor != l2.MAC{} }

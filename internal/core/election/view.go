@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// view has the facts that every part of a Machine reads: the configuration, the time, the table, and the liveness of
+// the peers. It refers to none of the parts.
+type view struct {
+	cfg Config
+	// grace is by how much the configured dead interval exceeds the default.
+	grace time.Duration
+	now   time.Time
+
+	table *replication.Table // written only through the replicator
+	peers *liveness.Detector
+}
+
+// alive reports whether a node is this one, or one whose speaker is alive.
+func (v *view) alive(node model.NodeName) bool { return v.peers.Alive(node) || node == v.cfg.Self }
+
+// unhealthy reports whether the record of a node says that it should get no new VIPs.
+func (v *view) unhealthy(node model.NodeName) bool { return v.table.Record(node).Unhealthy }
+
+// claim returns the claim that counts for a group (section 3.1). It is the first of these that exists:
+//
+//  1. the claim on the group's key;
+//  2. a claim on another of its VIPs, as after two groups were merged;
+//  3. a claim of epoch 0 for the owner that the Services record, as after all speakers have restarted.
+func (v *view) claim(g *group) replication.Claim {
+	c := v.table.Claim(g.Key)
+	for i := 0; c.Owner == "" && i < len(g.Addresses); i++ {
+		if other := v.table.Claim(g.Addresses[i]); other.Owner != "" {
+			c = other
+		}
+	}
+	if recordedOwner := g.Owner; c.Epoch == 0 && recordedOwner != "" {
+		c.Owner = recordedOwner
+		c.ServiceID = g.IDs[0]
+		c.Announced = true
+	}
+	return c
+}
+
+// wasAnnounced reports whether some owner has announced a VIP for a Service of the group, so that clients may use it.
+func (v *view) wasAnnounced(g *group, vip netip.Addr) bool {
+	c := v.table.Claim(vip)
+	recordedOnService := !slices.Contains(g.Tentative, vip) // the controller has seen the VIP announced
+	if c.Epoch == 0 {
+		return recordedOnService && g.Owner != ""
+	}
+	return c.Announced && (recordedOnService || g.hasService(c.ServiceID))
+}
