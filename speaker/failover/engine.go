@@ -165,6 +165,9 @@ func (e *Engine) optionalInputs() (in optionalInputs) {
 func (e *Engine) step(input func()) {
 	now := time.Now()
 	e.machine.Tick(now)
+	for _, heartbeat := range e.cfg.Gossip.RoutineHeartbeats() { // they are older than the input
+		e.machine.Receive(heartbeat)
+	}
 	input()
 	e.receiveQueued()
 	e.applyPlan(now)

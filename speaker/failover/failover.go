@@ -51,6 +51,8 @@ type Gossip interface {
 	SendHealth(to model.NodeName, msg *health.Message)
 	// Events is where the messages of other speakers and the changes of membership arrive.
 	Events() <-chan gossip.Event
+	// RoutineHeartbeats returns the heartbeats that have arrived without an event since the last call.
+	RoutineHeartbeats() []*replication.Message
 }
 
 // Interfaces lists the network interfaces of this node (internal/driver/netlink).

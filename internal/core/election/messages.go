@@ -70,6 +70,8 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 		Clock:      msg.Clock,
 		Echo:       msg.Echo,
 		Monitoring: msg.Monitoring,
+		InSync:     msg.Digest == m.table.Digest(),
+		Queued:     msg.Queued,
 	})
 	switch {
 	case !fresh:
@@ -92,6 +94,7 @@ func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
 		msg := replication.Message{Sender: m.cfg.Self, Clock: h.Clock, Echo: h.Echo, Monitoring: h.Monitoring}
 		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker
 			msg.Digest = m.table.Digest()
+			msg.Routine = h.Routine
 		}
 		m.ready.Send = append(m.ready.Send, replication.Envelope{To: []model.NodeName{h.Node}, Message: msg})
 	}

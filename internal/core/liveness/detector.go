@@ -74,7 +74,7 @@ func (d *Detector) Tick(now time.Time) {
 func (d *Detector) Ready() Ready {
 	heartbeatsDue := !d.now.Before(d.nextHeartbeats)
 	if heartbeatsDue {
-		// All nodes send at multiples of the interval, so their heartbeats arrive while this process is awake anyway.
+		// All nodes send at multiples of the interval, so the rate does not depend on how late a step is.
 		sinceMultiple := time.Duration(d.now.UnixNano()) % HeartbeatInterval
 		d.nextHeartbeats = d.now.Add(HeartbeatInterval - sinceMultiple)
 	}

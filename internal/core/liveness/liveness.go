@@ -89,6 +89,13 @@ type Heartbeat struct {
 	Echo uint64
 	// Monitoring means that the sender monitors the receiver, and so asks for its heartbeats.
 	Monitoring bool
+
+	// Routine is set on a heartbeat to send if the receiver is not waiting for it, so that it need not wake up.
+	Routine bool
+	// InSync is set on a received heartbeat if its sender has the same table as this node.
+	InSync bool
+	// Queued is how long a received heartbeat has waited on this node.
+	Queued time.Duration
 }
 
 // Ready is the output of one step of a Detector.

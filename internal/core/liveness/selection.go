@@ -157,6 +157,7 @@ func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pa
 
 func (d *Detector) startMonitoring(p *peer) {
 	p.monitored = true
+	p.inSync = false
 	p.monitoredSince = d.now
 	if p.alive() {
 		p.lastHeartbeat = d.now // it has a whole dead interval to send its first heartbeat

@@ -62,6 +62,8 @@ type peer struct {
 	subscribedUntil time.Time
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
+	// inSync means that the peer's last heartbeat was fresh and InSync.
+	inSync bool
 	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
 	lastHeartbeat time.Time
 	// provenAliveAt is a time after which the peer sent its last valid heartbeat, on this node's clock.
@@ -126,6 +128,7 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 	firstContact := h.Clock-p.lastClock >= uint64(maxEchoAge)
 	echoAge := d.clock() - h.Echo
 	p.lastClock = h.Clock
+	p.inSync = false
 	if h.Monitoring {
 		p.subscribedUntil = d.now.Add(subscriptionTime)
 		d.activate(p)
@@ -136,14 +139,19 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 	if echoAge >= uint64(maxEchoAge) {
 		return time.Time{}, false
 	}
-	wasOverdue := d.overdue(p)
+	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
+	arrival := d.now.Add(-min(max(h.Queued, 0), HeartbeatInterval))
+	wasOverdue := arrival.Sub(p.lastHeartbeat) >= overdueAfter
 	for _, path := range p.paths {
 		// The heartbeat proves its own path. And the misses on all paths were counted by the rules for a silent peer.
 		if wasOverdue || (path.carriesHeartbeats && path.verified()) {
 			d.resetPath(path)
 		}
 	}
-	p.lastHeartbeat = d.now
+	p.inSync = h.InSync
+	if arrival.After(p.lastHeartbeat) {
+		p.lastHeartbeat = arrival
+	}
 	p.provenAliveAt = d.now.Add(-time.Duration(echoAge))
 	d.updateSpeakerState(p)
 	return p.provenAliveAt, true
@@ -170,6 +178,7 @@ func (d *Detector) sendHeartbeat(p *peer) {
 	d.activate(p)
 	if d.getsHeartbeats(p) {
 		h := Heartbeat{Node: p.name, Clock: d.clock(), Echo: p.lastClock, Monitoring: p.monitored}
+		h.Routine = p.inSync && !d.overdue(p)
 		d.ready.Heartbeats = append(d.ready.Heartbeats, h)
 	}
 }

@@ -17,8 +17,9 @@ const (
 
 	// heartbeatJitter is added to the dead interval, for heartbeats that are sent or delivered late.
 	heartbeatJitter = 75 * time.Millisecond
-	// overdueAfter is how long after the last heartbeat of a peer this node starts to probe it.
-	overdueAfter = HeartbeatInterval * 3 / 2
+	// overdueAfter is how long after the last heartbeat of a peer this node starts to probe it. The next heartbeat
+	// comes an interval later, and may wait another one until it is read. So this timer never fires at rest.
+	overdueAfter = 2 * HeartbeatInterval
 	// maxEchoAge is the oldest Heartbeat.Echo that is accepted. It bounds how long a heartbeat can be replayed.
 	maxEchoAge = time.Second
 	// subscriptionTime is how long a speaker sends heartbeats to a peer after that has last asked for them.

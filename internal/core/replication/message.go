@@ -2,7 +2,11 @@
 
 package replication
 
-import "github.com/heraldlb/herald/internal/core/model"
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
 
 // Message is what one speaker sends to another (docs/protocol.md, section 8). It can be a heartbeat, an update, a sync
 // request, a sync reply, or several of these at once.
@@ -15,6 +19,10 @@ type Message struct {
 	// Digest is the Table.Digest of the sender of a heartbeat. It is 0 if the sender was paused, so that its table may
 	// be stale.
 	Digest uint64
+	// Routine means that the message is a heartbeat that may wait for the receiver's next step. Queued is how long it
+	// has waited; the receiver's driver sets that.
+	Routine bool
+	Queued  time.Duration
 
 	// Records and Claims are entries of the sender's table.
 	Records []NodeRecord

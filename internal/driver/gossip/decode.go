@@ -121,6 +121,7 @@ func (v *validator) require(ok bool, problem string) bool {
 
 func (v *validator) message(w *wireMessage[wireRecord, wireClaim]) *replication.Message {
 	msg := &replication.Message{
+		Routine:    w.Routine,
 		Sender:     v.requiredNode(w.Sender),
 		Clock:      w.Clock,
 		Echo:       w.Echo,

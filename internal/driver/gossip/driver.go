@@ -35,12 +35,12 @@ const decodeWarningInterval = time.Minute
 type Driver struct {
 	cfg          Config
 	transport    *transport
+	decoder      *Decoder
 	events       chan Event
 	peersChanged latest.Signal
 
 	// These belong to the goroutine that reads datagrams. A speaker of another version sends the same kind of message
 	// many times a second, so they keep the log from repeating itself.
-	decoder           *Decoder
 	lastDecodeWarning time.Time
 	loggedUnknownType bool
 
@@ -144,6 +144,26 @@ func (d *Driver) send(payload []byte, to ...model.NodeName) {
 
 // Events is where messages and changes of membership arrive. It has one reader.
 func (d *Driver) Events() <-chan Event { return d.events }
+
+// RoutineHeartbeats returns the messages with Routine set that have arrived since the last call. They cause no Event.
+// It has one caller.
+func (d *Driver) RoutineHeartbeats() (heartbeats []*replication.Message) {
+	for range eventBacklog { // a flood must not hold up the caller
+		datagram, arrival, ok := d.transport.routine.receive()
+		if !ok {
+			break
+		}
+		payload, authentic := d.transport.routineVerifier.verify(datagram)
+		if !authentic {
+			continue
+		}
+		if event, err := d.decoder.Decode(payload); err == nil && event.Message != nil {
+			event.Message.Queued = time.Since(arrival)
+			heartbeats = append(heartbeats, event.Message)
+		}
+	}
+	return heartbeats
+}
 
 // receive turns the payload of an authentic datagram into an Event.
 func (d *Driver) receive(payload []byte) {

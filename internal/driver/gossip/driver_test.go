@@ -299,3 +299,30 @@ func TestUndecodableMessages(t *testing.T) {
 		t.Errorf("a has further events: %q", a.seen)
 	}
 }
+
+// A routine heartbeat causes no event, and tells how long it was queued.
+func TestRoutineHeartbeat(t *testing.T) {
+	t.Parallel()
+	for _, bind := range []string{"127.0.0.1:0", "[::1]:0"} {
+		at := func(c *gossip.Config) { c.Bind = netip.MustParseAddrPort(bind) }
+		a := run(t, "a", at)
+		b := run(t, "b", at)
+		outsider := run(t, "x", at, func(c *gossip.Config) { c.Secret = []byte("another") })
+		b.setPeers(a)
+		outsider.setPeers(a)
+		a.await(t, "+b")
+		start := time.Now()
+		for _, sender := range []*member{outsider, b} {
+			sender.Send([]model.NodeName{"a"}, &replication.Message{Sender: sender.name, Clock: 1, Routine: true})
+		}
+		b.send("a", "claim")
+		a.await(t, "claim")
+		got := a.RoutineHeartbeats()
+		if len(a.seen) > 0 || len(got) != 1 || got[0].Sender != "b" {
+			t.Fatalf("%s: got the events %q and the heartbeats %v, want only b's heartbeat", bind, a.seen, got)
+		}
+		if queued := got[0].Queued; queued <= 0 || queued > time.Since(start) {
+			t.Errorf("%s: queued for %v", bind, queued)
+		}
+	}
+}

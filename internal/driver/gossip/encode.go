@@ -30,6 +30,7 @@ type encodedMessage = wireMessage[cbor.RawMessage, cbor.RawMessage]
 // entries, so it is a complete message by itself.
 func EncodeMessage(msg *replication.Message) [][]byte {
 	header := encodedMessage{
+		Routine:    msg.Routine,
 		Sender:     msg.Sender,
 		Clock:      msg.Clock,
 		Echo:       msg.Echo,

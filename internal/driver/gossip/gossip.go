@@ -5,6 +5,7 @@
 //
 //	SetPeers ----------------------> memberlist ---- Node, Alive ----------------> Events
 //	Send, SendReport, SendHealth --> datagrams ----- Message, Report, Health ----> Events
+//	                               \---- routine heartbeats ---------> RoutineHeartbeats
 //
 // Both use one port, so that a firewall needs one rule. The hellos for the control-plane VIP may be broadcast, so they
 // have a port of their own (HelloSocket).

@@ -51,10 +51,12 @@ type transport struct {
 	// sendSocket sends the messages. It is not shared with memberlist, because packets for hosts that do not answer
 	// ARP fill the buffer of their socket.
 	sendSocket *udpSocket
+	routine    *routineSocket
 
-	signer       *authenticator // for outgoing datagrams; Driver.mu guards it
-	verifier     *authenticator // for the goroutine of read
-	handshakeKey []byte
+	signer          *authenticator // for outgoing datagrams; Driver.mu guards it
+	verifier        *authenticator // for the goroutine of read
+	routineVerifier *authenticator // for the caller of Driver.RoutineHeartbeats
+	handshakeKey    []byte
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -82,17 +84,23 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close(), udp.conn.Close())
 	}
+	routine, err := openRoutineSocket(udp, addr)
+	if err != nil {
+		return nil, errors.Join(err, tcp.Close(), udp.conn.Close(), sendSocket.conn.Close())
+	}
 	return &transport{
-		addr:         addr,
-		udp:          udp,
-		tcp:          listener.Limit(tcp, maxStreams),
-		sendSocket:   sendSocket,
-		signer:       newAuthenticator(secret),
-		verifier:     newAuthenticator(secret),
-		handshakeKey: deriveKey(secret, "gossip stream"),
-		packets:      make(chan *memberlist.Packet, packetBacklog),
-		streams:      make(chan net.Conn),
-		done:         make(chan struct{}),
+		addr:            addr,
+		udp:             udp,
+		tcp:             listener.Limit(tcp, maxStreams),
+		sendSocket:      sendSocket,
+		routine:         routine,
+		signer:          newAuthenticator(secret),
+		verifier:        newAuthenticator(secret),
+		routineVerifier: newAuthenticator(secret),
+		handshakeKey:    deriveKey(secret, "gossip stream"),
+		packets:         make(chan *memberlist.Packet, packetBacklog),
+		streams:         make(chan net.Conn),
+		done:            make(chan struct{}),
 	}, nil
 }
 
@@ -224,7 +232,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // Shutdown implements memberlist.Transport, which calls it once.
 func (t *transport) Shutdown() error {
 	close(t.done)
-	err := errors.Join(t.tcp.Close(), t.udp.conn.Close(), t.sendSocket.conn.Close())
+	err := errors.Join(t.tcp.Close(), t.udp.conn.Close(), t.sendSocket.conn.Close(), t.routine.file.Close())
 	t.wg.Wait()
 	return err
 }

@@ -49,7 +49,8 @@ func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	unit := time.Duration(min(1+peers/peersPerSlowdown, maxSlowdown)) * time.Second
 	c.ProbeInterval = unit / 2
 	c.ProbeTimeout = unit / 4
-	c.GossipInterval = unit / 5
+	// Each tick wakes the process, even if there is nothing to gossip. In a small group, it coincides with a probe.
+	c.GossipInterval = max(unit/5, time.Second/2)
 	c.PushPullInterval = 5 * unit
 	c.TCPTimeout = 2 * unit
 

@@ -26,6 +26,7 @@ type wireEnvelope[Body any] struct {
 // wireMessage is a replication.Message. The decoder uses it with wireRecord and wireClaim. The encoder uses it with
 // entries that are encoded already, because it needs their sizes to fill datagrams.
 type wireMessage[Record, Claim any] struct {
+	Routine    bool           `cbor:"0,keyasint,omitempty"` // must come first; see routineFilter
 	Sender     model.NodeName `cbor:"1,keyasint"`
 	Clock      uint64         `cbor:"2,keyasint,omitempty"`
 	Echo       uint64         `cbor:"3,keyasint,omitempty"`

@@ -26,14 +26,21 @@ type speaker struct {
 	nextStep   time.Time // see election.Machine.Next
 	receiveAll bool      // see l2.Desired.ReceiveAll
 
-	timer   time.Duration // when the event of armTimer is due; 0 if there is none
-	queued  []input       // what has arrived while the speaker was paused
-	members []member      // in the order of Cluster.nodes
+	timer   time.Duration      // when the event of armTimer is due; 0 if there is none
+	queued  []input            // what has arrived while the speaker was paused
+	routine []routineHeartbeat // what waits for the next step
+	members []member           // in the order of Cluster.nodes
 
 	watch   health.Watch   // see election.Ready.Watch
 	traffic health.Traffic // what the next step gets
 
 	rulesAppliedAt time.Duration // when the kernel will have applied the latest nftables rules
+}
+
+// routineHeartbeat is a heartbeat whose arrival causes no step.
+type routineHeartbeat struct {
+	replication.Message
+	arrival time.Time
 }
 
 // input calls the input methods of one step.
@@ -114,6 +121,12 @@ func (c *Cluster) step(n *node, in input) {
 
 func (s *speaker) stepElection(now time.Time, in input) election.Ready {
 	s.election.Tick(now)
+	for i := range s.routine {
+		heartbeat := &s.routine[i]
+		heartbeat.Queued = now.Sub(heartbeat.arrival)
+		s.election.Receive(&heartbeat.Message)
+	}
+	s.routine = s.routine[:0]
 	in(s.election)
 	s.election.ReceiveTraffic(&s.traffic)
 	s.traffic = health.Traffic{}
@@ -235,6 +248,10 @@ func (c *Cluster) send(from *node, e *replication.Envelope) {
 			continue
 		}
 		c.After(c.upTo(maxLatency), func() {
+			if s := to.speaker; s != nil && e.Routine {
+				s.routine = append(s.routine, routineHeartbeat{Message: e.Message, arrival: c.clock(to)})
+				return
+			}
 			c.step(to, func(m *election.Machine) { m.Receive(&e.Message) })
 		})
 	}

@@ -117,3 +117,6 @@ func (*Member) SetPeers(map[model.NodeName]netip.AddrPort) {}
 
 // Events implements failover.Gossip.
 func (m *Member) Events() <-chan gossip.Event { return m.events }
+
+// RoutineHeartbeats implements failover.Gossip. A Member delivers all messages as events.
+func (*Member) RoutineHeartbeats() []*replication.Message { return nil }
