@@ -3,10 +3,12 @@
 package liveness
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 const (
@@ -81,14 +83,26 @@ func (nic *localInterface) onRequest(sender target) {
 	}
 }
 
+// nicSet sends probes on the NICs of this node, and finds out from reference hosts whether each of them works.
+type nicSet struct {
+	*step
+	peers      *peerSet
+	interfaces []*localInterface
+	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch that forwards nothing for a
+	// moment still counts them.
+	silentARP pace.TokenBucket
+	// vipInterfaces is Demand.VIPInterfaces.
+	vipInterfaces []string
+}
+
 // SetInterfaces sets the NICs of this node, also those without a carrier. A NIC that keeps its name keeps its state.
 func (d *Detector) SetInterfaces(interfaces []Interface) {
 	next := make([]*localInterface, len(interfaces))
 	for i, spec := range interfaces {
 		nic := &localInterface{}
-		old := slices.IndexFunc(d.interfaces, func(o *localInterface) bool { return o.Name == spec.Name })
+		old := slices.IndexFunc(d.nics.interfaces, func(o *localInterface) bool { return o.Name == spec.Name })
 		if old >= 0 {
-			nic = d.interfaces[old]
+			nic = d.nics.interfaces[old]
 		}
 		nic.Interface = spec
 		if spec.Gateway.IsValid() && spec.Gateway != nic.gateway.addr {
@@ -96,31 +110,31 @@ func (d *Detector) SetInterfaces(interfaces []Interface) {
 		}
 		if !spec.Up {
 			// A switch port may forward nothing for a while after the carrier is back, as with spanning tree.
-			d.markSilent(nic)
+			d.nics.markSilent(nic)
 		}
 		next[i] = nic
 	}
-	d.interfaces = next
+	d.nics.interfaces = next
 	d.ready.Changed = true
 }
 
 // markSilent records that nothing answers on an interface. The probes that peers have missed there prove nothing.
-func (d *Detector) markSilent(nic *localInterface) {
+func (n *nicSet) markSilent(nic *localInterface) {
 	nic.silentRounds = maxSilentRounds + 1
 	nic.silent = true
-	d.ready.Changed = true
-	for _, p := range d.activePeers {
+	n.ready.Changed = true
+	for _, p := range n.peers.active {
 		for _, path := range p.paths {
 			if path.nic == nic.Name {
-				d.resetPath(path)
+				n.resetPath(path)
 			}
 		}
 	}
 }
 
 // upInterface returns the local interface of a name, or nil if there is none or it has no carrier.
-func (d *Detector) upInterface(name string) *localInterface {
-	for _, nic := range d.interfaces {
+func (n *nicSet) upInterface(name string) *localInterface {
+	for _, nic := range n.interfaces {
 		if nic.Name == name && nic.Up {
 			return nic
 		}
@@ -131,14 +145,14 @@ func (d *Detector) upInterface(name string) *localInterface {
 // referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
 // They come in tiers, of which none is empty: peers that answer link probes, the gateway and a client, and the kernels
 // of peers. Each unanswered round adds a tier, so ARP is sent only if nothing else gets a reply.
-func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]target) {
+func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]target) {
 	var links, others, kernels []target
-	for _, p := range d.activePeers {
+	for _, p := range n.peers.active {
 		for _, path := range p.paths {
 			if p == suspect || path.nic != nic.Name || !path.up() {
 				continue
 			}
-			inFlight := path.unanswered == 1 && d.now.Sub(path.lastProbe) < d.fastProbeInterval()/2
+			inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.fastProbeInterval()/2
 			if path.linkProbeAnswered || (path.byLinkProbe && inFlight) {
 				links = append(links, path.linkTarget())
 			}
@@ -146,7 +160,7 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (tiers [][
 		}
 	}
 	for _, host := range []target{nic.gateway, nic.client} {
-		if host.mac != (l2.MAC{}) && d.canProbe(host) {
+		if host.mac != (l2.MAC{}) && n.canProbe(host) {
 			others = append(others, host)
 		}
 	}
@@ -160,53 +174,53 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (tiers [][
 
 // probeReferenceHosts sends a round of probes to the reference hosts because a path is unanswered, unless another path
 // has just caused one. The interface becomes silent when too many rounds have been unanswered for the recovery time.
-func (d *Detector) probeReferenceHosts(
+func (n *nicSet) probeReferenceHosts(
 	nic *localInterface, tiers [][]target, unanswered *path, recoveryTime time.Duration,
 ) {
-	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 || d.awaitsSpeakers(nic) {
+	if n.now.Sub(nic.lastRound) < n.fastProbeInterval()/2 || n.awaitsSpeakers(nic) {
 		return
 	}
-	nic.lastRound = d.now
+	nic.lastRound = n.now
 	nic.silentRounds++
 	if nic.silentRounds == maxSilentRounds+1 {
-		nic.limitReachedAt = d.now
+		nic.limitReachedAt = n.now
 	}
-	tooLong := nic.silentRounds > maxSilentRounds && d.now.Sub(nic.limitReachedAt) >= recoveryTime
+	tooLong := nic.silentRounds > maxSilentRounds && n.now.Sub(nic.limitReachedAt) >= recoveryTime
 	if tooLong && !nic.silent {
-		d.markSilent(nic)
+		n.markSilent(nic)
 	}
 	for _, tier := range tiers[:min(len(tiers), nic.silentRounds)] {
 		for _, host := range tier {
-			d.sendReferenceProbe(nic, host)
+			n.sendReferenceProbe(nic, host)
 		}
 	}
 	if nic.silentRounds >= maxSilentRounds-1 {
-		d.sendReferenceProbe(nic, unanswered.kernelTarget())
+		n.sendReferenceProbe(nic, unanswered.kernelTarget())
 	}
 	// The gateway may have another MAC address by now: broadcast after the first unanswered round, and then rarely.
 	if nic.silentRounds == 2 || nic.silentRounds%gatewayRediscoveryRounds == 0 {
-		d.sendProbe(nic, target{nic: nic.Name, addr: nic.Gateway})
+		n.sendProbe(nic, target{nic: nic.Name, addr: nic.Gateway})
 	}
 }
 
 // sendReferenceProbe probes a reference host. A silent interface probes all its paths often anyway, so it sends no
 // kernel probes for peers here: they would all reach the switch when the port forwards again.
-func (d *Detector) sendReferenceProbe(nic *localInterface, host target) {
+func (n *nicSet) sendReferenceProbe(nic *localInterface, host target) {
 	if !nic.silent || host == nic.gateway || host == nic.client {
-		d.sendProbe(nic, host)
+		n.sendProbe(nic, host)
 	}
 }
 
 // discoverGateways probes each gateway now and then for as long as its MAC address is unknown, so that it is a
 // reference host before one is needed. It leaves out the interfaces on which no peer is probed.
-func (d *Detector) discoverGateways() {
+func (n *nicSet) discoverGateways() {
 	anyPath := func(*path) bool { return true }
-	for _, nic := range d.interfaces {
+	for _, nic := range n.interfaces {
 		unknown := nic.Up && nic.gateway.mac == (l2.MAC{})
-		due := unknown && d.now.Sub(nic.lastGatewayDiscovery) >= slowProbeInterval
-		if due && d.canProbe(nic.gateway) && d.anyPathOn(nic.Name, anyPath) {
-			nic.lastGatewayDiscovery = d.now
-			d.sendProbe(nic, nic.gateway)
+		due := unknown && n.now.Sub(nic.lastGatewayDiscovery) >= slowProbeInterval
+		if due && n.canProbe(nic.gateway) && n.peers.anyPathOn(nic.Name, anyPath) {
+			nic.lastGatewayDiscovery = n.now
+			n.sendProbe(nic, nic.gateway)
 		}
 	}
 }
@@ -214,47 +228,75 @@ func (d *Detector) discoverGateways() {
 // Isolated reports whether a local interface has no carrier, or has stopped getting answers although a monitored peer
 // used to answer on it.
 func (d *Detector) Isolated(name string) bool {
-	nic := d.upInterface(name)
+	nic := d.nics.upInterface(name)
 	if nic == nil {
 		return true
 	}
-	return nic.silent && d.anyPathOn(name, (*path).up)
+	return nic.silent && d.peers.anyPathOn(name, (*path).up)
 }
 
 // Verified reports whether a local interface has a carrier, and some host has answered on it at some time.
 func (d *Detector) Verified(name string) bool {
-	nic := d.upInterface(name)
+	nic := d.nics.upInterface(name)
 	return nic != nil && nic.everAnswered()
 }
 
 // HeartbeatInterfaceIsolated reports whether a local interface that carries heartbeats is Isolated.
 func (d *Detector) HeartbeatInterfaceIsolated() bool {
 	isolated := func(path *path) bool { return path.carriesHeartbeats && d.Isolated(path.nic) }
-	return slices.ContainsFunc(d.activePeers, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
+	return slices.ContainsFunc(d.peers.active, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
 }
 
 // noteUnmonitored marks an interface on which no node has ever answered, although a running peer reports a working
 // interface on its segment. On the path of the heartbeats that does no harm: they show whether it works.
-func (d *Detector) noteUnmonitored(nic *localInterface, p *peer, path *path) {
+func (n *nicSet) noteUnmonitored(nic *localInterface, p *peer, path *path) {
 	if nic.peerAnswered || nic.unmonitored || path.carriesHeartbeats {
 		return
 	}
-	shouldAnswer := path.mac.IsUnicast() && !path.remoteDown && !d.overdue(p)
+	shouldAnswer := path.mac.IsUnicast() && !path.remoteDown && !n.overdue(p)
 	// Interfaces of the same name may be in different subnets, as in racks.
 	otherSubnet := path.addr.IsGlobalUnicast() && !path.remoteHasNoIP && !nic.OnSubnet(path.addr)
 	if shouldAnswer && !otherSubnet && path.unanswered >= unmonitoredAfterProbes {
 		nic.unmonitored = true
-		d.ready.Changed = true
+		n.ready.Changed = true
 	}
 }
 
 // UnmonitoredInterfaces returns the names of the local interfaces on which no other node has ever answered a probe,
 // although some should. Such an interface may have lost its segment, and no VIP would move if it did.
 func (d *Detector) UnmonitoredInterfaces() (names []string) {
-	for _, nic := range d.interfaces {
+	for _, nic := range d.nics.interfaces {
 		if nic.unmonitored {
 			names = append(names, nic.Name)
 		}
 	}
 	return names
+}
+
+// canProbe reports whether the IP of a host is known, and may be probed. Without a VIP, no verdict is worth an ARP
+// request.
+func (n *nicSet) canProbe(host target) bool {
+	return host.addr.Is6() || (host.addr.Is4() && len(n.vipInterfaces) > 0)
+}
+
+// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if it can.
+func (n *nicSet) sendProbe(nic *localInterface, to target) {
+	if !n.canProbe(to) {
+		return
+	}
+	intoSilence := to.addr.Is4() && nic.silentRounds > 1
+	mayPreventIsolation := to == nic.gateway && !nic.silent
+	isRationed := intoSilence && !mayPreventIsolation && to != nic.client
+	if isRationed && !n.silentARP.Take(n.now, 1) {
+		return
+	}
+	// With a source IP, both kernels learn the other one's MAC address as soon as a partition ends.
+	var source netip.Addr
+	for _, own := range nic.Assigned {
+		if own.Contains(to.addr) && own.Addr() != to.addr {
+			source = own.Addr()
+			break
+		}
+	}
+	n.ready.Probes = append(n.ready.Probes, l2.NewRequest(nic.L2(), source, to.addr, to.mac))
 }

@@ -4,7 +4,6 @@ package liveness
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -48,17 +47,17 @@ func (p *path) kernelTarget() target {
 
 // answerLinkProbe answers a link probe for a local NIC. The answer takes the same way through this process as its
 // heartbeats, so a peer that gets those can expect it.
-func (d *Detector) answerLinkProbe(nic *localInterface, probe *l2.Packet) {
+func (n *nicSet) answerLinkProbe(nic *localInterface, probe *l2.Packet) {
 	if probe.TargetIP == linkLocalOf(&nic.Interface.Interface) || probe.TargetIP == l2.LinkLocal(nic.MAC) {
-		d.ready.Probes = append(d.ready.Probes, probe.LinkProbeReply())
+		n.ready.Probes = append(n.ready.Probes, probe.LinkProbeReply())
 	}
 }
 
 // primaryPath returns the one path on which the kernel of a peer is probed while its speaker is silent, so that the
 // number of ARP packets does not depend on the number of VLANs. It is nil if no path is known to be fit for that.
-func (d *Detector) primaryPath(p *peer) (primary *path) {
+func (pr *prober) primaryPath(p *peer) (primary *path) {
 	for _, path := range p.paths {
-		nic := d.upInterface(path.nic)
+		nic := pr.nics.upInterface(path.nic)
 		switch {
 		case nic == nil || nic.silent:
 		case path.failed() && !nic.peerAnswered: // probes seem to be filtered there
@@ -73,17 +72,17 @@ func (d *Detector) primaryPath(p *peer) (primary *path) {
 
 // needsKernelProbe reports whether a kernel probe must go with the next link probe on a path. missed means that the
 // last one has just counted as a miss.
-func (d *Detector) needsKernelProbe(p *peer, path *path, missed bool) bool {
-	if path.linkProbeAnswered || !d.mayProbeKernel(p, path) {
+func (pr *prober) needsKernelProbe(p *peer, path *path, missed bool) bool {
+	if path.linkProbeAnswered || !pr.mayProbeKernel(p, path) {
 		return false
 	}
-	missesLeft := d.missLimit(p, path) - path.misses
+	missesLeft := pr.missLimit(p, path) - path.misses
 	aboutToFail := missed && missesLeft > 0 && missesLeft <= confirmingProbes
-	return aboutToFail || d.now.Sub(path.lastKernelProbe) >= routineProbeInterval
+	return aboutToFail || pr.now.Sub(path.lastKernelProbe) >= routineProbeInterval
 }
 
 // mayProbeKernel reports whether unanswered link probes on a path leave a question that only a kernel probe can answer.
-func (d *Detector) mayProbeKernel(p *peer, path *path) bool {
+func (pr *prober) mayProbeKernel(p *peer, path *path) bool {
 	switch {
 	case path.verified() && !path.byLinkProbe: // only the kernel answers
 		return true
@@ -91,20 +90,20 @@ func (d *Detector) mayProbeKernel(p *peer, path *path) bool {
 		return false
 	case path.carriesHeartbeats:
 		return true
-	case !d.overdue(p): // the speaker runs. Unless it reports a fault, the switch may be filtering IPv6
+	case !pr.overdue(p): // the speaker runs. Unless it reports a fault, the switch may be filtering IPv6
 		return !path.remoteDown
 	}
-	primary := d.primaryPath(p)
+	primary := pr.primaryPath(p)
 	return path == primary || (primary == nil && !path.verified())
 }
 
 // awaitsPrimaryPath reports whether a path must not fail yet, because a speaker that has stopped would explain its
 // misses. It resets the path if the peer's kernel has shown that to be the case.
-func (d *Detector) awaitsPrimaryPath(p *peer, path *path) bool {
-	if !d.overdue(p) || !path.byLinkProbe || path.remoteDown {
+func (pr *prober) awaitsPrimaryPath(p *peer, path *path) bool {
+	if !pr.overdue(p) || !path.byLinkProbe || path.remoteDown {
 		return false
 	}
-	primary := d.primaryPath(p)
+	primary := pr.primaryPath(p)
 	if primary == nil || primary == path || primary.failed() {
 		return false
 	}
@@ -124,15 +123,15 @@ func (p *path) dependsOnSpeaker() bool { return p.remoteHasNoIP && p.verified() 
 // forgetStoppedSpeaker makes a path untested if it dependsOnSpeaker, and that has stopped. The other paths then decide
 // whether the node has failed. A silent interface keeps its paths: it fell silent while the speakers ran, and must stay
 // isolated.
-func (d *Detector) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *path) {
-	stopped := d.overdue(p) && probed.unanswered >= maxUnansweredLinkProbes
+func (pr *prober) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *path) {
+	stopped := pr.overdue(p) && probed.unanswered >= maxUnansweredLinkProbes
 	wasUp := probed.up() && probed.dependsOnSpeaker()
 	if !stopped || !wasUp || nic.silent {
 		return
 	}
 	probed.state = pathUntested
-	d.ready.Changed = true
-	if !d.anyPathOn(nic.Name, (*path).up) {
+	pr.ready.Changed = true
+	if !pr.peers.anyPathOn(nic.Name, (*path).up) {
 		// This node may have lost all its links instead. As an unverified NIC, it defends no VIP in a conflict.
 		nic.forgetReplies()
 	}
@@ -141,13 +140,7 @@ func (d *Detector) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *pa
 // awaitsSpeakers reports whether the next round of probes to the reference hosts must wait, because the last one is
 // unanswered and some of these hosts are speakers. If those have stopped, their heartbeats must show it before the
 // interface counts as silent.
-func (d *Detector) awaitsSpeakers(nic *localInterface) bool {
-	tooSoon := nic.silentRounds > 0 && d.now.Sub(nic.lastRound) < d.retryProbeInterval()
-	return tooSoon && d.anyPathOn(nic.Name, (*path).dependsOnSpeaker)
-}
-
-// anyPathOn reports whether any path on the named local interface matches.
-func (d *Detector) anyPathOn(nic string, match func(*path) bool) bool {
-	matchesOnNIC := func(path *path) bool { return path.nic == nic && match(path) }
-	return slices.ContainsFunc(d.activePeers, func(p *peer) bool { return slices.ContainsFunc(p.paths, matchesOnNIC) })
+func (n *nicSet) awaitsSpeakers(nic *localInterface) bool {
+	tooSoon := nic.silentRounds > 0 && n.now.Sub(nic.lastRound) < n.retryProbeInterval()
+	return tooSoon && n.peers.anyPathOn(nic.Name, (*path).dependsOnSpeaker)
 }

@@ -30,7 +30,7 @@ type testNode struct {
 func newTestNode(cfg Config, hosts map[netip.Addr]l2.MAC) *testNode {
 	cfg.Clock = 1
 	n := &testNode{Detector: New(cfg, emptyDirectory{}), clock: time.Unix(1_800_000_000, 0), hosts: hosts}
-	n.vipInterfaces = []string{"eth0"}
+	n.nics.vipInterfaces = []string{"eth0"}
 	n.Tick(n.clock)
 	return n
 }
@@ -52,7 +52,7 @@ func (n *testNode) monitorPaths(paths map[model.NodeName][]pathSpec) {
 	for node := range paths {
 		selected[node] = normalPriority
 	}
-	n.monitor(selected, func(node model.NodeName) []pathSpec { return paths[node] })
+	n.selector.monitor(selected, func(node model.NodeName) []pathSpec { return paths[node] })
 }
 
 func eth0(carrier bool) Interface {
@@ -148,7 +148,7 @@ func TestLowPriorityPeersShareHeartbeats(t *testing.T) {
 		selected[name] = lowPriority
 	}
 	selected["b"] = normalPriority
-	n.monitor(selected, func(model.NodeName) []pathSpec { return nil })
+	n.selector.monitor(selected, func(model.NodeName) []pathSpec { return nil })
 	n.Ready()
 	got := map[model.NodeName]int{}
 	for range 3 {
@@ -183,9 +183,9 @@ func TestSpeakerStates(t *testing.T) {
 	expect("after the default dead interval", Suspect)
 	n.run(700 * time.Millisecond)
 	expect("after the configured dead interval", Down)
-	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.Detector.clock() - uint64(maxEchoAge)})
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(maxEchoAge)})
 	expect("after a replayed heartbeat", Down)
-	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.Detector.clock()})
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.heartbeats.clock()})
 	expect("after a fresh heartbeat", Up)
 }
 
@@ -193,12 +193,12 @@ func TestBlockedUserSpaceChecks(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(Config{CheckUserSpace: true}, nil)
 	n.monitorPaths(map[model.NodeName][]pathSpec{"b": nil})
-	b := n.peers["b"]
+	b := n.peers.byName["b"]
 	blockedAfter := func(state SpeakerState, result UserSpaceResult, checks int) bool {
 		b.state = state
 		for range checks {
 			n.ReceiveUserSpaceResult("b", result)
-			n.checkUserSpace(b)
+			n.hangs.checkUserSpace(b)
 		}
 		return len(n.BlockedPeers()) > 0
 	}
@@ -223,7 +223,7 @@ func TestOtherSubnetIsNotUnmonitored(t *testing.T) {
 		n.SetInterfaces([]Interface{nic})
 		spec := pathSpec{target: target{nic: "eth0", addr: netip.MustParseAddr(addr), mac: l2.MAC{2, 12}}}
 		silentPath := &path{pathSpec: spec, unanswered: unmonitoredAfterProbes}
-		n.noteUnmonitored(n.interfaces[0], &peer{lastHeartbeat: n.clock}, silentPath)
+		n.nics.noteUnmonitored(n.nics.interfaces[0], &peer{lastHeartbeat: n.clock}, silentPath)
 		if got := len(n.UnmonitoredInterfaces()) > 0; got != want {
 			t.Errorf("no answer from %s: unmonitored is %v", addr, got)
 		}

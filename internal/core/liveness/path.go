@@ -9,7 +9,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/replication"
 )
 
 // target is a host to probe, or one that has answered a probe.
@@ -48,7 +47,7 @@ type pathSpec struct {
 //	   v     |           |
 //	pathNeverAnswered ---+ onReply
 //
-// Detector.forgetStoppedSpeaker also leads from pathUp to pathUntested.
+// prober.forgetStoppedSpeaker also leads from pathUp to pathUntested.
 type pathState uint8
 
 const (
@@ -125,9 +124,9 @@ func (p *path) reset() {
 }
 
 // resetPath resets a path, and reports a change of its state in Ready.
-func (d *Detector) resetPath(p *path) {
+func (s *step) resetPath(p *path) {
 	if p.failed() {
-		d.ready.Changed = true
+		s.ready.Changed = true
 	}
 	p.reset()
 }
@@ -151,69 +150,6 @@ func (p *peer) setPaths(specs []pathSpec) {
 	p.paths = paths
 }
 
-// probedPathsTo returns the paths to a node that are probed: those on the interfaces with a VIP, and the one that its
-// heartbeats take.
-func (d *Detector) probedPathsTo(node model.NodeName) []pathSpec {
-	speakerAddr := d.directory.SpeakerAddr(node)
-	return slices.DeleteFunc(d.pathsTo(node), func(p pathSpec) bool {
-		isGuessedHeartbeatPath := p.mac == l2.MAC{} && p.addr == speakerAddr
-		return !p.carriesHeartbeats && !isGuessedHeartbeatPath && !slices.Contains(d.vipInterfaces, p.nic)
-	})
-}
-
-// pathsTo returns all paths to a node: at least one for each local interface.
-func (d *Detector) pathsTo(node model.NodeName) (specs []pathSpec) {
-	speakerAddr := d.directory.SpeakerAddr(node)
-	remotes := d.directory.Record(node).Interfaces
-	for _, local := range d.interfaces {
-		found := false
-		for i := range remotes {
-			if local.SameSegment(&remotes[i]) {
-				specs = append(specs, newPathSpec(local, &remotes[i], speakerAddr))
-				found = true
-			}
-		}
-		if !found { // as when the node's record is unknown
-			guess := target{nic: local.Name}
-			if local.OnSubnet(speakerAddr) {
-				guess.addr = speakerAddr
-			}
-			specs = append(specs, pathSpec{target: guess})
-		}
-	}
-	return specs
-}
-
-// newPathSpec describes the path between two interfaces on the same segment.
-func newPathSpec(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) pathSpec {
-	addr := probeAddr(local, remote, speakerAddr)
-	return pathSpec{
-		target:             target{nic: local.Name, addr: addr, mac: remote.MAC},
-		remoteDown:         !remote.Up,
-		remoteIsolated:     remote.Isolated,
-		remoteRecoveryTime: remote.RecoveryTime,
-		carriesHeartbeats:  addr == speakerAddr && local.OnSubnet(addr),
-		linkLocal:          linkLocalOf(remote),
-		remoteHasNoIP:      len(remote.Addrs) == 0,
-	}
-}
-
-// probeAddr returns the IP for which to probe a remote interface: the speaker's if the interface has that one or none
-// at all (by default, Linux answers ARP for any of its IPs), else one in a subnet of the local interface, else its
-// first.
-func probeAddr(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) netip.Addr {
-	isSpeakerAddr := func(p netip.Prefix) bool { return p.Addr() == speakerAddr }
-	if len(remote.Addrs) == 0 || slices.ContainsFunc(remote.Addrs, isSpeakerAddr) {
-		return speakerAddr
-	}
-	for _, p := range remote.Addrs {
-		if p.Addr().IsGlobalUnicast() && local.OnSubnet(p.Addr()) {
-			return p.Addr()
-		}
-	}
-	return remote.Addrs[0].Addr()
-}
-
 // confidence ranks how much a path tells about a peer's connection to certain segments.
 type confidence int
 
@@ -226,12 +162,12 @@ const (
 )
 
 // confidence ranks a path, for the segments of the named local interfaces.
-func (d *Detector) confidence(p *path, nics []string) confidence {
+func (pr *prober) confidence(p *path, nics []string) confidence {
 	onSegment := slices.Contains(nics, p.nic)
 	switch {
 	case onSegment && p.verified():
 		return verifiedOnSegment
-	case onSegment && (p.remoteDown || d.mustHaveWorked(p)):
+	case onSegment && (p.remoteDown || pr.mustHaveWorked(p)):
 		return plausibleOnSegment
 	case p.verified():
 		return verifiedElsewhere
@@ -243,27 +179,27 @@ func (d *Detector) confidence(p *path, nics []string) confidence {
 
 // mustHaveWorked reports whether a path would have answered before the peer failed; monitoring may begin only after
 // that. The peer's speaker could not have run without the path of its heartbeats, and other nodes answer there.
-func (d *Detector) mustHaveWorked(p *path) bool {
-	nic := d.upInterface(p.nic)
+func (pr *prober) mustHaveWorked(p *path) bool {
+	nic := pr.nics.upInterface(p.nic)
 	return p.carriesHeartbeats && nic != nil && nic.peerAnswered
 }
 
 // FailedSince reports whether a monitored node cannot carry traffic on the segments of the named local interfaces, and
 // since when. The paths with the highest confidence decide, and all of them must have failed.
 func (d *Detector) FailedSince(node model.NodeName, nics []string) (since time.Time, failed bool) {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	if p == nil {
 		return time.Time{}, false
 	}
 	best := noConfidence
 	for _, path := range p.paths {
-		best = max(best, d.confidence(path, nics))
+		best = max(best, d.prober.confidence(path, nics))
 	}
 	if best == noConfidence {
 		return time.Time{}, false
 	}
 	for _, path := range p.paths {
-		if d.confidence(path, nics) != best {
+		if d.prober.confidence(path, nics) != best {
 			continue
 		}
 		if !path.failed() {
@@ -279,7 +215,7 @@ func (d *Detector) FailedSince(node model.NodeName, nics []string) (since time.T
 // MAC returns the MAC address with which a monitored node answers probes on a local interface. It reports false if no
 // path on that interface is up.
 func (d *Detector) MAC(node model.NodeName, nic string) (mac l2.MAC, ok bool) {
-	if p := d.peers[node]; p != nil {
+	if p := d.peers.byName[node]; p != nil {
 		for _, path := range p.paths {
 			if path.nic == nic && path.up() {
 				return path.replyMAC, true
@@ -292,5 +228,6 @@ func (d *Detector) MAC(node model.NodeName, nic string) (mac l2.MAC, ok bool) {
 // ReportsHeartbeatPathDown reports whether the record of a node says that the interface which carries its heartbeats is
 // down or isolated. Such a node has missed updates.
 func (d *Detector) ReportsHeartbeatPathDown(node model.NodeName) bool {
-	return slices.ContainsFunc(d.pathsTo(node), func(p pathSpec) bool { return p.carriesHeartbeats && p.remoteDown })
+	isDown := func(p pathSpec) bool { return p.carriesHeartbeats && p.remoteDown }
+	return slices.ContainsFunc(d.topology.pathsTo(node), isDown)
 }

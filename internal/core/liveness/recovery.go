@@ -19,17 +19,17 @@ func FailoverTime(deadInterval, recoveryTime time.Duration) time.Duration {
 
 // deadInterval is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
 // bonds is over.
-func (d *Detector) deadInterval(p *peer) time.Duration {
+func (s *step) deadInterval(p *peer) time.Duration {
 	heartbeatPathFailed := func(path *path) bool { return path.carriesHeartbeats && path.failed() }
 	if p.recoveryTime == 0 || slices.ContainsFunc(p.paths, heartbeatPathFailed) {
-		return d.cfg.DeadInterval
+		return s.cfg.DeadInterval
 	}
-	return d.cfg.DeadInterval + p.recoveryTime
+	return s.cfg.DeadInterval + p.recoveryTime
 }
 
 // RecoveryTime returns how long the heartbeats of a monitored node may be lost because a bond recovers.
 func (d *Detector) RecoveryTime(node model.NodeName) time.Duration {
-	if p := d.peers[node]; p != nil {
+	if p := d.peers.byName[node]; p != nil {
 		return p.recoveryTime
 	}
 	return 0
@@ -37,14 +37,14 @@ func (d *Detector) RecoveryTime(node model.NodeName) time.Duration {
 
 // heartbeatRecoveryTime returns the longest recovery time of the NICs, at both ends, that may carry the heartbeats of a
 // node.
-func (d *Detector) heartbeatRecoveryTime(node model.NodeName) (longest time.Duration) {
-	speakerAddr := d.directory.SpeakerAddr(node)
-	for _, remote := range d.directory.Record(node).Interfaces {
+func (t *topology) heartbeatRecoveryTime(node model.NodeName) (longest time.Duration) {
+	speakerAddr := t.directory.SpeakerAddr(node)
+	for _, remote := range t.directory.Record(node).Interfaces {
 		if remote.OnSubnet(speakerAddr) {
 			longest = max(longest, remote.RecoveryTime)
 		}
 	}
-	for _, local := range d.interfaces {
+	for _, local := range t.nics.interfaces {
 		if local.OnSubnet(speakerAddr) || local.Gateway.IsValid() {
 			longest = max(longest, local.RecoveryTime)
 		}
@@ -58,10 +58,10 @@ func (d *Detector) awaitRecovery(p *peer) {
 	if p.monitored {
 		return
 	}
-	p.recoveryTime = d.heartbeatRecoveryTime(p.name)
+	p.recoveryTime = d.topology.heartbeatRecoveryTime(p.name)
 	if p.recoveryTime > 0 {
 		p.lastHeartbeat = d.now
-		d.activate(p)
+		d.peers.activate(p)
 	}
 }
 

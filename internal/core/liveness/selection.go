@@ -45,33 +45,42 @@ const (
 	lowPriority             // see peer.lowPriority
 )
 
+// selector chooses the peers to monitor.
+type selector struct {
+	*step
+	peers      *peerSet
+	nics       *nicSet
+	topology   topology
+	heartbeats *heartbeats
+}
+
 // SelectPeers chooses the peers to monitor (docs/protocol.md, section 4.1), and returns them sorted. It also updates
 // the probe paths, so call it when the demand, the Directory or the interfaces have changed.
 func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
-	d.vipInterfaces = demand.VIPInterfaces
+	d.nics.vipInterfaces = demand.VIPInterfaces
 	selected := selection{}
-	d.selectSegmentNeighbours(selected, demand)
+	d.selector.selectSegmentNeighbours(selected, demand)
 	ringNeighbours := RingNeighbours
 	if d.CorrelatedFailure() {
 		ringNeighbours = MaxMonitored
 	}
-	d.selectRingNeighbours(selected, demand, ringNeighbours)
+	d.selector.selectRingNeighbours(selected, demand, ringNeighbours)
 	// Even if all ring neighbours are down, there is room for this many other peers that are down.
 	const extraPeers = MaxMonitored - RingNeighbours
-	d.selectWanted(selected, demand, ringNeighbours+extraPeers)
+	d.selector.selectWanted(selected, demand, ringNeighbours+extraPeers)
 	for _, node := range demand.Required {
 		selected[node] = normalPriority
 	}
-	return d.monitor(selected, d.probedPathsTo)
+	return d.selector.monitor(selected, d.topology.probedPathsTo)
 }
 
 // selectSegmentNeighbours selects the nearest nodes on the segment of each local interface. So every node is monitored
 // on each of its segments, and has reference hosts there.
-func (d *Detector) selectSegmentNeighbours(selected selection, demand Demand) {
-	for _, nic := range d.interfaces {
+func (s *selector) selectSegmentNeighbours(selected selection, demand Demand) {
+	for _, nic := range s.nics.interfaces {
 		found := 0
 		for node := range demand.Speakers.Around(demand.Self) {
-			record := d.directory.Record(node)
+			record := s.topology.directory.Record(node)
 			if record.Known() && !record.OnSegment(&nic.Interface.Interface) {
 				continue
 			}
@@ -86,7 +95,7 @@ func (d *Detector) selectSegmentNeighbours(selected selection, demand Demand) {
 
 // selectRingNeighbours fills the selection up to count peers with the nearest nodes in the ring. Those beyond
 // RingNeighbours have low priority, and count without being monitored once they have shown that they are alive.
-func (d *Detector) selectRingNeighbours(selected selection, demand Demand, count int) {
+func (s *selector) selectRingNeighbours(selected selection, demand Demand, count int) {
 	survivors := 0
 	for node := range demand.Speakers.Around(demand.Self) {
 		if len(selected)+survivors >= count {
@@ -98,7 +107,7 @@ func (d *Detector) selectRingNeighbours(selected selection, demand Demand, count
 		switch {
 		case len(selected) < RingNeighbours:
 			selected[node] = normalPriority
-		case d.survived(node):
+		case s.survived(node):
 			survivors++
 		default:
 			selected[node] = lowPriority
@@ -108,11 +117,11 @@ func (d *Detector) selectRingNeighbours(selected selection, demand Demand, count
 
 // selectWanted selects the wanted peers that are alive or monitored already. It adds the others until maxDown of the
 // selected peers are down.
-func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) {
+func (s *selector) selectWanted(selected selection, demand Demand, maxDown int) {
 	var waiting []model.NodeName
 	for node := range demand.Wanted {
 		_, already := selected[node]
-		if already || d.Monitors(node) || d.Alive(node) {
+		if already || s.peers.monitored(node) || s.peers.alive(node) {
 			selected[node] = normalPriority
 		} else {
 			waiting = append(waiting, node)
@@ -120,7 +129,7 @@ func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) 
 	}
 	limit := maxDown
 	for node := range selected {
-		if d.Alive(node) {
+		if s.peers.alive(node) {
 			limit++
 		}
 	}
@@ -133,36 +142,36 @@ func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) 
 }
 
 // monitor monitors exactly the selected peers, and returns them sorted. It forgets other peers that are down.
-func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pathSpec) []model.NodeName {
+func (s *selector) monitor(selected selection, pathsTo func(model.NodeName) []pathSpec) []model.NodeName {
 	names := slices.Sorted(maps.Keys(selected))
 	for _, name := range names {
-		p := d.peer(name)
+		p := s.peers.ensure(name)
 		if !p.monitored {
-			d.startMonitoring(p)
+			s.startMonitoring(p)
 		}
 		p.lowPriority = selected[name] == lowPriority
 		p.setPaths(pathsTo(name))
-		p.recoveryTime = d.heartbeatRecoveryTime(name)
+		p.recoveryTime = s.topology.heartbeatRecoveryTime(name)
 	}
-	for _, p := range d.activePeers {
+	for _, p := range s.peers.active {
 		if _, stays := selected[p.name]; !stays {
 			p.stopMonitoring()
 		}
 	}
-	maps.DeleteFunc(d.peers, func(_ model.NodeName, p *peer) bool {
-		return !p.alive() && !slices.Contains(d.activePeers, p)
+	maps.DeleteFunc(s.peers.byName, func(_ model.NodeName, p *peer) bool {
+		return !p.alive() && !slices.Contains(s.peers.active, p)
 	})
 	return names
 }
 
-func (d *Detector) startMonitoring(p *peer) {
+func (s *selector) startMonitoring(p *peer) {
 	p.monitored = true
 	p.inSync = false
-	p.monitoredSince = d.now
+	p.monitoredSince = s.now
 	if p.alive() {
-		p.lastHeartbeat = d.now // it has a whole dead interval to send its first heartbeat
+		p.lastHeartbeat = s.now // it has a whole dead interval to send its first heartbeat
 	}
-	d.sendHeartbeat(p)
+	s.heartbeats.sendHeartbeat(p)
 }
 
 func (p *peer) stopMonitoring() {
@@ -173,14 +182,11 @@ func (p *peer) stopMonitoring() {
 }
 
 // Monitors reports whether this node monitors another one.
-func (d *Detector) Monitors(node model.NodeName) bool {
-	p := d.peers[node]
-	return p != nil && p.monitored
-}
+func (d *Detector) Monitors(node model.NodeName) bool { return d.peers.monitored(node) }
 
 // WouldNoticeOutage reports whether this node has monitored another one for long enough to find it unreachable.
 func (d *Detector) WouldNoticeOutage(node model.NodeName) bool {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	return d.Monitors(node) && d.now.Sub(p.monitoredSince) >= d.deadInterval(p)+heartbeatJitter
 }
 
@@ -189,14 +195,14 @@ func (d *Detector) WouldNoticeOutage(node model.NodeName) bool {
 // cluster, heartbeats are late all the time.
 func (d *Detector) CorrelatedFailure() bool {
 	noAnswer := func(path *path) bool {
-		nic := d.upInterface(path.nic)
+		nic := d.nics.upInterface(path.nic)
 		if !path.carriesHeartbeats || nic == nil {
 			return false
 		}
 		return path.failed() || nic.silent
 	}
 	failed := 0
-	for _, p := range d.activePeers {
+	for _, p := range d.peers.active {
 		if p.member && !p.alive() && slices.ContainsFunc(p.paths, noAnswer) {
 			failed++
 		}
@@ -206,26 +212,26 @@ func (d *Detector) CorrelatedFailure() bool {
 
 // CanRelease reports whether a low-priority peer has shown that it is alive, so that SelectPeers would drop it.
 func (d *Detector) CanRelease(node model.NodeName) bool {
-	p := d.peers[node]
-	return p != nil && p.lowPriority && d.survived(node)
+	p := d.peers.byName[node]
+	return p != nil && p.lowPriority && d.selector.survived(node)
 }
 
 // survived reports whether a speaker has sent a heartbeat after all monitored peers that are down sent their last one.
 // That counts only for survivorTime: the node may be the next one to fail.
-func (d *Detector) survived(node model.NodeName) bool {
-	p := d.peers[node]
+func (s *selector) survived(node model.NodeName) bool {
+	p := s.peers.byName[node]
 	if p == nil || !p.alive() || !p.member {
 		return false
 	}
 	failedLater := func(other *peer) bool {
 		return other.monitored && !other.alive() && other.lastHeartbeat.After(p.provenAliveAt)
 	}
-	return d.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(d.activePeers, failedLater)
+	return s.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(s.peers.active, failedLater)
 }
 
 // MonitoredCount returns the number of peers that this node monitors.
 func (d *Detector) MonitoredCount() (count int) {
-	for _, p := range d.activePeers {
+	for _, p := range d.peers.active {
 		if p.monitored {
 			count++
 		}

@@ -36,76 +36,48 @@ const (
 	Up
 )
 
-// peer is another node.
-type peer struct {
-	name  model.NodeName
-	state SpeakerState
-	// aliveSince is when the speaker left the state Down. It is valid in the other states only.
-	aliveSince time.Time
-	// member means that memberlist considers the speaker alive.
-	member bool
-
-	// monitored means that this node asks for the peer's heartbeats, and probes it.
-	monitored bool
-	// monitoredSince is when that began. It is valid while monitored is set.
-	monitoredSince time.Time
-	// lowPriority means that the peer is monitored only to find out whether it has failed together with others.
-	lowPriority bool
-	// paths are the probe paths to the peer. Only a monitored peer has any.
-	paths []*path
-	// userSpace has the results of its user space checks.
-	userSpace userSpace
-	// recoveryTime is added to the peer's dead interval; see heartbeatRecoveryTime.
-	recoveryTime time.Duration
-
-	// subscribedUntil is until when the peer gets heartbeats because it has asked for them.
-	subscribedUntil time.Time
-	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
-	lastClock uint64
-	// inSync means that the peer's last heartbeat was fresh and InSync.
-	inSync bool
-	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
-	lastHeartbeat time.Time
-	// provenAliveAt is a time after which the peer sent its last valid heartbeat, on this node's clock.
-	provenAliveAt time.Time
+// heartbeats exchanges heartbeats with the active peers, and derives their SpeakerState.
+type heartbeats struct {
+	*step
+	peers *peerSet
+	start time.Time // of the first Tick
+	// rotation counts through the low-priority peers that are down; see maxLowPriorityHeartbeats.
+	rotation int
 }
 
-// alive reports whether the speaker is Up or Suspect.
-func (p *peer) alive() bool { return p.state != Down }
-
 // updateSpeakerState makes the transitions of SpeakerState.
-func (d *Detector) updateSpeakerState(p *peer) {
-	silence := d.now.Sub(p.lastHeartbeat) - heartbeatJitter
+func (b *heartbeats) updateSpeakerState(p *peer) {
+	silence := b.now.Sub(p.lastHeartbeat) - heartbeatJitter
 	switch {
 	case p.member && !p.monitored:
-		d.enter(p, Up)
-	case silence >= d.deadInterval(p):
-		d.enter(p, Down)
+		b.enter(p, Up)
+	case silence >= b.deadInterval(p):
+		b.enter(p, Down)
 	case silence >= DefaultDeadInterval && p.monitored:
-		d.enter(p, Suspect)
+		b.enter(p, Suspect)
 	default:
-		d.enter(p, Up)
+		b.enter(p, Up)
 	}
 }
 
 // enter puts the speaker of a peer into a state, and reports a change in Ready.
-func (d *Detector) enter(p *peer, state SpeakerState) {
+func (b *heartbeats) enter(p *peer, state SpeakerState) {
 	if p.state == state {
 		return
 	}
 	if p.state == Down {
-		p.aliveSince = d.now
+		p.aliveSince = b.now
 	}
 	p.state = state
-	d.ready.AnySpeakerChanged = true
+	b.ready.AnySpeakerChanged = true
 	if p.monitored {
-		d.ready.Changed = true
+		b.ready.Changed = true
 	}
 }
 
 // SetMember tells whether memberlist considers the speaker of a node alive.
 func (d *Detector) SetMember(node model.NodeName, member bool) {
-	p := d.peer(node)
+	p := d.peers.ensure(node)
 	switch {
 	case member && !p.member:
 		d.members++
@@ -117,98 +89,99 @@ func (d *Detector) SetMember(node model.NodeName, member bool) {
 	if p.monitored && !p.alive() {
 		d.ready.AnySpeakerChanged = true // its state stays Down, but CorrelatedFailure may change
 	}
-	d.updateSpeakerState(p)
+	d.heartbeats.updateSpeakerState(p)
 }
 
 // ReceiveHeartbeat takes an authenticated heartbeat. If that is fresh, it returns a time on this node's clock after
 // which it was sent. A heartbeat that is not fresh may be a replay, and does not show that its sender is alive.
 func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh bool) {
-	p := d.peer(h.Node)
+	return d.heartbeats.receive(d.peers.ensure(h.Node), h)
+}
+
+// receive takes a heartbeat from a peer; see Detector.ReceiveHeartbeat.
+func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh bool) {
 	// The unsigned differences wrap around, so a value from the future or from another run counts as very old.
 	firstContact := h.Clock-p.lastClock >= uint64(maxEchoAge)
-	echoAge := d.clock() - h.Echo
+	echoAge := b.clock() - h.Echo
 	p.lastClock = h.Clock
 	p.inSync = false
 	if h.Monitoring {
-		p.subscribedUntil = d.now.Add(subscriptionTime)
-		d.activate(p)
+		p.subscribedUntil = b.now.Add(subscriptionTime)
+		b.peers.activate(p)
 	}
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
-		d.sendHeartbeat(p)
+		b.sendHeartbeat(p)
 	}
 	if echoAge >= uint64(maxEchoAge) {
 		return time.Time{}, false
 	}
 	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
-	arrival := d.now.Add(-min(max(h.Queued, 0), HeartbeatInterval))
+	arrival := b.now.Add(-min(max(h.Queued, 0), HeartbeatInterval))
 	wasOverdue := arrival.Sub(p.lastHeartbeat) >= overdueAfter
 	for _, path := range p.paths {
 		// The heartbeat proves its own path. And the misses on all paths were counted by the rules for a silent peer.
 		if wasOverdue || (path.carriesHeartbeats && path.verified()) {
-			d.resetPath(path)
+			b.resetPath(path)
 		}
 	}
 	p.inSync = h.InSync
 	if arrival.After(p.lastHeartbeat) {
 		p.lastHeartbeat = arrival
 	}
-	p.provenAliveAt = d.now.Add(-time.Duration(echoAge))
-	d.updateSpeakerState(p)
+	p.provenAliveAt = b.now.Add(-time.Duration(echoAge))
+	b.updateSpeakerState(p)
 	return p.provenAliveAt, true
 }
 
 // sendHeartbeats sends the heartbeats of one interval.
-func (d *Detector) sendHeartbeats() {
+func (b *heartbeats) sendHeartbeats() {
 	var rationed []*peer
-	for _, p := range d.activePeers {
-		if p.lowPriority && !p.alive() && !d.subscribed(p) {
+	for _, p := range b.peers.active {
+		if p.lowPriority && !p.alive() && !b.subscribed(p) {
 			rationed = append(rationed, p)
 		} else {
-			d.sendHeartbeat(p)
+			b.sendHeartbeat(p)
 		}
 	}
 	for range min(len(rationed), maxLowPriorityHeartbeats) {
-		d.rotation = (d.rotation + 1) % len(rationed)
-		d.sendHeartbeat(rationed[d.rotation])
+		b.rotation = (b.rotation + 1) % len(rationed)
+		b.sendHeartbeat(rationed[b.rotation])
 	}
 }
 
 // sendHeartbeat activates a peer, and sends it a heartbeat if one of the two nodes monitors the other.
-func (d *Detector) sendHeartbeat(p *peer) {
-	d.activate(p)
-	if d.getsHeartbeats(p) {
-		h := Heartbeat{Node: p.name, Clock: d.clock(), Echo: p.lastClock, Monitoring: p.monitored}
-		h.Routine = p.inSync && !d.overdue(p)
-		d.ready.Heartbeats = append(d.ready.Heartbeats, h)
+func (b *heartbeats) sendHeartbeat(p *peer) {
+	b.peers.activate(p)
+	if b.getsHeartbeats(p) {
+		h := Heartbeat{Node: p.name, Clock: b.clock(), Echo: p.lastClock, Monitoring: p.monitored}
+		h.Routine = p.inSync && !b.overdue(p)
+		b.ready.Heartbeats = append(b.ready.Heartbeats, h)
 	}
 }
 
 // getsHeartbeats reports whether this node sends heartbeats to a peer.
-func (d *Detector) getsHeartbeats(p *peer) bool { return p.monitored || d.subscribed(p) }
+func (b *heartbeats) getsHeartbeats(p *peer) bool { return p.monitored || b.subscribed(p) }
 
 // subscribed reports whether a peer has recently asked for this node's heartbeats.
-func (d *Detector) subscribed(p *peer) bool { return d.now.Before(p.subscribedUntil) }
-
-// overdue reports whether the last heartbeat of a peer is at least overdueAfter old.
-func (d *Detector) overdue(p *peer) bool { return !p.lastHeartbeat.After(d.overdueSince) }
+func (b *heartbeats) subscribed(p *peer) bool { return b.now.Before(p.subscribedUntil) }
 
 // clock returns the current value for Heartbeat.Clock.
-func (d *Detector) clock() uint64 { return d.cfg.Clock + uint64(d.now.Sub(d.start)) }
+func (b *heartbeats) clock() uint64 { return b.cfg.Clock + uint64(b.now.Sub(b.start)) }
 
 // Speaker returns the state of another node's speaker.
 func (d *Detector) Speaker(node model.NodeName) SpeakerState {
-	if p := d.peers[node]; p != nil {
+	if p := d.peers.byName[node]; p != nil {
 		return p.state
 	}
 	return Down
 }
 
 // Alive reports whether the speaker of another node is Up or Suspect.
-func (d *Detector) Alive(node model.NodeName) bool { return d.Speaker(node) != Down }
+func (d *Detector) Alive(node model.NodeName) bool { return d.peers.alive(node) }
 
 // AliveSince is Alive, and also returns since when the speaker has not been Down.
 func (d *Detector) AliveSince(node model.NodeName) (since time.Time, alive bool) {
-	if p := d.peers[node]; p != nil && p.alive() {
+	if p := d.peers.byName[node]; p != nil && p.alive() {
 		return p.aliveSince, true
 	}
 	return time.Time{}, false
@@ -217,7 +190,7 @@ func (d *Detector) AliveSince(node model.NodeName) (since time.Time, alive bool)
 // UnheardBy reports whether the heartbeats of a monitored speaker keep arriving, while their echoes show that it has
 // stopped receiving those of this node.
 func (d *Detector) UnheardBy(node model.NodeName) bool {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	if p == nil || !p.monitored || !p.alive() {
 		return false
 	}
@@ -228,7 +201,7 @@ func (d *Detector) UnheardBy(node model.NodeName) bool {
 // Late reports whether the heartbeats of a speaker have stopped only a moment ago, while its node answers probes. That
 // happens all the time on a busy host, and is not worth reporting.
 func (d *Detector) Late(node model.NodeName) bool {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	if p == nil || p.state == Up || p.userSpace.hung {
 		return false
 	}
@@ -245,7 +218,7 @@ func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool 
 		return path.verified() && !aboutToFail && slices.Contains(nics, path.nic)
 	}
 	nodeAnswers := false
-	for _, p := range d.activePeers {
+	for _, p := range d.peers.active {
 		if !d.overdue(p) {
 			return false
 		}
@@ -254,4 +227,11 @@ func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool 
 		}
 	}
 	return nodeAnswers
+}
+
+// deactivateIdlePeers removes the active peers that exchange no heartbeats any more, and whose state is memberlist's.
+func (b *heartbeats) deactivateIdlePeers() {
+	b.peers.active = slices.DeleteFunc(b.peers.active, func(p *peer) bool {
+		return !b.getsHeartbeats(p) && p.alive() == p.member
+	})
 }

@@ -43,14 +43,17 @@ type userSpace struct {
 	hungSince time.Time
 }
 
+// hangChecker schedules user space checks, and decides which peers hang.
+type hangChecker struct{ *step }
+
 // checkUserSpace asks for a user space check of a monitored peer if one is due, and decides whether the peer hangs.
-func (d *Detector) checkUserSpace(p *peer) {
-	if !d.cfg.CheckUserSpace || !p.monitored || p.lowPriority {
-		d.setHung(p, false)
-		d.setBlocked(p, false)
+func (c *hangChecker) checkUserSpace(p *peer) {
+	if !c.cfg.CheckUserSpace || !p.monitored || p.lowPriority {
+		c.setHung(p, false)
+		c.setBlocked(p, false)
 		return
 	}
-	d.setBlocked(p, p.state == Up && p.userSpace.failuresWhileUp >= blockedAfterChecks)
+	c.setBlocked(p, p.state == Up && p.userSpace.failuresWhileUp >= blockedAfterChecks)
 	// While the speaker runs, so does user space. The checks then only show that they work on this path.
 	// And a hung node accepts no connections, so fast checks would fill its listen queues.
 	interval := routineUserSpaceInterval
@@ -58,14 +61,14 @@ func (d *Detector) checkUserSpace(p *peer) {
 	if undecided && p.userSpaceVerified() {
 		interval = fastUserSpaceInterval
 	}
-	if d.now.Sub(p.userSpace.lastCheck) >= interval {
-		p.userSpace.lastCheck = d.now
-		d.ready.UserSpaceChecks = append(d.ready.UserSpaceChecks, p.name)
+	if c.now.Sub(p.userSpace.lastCheck) >= interval {
+		p.userSpace.lastCheck = c.now
+		c.ready.UserSpaceChecks = append(c.ready.UserSpaceChecks, p.name)
 	}
 
-	silence := min(d.now.Sub(p.lastHeartbeat), d.now.Sub(p.userSpace.lastResponse))
-	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= d.deadInterval(p)+UserSpaceTimeout
-	d.setHung(p, silent && p.userSpaceVerified())
+	silence := min(c.now.Sub(p.lastHeartbeat), c.now.Sub(p.userSpace.lastResponse))
+	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= c.deadInterval(p)+UserSpaceTimeout
+	c.setHung(p, silent && p.userSpaceVerified())
 }
 
 // userSpaceVerified reports whether the checks of a peer still passed shortly before its last heartbeat, or have since.
@@ -75,24 +78,24 @@ func (p *peer) userSpaceVerified() bool {
 	return !last.IsZero() && p.lastHeartbeat.Sub(last) < userSpaceMemory
 }
 
-func (d *Detector) setHung(p *peer, hung bool) {
+func (c *hangChecker) setHung(p *peer, hung bool) {
 	if p.userSpace.hung != hung {
 		p.userSpace.hung = hung
-		p.userSpace.hungSince = d.now
-		d.ready.Changed = true
+		p.userSpace.hungSince = c.now
+		c.ready.Changed = true
 	}
 }
 
-func (d *Detector) setBlocked(p *peer, blocked bool) {
+func (c *hangChecker) setBlocked(p *peer, blocked bool) {
 	if p.userSpace.blocked != blocked {
 		p.userSpace.blocked = blocked
-		d.ready.Changed = true
+		c.ready.Changed = true
 	}
 }
 
 // ReceiveUserSpaceResult takes the result of a check in Ready.UserSpaceChecks.
 func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceResult) {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	if p == nil {
 		return
 	}
@@ -108,24 +111,26 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 // DistrustUserSpaceChecks tells that a peer's speaker runs, although this node cannot reach it. A firewall that rejects
 // connections looks like a node without processes, so the checks count again only when one has passed.
 func (d *Detector) DistrustUserSpaceChecks(node model.NodeName) {
-	if p := d.peers[node]; p != nil && p.userSpace.hung {
+	if p := d.peers.byName[node]; p != nil && p.userSpace.hung {
 		p.userSpace.lastResponse = time.Time{}
-		d.setHung(p, false)
+		d.hangs.setHung(p, false)
 	}
 }
 
 // Hung reports whether the kernel of a monitored peer runs, while neither its speaker nor any other process responds.
 func (d *Detector) Hung(node model.NodeName) bool {
-	p := d.peers[node]
+	p := d.peers.byName[node]
 	return p != nil && p.userSpace.hung
 }
 
 // HungSince returns when a peer was found to be Hung. It must be.
-func (d *Detector) HungSince(node model.NodeName) time.Time { return d.peers[node].userSpace.hungSince }
+func (d *Detector) HungSince(node model.NodeName) time.Time {
+	return d.peers.byName[node].userSpace.hungSince
+}
 
 // HungPeers returns the peers that are Hung, sorted.
 func (d *Detector) HungPeers() (nodes []model.NodeName) {
-	for _, p := range d.activePeers {
+	for _, p := range d.peers.active {
 		if p.userSpace.hung {
 			nodes = append(nodes, p.name)
 		}
@@ -136,7 +141,7 @@ func (d *Detector) HungPeers() (nodes []model.NodeName) {
 // BlockedPeers returns the peers whose speakers run while all checks of their user space fail, sorted. A firewall
 // probably blocks the checks, so these peers would never be found Hung.
 func (d *Detector) BlockedPeers() (nodes []model.NodeName) {
-	for _, p := range d.activePeers {
+	for _, p := range d.peers.active {
 		if p.userSpace.blocked {
 			nodes = append(nodes, p.name)
 		}
