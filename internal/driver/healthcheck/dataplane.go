@@ -191,7 +191,9 @@ func (d *DataPlane) reachesAPIServer(ctx context.Context) bool {
 	if address == "" {
 		return true // there is nothing to check with, and that must not keep the node from announcing
 	}
-	return KernelAnswers(ctx, address, dataPlaneInterval/2)
+	ctx, cancel := context.WithTimeout(ctx, dataPlaneInterval/2)
+	defer cancel()
+	return Probe(ctx, address, NoRequest) != NoAnswer
 }
 
 // addressOf returns the host and port of a URL, or "" if it has no host.

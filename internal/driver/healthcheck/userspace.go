@@ -4,12 +4,8 @@ package healthcheck
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/liveness"
@@ -38,8 +34,7 @@ type UserSpaceResult struct {
 	Result liveness.UserSpaceResult
 }
 
-// UserSpace finds out whether any process runs on another node. It sends the request "OPTIONS *" (RFC 9110 section
-// 9.3.7), which an HTTP server answers without credentials, work or a log line.
+// UserSpace finds out whether any process runs on another node.
 type UserSpace struct {
 	daemons []Daemon
 	checks  chan userSpaceCheck
@@ -118,32 +113,18 @@ func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpa
 	return best
 }
 
-// ask sends one request on a new connection, so that the kernel's answer can be told from that of the daemon.
+// ask probes one daemon.
 func ask(ctx context.Context, daemon netip.AddrPort, useTLS bool) liveness.UserSpaceResult {
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", daemon.String())
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return liveness.UserSpaceSilent
-	}
-	if err != nil {
-		return liveness.UserSpaceUnreachable
-	}
-	tcp := conn
-	defer func() { _ = tcp.Close() }()
-	stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Now()) })
-	defer stop()
+	request := HTTPRequest
 	if useTLS {
-		// Nothing secret is sent, and a speaker has no certificate to check a kubelet with.
-		conn = tls.Client(tcp, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // see above
+		request = HTTPSRequest
 	}
-	_, err = conn.Write([]byte("OPTIONS * HTTP/1.0\r\n\r\n"))
-	if err == nil {
-		var response [512]byte
-		_, err = conn.Read(response[:])
-	}
-	// Any other error, such as a TLS alert or a closed connection, comes from a process too.
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+	switch Probe(ctx, daemon.String(), request) {
+	case NoAnswer:
+		return liveness.UserSpaceUnreachable
+	case ProcessResponded:
+		return liveness.UserSpaceResponds
+	default:
 		return liveness.UserSpaceSilent
 	}
-	return liveness.UserSpaceResponds
 }
