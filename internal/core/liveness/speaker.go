@@ -101,18 +101,18 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 // receive takes a heartbeat from a peer; see Detector.ReceiveHeartbeat.
 func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh bool) {
 	// The unsigned differences wrap around, so a value from the future or from another run counts as very old.
-	firstContact := h.Clock-p.lastClock >= uint64(maxEchoAge)
+	firstContact := h.Clock-p.lastClock >= uint64(heartbeatTTL)
 	echoAge := b.clock() - h.Echo
 	p.lastClock = h.Clock
 	p.inSync = false
 	if h.Monitoring {
-		p.subscribedUntil = b.now.Add(subscriptionTime)
+		p.subscribedUntil = b.now.Add(heartbeatTTL)
 		b.peers.activate(p)
 	}
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
 		b.sendHeartbeat(p)
 	}
-	if echoAge >= uint64(maxEchoAge) {
+	if echoAge >= uint64(heartbeatTTL) {
 		return time.Time{}, false
 	}
 	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
@@ -205,7 +205,7 @@ func (d *Detector) Late(node model.NodeName) bool {
 	if p == nil || p.state == Up || p.userSpace.hung {
 		return false
 	}
-	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+lateTolerance
+	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+UserSpaceTimeout
 	return recent && slices.ContainsFunc(p.paths, func(path *path) bool { return path.carriesHeartbeats && path.up() })
 }
 

@@ -20,31 +20,21 @@ const (
 	// overdueAfter is how long after the last heartbeat of a peer this node starts to probe it. The next heartbeat
 	// comes an interval later, and may wait another one until it is read. So this timer never fires at rest.
 	overdueAfter = 2 * HeartbeatInterval
-	// maxEchoAge is the oldest Heartbeat.Echo that is accepted. It bounds how long a heartbeat can be replayed.
-	maxEchoAge = time.Second
-	// subscriptionTime is how long a speaker sends heartbeats to a peer after that has last asked for them.
-	subscriptionTime = 5 * HeartbeatInterval
+	// heartbeatTTL is how long a heartbeat counts: as the Echo in a reply, which bounds replays; as a request for
+	// heartbeats; and as proof that its sender has survived a correlated failure.
+	heartbeatTTL = time.Second
 	// discoveryTime is how long a speaker that starts needs to find the others. It assumes no partition meanwhile.
 	discoveryTime = 3 * time.Second
-	// lateTolerance is how much longer than the dead interval a speaker whose node answers probes counts as late only.
-	lateTolerance = 2 * time.Second
-	// survivorTime is how long a heartbeat proves that its sender has survived a correlated failure.
-	survivorTime = time.Second
 
 	// routineProbeInterval is the time between two probes on a path that the heartbeats do not take, and on one that
 	// has failed. With the misses that follow, the loss of such a segment is noticed within 2.2 s.
 	routineProbeInterval = time.Second
 	// slowProbeInterval is the time between two probes whose answers tell little: on the path of the heartbeats while
-	// they arrive, on a path that has never worked, and to a gateway that has never answered.
+	// they arrive, on a path that has never worked, to a gateway that has never answered, and of the user space of a
+	// peer whose speaker runs.
 	slowProbeInterval = 10 * time.Second
 
-	// UserSpaceTimeout is how long a user space check waits for a response. A node hangs when it has been silent for
-	// this long beyond the dead interval.
+	// UserSpaceTimeout is how long a process on a busy node may stall. A user space check waits this long. A speaker
+	// that is silent for this long beyond the dead interval is no longer just late, and its node may be hung.
 	UserSpaceTimeout = 2 * time.Second
-	// routineUserSpaceInterval is the time between two user space checks of a peer whose speaker runs.
-	routineUserSpaceInterval = 10 * time.Second
-	// fastUserSpaceInterval is the time between two of them while its speaker is silent.
-	fastUserSpaceInterval = 500 * time.Millisecond
-	// userSpaceMemory is how long before a peer's last heartbeat a check must have passed for later failures to count.
-	userSpaceMemory = time.Minute
 )

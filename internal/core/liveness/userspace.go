@@ -23,8 +23,14 @@ const (
 	UserSpaceResponds
 )
 
-// blockedAfterChecks is how many checks in a row must fail, while a peer's speaker runs, until they count as blocked.
-const blockedAfterChecks = 3
+const (
+	// blockedAfterChecks is how many checks in a row must fail, while a peer's speaker runs, to count as blocked.
+	blockedAfterChecks = 3
+	// rememberedChecks is the number of routine checks of which one must have passed for later failures to count.
+	rememberedChecks = 6
+	// checksPerTimeout is the number of checks in each UserSpaceTimeout while a peer's speaker is silent.
+	checksPerTimeout = 4
+)
 
 // userSpace is what the user space checks of a peer have shown.
 type userSpace struct {
@@ -56,10 +62,10 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 	c.setBlocked(p, p.state == Up && p.userSpace.failuresWhileUp >= blockedAfterChecks)
 	// While the speaker runs, so does user space. The checks then only show that they work on this path.
 	// And a hung node accepts no connections, so fast checks would fill its listen queues.
-	interval := routineUserSpaceInterval
+	interval := slowProbeInterval
 	undecided := p.state != Up && !p.userSpace.hung
 	if undecided && p.userSpaceVerified() {
-		interval = fastUserSpaceInterval
+		interval = UserSpaceTimeout / checksPerTimeout
 	}
 	if c.now.Sub(p.userSpace.lastCheck) >= interval {
 		p.userSpace.lastCheck = c.now
@@ -75,7 +81,7 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 // Only then does a failed check prove anything.
 func (p *peer) userSpaceVerified() bool {
 	last := p.userSpace.lastResponse
-	return !last.IsZero() && p.lastHeartbeat.Sub(last) < userSpaceMemory
+	return !last.IsZero() && p.lastHeartbeat.Sub(last) < rememberedChecks*slowProbeInterval
 }
 
 func (c *hangChecker) setHung(p *peer, hung bool) {
