@@ -212,11 +212,22 @@ func (m *Machine) selectPeers() {
 		Wanted:        m.wantedPeers,
 		Required:      m.draining.previousOwnersToMonitor(),
 		VIPInterfaces: m.local.vipInterfaces(m.plan.groups),
+		Idle:          m.idle(),
 	})
 	m.scheduler.reselectPeers = false
 	m.sync.expireColdStart()
 	m.reporter.update(&m.ready)
 	m.responder.updateSettings(monitored)
+}
+
+// idle reports whether this node has no duty for any group or peer, and does not wait for the table (section 4.2).
+func (m *Machine) idle() bool {
+	isolated := func(nic *localInterface) bool { return nic.Up && nic.isolated }
+	if m.sync.state != synced || slices.ContainsFunc(m.local.interfaces, isolated) {
+		return false
+	}
+	hasDuty := func(g *group) bool { return g.state.hasDuty() }
+	return len(m.extension.Monitor) == 0 && !slices.ContainsFunc(m.plan.groups, hasDuty)
 }
 
 // wantedPeers yields the owner of each group that this node is a backup of, each node that answers for a group of this

@@ -47,7 +47,8 @@ func (e *elector) reconcile(g *group) {
 		e.responder.stale = true
 	}
 	proxyingChanged := answersChanged && g.monitor.owner != ""
-	if proxyingChanged || before.monitor.owner != g.monitor.owner {
+	dutyChanged := before.state.hasDuty() != g.state.hasDuty() || before.monitor.owner != g.monitor.owner
+	if proxyingChanged || dutyChanged {
 		e.scheduler.reselectPeers = true
 	}
 	e.draining.updateAssignment(g)

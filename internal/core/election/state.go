@@ -56,6 +56,9 @@ const (
 	Holding
 )
 
+// hasDuty reports whether a node in this state owns the group, or may have to take it at any moment.
+func (s State) hasDuty() bool { return s != Unowned && s != Observer }
+
 // String returns the name of the state.
 func (s State) String() string {
 	return [...]string{

@@ -66,6 +66,7 @@ func (s *synchronizer) becomeSynced() {
 // becomeResyncing is the transition to resyncing.
 func (s *synchronizer) becomeResyncing() {
 	s.state = resyncing
+	s.scheduler.reselectPeers = true // it is no longer idle
 	s.resumedAt = s.now
 	s.pausedPeers = nodeSet{}
 	for _, nic := range s.local.interfaces {

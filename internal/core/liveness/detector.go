@@ -56,6 +56,7 @@ func (d *Detector) Tick(now time.Time) {
 	if d.heartbeats.start.IsZero() {
 		d.heartbeats.start = now
 	}
+	d.heartbeats.excuseRestingPeers()
 }
 
 // Ready returns the heartbeats and probes that are due, and whether anything has changed since the last call.
@@ -68,6 +69,7 @@ func (d *Detector) Ready() Ready {
 	}
 	d.next = d.nextHeartbeats
 	for _, p := range d.peers.active {
+		d.heartbeats.updateResting(p)
 		d.heartbeats.updateSpeakerState(p)
 		if p.monitored && p.state == Up {
 			d.wakeAt(p.lastHeartbeat.Add(heartbeatJitter + min(d.cfg.DeadInterval, DefaultDeadInterval)))

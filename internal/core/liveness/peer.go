@@ -19,8 +19,10 @@ type peer struct {
 	// member means that memberlist considers the speaker alive.
 	member bool
 
-	// monitored means that this node asks for the peer's heartbeats, and probes it.
+	// monitored means that this node probes the peer, and asks for its heartbeats unless it is resting.
 	monitored bool
+	// resting means that memberlist vouches for a monitored peer; see heartbeats.updateResting.
+	resting bool
 	// monitoredSince is when that began. It is valid while monitored is set.
 	monitoredSince time.Time
 	// lowPriority means that the peer is monitored only to find out whether it has failed together with others.
@@ -46,6 +48,9 @@ type peer struct {
 
 // alive reports whether the speaker is Up or Suspect.
 func (p *peer) alive() bool { return p.state != Down }
+
+// needsHeartbeats reports whether this node asks for the peer's heartbeats.
+func (p *peer) needsHeartbeats() bool { return p.monitored && !p.resting }
 
 // peerSet holds the other nodes.
 type peerSet struct {

@@ -32,6 +32,8 @@ type Demand struct {
 	Required []model.NodeName
 	// VIPInterfaces are the names of the local interfaces on whose segments there is a VIP.
 	VIPInterfaces []string
+	// Idle means that no failover depends on this node, so that its heartbeats may pause.
+	Idle bool
 }
 
 // selection is a set of peers to monitor, with the priority of each.
@@ -58,6 +60,7 @@ type selector struct {
 // the probe paths, so call it when the demand, the Directory or the interfaces have changed.
 func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
 	d.nics.vipInterfaces = demand.VIPInterfaces
+	d.heartbeats.idle = demand.Idle && !d.CorrelatedFailure()
 	selected := selection{}
 	d.selector.selectSegmentNeighbours(selected, demand)
 	ringNeighbours := RingNeighbours
@@ -176,6 +179,7 @@ func (s *selector) startMonitoring(p *peer) {
 
 func (p *peer) stopMonitoring() {
 	p.monitored = false
+	p.resting = false
 	p.lowPriority = false
 	p.paths = nil
 	p.userSpace = userSpace{}

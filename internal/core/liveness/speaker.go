@@ -43,6 +43,8 @@ type heartbeats struct {
 	start time.Time // of the first Tick
 	// rotation counts through the low-priority peers that are down; see maxLowPriorityHeartbeats.
 	rotation int
+	// idle means that the monitored peers may rest.
+	idle bool
 }
 
 // updateSpeakerState makes the transitions of SpeakerState.
@@ -125,6 +127,9 @@ func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh b
 		}
 	}
 	p.inSync = h.InSync
+	if !h.Monitoring {
+		p.subscribedUntil = time.Time{}
+	}
 	if arrival.After(p.lastHeartbeat) {
 		p.lastHeartbeat = arrival
 	}
@@ -153,14 +158,48 @@ func (b *heartbeats) sendHeartbeats() {
 func (b *heartbeats) sendHeartbeat(p *peer) {
 	b.peers.activate(p)
 	if b.getsHeartbeats(p) {
-		h := Heartbeat{Node: p.name, Clock: b.clock(), Echo: p.lastClock, Monitoring: p.monitored}
-		h.Routine = p.inSync && !b.overdue(p)
-		b.ready.Heartbeats = append(b.ready.Heartbeats, h)
+		b.emit(p)
+	}
+}
+
+// emit puts a heartbeat for a peer into Ready.
+func (b *heartbeats) emit(p *peer) {
+	b.ready.Heartbeats = append(b.ready.Heartbeats, Heartbeat{
+		Node:       p.name,
+		Clock:      b.clock(),
+		Echo:       p.lastClock,
+		Monitoring: p.needsHeartbeats(),
+		Routine:    p.inSync && !b.overdue(p),
+	})
+}
+
+// updateResting lets an idle node do without the heartbeats of a peer, much like the Demand mode of BFD (RFC 5880
+// section 6.6). It asks for them again when in doubt, and once per slowProbeInterval to compare the tables.
+func (b *heartbeats) updateResting(p *peer) {
+	healthy := p.member && p.inSync && !b.overdue(p)
+	confirmed := healthy && b.now.Sub(p.provenAliveAt) < slowProbeInterval
+	resting := b.idle && p.monitored && confirmed
+	if resting == p.resting {
+		return
+	}
+	p.resting = resting
+	if !resting {
+		p.inSync = false
+	}
+	b.emit(p)
+}
+
+// excuseRestingPeers restarts the dead interval of the peers that have no reason to send heartbeats.
+func (b *heartbeats) excuseRestingPeers() {
+	for _, p := range b.peers.active {
+		if p.resting && !b.subscribed(p) {
+			p.lastHeartbeat = b.now
+		}
 	}
 }
 
 // getsHeartbeats reports whether this node sends heartbeats to a peer.
-func (b *heartbeats) getsHeartbeats(p *peer) bool { return p.monitored || b.subscribed(p) }
+func (b *heartbeats) getsHeartbeats(p *peer) bool { return p.needsHeartbeats() || b.subscribed(p) }
 
 // subscribed reports whether a peer has recently asked for this node's heartbeats.
 func (b *heartbeats) subscribed(p *peer) bool { return b.now.Before(p.subscribedUntil) }
@@ -232,6 +271,6 @@ func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool 
 // deactivateIdlePeers removes the active peers that exchange no heartbeats any more, and whose state is memberlist's.
 func (b *heartbeats) deactivateIdlePeers() {
 	b.peers.active = slices.DeleteFunc(b.peers.active, func(p *peer) bool {
-		return !b.getsHeartbeats(p) && p.alive() == p.member
+		return !p.monitored && !b.subscribed(p) && p.alive() == p.member
 	})
 }
