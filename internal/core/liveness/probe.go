@@ -50,6 +50,8 @@ func (pr *prober) nextProbe(p *peer, path *path) time.Time {
 		return path.lastProbe.Add(pr.retryProbeInterval())
 	case fast && path.unanswered == 0: // the node answers, while its speaker does not
 		return path.lastProbe.Add(answeredProbeInterval(p, path))
+	case fast && !pr.overdue(p):
+		return path.lastProbe.Add(pr.flapProbeInterval())
 	case fast:
 		return path.lastProbe.Add(pr.fastProbeInterval())
 	case nic.silentRounds > maxSilentRounds && path.verified():

@@ -31,6 +31,12 @@ func (s *step) fastProbeInterval() time.Duration {
 	return (s.cfg.DeadInterval + heartbeatJitter - overdueAfter) / (maxMisses + 1)
 }
 
+// flapProbeInterval replaces fastProbeInterval while the heartbeats of a peer arrive, and it reports its end of the
+// path as down. These probes begin immediately, so they are spread out to outlast a short flap.
+func (s *step) flapProbeInterval() time.Duration {
+	return (s.cfg.DeadInterval - heartbeatJitter) / (maxMisses + 1)
+}
+
 // retryProbeInterval is the time between two probes on a path that has stopped answering, if there is no hurry.
 func (s *step) retryProbeInterval() time.Duration {
 	return max(s.fastProbeInterval(), HeartbeatInterval)

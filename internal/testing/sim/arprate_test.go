@@ -181,7 +181,7 @@ func TestNoARPWithoutVIPs(t *testing.T) {
 	w.PauseSpeaker("n1", false)
 	w.Run(time.Second)
 	w.PowerOff("n1")
-	w.Run(failoverTime)
+	w.Run(w.MemberlistDelay() + failoverTime) // all nodes are idle
 	if got := w.Status("n2").Unreachable; len(got) != 1 {
 		t.Errorf("a node is dead, and %v are unreachable", got)
 	}

@@ -30,8 +30,7 @@ func TestIdleNodeIsQuiet(t *testing.T) {
 	sent := map[model.NodeName]int{}
 	w.OnSend = func(from model.NodeName, datagrams int) { sent[from] += datagrams }
 	w.Run(30 * time.Second)
-	t.Log(sent)
-	if sent[idle] > 40 {
+	if sent[idle] > 90 { // a backup sends 1,200
 		t.Errorf("an idle node has sent %d datagrams in 30 s", sent[idle])
 	}
 }

@@ -322,7 +322,7 @@ func TestBackupRecovers(t *testing.T) {
 // A node whose neighbours fail checks whether the next ones are alive. It does not go on monitoring those that are.
 func TestSurvivorsAreNotMonitored(t *testing.T) {
 	t.Parallel()
-	c := newLargeCluster(t, 30, 0)
+	c := newLargeCluster(t, 30, 60) // so many VIPs that no node is idle
 	c.start()
 	neighbours := c.Monitored("n1")
 	powerOff(c.Cluster, neighbours[:2])
@@ -336,7 +336,7 @@ func TestSurvivorsAreNotMonitored(t *testing.T) {
 // and no node that is left monitors them.
 func TestSecondWave(t *testing.T) {
 	t.Parallel()
-	c := newLargeCluster(t, 30, 1)
+	c := newLargeCluster(t, 30, 60) // so many VIPs that no node is idle
 	c.start()
 	g := c.Groups()[0]
 	inner := append(c.Monitored(g.Owner), g.Owner)
