@@ -322,13 +322,14 @@ func TestBackupRecovers(t *testing.T) {
 // A node whose neighbours fail checks whether the next ones are alive. It does not go on monitoring those that are.
 func TestSurvivorsAreNotMonitored(t *testing.T) {
 	t.Parallel()
-	c := newLargeCluster(t, 30, 60) // so many VIPs that no node is idle
+	c := newLargeCluster(t, 30, 1)
 	c.start()
-	neighbours := c.Monitored("n1")
+	owner := c.Groups()[0].Owner
+	neighbours := c.Monitored(owner)
 	powerOff(c.Cluster, neighbours[:2])
 	c.Run(time.Second)
-	if got := c.Monitored("n1"); !slices.Equal(got, neighbours) {
-		t.Errorf("n1 monitors %v, want %v", got, neighbours)
+	if got := c.Monitored(owner); !slices.Equal(got, neighbours) {
+		t.Errorf("the owner monitors %v, want %v", got, neighbours)
 	}
 }
 
