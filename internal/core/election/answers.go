@@ -96,10 +96,9 @@ func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 	if slices.Contains(g.Tentative, vip) {
 		return l2.ProbeAll
 	}
-	ownerMayBeUnknown := r.sync.coldStart.active
-	if g.Owner != "" {
-		record := r.table.Record(g.Owner)
-		ownerMayBeUnknown = !record.Known()
+	ownerMayBeUnknown := !r.cluster.hasRecord(g.Owner)
+	if g.Owner == "" {
+		ownerMayBeUnknown = r.cluster.missesSpeaker()
 	}
 	if ownerMayBeUnknown {
 		return l2.ProbeAll

@@ -47,7 +47,7 @@ func receiveClaim(m *Machine, g *group, owner model.NodeName, epoch uint64) {
 // flushTo flushes a machine's outbox, and returns the entries that it sends to one node alone.
 func flushTo(m *Machine, to model.NodeName) *replication.Message {
 	msg := &replication.Message{Sender: m.cfg.Self}
-	for _, e := range m.replicator.Flush(false) {
+	for _, e := range m.replicator.Flush() {
 		if slices.Equal(e.To, []model.NodeName{to}) {
 			msg.Add(&e.Message)
 		}
@@ -88,7 +88,7 @@ func TestFirstOwnerIsInformed(t *testing.T) {
 		m, g, others := afterTakeover()
 		receiveClaim(m, g, others[1], 9)
 		m.elector.reconcile(g)
-		m.replicator.Flush(false)
+		m.replicator.Flush()
 		m.Tick(m.now.Add(time.Millisecond))
 		meet(m, g, others[0])
 		if sent := flushTo(m, others[0]).Claims; len(sent) != 1 || sent[0].Owner != others[1] {
@@ -102,7 +102,7 @@ func TestFirstOwnerIsInformed(t *testing.T) {
 func TestStaleRecordMovesNothing(t *testing.T) {
 	t.Parallel()
 	owner, g, others := afterTakeover()
-	owner.replicator.Flush(false)
+	owner.replicator.Flush()
 	c := owner.claim(g)
 	stale := owner.table.Record(c.Owner)
 	stale.Version--

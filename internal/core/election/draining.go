@@ -120,7 +120,7 @@ func (d *drainer) prepare(g *group, offer replication.Claim) (ready bool) {
 		*incoming = incomingHandover{from: offer.Owner, since: d.now, version: d.version + 1}
 		d.stale = true
 	}
-	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, rulesTimeout) {
+	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, responseTimeout) {
 		return true
 	}
 	if !g.draining.waiting {
@@ -162,7 +162,7 @@ func (d *drainer) unexpiredPreviousOwners(g *group, c replication.Claim) replica
 			return true
 		}
 		failedAt, failed := d.peers.FailedSince(node, d.cluster.localClientInterfaces(g))
-		return failed && d.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
+		return failed && d.scheduler.elapsed(g, failedAt, absenceTimeout)
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
@@ -192,7 +192,7 @@ func (d *drainer) updateAssignment(g *group) {
 	}
 	c := d.claim(g)
 	incoming := &g.draining.incoming
-	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, incomingTTL) {
+	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, absenceTimeout) {
 		*incoming = incomingHandover{}
 	}
 	next := involvement{handoverFrom: incoming.from}

@@ -22,10 +22,12 @@
 //
 // # Reading the code
 //
+//	machine.go     the parts of a Machine, and the order of a step
 //	state.go       the states of a group, and one method for each transition    section 6.1
 //	reconcile.go   which rule applies to a group; the first election            sections 6.2, 6.4
-//	backup.go      proxying, and the reasons for a failover                     sections 6.5, 6.6
-//	owner.go       taking a group, and answering for it                         section 6.9
+//	backup.go      when to proxy, and the reasons for a failover                sections 6.5, 6.6
+//	owner.go       taking a group, and keeping its claim up to date             section 6.2
+//	answers.go     what an owner or a proxy answers                             sections 6.5, 6.9
 //	handover.go    offers                                                       section 6.7
 //	conflict.go    two owners, as after a partition                             section 6.8
 //	health.go      handovers because clients do not get through this node       section 6.12

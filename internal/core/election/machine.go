@@ -74,7 +74,6 @@ func (m *Machine) addInputParts() {
 		local:     m.local,
 		plan:      m.plan,
 		claims:    m.claims,
-		coldStart: coldStart{active: true},
 	}
 }
 
@@ -87,7 +86,6 @@ func (m *Machine) addOutputParts() {
 		local:     m.local,
 		plan:      m.plan,
 		claims:    m.claims,
-		sync:      m.sync,
 	}
 	m.health = &healthChecks{
 		view:       m.view,
@@ -196,7 +194,6 @@ func (m *Machine) housekeeping() {
 		return
 	}
 	m.scheduler.lastHousekeeping = m.now
-	m.sync.expireColdStart()
 	if m.reporter.omitsLatePeer || m.peers.CorrelatedFailure() {
 		m.selectPeers()
 	}
@@ -215,7 +212,6 @@ func (m *Machine) selectPeers() {
 		Idle:          m.idle(),
 	})
 	m.scheduler.reselectPeers = false
-	m.sync.expireColdStart()
 	m.reporter.update(&m.ready)
 	m.responder.updateSettings(monitored)
 }

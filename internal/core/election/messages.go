@@ -40,7 +40,7 @@ func (m *Machine) onRecordReceived(change replication.RecordChange) {
 	m.cluster.onRecordChanged(change)
 	m.extension.stale = true
 	if !change.Before.Known() {
-		m.sync.coldStart.lastArrival = m.now
+		m.sync.lastArrival = m.now
 	}
 	m.scheduler.requestLazySweep()
 	if m.peers.Monitors(change.After.Node) {
@@ -54,11 +54,6 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 	g.incumbency.onClaim(m.now, g.state, c)
 	if c.Owner == m.cfg.Self {
 		g.generation++ // a node that has answered too has yielded: announce the VIPs again
-	}
-	if c.Owner == g.monitor.owner && g.monitor.status == ownerSpeakerDown {
-		// Most likely the owner's speaker wrote this claim and is back, even if its heartbeats are not fresh yet. If it
-		// is not, the wait for it starts over.
-		g.monitor.setStatus(m.now, ownerRunning)
 	}
 	m.scheduler.schedule(g, m.now)
 }
@@ -89,7 +84,7 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 
 // emitMessages puts the updates of this step into Ready, and after them the heartbeats, whose digest includes them.
 func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
-	m.ready.Send = m.replicator.Flush(m.sync.coldStart.active)
+	m.ready.Send = m.replicator.Flush()
 	for _, h := range heartbeats {
 		msg := replication.Message{Sender: m.cfg.Self, Clock: h.Clock, Echo: h.Echo, Monitoring: h.Monitoring}
 		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker

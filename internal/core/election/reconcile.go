@@ -88,7 +88,7 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 }
 
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
-// has claimTimeoutWithGrace to claim it first.
+// has catchUpTimeWithGrace to claim it first.
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.health.checkGate(g) {
 		g.becomeUnowned()
@@ -103,7 +103,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 		if !goesFirst {
 			continue
 		}
-		turn = turn.Add(e.claimTimeoutWithGrace())
+		turn = turn.Add(e.catchUpTimeWithGrace())
 		if turn.After(e.now) {
 			e.scheduler.schedule(g, turn)
 			return
@@ -135,7 +135,7 @@ func (e *elector) reconcileDueGroups() {
 // The others are spread over time.
 func (e *elector) sweep() {
 	s := e.scheduler
-	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * sweepPause) }
+	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * pacingInterval) }
 	s.sweepNow = false
 	s.sweepLazily = false
 	s.sweepEnd = batchTime(len(e.plan.groups))

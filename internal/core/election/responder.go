@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
@@ -21,7 +22,6 @@ type responderLink struct {
 	local     *localNode
 	plan      *groupPlan
 	claims    *claimWriter
-	sync      *synchronizer
 
 	// stale means that the responder needs a new l2.Desired.
 	stale bool
@@ -34,7 +34,7 @@ type responderLink struct {
 
 	// probing means that the last l2.Desired has VIPs to probe.
 	probing bool
-	// lastRead is when SetResponderState was last called. readNow asks for a call before responderPollInterval is over.
+	// lastRead is when SetResponderState was last called. readNow asks for a call in the next step.
 	lastRead time.Time
 	readNow  bool
 }
@@ -116,7 +116,7 @@ func (r *responderLink) addProbedMACs(byMAC map[l2.MAC]model.NodeName, nodes []m
 func (m *Machine) NeedsResponderState() bool { return m.responder.needsState() }
 
 func (r *responderLink) needsState() bool {
-	return r.probing && (r.readNow || r.now.Sub(r.lastRead) >= responderPollInterval)
+	return r.probing && (r.readNow || r.now.Sub(r.lastRead) >= liveness.HeartbeatInterval)
 }
 
 // awaitProbeResults postpones a group whose VIPs are being probed to the next step, unless this step has read the

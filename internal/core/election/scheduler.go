@@ -16,8 +16,8 @@ const (
 	workPerNode      = 1
 	workPerTieBreak  = 2
 	workPerReconcile = 12
-	// sweepBatch is the number of groups that a sweep makes due at the same time; see sweepPause.
-	sweepBatch = 250
+	// sweepBatch is the number of groups that a sweep makes due at the same time; see pacingInterval.
+	sweepBatch = 200
 )
 
 // scheduler decides when each group is reconciled. A change of a group's claim or plan, or one of its timers, makes

@@ -11,6 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
+// maxJoinWaits is how many times a speaker that starts waits for absenceTimeout while other speakers keep appearing.
+const maxJoinWaits = 5
+
 // syncState tells whether a speaker can trust its table (section 5.1).
 //
 //	          a peer has the same digest,                   the process was paused
@@ -42,6 +45,8 @@ type synchronizer struct {
 	claims    *claimWriter
 
 	state syncState
+	// lastArrival is when the first record of some speaker arrived last.
+	lastArrival time.Time
 	// joinedAt is when the speaker left the state joining.
 	joinedAt time.Time
 	// resumedAt is when the last pause ended, and pausedPeers are the monitored peers that have reported a pause of
@@ -50,8 +55,6 @@ type synchronizer struct {
 	pausedPeers nodeSet
 	// lease is the result of Machine.Lease.
 	lease time.Time
-
-	coldStart coldStart
 }
 
 // becomeSynced is the transition to synced.
@@ -145,11 +148,11 @@ func (s *synchronizer) expireJoin() {
 // arrive before it counts as alive.
 func (s *synchronizer) joinTimedOut() bool {
 	waited := s.now.Sub(s.plan.firstAt)
-	if waited < joinTimeout+s.grace {
+	if waited < absenceTimeout+s.grace {
 		return false
 	}
-	speakersArriving := s.now.Sub(s.coldStart.lastArrival) < joinTimeout
-	return !speakersArriving || waited >= maxJoinTime
+	speakersArriving := s.now.Sub(s.lastArrival) < absenceTimeout
+	return !speakersArriving || waited >= maxJoinWaits*absenceTimeout
 }
 
 // allPeersJoining reports whether all other speakers are alive, and wait for the table too.
@@ -164,7 +167,7 @@ func (s *synchronizer) allPeersJoining() bool {
 
 // expireResync ends the wait for the table after a pause, if it has taken too long.
 func (s *synchronizer) expireResync() {
-	if s.state == resyncing && s.now.Sub(s.resumedAt) >= resyncTimeout {
+	if s.state == resyncing && s.now.Sub(s.resumedAt) >= responseTimeout {
 		s.becomeSynced()
 		s.reprobeAll()
 	}
@@ -196,21 +199,6 @@ func (s *synchronizer) reprobe(affected func(clientInterfaces []string) bool) {
 	}
 }
 
-// coldStart tracks the time after the start of a speaker in which other speakers are still missing (section 5.3).
-type coldStart struct {
-	// active is true from the start until expireColdStart ends it.
-	active bool
-	// lastArrival is when the first record of some speaker arrived last.
-	lastArrival time.Time
-}
-
-// expireColdStart ends the cold start when no speaker is missing any more, or after maxColdStart.
-func (s *synchronizer) expireColdStart() {
-	if s.coldStart.active {
-		s.coldStart.active = s.cluster.missesSpeaker() && s.now.Sub(s.plan.firstAt) < maxColdStart
-	}
-}
-
 // stage returns the stage that this speaker publishes.
 func (s *synchronizer) stage() replication.Stage {
 	switch {
@@ -230,11 +218,11 @@ func (s *synchronizer) updateIsolation(nic *localInterface) {
 		nic.isolated = true
 		nic.isolatedAt = s.now
 		nic.lastOutage = s.now
-	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= resyncTimeout {
+	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= responseTimeout {
 		nic.isolated = false
 		s.reprobeInterface(nic.Name)
 	}
-	if !s.peers.Verified(nic.Name) && s.now.Sub(s.plan.firstAt) >= joinTimeout {
+	if !s.peers.Verified(nic.Name) && s.now.Sub(s.plan.firstAt) >= absenceTimeout {
 		nic.lastOutage = s.now
 	}
 }

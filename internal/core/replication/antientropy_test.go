@@ -31,7 +31,7 @@ func TestSyncRequestsBackOff(t *testing.T) {
 			now = now.Add(heartbeatInterval)
 			r.Tick(now)
 			r.RequestSync("b", 2)
-			if len(r.Flush(false)) > 0 {
+			if len(r.Flush()) > 0 {
 				requests = append(requests, now)
 			}
 		}

@@ -81,12 +81,11 @@ func (r *Replicator) fanoutDelay() time.Duration {
 	return r.outbox.fanoutBudget.Time(2 * paced)
 }
 
-// Flush returns the messages to send now. During a cold start, the fan-out includes the speakers that are not known to
-// be alive: memberlist may not have found them yet.
-func (r *Replicator) Flush(coldStart bool) (out []Envelope) {
+// Flush returns the messages to send now.
+func (r *Replicator) Flush() (out []Envelope) {
 	out = r.flushUpdates(out)
 	out = r.flushUnicasts(out)
-	r.startFanout(coldStart)
+	r.startFanout()
 	return r.continueFanout(out)
 }
 
@@ -125,7 +124,7 @@ func (r *Replicator) flushUnicasts(out []Envelope) []Envelope {
 }
 
 // startFanout makes the queued updates the next batch, if the last batch has been sent.
-func (r *Replicator) startFanout(coldStart bool) {
+func (r *Replicator) startFanout() {
 	o := &r.outbox
 	queued := !o.forRing.Empty() || !o.forArc.Empty()
 	if !queued || len(o.fanout) > 0 || !o.fanoutBudget.Has(r.now) {
@@ -133,8 +132,8 @@ func (r *Replicator) startFanout(coldStart bool) {
 	}
 	size := r.arcSize()
 	o.forRing.Forward = size > 1
-	r.addToFanout(o.forRing, r.arcHeads(coldStart))
-	r.addToFanout(o.forArc, r.receivers(1, size-1, coldStart))
+	r.addToFanout(o.forRing, r.arcHeads())
+	r.addToFanout(o.forArc, r.receivers(1, size-1))
 	o.forRing = Message{}
 	o.forArc = Message{}
 }
@@ -180,7 +179,7 @@ func (r *Replicator) arcSize() int { return (len(r.speakers) + maxFanout - 1) / 
 
 // arcHeads returns the first live speaker of each arc but this speaker's own, the nearest first. Arcs are
 // counted from this speaker. It leaves out heartbeat peers with nobody to forward to: they have the updates.
-func (r *Replicator) arcHeads(coldStart bool) (heads []model.NodeName) {
+func (r *Replicator) arcHeads() (heads []model.NodeName) {
 	size := r.arcSize()
 	heartbeatPeers := r.peers.HeartbeatPeers()
 	for i := 1; i*size < len(r.speakers); i++ {
@@ -188,7 +187,7 @@ func (r *Replicator) arcHeads(coldStart bool) (heads []model.NodeName) {
 		if i%2 == 0 { // every other arc lies behind this speaker
 			offset = len(r.speakers) - offset
 		}
-		arc := r.receivers(offset, size, coldStart)
+		arc := r.receivers(offset, size)
 		if len(arc) == 0 {
 			continue
 		}
@@ -203,13 +202,19 @@ func (r *Replicator) arcHeads(coldStart bool) (heads []model.NodeName) {
 
 // receivers looks at count consecutive speakers, beginning offset places after this one in the ring, and returns those
 // that may be alive.
-func (r *Replicator) receivers(offset, count int, coldStart bool) (nodes []model.NodeName) {
+func (r *Replicator) receivers(offset, count int) (nodes []model.NodeName) {
 	self, _ := r.speakers.Index(ring.PositionOf(r.cfg.Self))
 	for i := range count {
 		node := r.speakers.At(self + offset + i).Node
-		if node != r.cfg.Self && (coldStart || r.peers.Alive(node)) {
+		if node != r.cfg.Self && r.mayBeAlive(node) {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
+}
+
+// mayBeAlive reports whether a speaker is alive, or may be starting: memberlist takes seconds to find a new one.
+func (r *Replicator) mayBeAlive(node model.NodeName) bool {
+	record := r.table.Record(node)
+	return r.peers.Alive(node) || !record.Known() || record.Stage == StageJoining
 }
