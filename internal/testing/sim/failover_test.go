@@ -34,6 +34,20 @@ func TestNodeFailsInPrivateVLAN(t *testing.T) {
 	})
 }
 
+// The network answers the probes for a NIC that has lost its carrier. Only the owner's record shows the fault.
+func TestOwnerReportsInterfaceDown(t *testing.T) {
+	t.Parallel()
+	const seeds = 2 // the third one disables IPv6, so nothing would answer the link probes
+	runWithSeeds(t, sim.Config{}, []int{3}, seeds, func(w *world, _ model.NodeName) nodeList {
+		owner := w.Owner(w.secondVIP)
+		w.SetPort(owner, sim.Second, sim.Impersonated)
+		w.Run(time.Second)
+		w.wantOwner(w.secondVIP, owner)
+		w.wantServedWithin(2*time.Second, w.secondVIP)
+		return nodeList{owner}
+	})
+}
+
 // An outage that is shorter than the dead interval moves nothing.
 func TestLongDeadInterval(t *testing.T) {
 	t.Parallel()

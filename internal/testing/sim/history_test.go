@@ -70,7 +70,7 @@ func runHistories(t *testing.T, history historyFunc, count, maxExcused uint64) {
 	for _, met := range slices.Sorted(maps.Keys(run.excused)) {
 		seeds := run.excused[met]
 		excused += uint64(len(seeds))
-		t.Logf("in %d of them, such as %d, %s", len(seeds), slices.Min(seeds), met)
+		t.Logf("in %d of them, such as %d: %s", len(seeds), slices.Min(seeds), met)
 	}
 	if excused > maxExcused {
 		t.Errorf("%d histories have met a known limitation, want at most %d", excused, maxExcused)

@@ -3,7 +3,10 @@
 package sim_test
 
 import (
+	"os"
 	"slices"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/liveness"
@@ -11,20 +14,35 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// A limitation is a known way in which two faults together take a VIP from a healthy node, because the speakers cannot
-// know better.
+// A limitation is a known way in which the speakers cannot know better. Its value is the sentence that documents it.
 type limitation string
 
 const (
-	ownerForgotten     limitation = "the last speaker that knew of a move has ended"
-	noReferenceHost    limitation = "all other nodes have lost a segment without a gateway"
-	missedUpdate       limitation = "a speaker could not receive the claim of a move"
-	quickReturn        limitation = "the previous owner was back just after a takeover"
-	successiveFlaps    limitation = "the port of the owner failed for a moment, just after that of its backup"
-	lostClaim          limitation = "the claim of a takeover was lost, and another backup took over too"
-	sidesGuessed       limitation = "the smaller side won a partition that ended before its sides were counted"
-	missedAnnouncement limitation = "an idle client kept the MAC address of a node that had a fault during a partition"
+	ownerForgotten     limitation = "A VIP can move again if the only speaker that knew of its last move restarts."
+	noReferenceHost    limitation = "A VIP can leave the last working node on a subnet that has no gateway."
+	missedUpdate       limitation = "A VIP can move again if a speaker received no messages during its last move."
+	claimInFlight      limitation = "A VIP can move twice within 200 ms, before its new claim has spread."
+	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
+	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
+	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
 )
+
+// TestLimitationsAreDocumented checks that the simulation excuses nothing that users are not told.
+func TestLimitationsAreDocumented(t *testing.T) {
+	t.Parallel()
+	const path = "../../../docs/reference/l2.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, sentence := range []limitation{
+		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
+	} {
+		if !strings.Contains(string(page), string(sentence)) {
+			t.Errorf("%s lacks the sentence %q", path, sentence)
+		}
+	}
+}
 
 // excuse returns the limitation that explains why a VIP has left a healthy node. It is empty if there is none.
 func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
@@ -38,12 +56,10 @@ func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves):
 		return missedUpdate
-	case followsFreshTakeover(move, earlierMoves):
-		return quickReturn
+	case followsFreshTakeover(move, earlierMoves), h.lossy && followsOtherBackup(move, earlierMoves):
+		return claimInFlight
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
-	case h.lossy && followsOtherBackup(move, earlierMoves):
-		return lostClaim
 	}
 	return ""
 }

@@ -63,7 +63,11 @@ const (
 	SendOnly
 	// ReceiveOnly is a port through which its node receives, but can send nothing.
 	ReceiveOnly
+	// Impersonated is a port whose node sees no carrier while its probes are still answered, as in a virtual network.
+	Impersonated
 )
+
+func (p Port) hasCarrier() bool { return p != Unplugged && p != Impersonated }
 
 // A host has the same number on all segments. That is the last hostBits of its IPs and of its MAC addresses.
 const (
@@ -152,7 +156,7 @@ func (c *Cluster) side(n *node, seg Segment, direction Port) Port {
 		return Forwarding
 	case n.kernelDown:
 		return Blocked
-	case n.ports[seg] == Forwarding || n.ports[seg] == direction:
+	case n.ports[seg] == Forwarding || n.ports[seg] == Impersonated || n.ports[seg] == direction:
 		return Forwarding
 	case n.ports[seg] == Partitioned:
 		return Partitioned

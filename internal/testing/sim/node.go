@@ -211,7 +211,7 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		}
 		id := interfaceOn(seg, n.host)
 		ip := c.address(seg, n.host)
-		carrier := seg == mesh || n.ports[seg.physical()] != Unplugged
+		carrier := seg == mesh || n.ports[seg.physical()].hasCarrier()
 		nic := election.Interface{
 			Interface: replication.Interface{Name: id.Name, MAC: id.MAC, Up: carrier},
 			Index:     id.Index,
