@@ -33,7 +33,7 @@
 //	health.go      handovers because clients do not get through this node       section 6.12
 //	incumbent.go   handovers to a node on which another load balancer answers   section 6.13
 //	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
-//	bgp.go         what BGP needs of the table and of liveness                  section 6.14
+//	extension.go   what optional features get of the table and of liveness      section 3.2
 //	sync.go        what a speaker may do after a start or a pause               section 5
 //	timers.go      all timers                                                   section 7
 package election
