@@ -5,10 +5,8 @@
 package gossip
 
 import (
-	"cmp"
 	"errors"
 	"net/netip"
-	"os"
 	"syscall"
 	"time"
 	"unsafe"
@@ -19,8 +17,7 @@ import (
 // routineSocket queues routine heartbeats until they are read. Nothing waits on it, so their arrival wakes no thread.
 // It shares its port with the main socket (SO_REUSEPORT), and routineFilter tells the kernel which one gets a datagram.
 type routineSocket struct {
-	file *os.File // in blocking mode, which keeps it out of Go's network poller
-	raw  syscall.RawConn
+	*udpSocket
 
 	// These are the buffers of receive.
 	datagram [MaxPayload]byte
@@ -54,34 +51,27 @@ func routineFilter() []unix.SockFilter {
 
 // openRoutineSocket opens a routineSocket on the address of the main socket.
 func openRoutineSocket(main *udpSocket, addr netip.AddrPort) (*routineSocket, error) {
-	family := unix.AF_INET6
-	var local unix.Sockaddr = &unix.SockaddrInet6{Addr: addr.Addr().As16(), Port: int(addr.Port())}
-	if addr.Addr().Is4() {
-		family = unix.AF_INET
-		local = &unix.SockaddrInet4{Addr: addr.Addr().As4(), Port: int(addr.Port())}
-	}
-	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	s, err := newUnpolledSocket(addr.Addr())
 	if err != nil {
 		return nil, err
 	}
-	s := &routineSocket{file: os.NewFile(uintptr(fd), "routine heartbeats")}
-	s.raw, err = s.file.SyscallConn()
-	filter := routineFilter()
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	// The main socket was bound without this option, so no other program has the port.
 	main.setOption(unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
-	err = cmp.Or(
-		err,
-		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1),
-		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
-		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer),
-		unix.Bind(fd, local),
-		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF, &program),
-	)
-	if err != nil {
-		return nil, errors.Join(err, s.file.Close())
+	s.setOption(unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
+	s.setOption(unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
+	s.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer)
+	if err := s.bind(addr); err != nil {
+		return nil, errors.Join(err, s.conn.Close())
 	}
-	return s, nil
+	filter := routineFilter()
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	err = s.configure(func(fd int) error {
+		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF, &program)
+	})
+	if err != nil {
+		return nil, errors.Join(err, s.conn.Close())
+	}
+	return &routineSocket{udpSocket: s}, nil
 }
 
 // receive returns the next datagram, which is valid until the next call, and when it arrived. It reports false if none

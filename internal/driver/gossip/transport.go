@@ -79,7 +79,7 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = udp.conn.SetReadBuffer(socketBuffer) // what the kernel gives will do
+	udp.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer)
 	sendSocket, err := openSendSocket(bind.Addr())
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close(), udp.conn.Close())
@@ -106,12 +106,15 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 
 // openSendSocket opens a UDP socket that only sends, with high priority. Its options are best effort.
 func openSendSocket(ip netip.Addr) (*udpSocket, error) {
-	s, err := listenUDP(netip.AddrPortFrom(ip, 0))
+	s, err := newUnpolledSocket(ip)
 	if err != nil {
 		return nil, err
 	}
-	_ = s.conn.SetWriteBuffer(socketBuffer)
-	_ = s.conn.SetReadBuffer(0)
+	if err := s.bind(netip.AddrPortFrom(ip, 0)); err != nil {
+		return nil, errors.Join(err, s.conn.Close())
+	}
+	s.setOption(unix.SOL_SOCKET, unix.SO_SNDBUF, socketBuffer)
+	s.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, 0)
 	// One of the first two is for the other IP family.
 	s.setOption(unix.IPPROTO_IP, unix.IP_TOS, tosNetworkControl)
 	s.setOption(unix.IPPROTO_IPV6, unix.IPV6_TCLASS, tosNetworkControl)
@@ -232,7 +235,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // Shutdown implements memberlist.Transport, which calls it once.
 func (t *transport) Shutdown() error {
 	close(t.done)
-	err := errors.Join(t.tcp.Close(), t.udp.conn.Close(), t.sendSocket.conn.Close(), t.routine.file.Close())
+	err := errors.Join(t.tcp.Close(), t.udp.conn.Close(), t.sendSocket.conn.Close(), t.routine.conn.Close())
 	t.wg.Wait()
 	return err
 }

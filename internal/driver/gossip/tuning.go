@@ -51,7 +51,7 @@ func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	c.ProbeTimeout = unit / 4
 	// Each tick wakes the process, even if there is nothing to gossip. In a small group, it coincides with a probe.
 	c.GossipInterval = max(unit/5, time.Second/2)
-	c.PushPullInterval = 5 * unit
+	c.PushPullInterval = 20 * time.Second // keepJoining finds missing members sooner
 	c.TCPTimeout = 2 * unit
 
 	// A failed probe costs a whole interval. Then a suspect has SuspicionMult x log10(nodes) intervals to refute that,

@@ -7,8 +7,11 @@ package gossip
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
+	"io"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"unsafe"
 
@@ -19,7 +22,7 @@ import (
 // because they never block. An ordinary system call wakes up the runtime's monitor thread, and with 80 datagrams a
 // second that thread took a quarter of an idle speaker's CPU time.
 type udpSocket struct {
-	conn *net.UDPConn
+	conn io.Closer
 	raw  syscall.RawConn
 }
 
@@ -35,6 +38,39 @@ func listenUDP(addr netip.AddrPort) (*udpSocket, error) {
 		return nil, err
 	}
 	return &udpSocket{conn: conn, raw: raw}, nil
+}
+
+// newUnpolledSocket opens a udpSocket for the family of an IP that cannot wait, and is not bound yet. It stays out of
+// Go's network poller, which wakes a thread for each datagram that is received or sent.
+func newUnpolledSocket(ip netip.Addr) (*udpSocket, error) {
+	family := unix.AF_INET6
+	if ip.Is4() {
+		family = unix.AF_INET
+	}
+	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), "udp") // only non-blocking files are polled
+	raw, err := file.SyscallConn()
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return &udpSocket{conn: file, raw: raw}, nil
+}
+
+func (s *udpSocket) bind(addr netip.AddrPort) error {
+	var local unix.Sockaddr = &unix.SockaddrInet6{Addr: addr.Addr().As16(), Port: int(addr.Port())}
+	if addr.Addr().Is4() {
+		local = &unix.SockaddrInet4{Addr: addr.Addr().As4(), Port: int(addr.Port())}
+	}
+	return s.configure(func(fd int) error { return unix.Bind(fd, local) })
+}
+
+// configure calls fn with the file descriptor.
+func (s *udpSocket) configure(fn func(fd int) error) (err error) {
+	closed := s.raw.Control(func(fd uintptr) { err = fn(int(fd)) })
+	return cmp.Or(closed, err)
 }
 
 // setOption sets a socket option, as far as the kernel allows that.
