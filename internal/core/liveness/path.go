@@ -150,31 +150,19 @@ func (p *peer) setPaths(specs []pathSpec) {
 	p.paths = paths
 }
 
-// confidence ranks how much a path tells about a peer's connection to certain segments.
-type confidence int
-
-const (
-	noConfidence        confidence = iota // on another segment, and never answered
-	unverifiedOnSegment                   // on one of the segments, but never answered
-	verifiedElsewhere                     // on another segment, and has answered
-	plausibleOnSegment                    // on one of the segments; never answered, but probes are known to pass there
-	verifiedOnSegment                     // on one of the segments, and has answered
-)
-
-// confidence ranks a path, for the segments of the named local interfaces.
-func (pr *prober) confidence(p *path, nics []string) confidence {
-	onSegment := slices.Contains(nics, p.nic)
-	switch {
-	case onSegment && p.verified():
-		return verifiedOnSegment
-	case onSegment && (p.remoteDown || pr.mustHaveWorked(p)):
-		return plausibleOnSegment
-	case p.verified():
-		return verifiedElsewhere
-	case onSegment:
-		return unverifiedOnSegment
+// decidingPaths returns the paths that tell whether a peer can carry traffic on the segments of the named local
+// interfaces: those there on which probes are known to pass, or else any that have answered, or else all those there.
+func (pr *prober) decidingPaths(p *peer, nics []string) []*path {
+	onSegment := func(path *path) bool { return slices.Contains(nics, path.nic) }
+	passesProbes := func(path *path) bool { return path.verified() || path.remoteDown || pr.mustHaveWorked(path) }
+	passesOnSegment := func(path *path) bool { return onSegment(path) && passesProbes(path) }
+	for _, decides := range []func(*path) bool{passesOnSegment, (*path).verified, onSegment} {
+		paths := slices.DeleteFunc(slices.Clone(p.paths), func(path *path) bool { return !decides(path) })
+		if len(paths) > 0 {
+			return paths
+		}
 	}
-	return noConfidence
+	return nil
 }
 
 // mustHaveWorked reports whether a path would have answered before the peer failed; monitoring may begin only after
@@ -185,23 +173,14 @@ func (pr *prober) mustHaveWorked(p *path) bool {
 }
 
 // FailedSince reports whether a monitored node cannot carry traffic on the segments of the named local interfaces, and
-// since when. The paths with the highest confidence decide, and all of them must have failed.
+// since when. All its decidingPaths must have failed.
 func (d *Detector) FailedSince(node model.NodeName, nics []string) (since time.Time, failed bool) {
 	p := d.peers.byName[node]
-	if p == nil {
+	if p == nil || !slices.ContainsFunc(p.paths, (*path).failed) {
 		return time.Time{}, false
 	}
-	best := noConfidence
-	for _, path := range p.paths {
-		best = max(best, d.prober.confidence(path, nics))
-	}
-	if best == noConfidence {
-		return time.Time{}, false
-	}
-	for _, path := range p.paths {
-		if d.prober.confidence(path, nics) != best {
-			continue
-		}
+	paths := d.prober.decidingPaths(p, nics)
+	for _, path := range paths {
 		if !path.failed() {
 			return time.Time{}, false
 		}
@@ -209,7 +188,7 @@ func (d *Detector) FailedSince(node model.NodeName, nics []string) (since time.T
 			since = path.failedAt
 		}
 	}
-	return since, true
+	return since, len(paths) > 0
 }
 
 // MAC returns the MAC address with which a monitored node answers probes on a local interface. It reports false if no
