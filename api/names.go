@@ -137,15 +137,6 @@ const (
 	ConditionAPIPortBlocked = "APIPortBlocked"
 	// ConditionAllocated is set on a Service by the controller.
 	ConditionAllocated = GroupHerald + "/Allocated"
-	// ConditionState is the controller's own record of a Service. Its message is a versioned JSON document, and the
-	// only message that Herald reads back. The format is internal: see docs/decisions/0019-state-record.md.
-	ConditionState = GroupHerald + "/State"
-	// ConditionShareable is set by the controller on a Service with a sharing key. Its message shows the key and the
-	// ports with which the Service got its IPs.
-	ConditionShareable = GroupHerald + "/Shareable"
-	// ConditionTentative is on a Service from the allocation of an IP until its first announcement. Its message lists
-	// such IPs. No node announces one of them while another host uses it.
-	ConditionTentative = GroupHerald + "/Tentative"
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"
@@ -156,6 +147,19 @@ const (
 	ConditionPoolReconcilerValid = "poolReconcilerValid"
 	// ConditionConfigReconcilerValid is set on a speaker's ConfigurationState.
 	ConditionConfigReconcilerValid = "configReconcilerValid"
+)
+
+// Prefixes of the condition types in which the controller records facts about a Service. The rest of the type names
+// what the fact is about. See docs/decisions/0019-state-record.md.
+const (
+	// ConditionPrefixIP is followed by a LoadBalancer IP, with dashes in place of colons.
+	ConditionPrefixIP = "ip." + GroupHerald + "/"
+	// ConditionPrefixSharing is followed by a hash of the sharing properties with which the Service got its IPs.
+	ConditionPrefixSharing = "sharing." + GroupHerald + "/"
+	// ConditionPrefixL2 is followed by the node that answers ARP and NDP for the Service, or that last did.
+	ConditionPrefixL2 = "l2." + GroupHerald + "/"
+	// ConditionPrefixBGP is followed by the node that ConditionAnnounced names, of all that advertise the Service.
+	ConditionPrefixBGP = "bgp." + GroupHerald + "/"
 )
 
 // Reasons of the conditions of a ConfigurationState.

@@ -67,10 +67,9 @@ type writer interface {
 // allocationReconciler assigns IPs to Services, and writes the status of the configuration objects. It runs on the
 // leader.
 type allocationReconciler struct {
-	client  client.Client
-	cache   laggingCache
-	records *kube.RecordCache
-	writer  writer
+	client client.Client
+	cache  laggingCache
+	writer writer
 
 	opts    Options
 	log     *slog.Logger
@@ -189,12 +188,12 @@ func (r *allocationReconciler) read(ctx context.Context) (snapshot.Objects, erro
 	if err := r.writer.ResolveInFlight(ctx); err != nil {
 		return snapshot.Objects{}, err
 	}
-	return readSnapshot(ctx, r.client, allocationKinds(), r.records)
+	return readSnapshot(ctx, r.client, allocationKinds())
 }
 
 // takeOver prepares a new leader for its first plan.
 func (r *allocationReconciler) takeOver(ctx context.Context) error {
-	if _, err := readSnapshot(ctx, r.client, allocationKinds(), r.records); err != nil {
+	if _, err := readSnapshot(ctx, r.client, allocationKinds()); err != nil {
 		return err // the cache is not synced yet
 	}
 	// The order matters: first stop the previous leader from starting writes, then wait for those it has made.

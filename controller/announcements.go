@@ -50,10 +50,9 @@ type reportWriter interface {
 //
 //	cache -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
 type announcementReconciler struct {
-	client  client.Client
-	cache   *kube.Cache
-	records *kube.RecordCache
-	writer  reportWriter
+	client client.Client
+	cache  *kube.Cache
+	writer reportWriter
 	// events takes the events about the health of nodes. Those about conditions go with their writes.
 	events  record.EventRecorder
 	opts    Options
@@ -75,7 +74,7 @@ func (r *announcementReconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *announcementReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
-	objs, err := readSnapshot(ctx, r.client, allKinds(), r.records)
+	objs, err := readSnapshot(ctx, r.client, allKinds())
 	if err != nil {
 		return kube.Result(0, err)
 	}
@@ -122,7 +121,6 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	conditions := conditionPlanner{
 		outcomes:       plan.Outcomes(&reports),
 		speakers:       reports.Speakers,
-		records:        objs.Records,
 		conflictingIPs: partialConflicts(objs.L2Statuses),
 		debounce:       debounce,
 	}
@@ -146,7 +144,6 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
-	records  snapshot.RecordDecoder
 	// conflictingIPs is the result of partialConflicts.
 	conflictingIPs map[model.ServiceKey][]netip.Addr
 	debounce       *debouncer
@@ -173,14 +170,14 @@ func (p *conditionPlanner) announcedWrite(
 	obj *corev1.Service,
 	now time.Time,
 ) (status.Write, bool) {
-	state := p.records.Of(obj)
-	outcome := p.outcomes.Outcome(key, state.LastAnnouncer())
+	state := snapshot.RecordOf(obj)
+	outcome := p.outcomes.Outcome(key, state.Announcer)
 	write, needed := status.Announced(obj, state, outcome, now, p.conflictingIPs[key]...)
 	if !needed {
 		return status.Write{}, false
 	}
 	delay := outcome.Delay
-	if outcome.Announcer.Active() && status.Renumbered(state) {
+	if outcome.Announcer.Active() && status.HasNewIP(state) {
 		delay = announce.Debounce // the reports may still be about the previous IPs
 	}
 	if delay == 0 {

@@ -102,7 +102,7 @@ func (r *chartPoolReconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *chartPoolReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
-	objs, err := kube.Read(ctx, r.client, []client.Object{&v1beta1.IPAddressPool{}, &v1beta1.L2Advertisement{}}, nil)
+	objs, err := kube.Read(ctx, r.client, []client.Object{&v1beta1.IPAddressPool{}, &v1beta1.L2Advertisement{}})
 	if err != nil {
 		return kube.Result(0, err)
 	}

@@ -127,7 +127,7 @@ func (r *deadNodeReconciler) plan(ctx context.Context) (plan deadnode.Result, no
 	}
 	reached := map[model.NodeName]bool{}
 	for range maxProbePasses {
-		objs, err := kube.Read(ctx, r.client, kinds, nil)
+		objs, err := kube.Read(ctx, r.client, kinds)
 		if err != nil {
 			return deadnode.Result{}, nil, err
 		}

@@ -95,7 +95,7 @@ func TestHealthOfOwner(t *testing.T) {
 // record of the Service must stay in any case.
 func (s *stage) wantFailure(code string) {
 	s.t.Helper()
-	announcer := snapshot.RecordOf(s.objs.Services[0]).LastAnnouncer()
+	announcer := snapshot.RecordOf(s.objs.Services[0]).Announcer
 	s.want("the VIP may still move", s.after(0))
 	got := s.after(announce.Debounce)
 	if code == "" {
@@ -105,7 +105,7 @@ func (s *stage) wantFailure(code string) {
 	if len(got) != 2 || !strings.HasPrefix(got[0], "False "+code+": ") || got[1] != api.EventAnnounceFailed {
 		s.t.Errorf("want %s and a warning, got %q", code, got)
 	}
-	if after := snapshot.RecordOf(s.objs.Services[0]).LastAnnouncer(); after != announcer {
+	if after := snapshot.RecordOf(s.objs.Services[0]).Announcer; after != announcer {
 		s.t.Errorf("the announcer has changed from %+v to %+v", announcer, after)
 	}
 }

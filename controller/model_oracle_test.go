@@ -10,7 +10,6 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // The oracle: the contract said again, dumbly, about intents. It answers
@@ -256,23 +255,12 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 	case o.feasible(s.in) && s.in.askPool != "" && !o.pools[s.in.askPool].in.gives(a):
 		return true
 	}
-	if changed(s) && (!o.compatible(s, a, everybody) || o.takesPort(s, a)) {
+	if changed(s) && !o.compatible(s, a, everybody) {
 		return true
 	}
 	return slices.ContainsFunc(o.ages, func(t svc) bool {
 		keeps := o.decided(t, a) && slices.Contains(assigned(t), a)
 		return first(t, s) && keeps && !mayShare(t.in, s.in)
-	})
-}
-
-// takesPort reports whether s now uses a port that another Service has had on a. That one has changed at the same time.
-func (o *oracle) takesPort(s svc, a netip.Addr) bool {
-	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		had := snapshot.RecordOf(t.obj).Sharing.Ports
-		changedSharer := t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a)
-		return changedSharer && slices.ContainsFunc(s.in.ports, func(p model.Port) bool {
-			return slices.Contains(t.in.ports, p) && slices.Contains(had, snapshot.RecordedPort(p))
-		})
 	})
 }
 

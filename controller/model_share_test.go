@@ -10,6 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Who may share an address, said again. There are no advertisements in the model.
@@ -24,7 +25,7 @@ func samePods(a, b *svcIntent) bool { return a.ns == b.ns && a.selector == b.sel
 
 // changed reports whether s is not what it was when it got its addresses.
 func changed(s svc) bool {
-	then := find(s, api.ConditionShareable).Message
+	then := find(s, api.ConditionPrefixSharing+snapshot.RecordOf(s.obj).SharingDigest).Message
 	return then != "" && then != sharingOf(s.in)
 }
 

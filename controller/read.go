@@ -48,13 +48,8 @@ func allKinds() []client.Object {
 
 // readSnapshot reads the given kinds from the cache, and the endpoints of the API servers. After an error nothing may
 // be changed. The objects are shared, and must not be modified.
-func readSnapshot(
-	ctx context.Context,
-	c client.Client,
-	kinds []client.Object,
-	records *kube.RecordCache,
-) (snapshot.Objects, error) {
-	objs, err := kube.Read(ctx, c, kinds, records)
+func readSnapshot(ctx context.Context, c client.Client, kinds []client.Object) (snapshot.Objects, error) {
+	objs, err := kube.Read(ctx, c, kinds)
 	if err != nil {
 		return snapshot.Objects{}, err
 	}

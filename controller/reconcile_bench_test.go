@@ -16,7 +16,6 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -24,7 +23,6 @@ import (
 // converged is a cluster of n Services that have all they want.
 func converged(n int) snapshot.Objects {
 	o := snapshot.Objects{
-		Records:    new(kube.RecordCache).Decode,
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
 		Pools: []*v1beta1.IPAddressPool{{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "metallb-system", Name: "load"},
@@ -66,12 +64,9 @@ func converged(n int) snapshot.Objects {
 	for _, d := range ipam.Plan(snap).Services {
 		byKey[d.Key].Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: metav1.ConditionTrue,
 			Reason: string(d.Reason.Code), Message: d.Reason.Text}}
-		record, _ := snapshot.Record{
-			IPs:       d.Addresses,
-			Confirmed: true,
-			Announcer: snapshot.RecordedAnnouncer{Protocol: "layer2", Node: "node1", LastOwner: "node1"},
-		}.Condition()
-		byKey[d.Key].Status.Conditions = append(byKey[d.Key].Status.Conditions, record)
+		byKey[d.Key].Status.Conditions = append(byKey[d.Key].Status.Conditions,
+			metav1.Condition{Type: snapshot.IPConditionType(d.Addresses[0]), Reason: "IPEstablished"},
+			metav1.Condition{Type: api.ConditionPrefixL2 + "node1", Reason: "CurrentNode"})
 	}
 	return o
 }

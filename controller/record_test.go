@@ -157,9 +157,7 @@ func (c *recordCluster) controlPlaneUsesIP() {
 func (c *recordCluster) replaceMessages(text string) {
 	for _, svc := range c.objs.Services {
 		for i := range svc.Status.Conditions {
-			if cond := &svc.Status.Conditions[i]; cond.Type != api.ConditionState {
-				cond.Message = text
-			}
+			svc.Status.Conditions[i].Message = text
 		}
 	}
 	for _, r := range c.objs.L2Statuses {
@@ -214,8 +212,8 @@ func stateCases() map[string]stateCase {
 				c.objs.Services[oldService].Spec.Ports[0].Port = 81
 			},
 		},
-		"both have changed, and a port stays with its user": {
-			want: "[192.0.2.1@ 192.0.2.0@]",
+		"both have changed, and the older one keeps the IP": {
+			want: "[192.0.2.0@ 192.0.2.1@]",
 			arrange: func(c *recordCluster) {
 				c.objs.Services[oldService].Spec.Ports[0].Port = 81
 				c.objs.Services[youngService].Spec.Ports = []corev1.ServicePort{{Port: 81}, {Port: 82}}
@@ -301,43 +299,31 @@ func TestMessagesDecideNothing(t *testing.T) {
 	}
 }
 
-// TestUnusableRecordTakesNoIP: without a usable record, Services keep their IP even if the control plane uses it,
-// nobody is blamed for it, and the controller writes a new record.
-func TestUnusableRecordTakesNoIP(t *testing.T) {
+// TestMissingRecordTakesNoIP: without a record, as after an upgrade, Services keep their IP even if the control plane
+// uses it, nobody is blamed for it, and the controller writes a new record.
+func TestMissingRecordTakesNoIP(t *testing.T) {
 	t.Parallel()
-	for name, text := range map[string]string{
-		"missing":       "",
-		"malformed":     `{"version":1,"ips":["192.0.2.0"],"tentative":["192.0.2.0"],"confirmed":"yes"}`,
-		"newer version": `{"version":2,"ips":["192.0.2.9"],"tentative":["192.0.2.0"],"sharing":{"digest":"other"}}`,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := newRecordCluster(t)
-			c.controlPlaneUsesIP()
-			for _, svc := range c.objs.Services {
-				replaceRecord(svc, text)
-				if blame := status.Overwritten(svc); blame != "" {
-					t.Errorf("Service %s: %s", svc.Name, blame)
-				}
-			}
-			c.reconcile()
-			const want = "[192.0.2.0@ 192.0.2.0@]"
-			if got := c.results(); got != want {
-				t.Errorf("the Services have %s, want %s", got, want)
-			}
-			for _, svc := range c.objs.Services {
-				if r := snapshot.RecordOf(svc); !r.Confirmed || r.Sharing.Digest == "" || len(r.Tentative) > 0 {
-					t.Errorf("Service %s has the record %+v", svc.Name, r)
-				}
-			}
-		})
+	const retired = "heraldlb.io/State"
+	c := newRecordCluster(t)
+	c.controlPlaneUsesIP()
+	for _, svc := range c.objs.Services {
+		allocated := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
+		svc.Status.Conditions = []metav1.Condition{*allocated, {Type: retired}}
+		if blame := status.Overwritten(svc); blame != "" {
+			t.Errorf("Service %s: %s", svc.Name, blame)
+		}
 	}
-}
-
-// replaceRecord overwrites the state record of a Service, or removes it if text is empty.
-func replaceRecord(svc *corev1.Service, text string) {
-	meta.FindStatusCondition(svc.Status.Conditions, api.ConditionState).Message = text
-	if text == "" {
-		meta.RemoveStatusCondition(&svc.Status.Conditions, api.ConditionState)
+	c.reconcile()
+	const want = "[192.0.2.0@ 192.0.2.0@]"
+	if got := c.results(); got != want {
+		t.Errorf("the Services have %s, want %s", got, want)
+	}
+	for _, svc := range c.objs.Services {
+		if r := snapshot.RecordOf(svc); len(r.IPs) != 1 || r.SharingDigest == "" || len(r.Tentative) > 0 {
+			t.Errorf("Service %s has the record %+v", svc.Name, r)
+		}
+		if meta.FindStatusCondition(svc.Status.Conditions, retired) != nil {
+			t.Errorf("Service %s still has the %s condition", svc.Name, retired)
+		}
 	}
 }

@@ -61,7 +61,6 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	r := &replica{
 		mgr:     mgr,
 		cache:   objects,
-		records: &kube.RecordCache{},
 		opts:    o,
 		log:     log,
 		metrics: telemetry.NewControllerMetrics(objects.Stale),
@@ -128,7 +127,6 @@ type reconciler interface {
 type replica struct {
 	mgr     ctrl.Manager
 	cache   *kube.Cache
-	records *kube.RecordCache
 	opts    Options
 	log     *slog.Logger
 	metrics *telemetry.Metrics
@@ -140,7 +138,6 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 	return &allocationReconciler{
 		client:  r.mgr.GetClient(),
 		cache:   r.cache,
-		records: r.records,
 		writer:  r.newWriter(api.EventSourceController, allocations),
 		opts:    r.opts,
 		log:     r.log,
@@ -157,7 +154,6 @@ func (r *replica) newOtherReconcilers() []reconciler {
 		&announcementReconciler{
 			client:  r.mgr.GetClient(),
 			cache:   r.cache,
-			records: r.records,
 			writer:  r.newWriter(api.EventSourceSpeaker, nil),
 			events:  r.recorderFor(api.EventSourceController),
 			opts:    r.opts,

@@ -77,7 +77,7 @@ func (r *sweepReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 		&v1beta1.ServiceL2Status{},
 		&v1alpha1.BGPSession{},
 	}
-	objs, err := kube.Read(ctx, r.client, kinds, nil)
+	objs, err := kube.Read(ctx, r.client, kinds)
 	if err != nil {
 		return snapshot.Objects{}, err
 	}

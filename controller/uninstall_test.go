@@ -36,8 +36,8 @@ func TestUninstall(t *testing.T) {
 			api.ConditionAllocated,
 			"example.com/Other",
 			api.ConditionAnnounced,
-			api.ConditionShareable,
-			api.ConditionState,
+			api.ConditionPrefixL2 + "node1",
+			api.ConditionPrefixIP + "192.0.2.1",
 		} {
 			svc.Status.Conditions = append(svc.Status.Conditions, metav1.Condition{
 				Type:   kind,

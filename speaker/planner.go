@@ -58,7 +58,6 @@ type planReconciler struct {
 	cache  *kube.Cache
 	// nodePods has the Pods of this node, for egress. It is nil without NET_ADMIN.
 	nodePods *kube.Cache
-	records  kube.RecordCache
 
 	opts     Options
 	log      *slog.Logger
@@ -142,7 +141,7 @@ func (r *planReconciler) followLeases() {
 
 // read returns a complete snapshot of the caches. The objects are shared, and must not be modified.
 func (r *planReconciler) read(ctx context.Context) (snapshot.Objects, error) {
-	objs, err := kube.Read(ctx, r.client, planKinds(), &r.records)
+	objs, err := kube.Read(ctx, r.client, planKinds())
 	if err != nil || r.nodePods == nil {
 		return objs, err
 	}

@@ -105,7 +105,7 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	if p == nil || !p.input.Saved.IsZero() {
 		return ctrl.Result{}, nil // a saved plan may be outdated; the first plan from the cluster triggers a report
 	}
-	objs, err := kube.Read(ctx, r.client, append(reportKinds(), &corev1.Pod{}), nil)
+	objs, err := kube.Read(ctx, r.client, append(reportKinds(), &corev1.Pod{}))
 	if err != nil {
 		return kube.Result(0, err)
 	}

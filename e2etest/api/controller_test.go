@@ -146,8 +146,7 @@ func (c *controllers) assigns(t *testing.T) {
 	}
 	want := []string{
 		`heraldlb.io/Allocated True AddressAssigned 192.0.2.0 from pool "main"`,
-		"heraldlb.io/Tentative True NeverAnnounced 192.0.2.0",
-		`heraldlb.io/State True Recorded {"version":1,"ips":["192.0.2.0"],"confirmed":true,"tentative":["192.0.2.0"]}`,
+		"ip.heraldlb.io/192.0.2.0 True NeverAnnounced no node has announced 192.0.2.0 yet",
 	}
 	if diff := cmp.Diff(want, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)

@@ -303,9 +303,9 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 func (c *tenants) forges(t *testing.T) {
 	forged := []metav1.Condition{
 		{
-			Type:               "heraldlb.io/State",
+			Type:               "sharing.heraldlb.io/0",
 			Status:             metav1.ConditionTrue,
-			Reason:             "Recorded",
+			Reason:             "SharingEnabled",
 			Message:            "forged",
 			LastTransitionTime: metav1.Now(),
 		},
@@ -324,7 +324,7 @@ func (c *tenants) forges(t *testing.T) {
 		t.Errorf("a new Service can have a status: %+v", made.Status)
 	}
 	patch := []byte(
-		`{"status":{"conditions":[{"type":"heraldlb.io/State","status":"True","reason":"Recorded",` +
+		`{"status":{"conditions":[{"type":"sharing.heraldlb.io/0","status":"True","reason":"SharingEnabled",` +
 			`"message":"forged","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`,
 	)
 	if _, err := c.mallory.CoreV1().Services("bank").Patch(t.Context(), "forger", types.MergePatchType, patch,

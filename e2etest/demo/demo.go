@@ -136,7 +136,7 @@ func (d *demo) inspect(ctx context.Context) error {
 		return err
 	}
 	// kubectl describe does not print the conditions of a Service.
-	const conditions = `jsonpath={range .status.conditions[?(@.type!="heraldlb.io/State")]}` +
+	const conditions = `jsonpath={range .status.conditions[*]}` +
 		`{.type}={.status} {.reason}: {.message}{"\n"}{end}`
 	return d.kubectl(ctx, "get", "service", service, "-o", conditions)
 }

@@ -247,7 +247,7 @@ func (e *explanation) explainAnnouncement() {
 	e.causes = append(e.causes, a.causes...)
 
 	c := condition(e.obj, api.ConditionAnnounced)
-	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(e.obj).LastAnnouncer().Active()
+	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(e.obj).Announcer.Active()
 	if a.code == reason.Announcing && partly {
 		e.causes = append(e.causes, c.Message) // it says which IP clients do not reach
 		e.adviseFor(reason.Code(c.Reason))

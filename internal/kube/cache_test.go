@@ -109,7 +109,7 @@ func TestMissingKindAtStart(t *testing.T) {
 		f := start(t, controllerSelection(), func(s *server) { s.kinds[pools].missing.Store(true) })
 		advance(5 * time.Minute)
 		wantMissing(t, f, poolKind)
-		if _, err := Read(t.Context(), f.client, []client.Object{&corev1.Service{}}, nil); err != nil {
+		if _, err := Read(t.Context(), f.client, []client.Object{&corev1.Service{}}); err != nil {
 			t.Errorf("another kind cannot be read: %v", err)
 		}
 
@@ -211,11 +211,11 @@ func TestHeartbeatsCauseNoReconcile(t *testing.T) {
 func TestConditionsCauseNoPlan(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		announced := func(announcement string) func(*corev1.Service) {
+		announced := func(kind, state string) func(*corev1.Service) {
 			return func(s *corev1.Service) {
 				s.Status.Conditions = []metav1.Condition{
-					{Type: api.ConditionAnnounced, Message: announcement},
-					{Type: api.ConditionState, Message: `{"version":1,"announcer":` + announcement + `}`},
+					{Type: api.ConditionAnnounced, Message: kind + state},
+					{Type: kind, Reason: state},
 				}
 			}
 		}
@@ -229,10 +229,10 @@ func TestConditionsCauseNoPlan(t *testing.T) {
 			{"a condition", func(s *corev1.Service) {
 				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Message: "n1"}}
 			}, 0},
-			{"nodes with BGP", announced(`{"protocol":"bgp","node":"n1"}`), 0},
-			{"an owner", announced(`{"protocol":"layer2","node":"n1","lastOwner":"n1"}`), 1},
-			{"the owner is silent", announced(`{"lastOwner":"n1"}`), 0},
-			{"another owner", announced(`{"protocol":"layer2","node":"n2","lastOwner":"n2"}`), 1},
+			{"nodes with BGP", announced(api.ConditionPrefixBGP+"n1", "CurrentNode"), 0},
+			{"an owner", announced(api.ConditionPrefixL2+"n1", "CurrentNode"), 1},
+			{"the owner is silent", announced(api.ConditionPrefixL2+"n1", "LastNode"), 0},
+			{"another owner", announced(api.ConditionPrefixL2+"n2", "CurrentNode"), 1},
 			{"an address", func(s *corev1.Service) {
 				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			}, 1},

@@ -206,7 +206,7 @@ func (f *fixture) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile
 		return reconcile.Result{}, nil
 	}
 	f.reconciles.Add(1)
-	objs, err := Read(ctx, f.client, f.selected, nil)
+	objs, err := Read(ctx, f.client, f.selected)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.objs = objs

@@ -59,8 +59,8 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 }
 
 // Read lists the given kinds into a snapshot. If some cannot be read, it returns one *NotSyncedError that names them
-// all. The objects share memory with the cache, and must not be changed. records may be nil.
-func Read(ctx context.Context, c client.Client, kinds []client.Object, records *RecordCache) (snapshot.Objects, error) {
+// all. The objects share memory with the cache, and must not be changed.
+func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot.Objects, error) {
 	var objs snapshot.Objects
 	err := forEachKind(kinds, func(kind client.Object) error {
 		empty, err := c.Scheme().New(listKind(KindOf(kind, c.Scheme())))
@@ -76,10 +76,6 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object, records *
 	})
 	if err != nil {
 		return snapshot.Objects{}, err
-	}
-	if records != nil {
-		records.Trim(len(objs.Services))
-		objs.Records = records.Decode
 	}
 	return objs, nil
 }

@@ -32,7 +32,7 @@ type Selection = map[client.Object]cache.ByObject
 func ControllerSelection(namespace string) Selection {
 	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
 	return Selection{
-		// Services of all types: see stripService.
+		// Services of all types: see stripControllerService.
 		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},

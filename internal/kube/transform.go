@@ -49,9 +49,9 @@ func stripQuota(q *corev1.ResourceQuota) {
 	q.Status = corev1.ResourceQuotaStatus{} // it changes with each Pod
 }
 
-// stripService keeps, of the conditions, only those of the given types. Of a Service
-// that is no load balancer it keeps only what Herald may have left on it.
-func stripService(s *corev1.Service, conditions ...string) {
+// stripControllerService keeps only Herald's conditions. Of a Service that is no load balancer
+// it keeps only what Herald may have left on it.
+func stripControllerService(s *corev1.Service) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
 	maps.DeleteFunc(annotations, func(k, _ string) bool { return !snapshot.Reads(k) })
@@ -73,23 +73,14 @@ func stripService(s *corev1.Service, conditions ...string) {
 	if key == "" && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
 		s.Spec.Selector = nil // it only says who may share an address; 10,000 of them take 4 MB on each node
 	}
-	unused := func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }
+	unused := func(c metav1.Condition) bool { return !status.OwnCondition(c) }
 	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, unused))
 }
 
-// stripControllerService is stripService with all conditions of Herald.
-func stripControllerService(s *corev1.Service) {
-	stripService(s, status.ServiceConditions()...)
-}
-
-// stripSpeakerService is stripService for a speaker. Of the conditions it keeps only the part of the state record
-// that speakers use.
+// stripSpeakerService is stripControllerService for a speaker, which uses only a part of the conditions.
 func stripSpeakerService(s *corev1.Service) {
-	record := snapshot.RecordOf(s).ForSpeaker()
-	stripService(s)
-	if c, stored := record.Condition(); stored {
-		s.Status.Conditions = []metav1.Condition{c}
-	}
+	stripControllerService(s)
+	s.Status.Conditions = snapshot.SpeakerConditions(s)
 }
 
 // stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods

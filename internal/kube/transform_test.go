@@ -49,7 +49,7 @@ func TestStripServiceOfOthers(t *testing.T) {
 	}
 	svc := want.DeepCopy()
 	svc.Annotations["kube-vip.io/vipHost"] = "node1"
-	stripService(svc)
+	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -94,21 +94,21 @@ func TestStripService(t *testing.T) {
 			Conditions:   []metav1.Condition{{Type: api.ConditionAllocated}},
 		},
 	}
-	stripService(svc, api.ConditionAllocated)
+	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 
 	svc.Spec.ExternalTrafficPolicy = ""
 	want.Spec.ExternalTrafficPolicy = ""
-	stripService(svc, api.ConditionAllocated)
+	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("policy Cluster with a sharing key (-want +got):\n%s", diff)
 	}
 	delete(svc.Annotations, api.AnnotationAllowSharedIPLegacy)
 	delete(want.Annotations, api.AnnotationAllowSharedIPLegacy)
 	want.Spec.Selector = nil
-	stripService(svc, api.ConditionAllocated)
+	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("policy Cluster (-want +got):\n%s", diff)
 	}
@@ -116,7 +116,7 @@ func TestStripService(t *testing.T) {
 	svc.Spec.Type = ""
 	want.Labels = nil
 	want.Spec = corev1.ServiceSpec{ClusterIPs: []string{"10.0.0.1"}}
-	stripService(svc, api.ConditionAllocated)
+	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("no load balancer (-want +got):\n%s", diff)
 	}
@@ -245,7 +245,7 @@ func TestStripKeepsOwner(t *testing.T) {
 	svc := &corev1.Service{}
 	svc.Status.Conditions = []metav1.Condition{
 		{Type: api.ConditionAnnounced},
-		{Type: api.ConditionState, Message: `{"version":1,"announcer":{"protocol":"layer2","lastOwner":"n1"}}`},
+		{Type: api.ConditionPrefixL2 + "n1", Reason: "CurrentNode"},
 	}
 	stripSpeakerService(svc)
 	stripSpeakerService(svc)

@@ -82,9 +82,6 @@ func TestControlPlaneOutcome(t *testing.T) {
 		if string(out.Reason.Code) != tt.code || !strings.Contains(out.Reason.Text, tt.has) {
 			t.Errorf("%s: got %v, want %s with %q", tt.name, out.Reason, tt.code, tt.has)
 		}
-		if out.ControlPlaneVIPs[model.IPv4] != vip {
-			t.Errorf("%s: %v stay tentative, want %v", tt.name, out.ControlPlaneVIPs, vip)
-		}
 	}
 }
 

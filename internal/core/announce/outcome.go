@@ -4,7 +4,6 @@ package announce
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -53,9 +52,6 @@ type Outcome struct {
 	// Delay is how long the outcome must stay the same before it is certain. What a speaker has reported is certain
 	// at once. What follows from missing reports, or from two that contradict each other, may pass in a moment.
 	Delay time.Duration
-	// ControlPlaneVIPs has, for each model.Family, the IP of the Service that "speaker vip" announces, if any. It stays
-	// tentative, so that no speaker takes it for the Service's own, and defends it, after its pool has changed.
-	ControlPlaneVIPs [2]netip.Addr
 }
 
 // withLastOwner returns the outcome with the node that has answered last, if there is one.
@@ -121,16 +117,10 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 
 // Outcome returns who announces a Service, or why nobody does. previous is the Announcer that was recorded last.
 func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
-	var out Outcome
 	if r.FollowsControlPlane(key) {
-		out = r.atControlPlane(r.service(key))
-	} else {
-		out = r.advertised(key, previous)
+		return r.atControlPlane(r.service(key))
 	}
-	for _, vip := range r.ControlPlaneVIPs(key) {
-		out.ControlPlaneVIPs[model.FamilyOf(vip)] = vip
-	}
-	return out
+	return r.advertised(key, previous)
 }
 
 // advertised is the Outcome of a Service that the speakers are to announce.

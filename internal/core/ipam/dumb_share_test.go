@@ -65,20 +65,6 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 	return !found || staysUnchanged || d.podsCompatible(s, a, fresh)
 }
 
-// wasOther: another Service that has changed, too, had a port of s on a before.
-func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
-	return slices.ContainsFunc(d.svcs, func(o *dumbService) bool {
-		if o == s || !o.changed || !slices.Contains(o.Assigned, a) {
-			return false
-		}
-		recorded := strings.ReplaceAll(o.SharingProperties.Description, ",", " ") + " "
-		return slices.ContainsFunc(s.Ports, func(p model.Port) bool {
-			had := strings.Contains(recorded, " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
-			return had && slices.Contains(o.Ports, p)
-		})
-	})
-}
-
 func compatible(s, o *dumbService) bool {
 	return s.SharingKey != "" && s.SharingKey == o.SharingKey &&
 		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })

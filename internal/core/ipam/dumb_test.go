@@ -220,8 +220,7 @@ func (d *dumb) keep(s *dumbService) {
 			ok = ok && (!s.asks(f).IsValid() || s.asks(f) == a)
 			ok = ok && (s.Request.Pool == "" || s.Request.Pool == h.pool)
 		}
-		tookPort := s.changed && d.wasOther(s, a)
-		if ok && d.mayJoin(s, a, false) && !tookPort {
+		if ok && d.mayJoin(s, a, false) {
 			s.has[f] = h
 			d.note(a)
 		} else {

@@ -38,11 +38,6 @@ func (svc *service) precedence() precedence {
 
 // keepAll is the first pass: it decides which of their assigned IPs the Services keep.
 func (p *planner) keepAll() {
-	for i := range p.services {
-		if svc := &p.services[i]; svc.edited {
-			p.notePreviousPorts(svc)
-		}
-	}
 	for turn := unedited; turn <= editedForeign; turn++ {
 		for i := range p.services {
 			if svc := &p.services[i]; !svc.untouched && svc.precedence() == turn {
@@ -81,9 +76,6 @@ func (p *planner) keep(svc *service) {
 // whyCleared says why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.
 func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
 	if why := svc.whyUndesired(ip, from); why != "" {
-		return why
-	}
-	if why := p.whyPortTaken(svc, ip); why != "" {
 		return why
 	}
 	if s := p.ledger.slots[ip]; s != nil {
@@ -197,43 +189,6 @@ func (svc *service) whyUndesired(ip netip.Addr, from *pool) string {
 		return fmt.Sprintf("the Service asks for %s", svc.request.ips[f])
 	case svc.request.pool != nil && svc.request.pool != from:
 		return fmt.Sprintf("the Service asks for pool %q", svc.request.pool.Name)
-	}
-	return ""
-}
-
-// ipPort is a port on an IP.
-type ipPort struct {
-	ip   netip.Addr
-	port model.Port
-}
-
-// notePreviousPorts records the ports that an edited Service had before the edit, and still has.
-// So if two Services on one IP are edited at the same time, neither takes a port from the other.
-func (p *planner) notePreviousPorts(svc *service) {
-	for _, port := range svc.spec.SharingProperties.Ports {
-		if !slices.Contains(svc.spec.Ports, port) {
-			continue
-		}
-		for _, ip := range svc.spec.Assigned {
-			if key := (ipPort{ip: ip, port: port}); p.previousPorts[key] == nil {
-				p.previousPorts[key] = svc
-			}
-		}
-	}
-}
-
-// whyPortTaken says which other edited Service had a port of svc on ip first, if svc was edited too.
-// It returns "" if there is none.
-func (p *planner) whyPortTaken(svc *service, ip netip.Addr) string {
-	if !svc.edited {
-		return ""
-	}
-	for _, port := range svc.spec.Ports {
-		if other := p.previousPorts[ipPort{ip: ip, port: port}]; other != nil && other != svc {
-			return fmt.Sprintf(
-				"the sharing properties have changed, and Service %s, which has it too, used %s/%d on it before",
-				other.spec.Key, port.Protocol, port.Number)
-		}
 	}
 	return ""
 }

@@ -35,8 +35,6 @@ type planner struct {
 
 	// previousIPs are the IPs that a Service had before it was deleted.
 	previousIPs map[model.ServiceKey][]netip.Addr
-	// previousPorts has the edited Service that used a port before its edit, and still does.
-	previousPorts map[ipPort]*service
 }
 
 // service is a Service of the snapshot, with what the planner has decided for it so far.
@@ -80,12 +78,11 @@ func newPlanner(s model.Snapshot) *planner {
 	pools := indexPools(s.Pools, s.Occupied)
 	pools.addAdvertisements(&s)
 	p := &planner{
-		pools:         pools,
-		ledger:        newLedger(pools, len(s.Services)),
-		namespaces:    make(map[string]*namespace, len(s.Namespaces)),
-		services:      make([]service, len(s.Services)),
-		previousIPs:   map[model.ServiceKey][]netip.Addr{},
-		previousPorts: map[ipPort]*service{},
+		pools:       pools,
+		ledger:      newLedger(pools, len(s.Services)),
+		namespaces:  make(map[string]*namespace, len(s.Namespaces)),
+		services:    make([]service, len(s.Services)),
+		previousIPs: map[model.ServiceKey][]netip.Addr{},
 	}
 	for _, ns := range s.Namespaces {
 		p.namespaces[ns.Name] = &namespace{Namespace: ns, known: true}

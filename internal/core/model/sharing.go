@@ -11,12 +11,8 @@ import (
 	"strings"
 )
 
-const (
-	// maxSharingPorts bounds SharingProperties.Ports, which is stored in the status of the Service.
-	maxSharingPorts = 150
-	// maxSharingDescription bounds SharingProperties.Description, in bytes.
-	maxSharingDescription = 1000
-)
+// maxSharingDescription bounds SharingProperties.Description, in bytes.
+const maxSharingDescription = 1000
 
 // SharingProperties are the properties of a Service on which other Services with the same IP rely: its sharing key,
 // traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them when it
@@ -26,8 +22,6 @@ const (
 type SharingProperties struct {
 	// Digest is a hash of all the properties. ChangedTo compares nothing else.
 	Digest string
-	// Ports are the first maxSharingPorts ports of the Service, sorted by protocol and number.
-	Ports []Port `json:",omitempty"`
 	// Description lists the properties for people. It is not recorded, so it is empty after reading a record.
 	Description string `json:"-"`
 }
@@ -60,7 +54,6 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	slices.Sort(p.bgpAdvertisements)
 	return SharingProperties{
 		Digest:      p.digest(),
-		Ports:       p.ports[:min(len(p.ports), maxSharingPorts)],
 		Description: p.describe(),
 	}
 }
@@ -84,7 +77,7 @@ type sharingInputs struct {
 // digest returns 128 bits of a SHA-256 hash of the properties, in hexadecimal.
 //
 // Digests are stored in clusters. If the hashed bytes changed, every sharing Service would look edited after an
-// upgrade, so such a change needs a new version of the state record (docs/decisions/0019-state-record.md).
+// upgrade.
 func (p *sharingInputs) digest() string {
 	data := fmt.Appendf(nil, "key=%x\nlocal=%t\nselector=%x\n", p.key, p.local, p.selector)
 	for _, port := range p.ports {

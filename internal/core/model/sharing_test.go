@@ -29,7 +29,6 @@ func TestSharingPropertiesDigestIsStable(t *testing.T) {
 	sum := sha256.Sum256([]byte("key=6b\nlocal=true\nselector=613d62\nport=TCP/80\nport=UDP/53\nl2=some\nbgp=tor\n"))
 	want := model.SharingProperties{
 		Digest: hex.EncodeToString(sum[:16]),
-		Ports:  []model.Port{web, dns},
 		Description: `sharing key "k", externalTrafficPolicy Local, selector a=b, ports TCP/80 UDP/53, ` +
 			"selected by BGPAdvertisement tor, selected by L2Advertisement some",
 	}
@@ -47,8 +46,8 @@ func TestSharingPropertiesOfHugeService(t *testing.T) {
 	}
 	var s model.Snapshot
 	before := s.SharingProperties(&svc)
-	if len(before.Ports) > 200 || len(before.Description) > 2000 {
-		t.Errorf("%d ports, and a description of %d bytes", len(before.Ports), len(before.Description))
+	if len(before.Description) > 2000 {
+		t.Errorf("a description of %d bytes", len(before.Description))
 	}
 	svc.Ports[len(svc.Ports)-1].Number++
 	if !before.ChangedTo(s.SharingProperties(&svc)) {

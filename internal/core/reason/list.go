@@ -34,15 +34,14 @@ const (
 	OtherLoadBalancer    Code = "OtherLoadBalancer"
 )
 
-// NeverAnnounced is the reason of the Service condition heraldlb.io/Tentative.
-const NeverAnnounced Code = "NeverAnnounced"
-
-// Recorded is the reason of the Service condition heraldlb.io/State.
-const Recorded Code = "Recorded"
-
-// Reasons of the Service condition heraldlb.io/Shareable.
+// Reasons of the conditions in which the controller records facts about a Service.
 const (
-	SharingEnabled Code = "SharingEnabled"
+	NeverAnnounced  Code = "NeverAnnounced"
+	IPEstablished   Code = "IPEstablished"
+	ControlPlaneVIP Code = "ControlPlaneVIP"
+	SharingEnabled  Code = "SharingEnabled"
+	CurrentNode     Code = "CurrentNode"
+	LastNode        Code = "LastNode"
 )
 
 // Reasons of the Service condition heraldlb.io/Announced.
@@ -304,20 +303,29 @@ func allocationReasons() []Info {
 				"Service. Herald does not change or announce the IP.",
 		},
 		{
-			Code: NeverAnnounced, Subject: Tentative, Good: true,
-			Meaning: "No node has announced the IPs in the message yet, and none does while another host uses " +
-				"them. The condition is removed at the first announcement. " +
-				"A control-plane VIP stays tentative: it never becomes the Service's own.",
+			Code: NeverAnnounced, Subject: Record, Good: true,
+			Meaning: "No node has announced the IP yet, and none does while another host uses it.",
 		},
 		{
-			Code: SharingEnabled, Subject: Shareable, Good: true,
+			Code: IPEstablished, Subject: Record, Good: true,
+			Meaning: "A node has announced the IP, or the Service had it before Herald was installed.",
+		},
+		{
+			Code: ControlPlaneVIP, Subject: Record, Good: true,
+			Meaning: "The IP is the control-plane VIP. The Service shares it, but never owns it.",
+		},
+		{
+			Code: SharingEnabled, Subject: Record, Good: true,
 			Meaning: "The Service has a sharing key. The message shows the key and ports with which it got its IP. " +
 				"If you make it incompatible with the other Services on this IP, this Service gets another IP.",
 		},
 		{
-			Code: Recorded, Subject: State, Good: true,
-			Meaning: "The message is Herald's own record of the Service, in JSON. Its format is internal: " +
-				"read the other conditions instead.",
+			Code: CurrentNode, Subject: Record, Good: true,
+			Meaning: "The node announces the Service. With BGP, other nodes may advertise it too.",
+		},
+		{
+			Code: LastNode, Subject: Record, Good: true,
+			Meaning: "The node was the last one to answer ARP and NDP for the Service, so clients still send to it.",
 		},
 	}
 }

@@ -48,9 +48,7 @@ type Subject string
 // The subjects. Their values are the headings of docs/reference/reasons.md.
 const (
 	Allocated  Subject = "Service condition heraldlb.io/Allocated"
-	Tentative  Subject = "Service condition heraldlb.io/Tentative"
-	Shareable  Subject = "Service condition heraldlb.io/Shareable"
-	State      Subject = "Service condition heraldlb.io/State"
+	Record     Subject = "other Service conditions"
 	Announced  Subject = "Service condition heraldlb.io/Announced"
 	Rules      Subject = "Service condition heraldlb.io/Rules"
 	Node       Subject = "whether one node announces a Service"

@@ -57,7 +57,7 @@ func (p Problem) compare(other Problem) int {
 // Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never
 // fails: an invalid pool is frozen, any other invalid object is left out, and all others work.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
-	b := &builder{opt: opt, records: o.Records}
+	b := &builder{opt: opt}
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
 
@@ -118,7 +118,6 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 // builder is the state of one call of Build.
 type builder struct {
 	opt      Options
-	records  RecordDecoder
 	problems []Problem
 }
 

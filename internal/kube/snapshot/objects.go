@@ -55,7 +55,4 @@ type Objects struct {
 	BGPStatuses         []*v1beta1.ServiceBGPStatus // only a speaker reads them
 	BGPSessions         []*v1alpha1.BGPSession
 	SpeakerPods         []*corev1.Pod
-
-	// Records speeds up reading the Records of Services. It is optional, and changes no result.
-	Records RecordDecoder `json:"-"`
 }

@@ -28,7 +28,7 @@ func (b *builder) services(
 		if !b.opt.Serves(obj) {
 			continue
 		}
-		s := service(obj, b.records.Of(obj))
+		s := service(obj)
 		if s.Deleting && len(s.Assigned) == 0 {
 			continue // a Service that is being deleted counts only while it has an IP
 		}
@@ -45,7 +45,7 @@ func (o Options) Serves(s *corev1.Service) bool {
 }
 
 // service converts a Service and its Record, without what depends on its endpoints.
-func service(obj *corev1.Service, record Record) model.Service {
+func service(obj *corev1.Service) model.Service {
 	s := model.Service{
 		Key:           model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name},
 		ID:            hashUID(obj),
@@ -78,7 +78,7 @@ func service(obj *corev1.Service, record Record) model.Service {
 	if s.Local || s.SharingKey != "" {
 		s.BackendKey = labels.Set(obj.Spec.Selector).String() // sorted by key
 	}
-	record.applyTo(&s)
+	applyRecord(&s, obj)
 	return s
 }
 

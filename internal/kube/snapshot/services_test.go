@@ -101,8 +101,8 @@ func TestService(t *testing.T) {
 			s.Spec.Selector = map[string]string{"app": "web"}
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			s.Status.Conditions = []metav1.Condition{
-				{Type: "heraldlb.io/Shareable", Message: "not parsed"},
-				{Type: "heraldlb.io/State", Message: `{"version":1,"ips":["192.0.2.1"],"sharing":{"digest":"d"}}`},
+				{Type: "sharing.heraldlb.io/d", Message: "not parsed"},
+				{Type: "ip.heraldlb.io/192.0.2.1"},
 			}
 		}, func(s *model.Service) {
 			s.SharingKey = "k"

@@ -30,10 +30,10 @@ func Unreachable(svc *corev1.Service) string {
 	return ""
 }
 
-// Renumbered reports whether a Service with this Record was announced, and has got a new IP since. The reports of
+// HasNewIP reports whether a Service with this Record was announced, and has got a new IP since. The reports of
 // speakers name no IPs, so for a moment they are still about the old one.
-func Renumbered(r snapshot.Record) bool {
-	return r.LastAnnouncer().Active() && len(r.Tentative) > 0
+func HasNewIP(r snapshot.Record) bool {
+	return r.Announcer.Active() && len(r.Tentative) > 0
 }
 
 // Announced returns the write that makes the condition heraldlb.io/Announced and the Record of a Service show an
@@ -72,7 +72,7 @@ func servedByOtherLB(svc *corev1.Service) bool {
 // stillTentative returns the IPs of a Service that remain tentative after an outcome.
 func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, inUse []netip.Addr) []netip.Addr {
 	if outcome.Announcer.Active() {
-		return r.TentativeOf(outcome.ControlPlaneVIPs[:])
+		return r.ControlPlaneVIPs
 	}
 	if len(inUse) > 0 && slices.Contains(snapshot.Assigned(svc), inUse[0]) { // else the report is about previous IPs
 		return r.TentativeOf(inUse)
@@ -85,10 +85,10 @@ func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Out
 func recordAnnouncer(
 	svc *corev1.Service, r snapshot.Record, a announce.Announcer, tentative []netip.Addr, now time.Time,
 ) {
-	if a == r.LastAnnouncer() && slices.Equal(tentative, r.Tentative) {
+	if a == r.Announcer && slices.Equal(tentative, r.Tentative) {
 		return
 	}
-	r.Announcer = snapshot.RecordedAnnouncer(a)
+	r.Announcer = a
 	r.Tentative = tentative
 	setRecord(svc, r, now)
 }

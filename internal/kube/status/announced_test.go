@@ -29,27 +29,27 @@ func tentative(svc *corev1.Service) []netip.Addr {
 }
 
 // A node may answer although the condition is False. Its report is then as much about the old IP as otherwise.
-func TestRenumberedWhileFalse(t *testing.T) {
+func TestNewIPWhileFalse(t *testing.T) {
 	t.Parallel()
 	o := converged(t, service("a"))
 	noConnection := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoEndpoints, "text")}
 	w, _ := writeOutcome(o.Services[0], noConnection, opt.Now)
 	o = apply(t, o, []status.Write{w})
-	if status.Renumbered(snapshot.RecordOf(o.Services[0])) {
-		t.Error("the Service counts as renumbered, but still has its first IP")
+	if status.HasNewIP(snapshot.RecordOf(o.Services[0])) {
+		t.Error("the Service seems to have a new IP, but still has its first IP")
 	}
 	asking("192.0.2.2")(o.Services[0])
 	o = apply(t, o, reconcile(o, opt))
-	if !status.Renumbered(snapshot.RecordOf(o.Services[0])) {
+	if !status.HasNewIP(snapshot.RecordOf(o.Services[0])) {
 		t.Error("the new IP counts as announced")
 	}
 }
 
 func TestControlPlaneVIPStaysTentative(t *testing.T) {
 	t.Parallel()
-	o := converged(t, service("a"))
+	o := askingForVIP()
+	o = apply(t, o, reconcile(o, opt))
 	outcome := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.Announcing, "text")}
-	outcome.ControlPlaneVIPs[0] = snapshot.Assigned(o.Services[0])[0]
 	w, _ := writeOutcome(o.Services[0], outcome, opt.Now)
 	o = apply(t, o, []status.Write{w})
 	if got := tentative(o.Services[0]); len(got) != 1 {

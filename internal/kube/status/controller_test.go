@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -212,10 +213,8 @@ func TestServicePatch(t *testing.T) {
 		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True",` +
 		`"lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool ` +
 		`\"main\""},` +
-		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z",` +
-		`"reason":"NeverAnnounced","message":"192.0.2.0"},` +
-		`{"type":"heraldlb.io/State","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"Recorded",` +
-		`"message":"{\"version\":1,\"ips\":[\"192.0.2.0\"],\"confirmed\":true,\"tentative\":[\"192.0.2.0\"]}"}],` +
+		`{"type":"ip.heraldlb.io/192.0.2.0","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z",` +
+		`"reason":"NeverAnnounced","message":"no node has announced 192.0.2.0 yet"}],` +
 		`"loadBalancer":{"ingress":[{"ip":"192.0.2.0"}]}}}`
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -230,7 +229,7 @@ func TestSharingProperties(t *testing.T) {
 	}
 	recorded := func(s *corev1.Service) string {
 		for _, c := range s.Status.Conditions {
-			if c.Type == api.ConditionShareable {
+			if strings.HasPrefix(c.Type, api.ConditionPrefixSharing) {
 				return fmt.Sprint(c.Status, " ", c.Reason, ": ", c.Message)
 			}
 		}
@@ -298,8 +297,8 @@ func TestOthersArePreserved(t *testing.T) {
 		found[c.Type] = c.Status
 	}
 	conditions := map[string]metav1.ConditionStatus{
-		api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True",
-		api.ConditionState: "True", "other": "False",
+		api.ConditionAllocated: "True", api.ConditionAnnounced: "True",
+		"ip.heraldlb.io/192.0.2.3": "True", "ip.heraldlb.io/2001-db8--0": "True", "other": "False",
 	}
 	if diff := cmp.Diff(conditions, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
@@ -546,7 +545,8 @@ func TestRelease(t *testing.T) {
 		s.Spec.Type = corev1.ServiceTypeClusterIP
 		s.Annotations = map[string]string{"mine": "1", api.AnnotationAllocatedFromPool: "main"}
 		s.Status.Conditions = []metav1.Condition{
-			{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced}, {Type: api.ConditionState},
+			{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced},
+			{Type: api.ConditionPrefixL2 + "a"},
 		}
 	})
 	release := func(s *corev1.Service) []status.Write {

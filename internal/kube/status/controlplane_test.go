@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -189,18 +188,10 @@ func TestControlPlaneVIPIsRecorded(t *testing.T) {
 		tt.change(&o)
 		o = apply(t, o, reconcile(o, opt))
 
-		o.Services[0].Status.Conditions = conditionsForSpeaker(o.Services[0])
+		o.Services[0].Status.Conditions = snapshot.SpeakerConditions(o.Services[0])
 		s, _ := snapshot.Build(o, snapshot.Options{Namespace: "herald"})
 		if svc := s.Services[0]; len(svc.Assigned) != 1 || len(svc.ControlPlaneVIPs) != tt.want {
 			t.Errorf("%s: %v of %v are recorded, want %d", name, svc.ControlPlaneVIPs, svc.Assigned, tt.want)
 		}
 	}
-}
-
-// conditionsForSpeaker returns what a speaker keeps of the conditions, once no IP is tentative.
-func conditionsForSpeaker(svc *corev1.Service) []metav1.Condition {
-	record := snapshot.RecordOf(svc)
-	record.Tentative = nil
-	c, _ := record.ForSpeaker().Condition()
-	return []metav1.Condition{c}
 }

@@ -55,7 +55,7 @@ func allocation(o snapshot.Objects) []string {
 		}
 		line := fmt.Sprintf("%s %v %s", s.Name, ips, s.Annotations[api.AnnotationAllocatedFromPool])
 		for _, c := range s.Status.Conditions {
-			if c.Type != api.ConditionTentative && c.Type != api.ConditionState {
+			if !strings.HasPrefix(c.Type, api.ConditionPrefixIP) {
 				line += fmt.Sprintf(" %s %s: %s", c.Status, c.Reason, c.Message)
 			}
 		}

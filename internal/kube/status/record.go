@@ -3,29 +3,30 @@
 package status
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// allocationRecord returns the Record that a Service has once the decision is written.
+// allocationRecord returns the Record that a Service has once the decision is written, except for the sharing
+// properties: see setSharing.
 func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	old := snapshot.RecordOf(svc)
 	assigned := snapshot.Assigned(svc)
 	next := snapshot.Record{
 		IPs:       d.Addresses,
-		Confirmed: confirms(d),
-		Sharing:   snapshot.RecordSharing(d.SharingProperties),
 		Announcer: old.Announcer,
 	}
 	for _, ip := range d.Addresses {
@@ -43,41 +44,77 @@ func controlPlaneVIPs(d *ipam.Decision) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(d.ControlPlaneVIPs), heldBack)
 }
 
-// confirms reports whether a decision vouches for the IPs of its Service: see snapshot.Record.Confirmed.
-func confirms(d *ipam.Decision) bool {
-	return len(d.Addresses) > 0 && d.Reason.Good() && d.Reason.Code != reason.OtherLoadBalancer
-}
-
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
-	sameSharing := r.Sharing.Digest == d.SharingProperties.Digest
-	sameIPs := slices.Equal(r.IPs, d.Addresses) && slices.Equal(r.ControlPlaneVIPs, controlPlaneVIPs(d))
-	return sameIPs && r.Confirmed == confirms(d) && sameSharing
+	sameSharing := r.SharingDigest == d.SharingProperties.Digest
+	return sameSharing && sameIPs(r.IPs, d.Addresses) && sameIPs(r.ControlPlaneVIPs, controlPlaneVIPs(d))
 }
 
-// setRecord stores a Record in the conditions of svc, and makes the condition heraldlb.io/Tentative show its
-// tentative IPs to people.
+// sameIPs compares two lists without duplicates, and ignores their order.
+func sameIPs(a, b []netip.Addr) bool {
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(ip netip.Addr) bool { return !slices.Contains(b, ip) })
+}
+
+// facts are conditions of a Record, by type.
+type facts map[string]reason.Reason
+
+// setRecord stores the IPs and the announcer of a Record in the conditions of svc.
 func setRecord(svc *corev1.Service, r snapshot.Record, now time.Time) {
-	showTentative(svc, r.Tentative, now)
-	c, stored := r.Condition()
-	if !stored {
-		removeConditions(svc, api.ConditionState)
-		return
+	ips := facts{}
+	for _, ip := range r.IPs {
+		ips[snapshot.IPConditionType(ip)] = ipState(r, ip)
 	}
-	c.LastTransitionTime = metav1.NewTime(now.Truncate(time.Second))
-	meta.SetStatusCondition(&svc.Status.Conditions, c) // not setCondition, which cuts long messages
+	setFacts(svc, api.ConditionPrefixIP, ips, now)
+
+	l2 := facts{}
+	if owner := r.Announcer.LastOwner; owner != "" {
+		why := reason.New(reason.LastNode, "node %q was the last to answer ARP and NDP", owner)
+		if r.Announcer.Protocol == announce.ProtocolL2 {
+			why = reason.New(reason.CurrentNode, "node %q answers ARP and NDP", owner)
+		}
+		l2[api.ConditionPrefixL2+string(owner)] = why
+	}
+	setFacts(svc, api.ConditionPrefixL2, l2, now)
+
+	bgp := facts{}
+	if node := r.Announcer.Node; r.Announcer.Protocol == announce.ProtocolBGP {
+		bgp[api.ConditionPrefixBGP+string(node)] = reason.New(reason.CurrentNode, "node %q advertises a route", node)
+	}
+	setFacts(svc, api.ConditionPrefixBGP, bgp, now)
 }
 
-func showTentative(svc *corev1.Service, ips []netip.Addr, now time.Time) {
-	if len(ips) == 0 {
-		removeConditions(svc, api.ConditionTentative)
-		return
+func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
+	switch {
+	case slices.Contains(r.ControlPlaneVIPs, ip):
+		return reason.New(reason.ControlPlaneVIP, "%s is the control-plane VIP", ip)
+	case slices.Contains(r.Tentative, ip):
+		return reason.New(reason.NeverAnnounced, "no node has announced %s yet", ip)
 	}
-	why := reason.Reason{Code: reason.NeverAnnounced, Text: strings.Join(ipStrings(ips), ", ")}
-	shown := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionTentative)
-	if shown != nil && shown.Message == why.Text {
-		return // a new generation of the Service is not worth a write
+	return reason.New(reason.IPEstablished, "the Service uses %s", ip)
+}
+
+// setSharing records the sharing properties. Those that the allocator has only passed through from the Record have no
+// description, and then the condition stays as it is.
+func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.Time) {
+	switch {
+	case sharing.Digest == "":
+		setFacts(svc, api.ConditionPrefixSharing, nil, now)
+	case sharing.Description != "":
+		why := reason.Reason{Code: reason.SharingEnabled, Text: sharing.Description}
+		setFacts(svc, api.ConditionPrefixSharing, facts{api.ConditionPrefixSharing + sharing.Digest: why}, now)
 	}
-	removeConditions(svc, api.ConditionTentative) // other IPs get a new transition time
-	setReason(&svc.Status.Conditions, api.ConditionTentative, why, svc, now)
+}
+
+// setFacts replaces the conditions whose types have a prefix. They carry no generation, because a new generation of
+// the Service is not worth a write.
+func setFacts(svc *corev1.Service, prefix string, desired facts, now time.Time) {
+	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {
+		_, stays := desired[c.Type]
+		return strings.HasPrefix(c.Type, prefix) && !stays
+	})
+	for _, kind := range slices.Sorted(maps.Keys(desired)) {
+		why := desired[kind]
+		c := metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: string(why.Code), Message: why.Text}
+		setCondition(&svc.Status.Conditions, c, now)
+	}
 }

@@ -64,7 +64,7 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 	for i := range plan {
 		d := &plan[i]
 		svc := byKey[d.Key]
-		if svc != nil && (all || !upToDate(svc, o.Records.Of(svc), d)) {
+		if svc != nil && (all || !upToDate(svc, d)) {
 			changes = append(changes, change{svc: svc, Decision: d})
 		}
 	}
@@ -73,7 +73,7 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 
 // upToDate reports whether a Service already shows the decision. That is true for almost all Services in every
 // reconcile, and to compute an empty patch for each would take half as long as the plan itself.
-func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) bool {
+func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	if c == nil || c.ObservedGeneration != svc.Generation {
 		return false
@@ -85,7 +85,7 @@ func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) boo
 	if !sameReason || !samePools || !sameIngress {
 		return false
 	}
-	return showsSharing(svc, d.SharingProperties) && recordsDecision(record, d)
+	return recordsDecision(snapshot.RecordOf(svc), d)
 }
 
 // serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
@@ -139,7 +139,9 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 	why := reason.Reason{Code: d.Reason.Code, Text: allocatedMessage(svc, d)}
 	setReason(&next.Status.Conditions, api.ConditionAllocated, why, svc, now)
 	setRecord(next, allocationRecord(svc, d), now)
-	showSharing(next, d.SharingProperties, now)
+	setSharing(next, d.SharingProperties, now)
+	// Earlier versions kept the Record in these conditions.
+	removeConditions(next, "heraldlb.io/State", "heraldlb.io/Tentative", "heraldlb.io/Shareable")
 	return next
 }
 
@@ -147,27 +149,6 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 // their pools.
 func awaitsRestore(svc *corev1.Service, d *ipam.Decision) bool {
 	return len(d.Addresses) == 0 && snapshot.RestoredIPs(svc) != nil
-}
-
-// showSharing makes the condition heraldlb.io/Shareable describe the sharing properties. Those that the allocator has
-// only passed through from the Record have no description, and then the condition stays as it is.
-func showSharing(svc *corev1.Service, sharing model.SharingProperties, now time.Time) {
-	switch {
-	case sharing.Digest == "":
-		removeConditions(svc, api.ConditionShareable)
-	case sharing.Description != "":
-		why := reason.Reason{Code: reason.SharingEnabled, Text: sharing.Description}
-		setReason(&svc.Status.Conditions, api.ConditionShareable, why, svc, now)
-	}
-}
-
-// showsSharing reports whether the condition heraldlb.io/Shareable already has the message that showSharing gives it.
-func showsSharing(svc *corev1.Service, sharing model.SharingProperties) bool {
-	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionShareable)
-	if sharing.Digest == "" {
-		return c == nil
-	}
-	return sharing.Description == "" || (c != nil && c.Message == sharing.Description)
 }
 
 // operation is one step of a JSON patch (RFC 6902).
@@ -355,7 +336,7 @@ func release(svc *corev1.Service) (Write, bool) {
 		return Write{}, false // true for most Services of a cluster, in every reconcile
 	}
 	next := editableCopy(svc)
-	removeConditions(next, ServiceConditions()...)
+	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, OwnCondition)
 	setPools(next.Annotations, nil)
 	delete(next.Annotations, api.AnnotationAssignedAt)
 	return servicePatch(svc, next)
@@ -367,6 +348,6 @@ func Uninstalled(svc *corev1.Service) (Write, bool) {
 	anyVersion := *svc
 	anyVersion.ResourceVersion = ""
 	next := editableCopy(svc)
-	removeConditions(next, ServiceConditions()...)
+	next.Status.Conditions = slices.DeleteFunc(next.Status.Conditions, OwnCondition)
 	return servicePatch(&anyVersion, next)
 }

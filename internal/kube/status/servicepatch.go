@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -91,12 +92,10 @@ func editableCopy(svc *corev1.Service) *corev1.Service {
 	return &next
 }
 
-// ServiceConditions returns the types of all conditions that Herald writes on Services.
-func ServiceConditions() []string {
-	return []string{
-		api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced,
-		api.ConditionRules, api.ConditionState,
-	}
+// OwnCondition reports whether a condition of a Service is Herald's.
+func OwnCondition(c metav1.Condition) bool {
+	domain, _, _ := strings.Cut(c.Type, "/")
+	return domain == api.GroupHerald || strings.HasSuffix(domain, "."+api.GroupHerald)
 }
 
 // removeConditions removes the conditions of the given types from an editableCopy.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -53,26 +52,19 @@ func announced(st metav1.ConditionStatus, r reason.Reason) metav1.Condition {
 // One of two IPs is announced, and another host has the other one.
 func TestAnnouncedInPart(t *testing.T) {
 	t.Parallel()
-	svc := web(metav1.Condition{
-		Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced),
-		Message: "192.0.2.1, 2001:db8::1",
-	},
-		metav1.Condition{Type: api.ConditionState, Message: `{"version":1,"tentative":["192.0.2.1","2001:db8::1"]}`})
+	svc := web(
+		metav1.Condition{Type: "ip.heraldlb.io/192.0.2.1", Reason: string(reason.NeverAnnounced)},
+		metav1.Condition{Type: "ip.heraldlb.io/2001-db8--1", Reason: string(reason.NeverAnnounced)})
 	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
-	for taken, want := range map[string]string{"2001:db8::1": "2001:db8::1", "2001:db8::9": ""} {
+	for taken, want := range map[string]string{
+		"2001:db8::1": "[2001:db8::1]",
+		"2001:db8::9": "[192.0.2.1 2001:db8::1]",
+	} {
 		w, _ := writeOutcome(svc, announce.Outcome{
 			Reason: reason.New(reason.AddressConflict, "text"),
 		}, now.Time, netip.MustParseAddr(taken))
-		got := ""
-		if c := meta.FindStatusCondition(patched(t, w), api.ConditionTentative); c != nil &&
-			c.Message != svc.Status.Conditions[0].Message {
-			got = c.Message
-		}
-		if got != want {
-			t.Errorf("%s is taken: the tentative addresses become %q, want %q", taken, got, want)
-		}
-		if recorded := tentative(afterPatch(t, svc, w)); (len(recorded) == 1) != (want != "") {
-			t.Errorf("%s is taken: the record has the tentative IPs %v", taken, recorded)
+		if got := fmt.Sprint(tentative(afterPatch(t, svc, w))); got != want {
+			t.Errorf("%s is taken: the tentative IPs become %s, want %s", taken, got, want)
 		}
 	}
 }
