@@ -25,9 +25,6 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// deadReportDelay is how long a node must be dead before its reports are deleted.
-const deadReportDelay = announce.Debounce
-
 // The pace of the announcementReconciler; see kube.Pace.
 const (
 	// announcementsInterval is the shortest time between two reconciles. A burst of Services then takes only a few,
@@ -187,19 +184,19 @@ func (p *conditionPlanner) announcedWrite(
 }
 
 // dropDeadNodes removes the dead nodes from reports. It returns the writes that delete their report objects, once they
-// have been dead for deadReportDelay. A node that creates a report again after that is alive, and only its packets are
-// lost, so its reports count.
+// have been dead for announce.Debounce. A node that creates a report again after that is alive, and only its packets
+// are lost, so its reports count.
 func dropDeadNodes(objs snapshot.Objects, reports *announce.Reports, debounce *debouncer) []status.Write {
 	var writes []status.Write
 	dead := reports.Dead()
 	objectsOf := reportObjects(objs, dead)
 	for _, node := range slices.Sorted(maps.Keys(dead)) {
 		id := subject{node: node}
-		lasted := debounce.observe(id, reason.NodeNotAlive, deadReportDelay)
+		lasted := debounce.observe(id, reason.NodeNotAlive, announce.Debounce)
 		if !lasted {
 			continue
 		}
-		deletedAt := debounce.current[id].since.Add(deadReportDelay)
+		deletedAt := debounce.current[id].since.Add(announce.Debounce)
 		reportedAgain := slices.ContainsFunc(objectsOf[node], func(obj snapshot.Object) bool {
 			return obj.GetCreationTimestamp().After(deletedAt)
 		})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -133,7 +134,7 @@ func TestAnnouncedOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b")
 	s.want("no endpoints", s.after(0))
-	s.want("still none", s.after(deadReportDelay-time.Millisecond))
+	s.want("still none", s.after(announce.Debounce-time.Millisecond))
 	if s.again != time.Millisecond {
 		t.Errorf("it looks again after %v", s.again)
 	}
@@ -146,7 +147,7 @@ func TestAnnouncedOnce(t *testing.T) {
 	s.objs.EndpointSlices = nil
 	s.objs.L2Statuses = nil
 	s.want("no endpoints any more", s.after(0))
-	s.want("for a while", s.after(deadReportDelay),
+	s.want("for a while", s.after(announce.Debounce),
 		"False NoEndpoints: no endpoint of this Service is serving", "announceFailed")
 }
 
@@ -169,7 +170,7 @@ func TestTakeOver(t *testing.T) {
 	s.answers("b")
 	s.want("a is dead, and b has taken over", s.after(0), fromB, "nodeAssigned")
 	s.reports("c", "a")
-	s.want("c says the same", s.after(deadReportDelay), "delete l2-a")
+	s.want("c says the same", s.after(announce.Debounce), "delete l2-a")
 	s.want("nothing happens", s.after(time.Hour))
 
 	s.reports("b")
@@ -192,7 +193,7 @@ func TestPartition(t *testing.T) {
 	s.want("b has cut in first", s.after(0), fromB, "nodeAssigned")
 	s.reports("a", "b")
 	s.want("a says the same", s.after(time.Second))
-	s.want("it lasts", s.after(deadReportDelay),
+	s.want("it lasts", s.after(announce.Debounce),
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
 			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
@@ -212,11 +213,11 @@ func TestOneWayLoss(t *testing.T) {
 	s.answers("b")
 	s.reports("b", "a")
 	s.want("a seems to be dead", s.after(0), fromB, "nodeAssigned")
-	s.want("for a while", s.after(deadReportDelay), "delete l2-a")
+	s.want("for a while", s.after(announce.Debounce), "delete l2-a")
 	s.now = s.now.Add(time.Second)
 	s.answers("a")
 	s.want("it lives", s.after(0))
-	s.want("it lasts", s.after(deadReportDelay),
+	s.want("it lasts", s.after(announce.Debounce),
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
 			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
@@ -238,7 +239,7 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.want("the next one is there", s.after(time.Second))
 	s.objs.ConfigurationStates = onlyB
 	s.want("it is gone for good", s.after(time.Second))
-	s.want("for a while", s.after(deadReportDelay),
+	s.want("for a while", s.after(announce.Debounce),
 		`False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
 			`no speaker on node "a" is reachable; node "b" may answer for 192.0.2.1, which nobody does yet`,
 		"announceFailed")

@@ -34,11 +34,9 @@ import (
 )
 
 const (
-	// leaderProbeTimeout is how long the leader waits for a node to answer a probe. Standby replicas wait longer, so
-	// the leader acts first, and they have work only if the leader was on the dead node.
-	leaderProbeTimeout  = 400 * time.Millisecond
-	standbyProbeTimeout = 2 * leaderProbeTimeout
-	// handshakeTime is added to both where the kubelet must respond, and not only the kernel.
+	// probeTimeout is how long a node has to answer a probe.
+	probeTimeout = 400 * time.Millisecond
+	// handshakeTime is added to it where the kubelet must respond, and not only the kernel.
 	handshakeTime = 600 * time.Millisecond
 	// recheckInterval is the time between two reconciles while a node is dead, or seems to be.
 	recheckInterval = time.Second
@@ -152,9 +150,9 @@ func (r *deadNodeReconciler) plan(ctx context.Context) (plan deadnode.Result, no
 // probeAll probes the nodes of plan.Probe concurrently. The result is parallel to that. A node that does not exist
 // cannot be shown to be dead, so it counts as reached.
 func (r *deadNodeReconciler) probeAll(ctx context.Context, plan *deadnode.Result, nodes nodesByName) []bool {
-	timeout := standbyProbeTimeout
-	if r.leading() {
-		timeout = leaderProbeTimeout
+	timeout := probeTimeout
+	if !r.leading() {
+		timeout *= 2 // the leader acts first, so a standby has work only if the leader was on the dead node
 	}
 	reached := make([]bool, len(plan.Probe))
 	var probes sync.WaitGroup

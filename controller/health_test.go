@@ -125,7 +125,7 @@ func TestHungOwner(t *testing.T) {
 	s.reports("b", "a")
 	s.state("b").ProxyingFor = []string{"a"}
 	s.after(0)
-	s.want("its speaker is down", s.after(deadReportDelay), "delete l2-a")
+	s.want("its speaker is down", s.after(announce.Debounce), "delete l2-a")
 	s.state("b").Hung = []string{"a"}
 	s.wantFailure("NodeHung")
 	s.want("it hangs", s.healthEvents(), "a Warning NodeHung")

@@ -20,9 +20,6 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// roleCheckInterval is how often the leader checks whether somebody else has changed the Role.
-const roleCheckInterval = time.Minute
-
 // passwordReconciler lets the speakers read the Secrets that BGPPeers refer to, and no others. RBAC can select Secrets
 // only by name, so the leader maintains the names in a Role. The API server refuses rules that grant more than the
 // controller has itself, so a stolen controller token cannot use the Role to escalate its privileges.
@@ -54,10 +51,10 @@ func (r *passwordReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctr
 		return kube.Result(0, err)
 	}
 	names := passwordSecrets(peers.Items)
-	if wait := roleCheckInterval - time.Since(r.lastCheck); wait > 0 && slices.Equal(names, r.granted) {
+	if wait := pollInterval - time.Since(r.lastCheck); wait > 0 && slices.Equal(names, r.granted) {
 		return ctrl.Result{RequeueAfter: wait}, nil
 	}
-	return kube.Result(roleCheckInterval, r.grant(ctx, names))
+	return kube.Result(pollInterval, r.grant(ctx, names))
 }
 
 // grant makes the Role allow reading the named Secrets, and no others.

@@ -100,7 +100,7 @@ func TestPasswordRights(t *testing.T) {
 		if err := api.Update(t.Context(), role); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(roleCheckInterval)
+		time.Sleep(pollInterval)
 		check("somebody else has changed the Role", "b")
 		cluster.Peers = nil
 		check("the last peer has gone")

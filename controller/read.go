@@ -4,6 +4,7 @@ package controller
 
 import (
 	"context"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -16,6 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
+
+// pollInterval is the time between two reads of an object that the controller does not watch.
+const pollInterval = 15 * time.Second
 
 // allocationKinds are the kinds that the assignment of IPs depends on. Each needs an entry in kube.ControllerSelection.
 func allocationKinds() []client.Object {

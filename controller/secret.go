@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"log/slog"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,8 +26,6 @@ const (
 	secretKey = "secretkey"
 	// secretBytes is the number of random bytes in a new key.
 	secretBytes = 128
-	// secretInterval is the time between two checks that the Secret exists.
-	secretInterval = 15 * time.Second
 )
 
 // secretReconciler creates the Secret with the speakers' gossip key when it is missing. It never changes an existing
@@ -63,13 +60,13 @@ func (r *secretReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	}
 	if apierrors.IsAlreadyExists(err) {
 		// Another replica was quicker. The next reconcile reads its key.
-		return ctrl.Result{RequeueAfter: secretInterval}, nil
+		return ctrl.Result{RequeueAfter: pollInterval}, nil
 	}
 	if err != nil {
 		return kube.Result(0, fmt.Errorf("read or make the Secret that speakers need to start: %w", err))
 	}
 	r.key = secret.Data[secretKey]
-	return ctrl.Result{RequeueAfter: secretInterval}, nil
+	return ctrl.Result{RequeueAfter: pollInterval}, nil
 }
 
 // create creates the Secret with the last known key or, without one, with a new key.

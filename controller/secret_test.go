@@ -97,7 +97,7 @@ func TestSecretIsKept(t *testing.T) {
 		if err := c.Delete(t.Context(), first.DeepCopy()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(secretInterval)
+		time.Sleep(pollInterval)
 		synctest.Wait()
 		if again := read(); !bytes.Equal(first.Data["secretkey"], again.Data["secretkey"]) {
 			t.Error("the deleted Secret came back with another key")

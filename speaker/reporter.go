@@ -18,6 +18,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
@@ -30,15 +31,9 @@ import (
 	"github.com/heraldlb/herald/speaker/report"
 )
 
-const (
-	// reportDebounce is how long a report waits after the first change. By then a failover is complete, and an object
-	// that a burst of Services changes twice is written once. So a burst of a thousand Services becomes a few reports,
-	// and leaves the API server free for IP allocation.
-	reportDebounce = time.Second
-	// alarmDebounce replaces reportDebounce after a node has died, because the controller waits for this report to
-	// mark the Pods of that node not ready. It is also the shortest time between two reports.
-	alarmDebounce = 250 * time.Millisecond
-)
+// alarmDebounce replaces announce.ReportDelay after a node has died, because the controller waits for this report to
+// mark the Pods of that node not ready. It is also the shortest time between two reports.
+const alarmDebounce = announce.ReportDelay / 4
 
 // Writes of the ConfigurationState are rate limited: a burst of stateBurst, and then one in stateCost seconds. On
 // overloaded hosts, speakers miss each other's heartbeats all the time, and reporting each change would add to the
@@ -48,11 +43,9 @@ const (
 	stateCost  = 5
 )
 
-// sysctlInterval is the time between two readings of the sysctls. The kernel does not tell of changes to all of them.
-const sysctlInterval = 5 * time.Second
-
-// reachInterval is the longest time between two reports while they depend on the node's routes, which cause no event.
-const reachInterval = 10 * time.Second
+// kernelPollInterval is the time between two reads of the kernel state that changes without an event: the sysctls,
+// and the routes while a report depends on them.
+const kernelPollInterval = 5 * time.Second
 
 // reportKinds are the kinds that a speaker writes. It reads back only its own objects.
 func reportKinds() []client.Object {
@@ -93,8 +86,8 @@ func (r *reportReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("report").
 		WithOptions(kube.Pace{Interval: alarmDebounce}.Options()).
-		WatchesRawSource(r.cache.Source(reportKinds(), reportDebounce)).
-		WatchesRawSource(kube.Notifications(r.notify.report, reportDebounce)).
+		WatchesRawSource(r.cache.Source(reportKinds(), announce.ReportDelay)).
+		WatchesRawSource(kube.Notifications(r.notify.report, announce.ReportDelay)).
 		WatchesRawSource(kube.Notifications(r.notify.alarm, alarmDebounce)).
 		Complete(r)
 }
@@ -122,7 +115,7 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	r.metrics.Announced.Set(announced)
 	writes, retryAfter := r.rateLimit(writes)
 	if node.NeedsReach() {
-		retryAfter = kube.Sooner(retryAfter, reachInterval)
+		retryAfter = kube.Sooner(retryAfter, kernelPollInterval)
 	}
 	outcome := r.writer.Apply(ctx, writes) // it logs failed writes, and asks for a retry
 	return ctrl.Result{RequeueAfter: kube.Sooner(retryAfter, outcome.RequeueAfter)}, nil
@@ -135,7 +128,7 @@ func (r *reportReconciler) rateLimit(writes []status.Write) (allowed []status.Wr
 		return isState && !r.budget.Take(time.Now(), stateCost)
 	})
 	if len(allowed) < len(writes) {
-		return allowed, time.Second
+		return allowed, announce.ReportDelay
 	}
 	return allowed, 0
 }
@@ -183,7 +176,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 
 // watchSysctls triggers a report whenever the sysctls differ from those of the last one. It returns nil when ctx ends.
 func (r *reportReconciler) watchSysctls(ctx context.Context) error {
-	ticker := time.NewTicker(sysctlInterval)
+	ticker := time.NewTicker(kernelPollInterval)
 	defer ticker.Stop()
 	for {
 		select {

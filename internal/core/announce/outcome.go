@@ -81,12 +81,13 @@ func announcedBy(node model.NodeName, protocol string) Outcome {
 }
 
 const (
+	// ReportDelay is how long a speaker waits after a change before it reports. By then a failover is complete. A burst
+	// of a thousand Services becomes a few reports, and leaves the API server free for IP allocation.
+	ReportDelay = time.Second
 	// Debounce is how long it must stay true that nobody announces a Service, or that several nodes do. Both are
 	// inferred from missing reports, and are true for a moment while a Service comes up or a VIP moves: a new VIP is
 	// probed for 1.2 s, and its owner reports it a second later.
-	Debounce = 5 * time.Second
-	// bgpReportDelay is how long speakers have to report that they hold back the routes of a new Service.
-	bgpReportDelay = 2 * time.Second
+	Debounce = 5 * ReportDelay
 )
 
 // Outcomes is a plan, together with the reports of the live speakers.
@@ -221,7 +222,7 @@ func (r *Outcomes) routed(key model.ServiceKey, previous model.NodeName) Outcome
 	if previous != "" {
 		return out
 	}
-	out.Delay = bgpReportDelay
+	out.Delay = 2 * ReportDelay // speakers may be about to report that they hold back the routes
 	if r.hasL2Candidates(key) {
 		out.Delay = Debounce // its L2 owner may be about to report
 	}
