@@ -75,7 +75,7 @@ func TestStripService(t *testing.T) {
 			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}},
 			Conditions: []metav1.Condition{
 				{Type: api.ConditionAllocated},
-				{Type: api.ConditionAnnounced},
+				{Type: "notheraldlb.io/X"},
 				{Type: "other"},
 			},
 		},
