@@ -30,15 +30,11 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// The timing of leader election. A leader that crashes is replaced after leaseDuration. One that shuts down gracefully
-// releases the Lease, after its reconcilers have returned.
-const (
-	leaseDuration = 15 * time.Second
-	renewDeadline = 10 * time.Second
-	// retryPeriod adds twice to the failover time after a crash. A standby sees each renewal up to one period late, and
-	// checks again up to one period after the Lease has expired.
-	retryPeriod = time.Second
-)
+// leaseDuration is 2 s below the library's default, because a standby polls the Lease and needs about that long to
+// notice. So a leader that crashes is replaced after about 15 s. One that shuts down gracefully releases the Lease.
+//
+// The rest is the default: the leader renews the Lease every 2 s, and exits if it cannot for 10 s.
+const leaseDuration = 13 * time.Second
 
 // shutdownTimeout is how long running reconciles get to return. It is within the Pods' termination grace period.
 const shutdownTimeout = 8 * time.Second
@@ -112,8 +108,6 @@ func newManager(
 			LeaderElectionNamespace:       o.Namespace,
 			LeaderElectionReleaseOnCancel: true,
 			LeaseDuration:                 new(leaseDuration),
-			RenewDeadline:                 new(renewDeadline),
-			RetryPeriod:                   new(retryPeriod),
 		},
 	})
 }

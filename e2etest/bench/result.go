@@ -56,8 +56,8 @@ func Targets() []Target {
 		{"alloc_10k_ratio", 1.10},
 		{"writes_per_service", 1},
 		{"controller_rss_mb_10k", 150},
-		{"leader_takeover_ms", 17_000}, // the Lease, 15 s, and two more
-		{"leader_takeover_over_lease_ms", 2000},
+		{"leader_takeover_ms", 17_000}, // the Lease, 13 s, and four more
+		{"leader_takeover_over_lease_ms", 4000},
 		{"alloc_latency_p99_over_api_ms", 50},
 		{"l2_cable_cut_p50_ms", 500},
 		{"l2_cable_cut_p99_ms", 1000},

@@ -160,10 +160,11 @@ func (p Pace) Options() controller.Options {
 	return controller.Options{RateLimiter: backoff, NewQueue: p.newQueue}
 }
 
-// newQueue implements controller.Options.NewQueue.
-func (p Pace) newQueue(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) queue {
+// newQueue implements controller.Options.NewQueue. The queue gets no name, which turns its metrics off: they say little
+// about a single key, and each queue would wake the process twice a second to update them.
+func (p Pace) newQueue(_ string, backoff workqueue.TypedRateLimiter[reconcile.Request]) queue {
 	q := &pacedQueue{pace: p, stopped: make(chan struct{})}
-	q.PriorityQueue = priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) {
+	q.PriorityQueue = priorityqueue.New("", func(o *priorityqueue.Opts[reconcile.Request]) {
 		o.RateLimiter = backoff
 	})
 	q.resync = time.AfterFunc(resyncPeriod, func() { q.Add(wholeCluster()) })

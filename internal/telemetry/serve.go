@@ -35,7 +35,7 @@ const (
 )
 
 // Pages returns the handler of the metrics port: /metrics and /debug/plan. The metrics are those of r, and those
-// of controller-runtime, which include the work queues, the API client, the Go runtime and the process.
+// of controller-runtime, which include the reconcilers, the API client, the Go runtime and the process.
 func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 	mux := http.NewServeMux()
 	all := prometheus.Gatherers{r, ctrlmetrics.Registry}
