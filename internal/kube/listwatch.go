@@ -39,23 +39,34 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, answe
 	}
 }
 
-// errOutage means that the API server has refused the connection for a watch, or has not responded in time.
+// errOutage is why a watch is not resumed. The informer then lists again, as after any error.
 var errOutage = errors.New("the API server was unavailable")
 
 // resume continues a watch from the version that the informer has seen last. It fails on an outage, which client-go
-// would wait out, and the informer then lists again as after any error. During an outage etcd may be restored from a
-// backup, and a watch from a version that does not exist yet stays silent.
-func resume(ctx context.Context, lw cache.WatcherWithContext, o metav1.ListOptions) (watch.Interface, error) {
+// would wait out. During an outage etcd may be restored from a backup, and a watch from a version that does not exist
+// yet stays silent.
+func resume(ctx context.Context, lw cache.ListerWatcherWithContext, o metav1.ListOptions) (watch.Interface, error) {
 	started := time.Now()
 	w, err := lw.WatchWithContext(ctx, o)
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, errOutage
-	case err == nil && time.Since(started) >= requestTimeout:
-		w.Stop()
+	if errors.Is(err, syscall.ECONNREFUSED) || apierrors.IsTooManyRequests(err) { // it is down, or starting
 		return nil, errOutage
 	}
-	return w, err
+	took := time.Since(started)
+	if err != nil || took < retryFirst {
+		return w, err
+	}
+	// A short interruption of the network must not make a thousand speakers list all Services.
+	if took < requestTimeout && hasVersion(ctx, lw, o.ResourceVersion) {
+		return w, nil
+	}
+	w.Stop()
+	return nil, errOutage
+}
+
+// hasVersion reports whether the API server confirms that it has reached a resource version.
+func hasVersion(ctx context.Context, lister cache.ListerWithContext, version string) bool {
+	list, err := lister.ListWithContext(ctx, metav1.ListOptions{Limit: 1})
+	return err == nil && parseVersion(list.(metav1.ListInterface).GetResourceVersion()) >= parseVersion(version)
 }
 
 // current makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later

@@ -23,21 +23,25 @@ import (
 // TestResume: only an outage makes an informer list again. TestRestoredEtcd shows why it must.
 func TestResume(t *testing.T) {
 	t.Parallel()
-	busy := apierrors.NewTooManyRequests("busy", 1)
 	for _, tt := range []struct {
 		name      string
 		takes     time.Duration
+		live      string // the API server's version; the informer has seen 7
 		err, want error
 	}{
-		{"another API server answers", 0, nil, nil},
-		{"the switch is back after seconds", 5 * time.Second, nil, nil},
-		{"the API server is overloaded", 0, busy, busy},
-		{"the connection is made much later", requestTimeout, nil, errOutage},
-		{"the connection is refused", 0, fmt.Errorf("dial: %w", syscall.ECONNREFUSED), errOutage},
+		{"another API server answers", 0, "", nil, nil},
+		{"the switch is back after seconds", 5 * time.Second, "7", nil, nil},
+		{"etcd is restored within seconds", 5 * time.Second, "6", nil, errOutage},
+		{"the connection is made much later", requestTimeout, "8", nil, errOutage},
+		{"the API server is starting", 0, "", apierrors.NewTooManyRequests("initializing", 1), errOutage},
+		{"the connection is refused", 0, "", fmt.Errorf("dial: %w", syscall.ECONNREFUSED), errOutage},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var connecting atomic.Bool
 			lw := listWatch(&cache.ListWatch{
+				ListWithContextFunc: func(context.Context, metav1.ListOptions) (runtime.Object, error) {
+					return &corev1.ServiceList{ListMeta: metav1.ListMeta{ResourceVersion: tt.live}}, nil
+				},
 				WatchFuncWithContext: func(_ context.Context, o metav1.ListOptions) (watch.Interface, error) {
 					if o.ResourceVersion != "7" || !connecting.Load() {
 						t.Errorf("%s: version %q, connecting: %t", tt.name, o.ResourceVersion, connecting.Load())
