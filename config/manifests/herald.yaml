@@ -730,8 +730,8 @@ spec:
     - message: Herald may change only its own conditions of a Service
       expression: >-
         variables.resource != 'services' ||
-        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/')) ==
-        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/'))
+        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/')) ==
+        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/'))
     - message: Herald may give addresses only to Services of type LoadBalancer and of its class
       expression: >-
         variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||
