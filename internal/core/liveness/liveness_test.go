@@ -235,3 +235,18 @@ type emptyDirectory struct{}
 
 func (emptyDirectory) Record(model.NodeName) replication.NodeRecord { return replication.NodeRecord{} }
 func (emptyDirectory) SpeakerAddr(model.NodeName) netip.Addr        { return netip.Addr{} }
+
+// A second NIC without a cable gets no probes, so it must not keep a dead node from failing.
+func TestUnpluggedSecondNIC(t *testing.T) {
+	t.Parallel()
+	n := monitoringB(t)
+	n.monitorPaths(map[model.NodeName][]pathSpec{"b": {
+		{target: target{nic: "eth0", addr: peerAddr}},
+		{target: target{nic: "eth1", addr: peerAddr}, remoteDown: true},
+	}})
+	delete(n.hosts, peerAddr)
+	n.run(500 * time.Millisecond)
+	if _, failed := n.FailedSince("b", []string{"eth0", "eth1"}); !failed {
+		t.Error("a node that does not answer has not failed")
+	}
+}

@@ -155,7 +155,9 @@ func (p *peer) setPaths(specs []pathSpec) {
 func (pr *prober) decidingPaths(p *peer, nics []string) []*path {
 	onSegment := func(path *path) bool { return slices.Contains(nics, path.nic) }
 	passesProbes := func(path *path) bool { return path.verified() || path.remoteDown || pr.mustHaveWorked(path) }
-	passesOnSegment := func(path *path) bool { return onSegment(path) && passesProbes(path) }
+	passesOnSegment := func(path *path) bool {
+		return onSegment(path) && pr.nics.upInterface(path.nic) != nil && passesProbes(path)
+	}
 	for _, decides := range []func(*path) bool{passesOnSegment, (*path).verified, onSegment} {
 		paths := slices.DeleteFunc(slices.Clone(p.paths), func(path *path) bool { return !decides(path) })
 		if len(paths) > 0 {

@@ -162,15 +162,23 @@ func (b *heartbeats) sendHeartbeat(p *peer) {
 	}
 }
 
-// emit puts a heartbeat for a peer into Ready.
+// emit puts a heartbeat for a peer into Ready. It replaces an earlier one of this step: routine heartbeats are read
+// later than others, so the peer might take the two in the wrong order.
 func (b *heartbeats) emit(p *peer) {
-	b.ready.Heartbeats = append(b.ready.Heartbeats, Heartbeat{
+	h := Heartbeat{
 		Node:       p.name,
 		Clock:      b.clock(),
 		Echo:       p.lastClock,
 		Monitoring: p.needsHeartbeats(),
 		Routine:    p.inSync && !b.overdue(p),
-	})
+	}
+	i := slices.IndexFunc(b.ready.Heartbeats, func(earlier Heartbeat) bool { return earlier.Node == p.name })
+	if i < 0 {
+		b.ready.Heartbeats = append(b.ready.Heartbeats, h)
+		return
+	}
+	h.Routine = h.Routine && b.ready.Heartbeats[i].Routine
+	b.ready.Heartbeats[i] = h
 }
 
 // updateResting lets an idle node do without the heartbeats of a peer, much like the Demand mode of BFD (RFC 5880
