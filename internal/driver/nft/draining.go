@@ -37,8 +37,9 @@ const (
 )
 
 const (
-	// maxFlows is the size of the set of flows that a node has sent into a chain.
-	maxFlows = 1 << 18
+	// maxFlows is the size of the set of flows that a node has sent into a chain. A large set slows down
+	// every run of nft on the node.
+	maxFlows = 1 << 16
 	// newFlowShare is the divisor of Settings.ForwardRate for the packets of flows that are not in that set.
 	newFlowShare = 10
 )
