@@ -54,6 +54,9 @@ func quiet(suffix string) func(context.Context, *cluster) ([]Result, error) {
 		if _, err := f.coldStart(ctx); err != nil {
 			return nil, err
 		}
+		if err := wait.Sleep(ctx, steadyTime); err != nil { // for the last reports about the start
+			return nil, err
+		}
 		idle, err := f.observe(ctx, min(c.Load, quietWindow))
 		if err != nil {
 			return nil, err
