@@ -95,11 +95,11 @@ func cpuRatios(rs, earlier []Result) (ratios []Result) {
 	return ratios
 }
 
-// observeUnreachable removes the endpoints of all Services but one, so that most nodes neither own nor back up a VIP.
+// observeUnreachable deletes all Services but one, so that most nodes neither own nor back up a VIP.
 // A client connects to that one in vain, because the nodes have no kube-proxy.
 func (f *fleet) observeUnreachable(ctx context.Context) (activity, error) {
-	others := "kubernetes.io/service-name notin (kubernetes, " + f.services[0].Name + ")"
-	if _, _, err := f.Kubectl(ctx, nil, "delete", "endpointslices", "--wait=false", "-l", others); err != nil {
+	others := "--field-selector=spec.type=LoadBalancer,metadata.name!=" + f.services[0].Name
+	if _, _, err := f.Kubectl(ctx, nil, "delete", "services", "--wait=false", others); err != nil {
 		return activity{}, err
 	}
 	onClient := func(fn func() error) error { return f.Do("client1", fn) }
