@@ -294,8 +294,8 @@ func TestFewLabs(t *testing.T) {
 			kinds[sc.spec.Cluster()] = append(kinds[sc.spec.Cluster()], sc.Name)
 		}
 	}
-	if len(kinds) > 6 {
-		t.Errorf("the scenarios ask for %d kinds of labs; use one of the six usual ones: %v", len(kinds),
+	if len(kinds) > 7 { // six with kube-proxy, and one with the eBPF imitation
+		t.Errorf("the scenarios ask for %d kinds of labs; use one of the usual ones: %v", len(kinds),
 			slices.Collect(maps.Values(kinds)))
 	}
 }
