@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
@@ -90,10 +93,12 @@ type planned struct {
 
 // SetupWithManager registers the reconciler and its watches.
 func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager) error {
+	conditionsOnly := conditionUpdates()
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("plan").
 		WithOptions(kube.Pace{Rest: planRest}.Options()).
-		WatchesRawSource(r.cache.Source(planKinds(), 0)).
+		WatchesRawSource(r.cache.Source(planKinds(), 0, predicate.Not(conditionsOnly))).
+		WatchesRawSource(r.cache.Source([]client.Object{&corev1.Service{}}, saveInterval, conditionsOnly)).
 		WatchesRawSource(kube.Notifications(r.notify.plan, 0))
 	if !r.opts.NetAdmin {
 		return b.Complete(r)
@@ -109,6 +114,25 @@ func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager)
 	return b.
 		WatchesRawSource(r.nodePods.Source([]client.Object{&corev1.Pod{}}, 0)).
 		Complete(r)
+}
+
+// conditionUpdates selects the updates that change nothing but the conditions of a Service. These record what the
+// speakers have decided, so a running speaker needs them only for its saved plan. Planning immediately would cost each
+// speaker one plan for each VIP that gets a new owner.
+func conditionUpdates() predicate.Predicate {
+	updates := predicate.NewPredicateFuncs(func(client.Object) bool { return false })
+	updates.UpdateFunc = func(e event.UpdateEvent) bool {
+		before, wasService := e.ObjectOld.(*corev1.Service)
+		after, isService := e.ObjectNew.(*corev1.Service)
+		if !wasService || !isService {
+			return false
+		}
+		rest := *after
+		rest.ResourceVersion = before.ResourceVersion
+		rest.Status.Conditions = before.Status.Conditions
+		return reflect.DeepEqual(&rest, before)
+	}
+	return updates
 }
 
 // Reconcile implements reconcile.Reconciler. It runs again when the next DHCP lease expires.
