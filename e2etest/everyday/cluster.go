@@ -50,6 +50,8 @@ func restore(t *trial) {
 		backup = append(backup, t.backUp(name))
 	}
 	t.kubectl(deleteAll)
+	// Kubernetes timestamps have whole seconds, and no real backup is restored within the second in which it was made.
+	t.sleep(time.Second)
 
 	t.apply(pool("other", "192.168.2.168/29"))
 	t.serve()
