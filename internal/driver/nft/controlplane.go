@@ -117,7 +117,11 @@ func (t *ControlPlaneTable) addLocalReset(v *controlPlaneVIP) {
 
 // addClientReset adds the rules that record the clients of a VIP, and let tickle ACKs for them pass.
 func (t *ControlPlaneTable) addClientReset(v *controlPlaneVIP) {
-	v.recordClients(t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT))
+	recordIn := t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT)
+	// Local connections are recorded on their way out. During a handover, the kernel may answer the new owner's tickle
+	// ACK with a RST that loops back, and that must not remove a connection which is still open.
+	recordIn.addRule(arrivesOn("lo"), accept())
+	v.recordClients(recordIn)
 	v.recordClients(t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT))
 	tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
 	tickle.addRule(v.family.matchFamily(), v.family.sourceIn(v.lease), untrackTickle())
