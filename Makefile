@@ -132,7 +132,7 @@ test-race: driver-programs ## 10m | 2m | levels 1 to 4 with the race detector
 test-api: api-programs ## 5m | 1m | level 5: the controller and the CRDs against a real kube-apiserver, and the chart
 	@tools/test.sh api
 
-CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-stack|bgp-frr|bgp-bfd
+CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
 .PHONY: test-noalpha
 test-noalpha: ## 8m | 4m | level 6: the core scenarios, with a speaker that is built without the alpha features (root)
 	@trap '$(MAKE) build' EXIT; $(MAKE) test-e2e TAGS=noalpha RUN='$(CORE_SCENARIOS)'
