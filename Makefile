@@ -54,7 +54,7 @@ root:
 	@((EUID == 0)) || { echo "make $(MAKECMDGOALS): it makes network namespaces: run it as root" >&2; exit 1; }
 
 .PHONY: demo
-demo: root deps bin/demo lab-programs ## 4m | 30s | a cluster, a Service, a client, a cut cable: watch Herald work (root)
+demo: root deps bin/demo lab-programs ## 9m | 1m | a cluster, a Service, a client, a cut cable: watch Herald work (root)
 	bin/demo $(DEMO_ARGS)
 
 .PHONY: vip-demo
