@@ -43,7 +43,8 @@ func layers() []layer {
 	return []layer{
 		{dir: "api", may: []string{"api"},
 			why: "the API is what others import: it must not pull in the binaries"},
-		{dir: "cmd", may: []string{"api", "controller", "speaker", "internal", "cmd/internal"},
+		{dir: "charts", may: []string{"charts"}, stdOnly: true, why: "it only embeds the chart; Helm renders it"},
+		{dir: "cmd", may: []string{"api", "charts", "controller", "speaker", "internal", "cmd/internal"},
 			why: "main packages only turn flags into options"},
 		{
 			dir: "controller",

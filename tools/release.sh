@@ -24,7 +24,7 @@ cp "$stage"/*.spdx.json "$out"
 cp -r charts/herald "$stage/herald"
 sed -i "s|^version:.*|version: ${version#v}|; s|^appVersion:.*|appVersion: $version|" "$stage/herald/Chart.yaml"
 [[ $version == *-* ]] || sed -i '/artifacthub.io\/prerelease/d' "$stage/herald/Chart.yaml"
-sed -i "s|repository: heraldlb/|repository: $registry/|" "$stage/herald/values.yaml"
+sed -i "s|repository: ghcr.io/heraldlb/|repository: $registry/|" "$stage/herald/values.yaml"
 find "$stage/herald" -exec touch -d "$time" {} +
 bin/helm package "$stage/herald" --destination "$out"
 chart=$out/herald-${version#v}.tgz
@@ -36,7 +36,7 @@ bin/helm push "$chart" "oci://$registry/charts" "${plain[@]}"
 # The same without Helm: what config/default has, in one file.
 for file in config/manifests/namespace.yaml config/crd/*.io_*.yaml config/manifests/herald.yaml; do
 	echo ---
-	sed -E "s#heraldlb/(controller|speaker):[^\"]*#$registry/\1:$version#; s#(app.kubernetes.io/version:).*#\1 $version#" "$file"
+	sed -E "s#ghcr.io/heraldlb/(controller|speaker):[^\"]*#$registry/\1:$version#; s#(app.kubernetes.io/version:).*#\1 $version#" "$file"
 done >"$out/herald.yaml"
 
 # heraldctl, and a manifest for krew, which installs it as kubectl herald.
@@ -44,7 +44,7 @@ cp LICENSE "$stage"
 sed "s|VERSION|$version|" tools/krew.yaml >"$out/krew.yaml"
 for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
 	GOOS=${platform%-*} GOARCH=${platform#*-} GOFLAGS='' GOAMD64=v1 GOARM64=v8.0 GOWORK=off CGO_ENABLED=0 \
-		go build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$version -X main.speakerImage=$registry/speaker:$version" -o "$stage/heraldctl" ./cmd/heraldctl
+		go build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$version -X main.registry=$registry" -o "$stage/heraldctl" ./cmd/heraldctl
 	archive=heraldctl-$platform.tar.gz
 	tar -C "$stage" --mtime="$time" --owner=0 --group=0 --numeric-owner --mode=a+rX,go-w -cf - heraldctl LICENSE | gzip -n >"$out/$archive"
 	cat >>"$out/krew.yaml" <<-END

@@ -3,7 +3,7 @@ name: herald
 description: A load balancer for bare-metal Kubernetes. It assigns LoadBalancer IPs and announces them with ARP, NDP or BGP, with MetalLB's API
 type: application
 version: 0.1.0
-appVersion: 0.1.0-dev
+appVersion: v0.1.0
 # CEL's ip() and cidr(), which the CRDs use, are part of the API server since 1.31.
 kubeVersion: ">=1.31.0-0"
 home: https://github.com/heraldlb/herald

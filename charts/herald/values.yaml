@@ -222,7 +222,7 @@ controller:
   deadNodes: true
   image:
     # -- Image repository. The chart of a release names the registry of that release.
-    repository: heraldlb/controller
+    repository: ghcr.io/heraldlb/controller
     # -- Image tag. Empty: the chart's appVersion.
     tag: ""
     # -- Image pull policy. Empty: the cluster's default.
@@ -301,7 +301,7 @@ speaker:
   logLevel: info
   image:
     # -- Image repository. The chart of a release names the registry of that release.
-    repository: heraldlb/speaker
+    repository: ghcr.io/heraldlb/speaker
     # -- Image tag. Empty: the chart's appVersion.
     tag: ""
     # -- Image pull policy. Empty: the cluster's default.

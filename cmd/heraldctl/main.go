@@ -13,12 +13,25 @@ import (
 	"github.com/spf13/cobra"
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// version is set at build time.
-var version = "dev"
+// The linker sets these.
+var (
+	version  = "dev"
+	registry = charts.DefaultRegistry //nolint:gochecknoglobals // make release pushes to any registry
+)
+
+// thisBuild returns the images that belong to this binary. A binary from go install has no version of its own, and uses
+// that of its chart.
+func thisBuild() charts.Build {
+	if version == "dev" {
+		return charts.Build{Registry: registry}
+	}
+	return charts.Build{Version: version, Registry: registry}
+}
 
 const long = `heraldctl shows which Service has which LoadBalancer IP, and why.
 

@@ -19,9 +19,6 @@ import (
 	"github.com/heraldlb/herald/internal/driver/localapi"
 )
 
-// speakerImage is set when a release is built.
-var speakerImage = "heraldlb/speaker:0.1.0-dev" //nolint:gochecknoglobals // the linker sets it
-
 const manifestLong = `Prints a manifest that runs "speaker vip" on a node of the control plane. Give the same flags on
 all nodes.
 
@@ -90,7 +87,7 @@ func vipManifestCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.AddFlagSet(speakerFlags)
 	f.StringVar(&m.Kind, "kind", "pod", "pod (kubeadm, Talos, Cluster API), daemonset (k3s, RKE2) or systemd (k0s)")
-	f.StringVar(&m.Image, "image", speakerImage, "image of the speaker, for a pod or a daemonset")
+	f.StringVar(&m.Image, "image", thisBuild().Image("speaker"), "image of the speaker, for a pod or a daemonset")
 	f.StringVar(&m.Binary, "binary", "/usr/local/bin/herald-speaker", "path of the speaker, for systemd")
 	f.BoolVar(&noKey, "no-key", false, "make no key: this host is no node")
 	return cmd

@@ -108,8 +108,8 @@ func TestVIPManifestRefuses(t *testing.T) {
 func TestSpeakerImageIsThatOfTheChart(t *testing.T) {
 	t.Parallel()
 	chart, err := os.ReadFile("../../charts/herald/Chart.yaml")
-	if _, tag, _ := strings.Cut(speakerImage, ":"); err != nil ||
+	if _, tag, _ := strings.Cut(thisBuild().Image("speaker"), ":"); err != nil ||
 		!strings.Contains(string(chart), "\nappVersion: "+tag+"\n") {
-		t.Errorf("the chart has another version than %s (%v)", speakerImage, err)
+		t.Errorf("the chart has another version than %s (%v)", thisBuild().Image("speaker"), err)
 	}
 }

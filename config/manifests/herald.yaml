@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   # Not minAvailable: with one replica that would make every drain wait for ever.
@@ -27,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 ---
 apiVersion: v1
@@ -38,7 +38,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 ---
 apiVersion: v1
@@ -49,7 +49,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 data:
   # Without this file a speaker uses the default patterns, so "none" is an empty list here and not an absent file.
@@ -78,7 +78,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 rules:
   - apiGroups: [""]
@@ -135,7 +135,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 rules:
   - apiGroups: [""]
@@ -162,7 +162,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [heraldlb.io]
@@ -176,7 +176,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -191,7 +191,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -209,7 +209,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -228,7 +228,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 rules:
   - apiGroups: [metallb.io]
@@ -293,7 +293,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 rules:
   - apiGroups: [metallb.io]
@@ -328,7 +328,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -339,7 +339,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -358,7 +358,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -377,7 +377,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -396,7 +396,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 spec:
   updateStrategy:
@@ -434,7 +434,7 @@ spec:
           effect: NoSchedule
       containers:
         - name: speaker
-          image: "heraldlb/speaker:0.1.0-dev"
+          image: "ghcr.io/heraldlb/speaker:v0.1.0"
           args:
             - --log-level=info
             - --port=9120
@@ -548,7 +548,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   replicas: 2
@@ -589,7 +589,7 @@ spec:
                     app.kubernetes.io/component: controller
       containers:
         - name: controller
-          image: "heraldlb/controller:0.1.0-dev"
+          image: "ghcr.io/heraldlb/controller:v0.1.0"
           args:
             - --log-level=info
             - --port=9120
@@ -652,7 +652,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   failurePolicy: Fail
@@ -689,7 +689,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   failurePolicy: Fail
@@ -765,7 +765,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 spec:
   failurePolicy: Fail
@@ -814,7 +814,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   policyName: herald-pod-readiness
@@ -827,7 +827,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
   policyName: herald-controller
@@ -840,7 +840,7 @@ metadata:
   labels:
     app.kubernetes.io/name: herald
     app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: speaker
 spec:
   policyName: herald-speaker

@@ -101,7 +101,7 @@ func buildAll(ctx context.Context, o options, c commit) error {
 			}
 			continue
 		}
-		ref, err := name.ParseReference("heraldlb/" + program + ":" + o.tag)
+		ref, err := name.ParseReference("ghcr.io/heraldlb/" + program + ":" + o.tag)
 		if err != nil {
 			return err
 		}
