@@ -17,7 +17,7 @@ import (
 const l2Long = `Each VIP that is announced with ARP or NDP has one owner: the node that answers for it. These
 commands show the owners, and move VIPs to other nodes. New connections do not fail during a move.
 Established connections survive it with the chart value speaker.netAdmin; without that, most of them
-break (see docs/how-to/connection-draining.md).`
+break (see docs/how-to/connection-handoff.md).`
 
 func l2Command(s *source) *cobra.Command {
 	cmd := &cobra.Command{
