@@ -10,6 +10,8 @@ MAKEFLAGS += --no-print-directory
 export CGO_ENABLED := 0
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# Image names must be in lower case, unlike the names of GitHub accounts.
+override REGISTRY := $(patsubst %/,%,$(shell echo '$(REGISTRY)' | tr '[:upper:]' '[:lower:]'))
 MODULES := . e2etest e2etest/kube e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
@@ -99,15 +101,14 @@ test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel
 .PHONY: build
 build: ## 2m | 5s | the binaries of cmd/ into bin/
 	@mkdir -p bin
-	go build $(if $(TAGS),-tags $(TAGS) )-ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/...
+	go build $(if $(TAGS),-tags $(TAGS) )-ldflags "-s -w -X main.version=$(VERSION)$(if $(REGISTRY), -X main.registry=$(REGISTRY))" -o bin/ ./cmd/...
 	@# kubectl finds its plugins by these names: kubectl herald.
 	@ln -sf heraldctl bin/kubectl-herald && ln -sf heraldctl bin/kubectl_complete-herald
 
-# The tag the chart asks for unless told otherwise.
-IMAGE_TAG ?= $(shell awk '$$1 == "appVersion:" {print $$2}' charts/herald/Chart.yaml)
+# The images are tagged with VERSION, so bin/heraldctl installs the images that were built from the same clone.
 .PHONY: images
 images: bin/images-tool ## 4m | 20s | images of controller and speaker: pushed to REGISTRY, or without it as bin/images-ARCH.tar
-	bin/images-tool --version $(VERSION) --tag $(IMAGE_TAG) $(if $(REGISTRY),--registry $(REGISTRY)) $(IMAGES_ARGS)
+	bin/images-tool --version $(VERSION) $(if $(REGISTRY),--registry $(REGISTRY)) $(IMAGES_ARGS)
 
 RELEASE_DIR ?= bin/release
 .PHONY: release
