@@ -95,7 +95,7 @@ func (h *featureHost) addKernelRules() {
 		Node:              model.NodeName(o.NodeName),
 		Lease:             o.rulesLease(),
 		DrainTimeout:      o.drainTimeout(),
-		ForwardRate:       o.ConnectionDrainRate,
+		ForwardRate:       o.ConnectionHandoffRate,
 		Tunnel:            netlink.Tunnel{Local: o.tunnelAddr(), Secret: h.key},
 		Announceable:      h.routes.SetAnnounceable,
 		Interfaces:        h.watcher.Snapshot,

@@ -65,29 +65,29 @@ type Options struct {
 	// L2ProxyTimeout is how long a backup does proxy ARP/NDP for a healthy owner whose speaker is down, before it takes
 	// over.
 	L2ProxyTimeout time.Duration
-	// L2DrainLimit is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but
+	// L2TerminatingTimeout is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but
 	// still serving.
-	L2DrainLimit time.Duration
+	L2TerminatingTimeout time.Duration
 	// L2AnswerPing makes the owner of a VIP answer ICMP echo requests for it. IPs from DHCP answer them anyway.
 	L2AnswerPing bool
 
 	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
 	// it, the options of connection draining and ClusterNetworks are ignored.
 	NetAdmin bool
-	// ConnectionDrainTimeout is how long a node keeps serving established connections to a VIP that it no longer
+	// ConnectionHandoffTimeout is how long a node keeps serving established connections to a VIP that it no longer
 	// announces; 0: no connection draining.
-	ConnectionDrainTimeout time.Duration
-	// ConnectionDrainRate is the most packets per second that a node forwards to others for that.
-	ConnectionDrainRate uint32
-	// ConnectionDrainPort is the UDP port of the tunnel that carries them between subnets.
-	ConnectionDrainPort uint16
+	ConnectionHandoffTimeout time.Duration
+	// ConnectionHandoffRate is the most packets per second that a node forwards to others for that.
+	ConnectionHandoffRate uint32
+	// ConnectionHandoffPort is the UDP port of the tunnel that carries them between subnets.
+	ConnectionHandoffPort uint16
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
 	// AnnounceDelay is the shortest time that a new VIP waits, with L2 or BGP, so that kube-proxy can program it.
 	AnnounceDelay time.Duration
-	// BGPDrainWait is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
-	BGPDrainWait time.Duration
+	// BGPShutdownDelay is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
+	BGPShutdownDelay time.Duration
 	// BGPConflictHoldDown is how long a BGP session is left to another program on the node after its last connection.
 	BGPConflictHoldDown time.Duration
 	// BGPStatusLimit is the largest product of nodes and BGP Services for which ServiceBGPStatus objects are written.
@@ -169,15 +169,15 @@ func (o *Options) validateL2(v *validation) {
 		"--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
 	v.require(o.L2ProxyTimeout >= 0,
 		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
-	v.require(o.L2DrainLimit >= 0,
-		"--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
+	v.require(o.L2TerminatingTimeout >= 0,
+		"--l2-terminating-timeout %v is negative (chart: speaker.l2TerminatingTimeout)", o.L2TerminatingTimeout)
 	v.require(o.L2.Limit == 0 || o.L2.Limit >= l2.MinLimit,
 		"--l2-rate-limit %d is neither 0 (off) nor at least %d (chart: speaker.l2RateLimit)", o.L2.Limit, l2.MinLimit)
 }
 
 func (o *Options) validateBGP(v *validation) {
-	v.require(o.BGPDrainWait >= 0 && o.BGPDrainWait <= maxDrainWait,
-		"--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
+	v.require(o.BGPShutdownDelay >= 0 && o.BGPShutdownDelay <= maxDrainWait,
+		"--bgp-shutdown-delay %s: want 0 to %s, which is within the grace period of the Pod", o.BGPShutdownDelay, maxDrainWait)
 	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
 		"--announce-delay %v is not between 0 and %v", o.AnnounceDelay, maxAnnounceDelay)
 	v.require(o.BGPConflictHoldDown >= 0,
@@ -187,30 +187,30 @@ func (o *Options) validateBGP(v *validation) {
 }
 
 func (o *Options) validateDraining(v *validation) {
-	v.require(o.ConnectionDrainTimeout >= 0,
-		"--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
+	v.require(o.ConnectionHandoffTimeout >= 0,
+		"--connection-handoff-timeout %v is negative (chart: speaker.connectionHandoffTimeout)", o.ConnectionHandoffTimeout)
 	if o.drainTimeout() <= 0 {
 		return
 	}
-	v.require(o.ConnectionDrainRate >= minDrainRate,
-		"--connection-drain-rate %d is less than %d (chart: speaker.connectionDrainRate)",
-		o.ConnectionDrainRate, minDrainRate)
-	v.require(o.ConnectionDrainPort != 0 && int(o.ConnectionDrainPort) != o.GossipBindPort,
-		"--connection-drain-port %d is 0, or the port of --ml-bindport (chart: speaker.connectionDrainPort)",
-		o.ConnectionDrainPort)
+	v.require(o.ConnectionHandoffRate >= minDrainRate,
+		"--connection-handoff-rate %d is less than %d (chart: speaker.connectionHandoffRate)",
+		o.ConnectionHandoffRate, minDrainRate)
+	v.require(o.ConnectionHandoffPort != 0 && int(o.ConnectionHandoffPort) != o.GossipBindPort,
+		"--connection-handoff-port %d is 0, or the port of --ml-bindport (chart: speaker.connectionHandoffPort)",
+		o.ConnectionHandoffPort)
 }
 
-// drainTimeout returns ConnectionDrainTimeout, or 0 if the speaker cannot drain connections.
+// drainTimeout returns ConnectionHandoffTimeout, or 0 if the speaker cannot drain connections.
 func (o *Options) drainTimeout() time.Duration {
 	if !o.NetAdmin {
 		return 0
 	}
-	return o.ConnectionDrainTimeout
+	return o.ConnectionHandoffTimeout
 }
 
 // tunnelAddr returns this node's end of the tunnel for connection draining. The options must be valid.
 func (o *Options) tunnelAddr() netip.AddrPort {
-	return netip.AddrPortFrom(o.bind().Addr(), o.ConnectionDrainPort)
+	return netip.AddrPortFrom(o.bind().Addr(), o.ConnectionHandoffPort)
 }
 
 // stateFile returns the path of a file next to the saved plan, with this extension; empty if nothing is saved.

@@ -221,18 +221,18 @@ func newDrivers(
 	dataPlane.ClusterIP = os.Getenv("KUBERNETES_PORT") // from the kubelet; users override KUBERNETES_SERVICE_HOST
 	ports := healthcheck.NewNodePorts()
 	routers := routes.New(routes.Config{
-		Node:               self,
-		DrainWait:          o.BGPDrainWait,
-		NoBFD:              o.NoBFD,
-		ConnectionDraining: o.drainTimeout() > 0,
-		Interfaces:         watcher.Snapshot,
-		InterfacesChanged:  watcher.Subscribe(),
-		Changed:            notify.report.Notify,
-		Logger:             log,
-		Gateways:           netlink.DefaultGateways,
-		GatewaysFile:       o.stateFile("gateways"),
-		ConflictHoldDown:   o.BGPConflictHoldDown,
-		ConflictsFile:      o.stateFile("conflicts"),
+		Node:              self,
+		DrainWait:         o.BGPShutdownDelay,
+		NoBFD:             o.NoBFD,
+		ConnectionHandoff: o.drainTimeout() > 0,
+		Interfaces:        watcher.Snapshot,
+		InterfacesChanged: watcher.Subscribe(),
+		Changed:           notify.report.Notify,
+		Logger:            log,
+		Gateways:          netlink.DefaultGateways,
+		GatewaysFile:      o.stateFile("gateways"),
+		ConflictHoldDown:  o.BGPConflictHoldDown,
+		ConflictsFile:     o.stateFile("conflicts"),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, apiReader.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
@@ -349,7 +349,7 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 	}
 	return failover.New(failover.Config{
 		Drivers:  d,
-		Drain:    o.L2DrainLimit,
+		Drain:    o.L2TerminatingTimeout,
 		Excluded: excluded,
 		Changed:  notify.report.Notify,
 		Alarm:    notify.alarm.Notify,

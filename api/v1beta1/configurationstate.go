@@ -291,7 +291,7 @@ type RulesStatus struct {
 	// ten minutes.
 	// +optional
 	// +listType=atomic
-	Limits []DrainingLimit `json:"limits,omitempty"`
+	Limits []HandoffLimit `json:"limits,omitempty"`
 
 	// problem says which rules do not work, and how to fix that.
 	// +optional
@@ -315,14 +315,14 @@ type RulesStatus struct {
 	// +listType=atomic
 	Firewall []string `json:"firewall,omitempty"`
 
-	// drainingBlocked means that the packets of connection draining do not pass between this node and another one.
+	// handoffBlocked means that the packets of connection draining do not pass between this node and another one.
 	// firewall says how to fix that.
 	// +optional
-	DrainingBlocked bool `json:"drainingBlocked,omitempty"`
+	HandoffBlocked bool `json:"handoffBlocked,omitempty"`
 }
 
-// DrainingLimit is a limit of connection draining that a node has met.
-type DrainingLimit struct {
+// HandoffLimit is a limit of connection draining that a node has met.
+type HandoffLimit struct {
 	// limit is ChainLength (too many nodes announce a VIP), Timeout (connections have outlasted the
 	// drain timeout) or Rate (too many packets were to be forwarded).
 	Limit string `json:"limit"`
@@ -333,7 +333,7 @@ type DrainingLimit struct {
 
 // UnsupportedFeature is a feature that the kernel of a node lacks.
 type UnsupportedFeature struct {
-	// feature is ConnectionDraining, ConnectionReset, PolicyRouting or Egress.
+	// feature is ConnectionHandoff, ConnectionReset, PolicyRouting or Egress.
 	Feature string `json:"feature"`
 
 	// problem names the IP family, and the kernel version or modules that the feature needs.

@@ -343,18 +343,18 @@ speaker:
   l2ProxyTimeout: ""
   # -- How long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but still serving.
   # Empty: 30s.
-  l2DrainLimit: ""
+  l2TerminatingTimeout: ""
   # -- Give the speaker NET_ADMIN, and let it list Pods. This enables connection draining, policy routing (gateway),
   # egress IPs and the reset of stale connections.
   netAdmin: false
   # -- With netAdmin, how long a node keeps serving established connections to a VIP that it no longer announces ("0s":
   # no connection draining). Empty: 1h.
-  connectionDrainTimeout: ""
+  connectionHandoffTimeout: ""
   # -- With netAdmin, the most packets per second that a node forwards to others for connection draining, at least 100.
   # Null: 100000.
-  connectionDrainRate: null
+  connectionHandoffRate: null
   # -- With netAdmin, the UDP port of the VXLAN tunnel for connection draining between subnets. Null: 7949.
-  connectionDrainPort: null
+  connectionHandoffPort: null
   # -- With netAdmin, the Pod CIDRs, if the CNI does not use the podCIDRs of the Nodes. Egress SNAT does not apply to
   # traffic to them.
   clusterNetworks: []
@@ -368,7 +368,7 @@ speaker:
   announceDelay: ""
   # -- How long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes
   # (GRACEFUL_SHUTDOWN). Empty: 2s.
-  bgpDrainWait: ""
+  bgpShutdownDelay: ""
   # -- How long the speaker leaves a BGP session to another program on the node, such as the CNI, after that program's
   # last connection or attempt to connect. "0s" is for replacing another load balancer: take the session as soon as it
   # is free. Empty: 3m.

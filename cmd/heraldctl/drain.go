@@ -18,7 +18,7 @@ no new ones. The command returns when that is done. It changes nothing if no oth
 one of its Services. Pods are not evicted (see kubectl drain), and the control-plane VIP does not move.
 
 With speaker.netAdmin, the node goes on serving its established TCP connections. With --wait, the command
-returns when these have ended, or when speaker.connectionDrainTimeout has expired: then you can switch the
+returns when these have ended, or when speaker.connectionHandoffTimeout has expired: then you can switch the
 node off. --wait changes nothing if connection draining does not work on the nodes involved.
 
 The node stays drained until you run the command with --undo, also after Ctrl-C or a reboot. You need the

@@ -115,7 +115,7 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 		"answer ping (ICMP echo) for all VIPs in L2 mode, not only for those from DHCP")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down; a backup does proxy ARP/NDP for it")
-	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", election.DefaultEndpointDrain,
+	f.DurationVar(&o.L2TerminatingTimeout, "l2-terminating-timeout", election.DefaultEndpointDrain,
 		"how long a VIP with externalTrafficPolicy Local stays on a node "+
 			"whose Pods are terminating but still serving")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
@@ -127,12 +127,12 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.BoolVar(&o.NetAdmin, "net-admin", false,
 		"program nftables and routing rules for connection draining, policy routing, egress IPs "+
 			"and the reset of stale connections")
-	f.DurationVar(&o.ConnectionDrainTimeout, "connection-drain-timeout", election.DefaultDrainTimeout,
+	f.DurationVar(&o.ConnectionHandoffTimeout, "connection-handoff-timeout", election.DefaultDrainTimeout,
 		"with --net-admin, how long a node keeps serving established connections "+
 			"to a VIP that it no longer announces; 0: no connection draining")
-	f.Uint32Var(&o.ConnectionDrainRate, "connection-drain-rate", speaker.DefaultDrainRate,
+	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultDrainRate,
 		"with --net-admin, the most packets per second that a node forwards to others for connection draining")
-	f.Uint16Var(&o.ConnectionDrainPort, "connection-drain-port", speaker.DefaultDrainPort,
+	f.Uint16Var(&o.ConnectionHandoffPort, "connection-handoff-port", speaker.DefaultDrainPort,
 		"with --net-admin, the UDP port of the VXLAN tunnel for connection draining between subnets")
 	const clusterNetworkHelp = "with --net-admin, a Pod CIDR that is not among the podCIDRs of the Nodes; " +
 		"may be repeated"
@@ -145,7 +145,7 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
-	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second,
+	f.DurationVar(&o.BGPShutdownDelay, "bgp-shutdown-delay", 2*time.Second,
 		"how long the speaker waits before it withdraws its routes when it stops, "+
 			"so that routers can prefer other nodes")
 	f.DurationVar(&o.BGPConflictHoldDown, "bgp-conflict-hold-down", bgp.DefaultHoldDown,

@@ -22,7 +22,7 @@ import (
 const (
 	shortChain = 4
 	longChain  = 16
-	// chainUploadSize has fewer packets than the burst of speaker.connectionDrainRate.
+	// chainUploadSize has fewer packets than the burst of speaker.connectionHandoffRate.
 	chainUploadSize = 4 << 20
 	// So many pairs of samples are compared.
 	throughputPairs = 21

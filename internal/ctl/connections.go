@@ -17,7 +17,7 @@ import (
 // BGPConnections says what happens to the established connections of a Service when a router hashes them anew.
 type BGPConnections struct {
 	// Draining means that the nodes forward TCP packets to the node that has their connection.
-	Draining bool `json:"draining"`
+	Draining bool `json:"handoff"`
 	// Notes are sentences about the connections that survive, and those that break.
 	Notes []string `json:"notes"`
 	// Remedies say how to keep more connections.
@@ -149,7 +149,7 @@ func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
 		if d.view.speakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
-		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionDrainTimeout: 0s", node)
+		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionHandoffTimeout: 0s", node)
 		return cmp.Or(d.whyChainTooLong(node), off)
 	})
 }
@@ -171,7 +171,7 @@ func (d connectionDraining) whyNoDraining(node model.NodeName) string {
 		return why
 	}
 	state := d.view.states[string(node)]
-	unsupported := d.view.unsupported(node, model.ConnectionDraining)
+	unsupported := d.view.unsupported(node, model.ConnectionHandoff)
 	switch {
 	case state == nil:
 		return fmt.Sprintf("no speaker reports from node %q", node)
@@ -181,7 +181,7 @@ func (d connectionDraining) whyNoDraining(node model.NodeName) string {
 		return fmt.Sprintf("node %q: %s", node, unsupported)
 	case state.Rules.Problem != "":
 		return fmt.Sprintf("the rules of node %q do not work: %s", node, state.Rules.Problem)
-	case state.Rules.DrainingBlocked:
+	case state.Rules.HandoffBlocked:
 		return fmt.Sprintf("packets that are forwarded to or from node %q are dropped: see heraldctl status", node)
 	}
 	return ""
@@ -214,7 +214,7 @@ func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
 // whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection draining, or may do so.
 func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string {
 	dataPlane := d.view.dataPlane(node)
-	if why := dataPlane.Prevents(model.ConnectionDraining); why != "" {
+	if why := dataPlane.Prevents(model.ConnectionHandoff); why != "" {
 		return fmt.Sprintf("node %q: %s", node, why)
 	}
 	if dataPlane == model.DataPlaneUnknown && d.view.speakerState(string(node)).Rules != nil {

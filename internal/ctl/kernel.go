@@ -20,8 +20,8 @@ func (s *Status) checkKernels(v *View) {
 	})
 }
 
-// checkDrainingLimits warns of the limits of connection draining that the nodes have met.
-func (s *Status) checkDrainingLimits(v *View) { s.warnOfRules(v, limitProblems) }
+// checkHandoffLimits warns of the limits of connection draining that the nodes have met.
+func (s *Status) checkHandoffLimits(v *View) { s.warnOfRules(v, limitProblems) }
 
 // limitProblems describes the limits of connection draining that a node has met.
 func limitProblems(rules *v1beta1.RulesStatus) (problems []string) {

@@ -198,7 +198,7 @@ func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format strin
 func printShares(w io.Writer, shares []NodeShare, format string) error {
 	titles := []string{"NODE", "ADDRESSES"}
 	if slices.ContainsFunc(shares, func(s NodeShare) bool { return s.Connections != nil }) {
-		titles = append(titles, "DRAINING CONNECTIONS")
+		titles = append(titles, "HANDOFF CONNECTIONS")
 	}
 	err := table[NodeShare]{
 		titles: titles,

@@ -143,7 +143,7 @@ func (v *View) Status() Status {
 	s.checkFirewalls(v)
 	s.checkKernels(v)
 	s.checkDrainedNodes(v)
-	s.checkDrainingLimits(v)
+	s.checkHandoffLimits(v)
 	s.checkFailover(v)
 	s.checkControlPlane(v)
 	s.checkKubeProxy(v)

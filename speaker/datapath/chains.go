@@ -120,6 +120,6 @@ func (c *chains) addStatus(status *v1beta1.RulesStatus) {
 	status.LongestChain = int32(c.ready.Longest)
 	if problem := c.prober.Problem(); problem != "" {
 		status.Firewall = append(status.Firewall, problem)
-		status.DrainingBlocked = true
+		status.HandoffBlocked = true
 	}
 }

@@ -169,10 +169,10 @@ func TestUnsupported(t *testing.T) {
 	role := ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}}
 	role.After = []ruleset.Member{{Hop: ruleset.Hop{Interface: 1, Addr: vip.Next()}}}
 	signs := map[model.Feature]string{
-		model.ConnectionDraining: "dup to",
-		model.ConnectionReset:    "notrack",
-		model.PolicyRouting:      "@herald-gateway0",
-		model.Egress:             "snat to",
+		model.ConnectionHandoff: "dup to",
+		model.ConnectionReset:   "notrack",
+		model.PolicyRouting:     "@herald-gateway0",
+		model.Egress:            "snat to",
 	}
 	for missing := range signs {
 		probe := func([]ruleset.Unsupported) []ruleset.Unsupported {

@@ -138,7 +138,7 @@ func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
 	status.Tunnel = k.tunnelIndex != 0
 	status.Firewall = k.firewall.Problems()
 	for _, met := range k.limits.Met(time.Now()) {
-		status.Limits = append(status.Limits, v1beta1.DrainingLimit{Limit: string(met.Limit), Problem: met.Problem})
+		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(met.Limit), Problem: met.Problem})
 	}
 	if k.inFight() {
 		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +

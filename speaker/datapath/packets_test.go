@@ -435,7 +435,7 @@ func TestTunnelIsGuarded(t *testing.T) {
 	inAllFamilies(t, func(r *racks) {
 		t := r.t
 		// The client knows the secret, and is no node. Node 0 sends all packets for the VIP through the tunnel.
-		arrived := r.count(r.nodes[1], "prerouting priority -300", "iifname herald-drain tcp dport 80")
+		arrived := r.count(r.nodes[1], "prerouting priority -300", "iifname herald-handoff tcp dport 80")
 		accepted := r.count(r.nodes[1], "input priority 0", "tcp dport 80")
 		atPort := r.count(r.router, "forward priority 0", "udp dport 7949")
 		sendSYN := func(from *netns.NS, subnet int) {
@@ -446,7 +446,7 @@ func TestTunnelIsGuarded(t *testing.T) {
 			})
 			family := map[bool]string{true: "ip", false: "ip6"}[r.vip.Is4()]
 			from.NFT(t, fmt.Sprintf("table %s attack { chain c { type filter hook output priority 0; "+
-				"tcp dport 80 ct state new dup to %s device herald-drain drop; }; }",
+				"tcp dport 80 ct state new dup to %s device herald-handoff drop; }; }",
 				family, ruleset.TunnelNextHop(peer, model.FamilyOf(r.vip))))
 			from.Do(t, func() error {
 				dialer := net.Dialer{Timeout: 100 * time.Millisecond} // less than one retransmission
@@ -503,7 +503,7 @@ func TestTunnelIsRestored(t *testing.T) {
 			return is
 		}
 		for name, damage := range map[string]func(){
-			"strict rp_filter": func() { node.Sysctl(t, "net/ipv4/conf/herald-drain/rp_filter", "1") },
+			"strict rp_filter": func() { node.Sysctl(t, "net/ipv4/conf/herald-handoff/rp_filter", "1") },
 			"link down":        func() { node.Down(t, ruleset.TunnelName) },
 		} {
 			damage()

@@ -92,7 +92,7 @@ func probe(feature model.Feature, family model.Family) error {
 		return netlink.ProbePolicyRoutes(family)
 	case model.ConnectionReset:
 		return netlink.ProbeConntrack()
-	case model.ConnectionDraining, model.Egress:
+	case model.ConnectionHandoff, model.Egress:
 		// Their rules are useful without a list of connections. A scan that fails is reported by itself.
 	}
 	return nil

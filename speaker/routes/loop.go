@@ -146,7 +146,7 @@ func (r *Routes) reconcile() time.Duration {
 // dueAnnouncements returns those of the plan that need not wait for connection draining, and the time until that
 // changes, or 0.
 func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
-	if !r.cfg.ConnectionDraining {
+	if !r.cfg.ConnectionHandoff {
 		return r.plan.announcements, 0
 	}
 	return r.drainGate.Step(r.plan.announcements, r.announceable, time.Now())

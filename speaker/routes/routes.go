@@ -63,8 +63,8 @@ type Config struct {
 	ConflictHoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps such hold-downs across a restart of the speaker.
 	ConflictsFile string
-	// ConnectionDraining makes each new route wait for SetAnnounceable.
-	ConnectionDraining bool
+	// ConnectionHandoff makes each new route wait for SetAnnounceable.
+	ConnectionHandoff bool
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
 	// ReadSecret reads a Secret of Herald's own namespace.

@@ -187,13 +187,13 @@ func TestRouter(t *testing.T) {
 	})
 }
 
-// TestRoutesWaitForConnectionDraining: no session starts without its routes, and a later route waits by itself.
-func TestRoutesWaitForConnectionDraining(t *testing.T) {
+// TestRoutesWaitForConnectionHandoff: no session starts without its routes, and a later route waits by itself.
+func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
 		cfg := testConfig()
-		cfg.ConnectionDraining = true
+		cfg.ConnectionHandoff = true
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		plan := func(more ...model.Service) {

@@ -44,7 +44,7 @@ func (d DataPlane) Prevents(feature Feature) string {
 	}
 	const format = "%s is off, because the %s data plane bypasses netfilter; %s"
 	switch feature {
-	case ConnectionDraining:
+	case ConnectionHandoff:
 		return fmt.Sprintf(format, "connection draining", d, "use the CNI's DSR mode with Maglev hashing instead")
 	case ConnectionReset:
 		return fmt.Sprintf(format, "connection reset", d, "use keepalives or timeouts in the clients instead")

@@ -29,15 +29,15 @@ type Feature string
 
 // The features, as a ConfigurationState names them.
 const (
-	ConnectionDraining Feature = "ConnectionDraining"
-	ConnectionReset    Feature = "ConnectionReset"
-	PolicyRouting      Feature = "PolicyRouting"
-	Egress             Feature = "Egress"
+	ConnectionHandoff Feature = "ConnectionHandoff"
+	ConnectionReset   Feature = "ConnectionReset"
+	PolicyRouting     Feature = "PolicyRouting"
+	Egress            Feature = "Egress"
 )
 
 // Features returns all values of Feature.
 func Features() []Feature {
-	return []Feature{ConnectionDraining, ConnectionReset, PolicyRouting, Egress}
+	return []Feature{ConnectionHandoff, ConnectionReset, PolicyRouting, Egress}
 }
 
 // Placement is a Pod and its node.

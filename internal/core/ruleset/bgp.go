@@ -43,7 +43,7 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 	}
 	for _, vip := range in.BGP {
 		getsTraffic := vip.Announced || owned[vip.Addr]
-		vip.Announced = getsTraffic && in.supports(model.ConnectionDraining, vip.Addr)
+		vip.Announced = getsTraffic && in.supports(model.ConnectionHandoff, vip.Addr)
 		vips = append(vips, vip)
 	}
 	return vips

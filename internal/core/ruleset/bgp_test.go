@@ -111,7 +111,7 @@ func TestChainVIPs(t *testing.T) {
 	six := addr("2001:db8::80")
 	in := &ruleset.Inputs{
 		BGP:         []chain.VIP{{Addr: first}, {Addr: second}, {Addr: six, Announced: true}},
-		Unsupported: []ruleset.Unsupported{{Feature: model.ConnectionDraining, Family: model.IPv6}},
+		Unsupported: []ruleset.Unsupported{{Feature: model.ConnectionHandoff, Family: model.IPv6}},
 	}
 	got := ruleset.ChainVIPs(in, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}})
 	want := []chain.VIP{{Addr: first, Announced: true}, {Addr: second}, {Addr: six}}
@@ -155,8 +155,8 @@ func TestLimits(t *testing.T) {
 	expect(0)
 	limits.ObserveChains(now, &chain.Ready{TooLong: list(first, second), TimedOut: list(second)})
 	limits.ObserveDrops(now, 1)
-	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were given up", "connectionDrainRate")
+	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were given up", "connectionHandoffRate")
 	limits.ObserveChains(now, &chain.Ready{})
-	expect(9*time.Minute, "connectionDrainTimeout", "connectionDrainRate")
+	expect(9*time.Minute, "connectionHandoffTimeout", "connectionHandoffRate")
 	expect(time.Minute)
 }

@@ -74,7 +74,7 @@ type Census struct {
 func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 	c := &Census{inputs: in, drainingVIPs: map[netip.Addr]bool{}, quota: map[netip.Addr]int{}}
 	for _, role := range roles {
-		if slices.Contains(role.PreviousOwners, self) && in.supports(model.ConnectionDraining, role.VIP) {
+		if slices.Contains(role.PreviousOwners, self) && in.supports(model.ConnectionHandoff, role.VIP) {
 			c.drainingVIPs[role.VIP] = true
 		}
 		if in.resets(role.VIP) {

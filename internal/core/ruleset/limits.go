@@ -64,12 +64,12 @@ func (l *Limits) Met(now time.Time) (met []MetLimit) {
 	}
 	if now.Sub(l.lastTimeout) < limitReportTime {
 		problem := fmt.Sprintf("connections to %s were given up, because they outlasted the node's route "+
-			"for too long: raise speaker.connectionDrainTimeout", someOf(l.timedOut))
+			"for too long: raise speaker.connectionHandoffTimeout", someOf(l.timedOut))
 		met = append(met, MetLimit{Limit: LimitTimeout, Problem: problem})
 	}
 	if now.Sub(l.lastDrop) < limitReportTime {
 		const problem = "packets of draining connections were dropped, because too many were to be forwarded: " +
-			"look for a flood of stray TCP packets, or raise speaker.connectionDrainRate"
+			"look for a flood of stray TCP packets, or raise speaker.connectionHandoffRate"
 		met = append(met, MetLimit{Limit: LimitRate, Problem: problem})
 	}
 	return met

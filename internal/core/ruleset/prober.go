@@ -70,7 +70,7 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	paths := map[model.NodeName][]Probe{}
 	var sampled [2]bool // by model.Family
 	for _, role := range roles {
-		if role.Left || !in.supports(model.ConnectionDraining, role.VIP) {
+		if role.Left || !in.supports(model.ConnectionHandoff, role.VIP) {
 			continue
 		}
 		members := role.members()
@@ -204,7 +204,7 @@ func (p *Prober) Problem() string {
 		}
 		fix := "allow foreign source IPs on their hypervisor or switch ports"
 		if n.blocked.To.Hop.Interface == TunnelInterface {
-			fix = "open UDP port 7949 (speaker.connectionDrainPort) between them"
+			fix = "open UDP port 7949 (speaker.connectionHandoffPort) between them"
 		}
 		return fmt.Sprintf("connection draining is off between this node and node %s, because forwarded %s packets "+
 			"are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and %s",

@@ -116,7 +116,7 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 		d.addReset(in, role.VIP)
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionDraining, family)
+		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionHandoff, family)
 	}
 	d.Tunnel = newTunnel(in, roles)
 	d.addEgress(in, roles, interfaces)
@@ -149,7 +149,7 @@ func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
 
 // addChain adds the rules that drain the connections of one VIP. A node that reaches no other member has none.
 func (d *Desired) addChain(in *Inputs, role Role) {
-	if !in.supports(model.ConnectionDraining, role.VIP) {
+	if !in.supports(model.ConnectionHandoff, role.VIP) {
 		return
 	}
 	unreachable := func(m Member) bool { return slices.Contains(in.Unreachable, m.Node) }

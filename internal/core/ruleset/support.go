@@ -86,7 +86,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 		Tickling:         []netip.Addr{drained},
 		Unsupported:      unsupported,
 	}
-	in.Draining = in.supportsFamily(model.ConnectionDraining, family)
+	in.Draining = in.supportsFamily(model.ConnectionHandoff, family)
 	roles := []Role{
 		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
 		{VIP: drained, Before: near},

@@ -28,10 +28,10 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionDraining: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo", "Tunnel"},
-		model.ConnectionReset:    {"Tickle", "Reset"},
-		model.PolicyRouting:      {"Gateways"},
-		model.Egress:             {"Egress", "Nodes", "Inside"},
+		model.ConnectionHandoff: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo", "Tunnel"},
+		model.ConnectionReset:   {"Tickle", "Reset"},
+		model.PolicyRouting:     {"Gateways"},
+		model.Egress:            {"Egress", "Nodes", "Inside"},
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		probed := 0

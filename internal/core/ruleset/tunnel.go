@@ -13,7 +13,7 @@ import (
 
 const (
 	// TunnelName is the name of the Tunnel's device.
-	TunnelName = "herald-drain"
+	TunnelName = "herald-handoff"
 	// TunnelInterface stands for the index of that device in a Hop. The kernel chooses the real one.
 	TunnelInterface = -1
 )
@@ -41,7 +41,7 @@ func newTunnel(in *Inputs, roles []Role) (t Tunnel) {
 	peers := map[netip.Addr]bool{}
 	for _, role := range roles {
 		distant := slices.DeleteFunc(role.members(), func(m Member) bool { return m.Hop.Interface != TunnelInterface })
-		if len(distant) == 0 || !in.supports(model.ConnectionDraining, role.VIP) {
+		if len(distant) == 0 || !in.supports(model.ConnectionHandoff, role.VIP) {
 			continue
 		}
 		t.VIPs = append(t.VIPs, role.VIP)
@@ -57,7 +57,7 @@ func newTunnel(in *Inputs, roles []Role) (t Tunnel) {
 	slices.SortFunc(t.Senders, netip.Addr.Compare)
 	t.Senders = slices.Compact(t.Senders)
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		t.Filtered[family] = in.supportsFamily(model.ConnectionDraining, family)
+		t.Filtered[family] = in.supportsFamily(model.ConnectionHandoff, family)
 	}
 	return t
 }

@@ -52,14 +52,14 @@ const (
 
 // Tunnel keeps the device of a ruleset.Tunnel. It maintains what these commands would create:
 //
-//	ip link add herald-drain address MAC mtu 65000 type vxlan id VNI local IP dstport PORT nolearning
-//	ip link set herald-drain arp off up
-//	ip address add 127.72.82.1/32 dev herald-drain scope host
-//	sysctl net.ipv4.conf.herald-drain.rp_filter=2
-//	ip rule add priority 32002 oif herald-drain lookup TABLE
-//	ip route add default dev herald-drain table TABLE mtu lock MTU
-//	bridge fdb add PEER-MAC dev herald-drain dst PEER
-//	ip neighbour add NEXT-HOP lladdr PEER-MAC dev herald-drain
+//	ip link add herald-handoff address MAC mtu 65000 type vxlan id VNI local IP dstport PORT nolearning
+//	ip link set herald-handoff arp off up
+//	ip address add 127.72.82.1/32 dev herald-handoff scope host
+//	sysctl net.ipv4.conf.herald-handoff.rp_filter=2
+//	ip rule add priority 32002 oif herald-handoff lookup TABLE
+//	ip route add default dev herald-handoff table TABLE mtu lock MTU
+//	bridge fdb add PEER-MAC dev herald-handoff dst PEER
+//	ip neighbour add NEXT-HOP lladdr PEER-MAC dev herald-handoff
 //
 // So only packets that are sent to the device by name take it, as those of package nft are. It needs CAP_NET_ADMIN.
 type Tunnel struct {
@@ -92,7 +92,7 @@ func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 	}
 	err = bringUp(link)
 	if errors.Is(err, unix.EADDRINUSE) {
-		err = fmt.Errorf("another program has the UDP port %d: change speaker.connectionDrainPort", t.Local.Port())
+		err = fmt.Errorf("another program has the UDP port %d: change speaker.connectionHandoffPort", t.Local.Port())
 	}
 	if err == nil {
 		index = link.Attrs().Index

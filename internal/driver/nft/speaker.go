@@ -283,9 +283,9 @@ func Probe(feature model.Feature, family model.Family) error {
 func speakerNeeds(feature model.Feature, family model.Family) string {
 	suffix := "_" + strings.ToLower(family.String())
 	return map[model.Feature]string{
-		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
-		model.ConnectionReset:    "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
-		model.PolicyRouting:      modules("nf_tables", "nft_ct"),
-		model.Egress:             modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
+		model.ConnectionHandoff: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
+		model.ConnectionReset:   "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
+		model.PolicyRouting:     modules("nf_tables", "nft_ct"),
+		model.Egress:            modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
 	}[feature]
 }

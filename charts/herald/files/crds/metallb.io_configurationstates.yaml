@@ -432,9 +432,9 @@ spec:
                       moved to another node, or that it no longer announces with BGP. It may be ten seconds old.
                     format: int32
                     type: integer
-                  drainingBlocked:
+                  handoffBlocked:
                     description: |-
-                      drainingBlocked means that the packets of connection draining do not pass between this node and another one.
+                      handoffBlocked means that the packets of connection draining do not pass between this node and another one.
                       firewall says how to fix that.
                     type: boolean
                   egress:
@@ -474,7 +474,7 @@ spec:
                       limits lists the limits of connection draining that this node has met, now or within the last
                       ten minutes.
                     items:
-                      description: DrainingLimit is a limit of connection draining
+                      description: HandoffLimit is a limit of connection draining
                         that a node has met.
                       properties:
                         limit:
@@ -516,7 +516,7 @@ spec:
                         of a node lacks.
                       properties:
                         feature:
-                          description: feature is ConnectionDraining, ConnectionReset,
+                          description: feature is ConnectionHandoff, ConnectionReset,
                             PolicyRouting or Egress.
                           type: string
                         problem:

@@ -102,19 +102,19 @@ spec:
             {{- with $s.l2ProxyTimeout }}
             - --l2-proxy-timeout={{ . }}
             {{- end }}
-            {{- with $s.l2DrainLimit }}
-            - --l2-drain-limit={{ . }}
+            {{- with $s.l2TerminatingTimeout }}
+            - --l2-terminating-timeout={{ . }}
             {{- end }}
             {{- if $s.netAdmin }}
             - --net-admin
-            {{- with $s.connectionDrainTimeout }}
-            - --connection-drain-timeout={{ . }}
+            {{- with $s.connectionHandoffTimeout }}
+            - --connection-handoff-timeout={{ . }}
             {{- end }}
-            {{- with $s.connectionDrainRate }}
-            - --connection-drain-rate={{ int . }}
+            {{- with $s.connectionHandoffRate }}
+            - --connection-handoff-rate={{ int . }}
             {{- end }}
-            {{- with $s.connectionDrainPort }}
-            - --connection-drain-port={{ int . }}
+            {{- with $s.connectionHandoffPort }}
+            - --connection-handoff-port={{ int . }}
             {{- end }}
             {{- range $s.clusterNetworks }}
             - --cluster-network={{ . }}
@@ -129,8 +129,8 @@ spec:
             {{- with $s.announceDelay }}
             - --announce-delay={{ . }}
             {{- end }}
-            {{- with $s.bgpDrainWait }}
-            - --bgp-drain-wait={{ . }}
+            {{- with $s.bgpShutdownDelay }}
+            - --bgp-shutdown-delay={{ . }}
             {{- end }}
             {{- with $s.bgpConflictHoldDown }}
             - --bgp-conflict-hold-down={{ . }}
