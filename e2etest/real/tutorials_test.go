@@ -50,10 +50,6 @@ func TestTutorials(t *testing.T) {
 			o.NoInstall = true
 			o.StateDir = t.TempDir()
 			o.Progress = t.Output()
-			// These stand for the images that the reader pushes to registry.example.com/herald.
-			o.Images = map[string]string{
-				"herald/controller": "../../bin/controller", "herald/speaker": "../../bin/speaker",
-			}
 			l, err := lab.Up(t.Context(), o)
 			if err != nil {
 				t.Fatal(err)
@@ -153,6 +149,10 @@ func compareOutput(want markdown.Block, out string) error {
 	return nil
 }
 
+// helmWithLocalChart replaces the published chart with the one in this source tree. Helm ignores --version for a
+// directory. The lab's registry already serves the local binaries under the published image names.
+const helmWithLocalChart = `helm() { command helm "${@/#oci:\/\/ghcr.io\/heraldlb\//}"; }`
+
 // shell returns the shell on a host of the lab, and starts it on first use.
 func (u tutorial) shell(host string) *shell {
 	if u.shells[host] == nil {
@@ -162,7 +162,8 @@ func (u tutorial) shell(host string) *shell {
 		}
 		cmd.Stderr = u.Output()
 		// The routers of a lab share a file system, so vtysh needs the name of one.
-		u.shells[host] = startShell(u.T, cmd, `cd ../..; vtysh() { command vtysh -N `+host+` "$@"; }`)
+		vtysh := `vtysh() { command vtysh -N ` + host + ` "$@"; }`
+		u.shells[host] = startShell(u.T, cmd, "cd ../..\n"+helmWithLocalChart+"\n"+vtysh)
 	}
 	return u.shells[host]
 }
