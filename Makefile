@@ -210,6 +210,20 @@ site: tools/site/node_modules ## 2m | 1m | the documentation as a website with s
 site-preview: tools/site/node_modules ## 1m | 3s | serve the website on localhost, and reload it when a page changes
 	npm --prefix tools/site run dev
 
+.PHONY: pictures picture-demo picture-ui
+pictures: picture-demo picture-ui ## 11m | 2m | regenerate docs/demo.svg and docs/ui.png (root); DEMO_LOG=FILE uses the saved output of make demo
+
+picture-demo:
+	@mkdir -p bin
+	$(if $(DEMO_LOG),,$(MAKE) demo 2>&1 | tee bin/demo.log)
+	awk -f tools/demo-svg.awk $(or $(DEMO_LOG),bin/demo.log) >bin/demo.svg
+	mv bin/demo.svg docs/demo.svg
+
+picture-ui: build
+	@command -v chromium >/dev/null || tools/deps.sh chromium
+	go test -C e2etest ./page -count 1 -run '^TestPage$$/^docs$$' -shots $(CURDIR)/bin
+	mv bin/docs.png docs/ui.png
+
 .PHONY: deps
 deps: ## 1m | 0s | install the Debian packages the lab and the tests call
 	@tools/deps.sh $(DEBIAN_PACKAGES)
