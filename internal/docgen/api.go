@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// kinds lists all fields of the CustomResourceDefinitions.
+// kinds lists the fields of the CustomResourceDefinitions.
 func kinds() (string, error) {
 	const dir = root + "config/crd"
 	files, err := filepath.Glob(filepath.Join(dir, "*.io_*.yaml"))
@@ -42,7 +42,7 @@ func kinds() (string, error) {
 		version := storageVersion(crd)
 		schema := version.Schema.OpenAPIV3Schema
 		fmt.Fprintf(&b, "\n## %s\n\n`%s/%s`. %s\n\n| Field | Type | Description |\n|---|---|---|\n",
-			crd.Spec.Names.Kind, crd.Spec.Group, version.Name, oneLine(schema.Description))
+			crd.Spec.Names.Kind, crd.Spec.Group, version.Name, describe(crd.Spec.Names.Kind, schema.Description))
 		for _, part := range []string{"spec", "status"} {
 			if s, ok := schema.Properties[part]; ok {
 				fields(&b, part, s)
@@ -68,38 +68,48 @@ func byHerald(crd apiextensions.CustomResourceDefinition) int {
 	return 0
 }
 
-// fields writes a row for each field below path.
+// fields writes a row for each field below path. It leaves the nested fields of a status to kubectl explain.
 func fields(b *strings.Builder, path string, s apiextensions.JSONSchemaProps) {
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		field := s.Properties[name]
 		at := path + "." + name
-		meaning := oneLine(field.Description)
+		meaning := describe(name, field.Description)
 		if field.Default != nil {
 			meaning += fmt.Sprintf(" Default: `%s`.", strings.Trim(string(field.Default.Raw), `"`))
 		}
 		if slices.Contains(s.Required, name) {
 			meaning += " Required."
 		}
-		fmt.Fprintf(b, "| `%s` | %s | %s |\n", at, typeOf(field), meaning)
+		fmt.Fprintf(b, "| `%s` | `%s` | %s |\n", at, typeOf(field), meaning)
 		if field.Items != nil && field.Items.Schema != nil {
 			field = *field.Items.Schema
 			at += "[]"
 		}
-		if !isKubernetesType(field) {
+		if path != "status" && !isKubernetesType(field) {
 			fields(b, at, field)
 		}
 	}
 }
 
+// describe removes the name with which an API comment begins, because the page shows it next to the description.
+func describe(name, comment string) string {
+	text := oneLine(comment)
+	for _, verb := range []string{" is ", " are ", " "} {
+		if rest, ok := strings.CutPrefix(text, name+verb); ok {
+			return capitalize(rest)
+		}
+	}
+	return text
+}
+
 func typeOf(s apiextensions.JSONSchemaProps) string {
 	switch {
 	case s.Items != nil && s.Items.Schema != nil:
-		return "list of " + typeOf(*s.Items.Schema)
+		return "[]" + typeOf(*s.Items.Schema)
 	case isSelector(s):
-		return "[label selector]" +
-			"(https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors)"
+		return "LabelSelector"
 	case isCondition(s):
-		return "condition"
+		return "Condition"
 	case s.XIntOrString:
 		return "integer or string"
 	default:

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,30 +110,72 @@ func shortDuration(value string) string {
 	return regexp.MustCompile(`^(\d+[hm])(0m)?0s$`).ReplaceAllString(value, "$1")
 }
 
-// markdown returns a section for the command and for each of its subcommands. It leaves out the global flags, which
-// the section of the binary has. They are nil for the binary itself.
-func (c command) markdown(global []flag) string {
+// commandWriter renders commands. It describes a flag once, and links to that description from later commands.
+type commandWriter struct {
+	// described has a Markdown link to the section that describes each flag.
+	described map[flag]string
+}
+
+// markdown returns a section for the command and for each of its subcommands, for the page with the given file name.
+// It leaves out the global flags, which the section of the binary has. They are nil for the binary itself.
+func (w commandWriter) markdown(file string, c command, global []flag) string {
 	var b strings.Builder
 	level := max(2, len(strings.Fields(c.name)))
 	fmt.Fprintf(&b, "\n%s %s\n", strings.Repeat("#", level), c.name)
 	b.WriteString(paragraphs(c.description))
-	b.WriteString(fenced(c.sections["Usage"]))
-	if aliases := c.sections["Aliases"]; aliases != "" {
-		fmt.Fprintf(&b, "\nAliases: %s.\n", strings.TrimSpace(aliases))
+	b.WriteString(c.synopsis())
+	if _, aliases, ok := strings.Cut(c.sections["Aliases"], ", "); ok {
+		fmt.Fprintf(&b, "\nAliases: %s.\n", aliases)
 	}
-	if examples := c.sections["Examples"]; examples != "" {
-		b.WriteString("\nExamples:\n" + fenced(examples))
-	}
-	b.WriteString(flagTable(slices.DeleteFunc(slices.Clone(c.flags), func(f flag) bool {
+	own := slices.DeleteFunc(slices.Clone(c.flags), func(f flag) bool {
 		return slices.Contains(global, f) && strings.Contains(c.sections["Global Flags"], f.name+" ")
-	})))
+	})
+	link := fmt.Sprintf("[%s](%s#%s)", c.name, file, strings.ReplaceAll(c.name, " ", "-"))
+	b.WriteString(w.flags(own, link))
 	if global == nil {
 		global = c.flags
 	}
 	for _, sub := range c.subcommands {
-		b.WriteString(sub.markdown(global))
+		b.WriteString(w.markdown(file, sub, global))
 	}
 	return b.String()
+}
+
+// flags returns a table of the flags that are new, and links for the others. here is the link to the current section.
+func (w commandWriter) flags(flags []flag, here string) string {
+	var fresh []flag
+	repeated := map[string][]string{}
+	for _, f := range flags {
+		if link, ok := w.described[f]; ok {
+			repeated[link] = append(repeated[link], code(f.name))
+			continue
+		}
+		w.described[f] = here
+		fresh = append(fresh, f)
+	}
+	var b strings.Builder
+	b.WriteString(flagTable(fresh))
+	for _, link := range slices.Sorted(maps.Keys(repeated)) {
+		fmt.Fprintf(&b, "\nFlags shared with %s: %s.\n", link, strings.Join(repeated[link], ", "))
+	}
+	return b.String()
+}
+
+// synopsis returns a block with the usage and the examples. It omits a usage that only repeats the command's name.
+func (c command) synopsis() string {
+	var parts []string
+	usage, _, _ := strings.Cut(c.sections["Usage"], "\n")
+	arguments := strings.TrimPrefix(strings.TrimSpace(usage), c.name)
+	if !slices.Contains([]string{"", " [flags]", " [command]"}, arguments) {
+		parts = append(parts, usage)
+	}
+	if examples := c.sections["Examples"]; examples != "" {
+		parts = append(parts, examples)
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fenced(strings.Join(parts, "\n\n"))
 }
 
 // paragraphs converts the description of a command. The indented end of a paragraph becomes a block.

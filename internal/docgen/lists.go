@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -27,13 +26,12 @@ func reasons() string {
 		if i.Good {
 			status = "True"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
-			i.Code, status, oneLine(i.Meaning), oneLine(cmp.Or(i.Fix, "Nothing.")))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", i.Code, status, oneLine(i.Meaning), oneLine(i.Fix))
 	}
 	return b.String()
 }
 
-// metrics lists the metrics of both components.
+// metrics lists the metrics in one table for each component, and one for those that both serve.
 func metrics() string {
 	components := map[string][]string{}
 	var all []telemetry.Definition
@@ -47,11 +45,16 @@ func metrics() string {
 	}
 	add("controller", telemetry.NewControllerMetrics(nil))
 	add("speaker", telemetry.NewSpeakerMetrics(telemetry.Sources{}))
-	var b strings.Builder
-	b.WriteString("\n| Metric | Type | Labels | Component | Description |\n|---|---|---|---|---|\n")
+	rows := map[string]string{}
 	for _, d := range all {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n",
-			d.Name, d.Type, strings.Join(d.Labels, ", "), strings.Join(components[d.Name], ", "), oneLine(d.Help))
+		heading := strings.Join(components[d.Name], " and ")
+		labels := strings.Join(d.Labels, ", ")
+		rows[heading] += fmt.Sprintf("| `%s` | %s | %s | %s |\n", d.Name, d.Type, labels, oneLine(d.Help))
+	}
+	var b strings.Builder
+	for _, heading := range []string{"controller and speaker", "controller", "speaker"} {
+		fmt.Fprintf(&b, "\n## %s\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", capitalize(heading))
+		b.WriteString(rows[heading])
 	}
 	return b.String()
 }

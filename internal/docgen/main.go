@@ -64,11 +64,13 @@ func sourcePages() []page {
 func commandPages(commands map[string]command) []page {
 	const published = "https://github.com/heraldlb/herald/blob/main/docs/"
 	speaker := commands["speaker"]
+	w := commandWriter{described: map[flag]string{}}
+	flags := w.markdown("flags.md", commands["controller"], nil)
+	flags += w.markdown("flags.md", speaker, nil)
+	heraldctl := w.markdown("heraldctl.md", commands["heraldctl"], nil)
 	return []page{
-		{"docs/reference/flags.md", func() (string, error) {
-			return commands["controller"].markdown(nil) + speaker.markdown(nil), nil
-		}},
-		{"docs/reference/heraldctl.md", func() (string, error) { return commands["heraldctl"].markdown(nil), nil }},
+		{"docs/reference/flags.md", func() (string, error) { return flags, nil }},
+		{"docs/reference/heraldctl.md", func() (string, error) { return heraldctl, nil }},
 		{"docs/reference/chart-values.md", func() (string, error) { return chartValues(speaker.flags, "../") }},
 		{"charts/herald/README.md", func() (string, error) { return chartValues(speaker.flags, published) }},
 	}

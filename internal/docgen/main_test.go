@@ -81,3 +81,16 @@ func TestDefaultOfFlag(t *testing.T) {
 		t.Error("a value without a comment is accepted")
 	}
 }
+
+// TestRepeatedFlags: a flag is described once, unless its default differs.
+func TestRepeatedFlags(t *testing.T) {
+	t.Parallel()
+	w := commandWriter{described: map[flag]string{}}
+	w.flags([]flag{{name: "--from"}, {name: "--port", value: "1"}}, "first")
+	otherPort := flag{name: "--port", value: "2"}
+	got := w.flags([]flag{{name: "--from"}, otherPort}, "second")
+	want := flagTable([]flag{otherPort}) + "\nFlags shared with first: `--from`.\n"
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
