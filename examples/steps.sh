@@ -31,13 +31,22 @@ again() {
 # install_herald [DIRECTORY] loads the images into the nodes of the kind cluster "herald", and installs from the files of this
 # clone: config/default, or the kustomization in a directory of the example.
 install_herald() {
-	local kustomization=${1:-config/default}
+	local kustomization=${1:-config/default} archive tag
 	say "Herald"
-	run kind load image-archive "../../bin/images-$(docker version --format '{{.Server.Arch}}').tar" --name herald
+	archive=../../bin/images-$(docker version --format '{{.Server.Arch}}').tar
+	run kind load image-archive "$archive" --name herald
 	run docker cp ../../charts herald-control-plane:/
 	run docker cp ../../config herald-control-plane:/
 	[[ ! ${1-} ]] || run docker cp "$1" herald-control-plane:/
-	run kubectl apply --server-side --kustomize "/$kustomization"
+	# The manifests refer to the released images. Those built from a clone have a different tag.
+	tag=$(tar -xOf "$archive" manifest.json | grep -o '/speaker:[^"]*' | cut -d: -f2)
+	docker exec -i herald-control-plane sh -c 'mkdir -p /overlay && cat >/overlay/kustomization.yaml' <<-EOF
+		resources: [../$kustomization]
+		images:
+		- {name: ghcr.io/heraldlb/controller, newTag: "$tag"}
+		- {name: ghcr.io/heraldlb/speaker, newTag: "$tag"}
+	EOF
+	run kubectl apply --server-side --kustomize /overlay
 	run kubectl rollout status --namespace metallb-system --timeout 3m daemonset/herald-speaker deployment/herald-controller
 }
 
