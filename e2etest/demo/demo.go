@@ -195,7 +195,7 @@ func (d *demo) move(ctx context.Context) error {
 		return err
 	}
 	d.command(client, "curl --limit-rate 4M -o /dev/null "+curl[len(curl)-1], string(got))
-	d.highlight("the download went on through " + d.owner + ", and is complete")
+	d.highlight("the download continued through " + d.owner + " and completed")
 	if err := d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--undo"); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (d *demo) move(ctx context.Context) error {
 }
 
 func (d *demo) cut(ctx context.Context) error {
-	d.step("Cut the cable of " + d.owner + ", while the client opens a new connection every 5 ms")
+	d.step("Cut " + d.owner + "'s cable while the client opens a new connection every 5 ms")
 	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip(), 80), 5*time.Millisecond,
 		func(fn func() error) error { return d.lab.Do(client, fn) }))
 	defer func() { _ = s.Stop() }()
@@ -222,12 +222,12 @@ func (d *demo) cut(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("after the cut: %w", err)
 	}
-	d.say("the connections from a second before the cut on; each character is 0.1 s, x if a connection failed:")
+	d.say("timeline from 1 s before the cut (0.1 s per character, x = at least one connection failed):")
 	d.say(s.Line(cutAt.Add(-time.Second), 100*time.Millisecond))
-	d.highlight(fmt.Sprintf("no connection fails any more %.1f s after the cut", steady.Sub(cutAt).Seconds()))
+	d.highlight(fmt.Sprintf("all new connections succeed again %.1f s after the cut", steady.Sub(cutAt).Seconds()))
 	tried, accepted, _ := s.Counts()
 	d.say(fmt.Sprintf("%d of %d connections were accepted", accepted, tried))
-	d.highlight(fmt.Sprintf("measured gap, last answer to first answer: %d ms", s.Longest().Duration().Milliseconds()))
+	d.highlight(fmt.Sprintf("longest gap between responses: %d ms", s.Longest().Duration().Milliseconds()))
 	return nil
 }
 
