@@ -76,7 +76,7 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 		members := role.members()
 		if family := model.FamilyOf(role.VIP); role.Owner && !sampled[family] {
 			sampled[family] = true
-			members = append(members, anyNeighbour(network, role.VIP)...)
+			members = append(members, nextNeighbour(network, role.VIP)...)
 		}
 		for _, m := range members {
 			if !slices.ContainsFunc(paths[m.Node], func(other Probe) bool { return other.To.Hop == m.Hop }) {
@@ -105,10 +105,12 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Spe
 	}
 }
 
-// anyNeighbour returns one node that echoes probes and shares a subnet with this one, or nil.
-func anyNeighbour(network *Network, vip netip.Addr) []Member {
+// nextNeighbour returns the next node by name that echoes probes and shares a subnet with this one, or nil. Each node
+// tests a different one, so that a single firewalled node does not make all owners report a problem.
+func nextNeighbour(network *Network, vip netip.Addr) []Member {
 	isDown := func(nic replication.Interface) bool { return !nic.Up }
-	for _, speaker := range network.Speakers {
+	next := max(0, slices.IndexFunc(network.Speakers, func(s chain.Speaker) bool { return s.Node > network.Self }))
+	for _, speaker := range slices.Concat(network.Speakers[next:], network.Speakers[:next]) {
 		peer := election.Peer{
 			SpeakerAddr: speaker.Membership.Addr,
 			Interfaces:  slices.DeleteFunc(slices.Clone(network.PeerInterfaces[speaker.Node]), isDown),

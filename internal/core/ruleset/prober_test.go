@@ -100,3 +100,24 @@ func TestNodeWithoutSpeaker(t *testing.T) {
 	p.run(ruleset.ProbeInterval, true)
 	p.expect(false, false)
 }
+
+func TestOwnersProbeDifferentNeighbours(t *testing.T) {
+	t.Parallel()
+	nic := nicWith("203.0.113.12/24")
+	nic.Up = true
+	for self, want := range map[model.NodeName]model.NodeName{"a": "b", "c": "d", "e": "b"} {
+		network := &ruleset.Network{
+			Self:           self,
+			Interfaces:     []election.Interface{{Index: 1, Interface: nicWith("203.0.113.11/24")}},
+			PeerInterfaces: map[model.NodeName][]replication.Interface{"b": {nic}, "d": {nic}},
+		}
+		for _, node := range []model.NodeName{"b", "d"} {
+			network.Speakers = append(network.Speakers, chain.Speaker{Node: node, Alive: true, Membership: chain.Membership{Forwarding: true}})
+		}
+		var p ruleset.Prober
+		p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}}, network)
+		if probes := p.Step(time.Unix(1e9, 0), nil); len(probes) != 1 || probes[0].To.Node != want {
+			t.Errorf("%s sends %+v, want one probe to %s", self, probes, want)
+		}
+	}
+}
