@@ -31,6 +31,8 @@ var (
 	versionLine    = regexp.MustCompile(`(?m)^version: .*$`)
 	appVersionLine = regexp.MustCompile(`(?m)^appVersion: (.*)$`)
 	releaseTag     = regexp.MustCompile(`^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
+	// cloneSuffix is what git describe appends to the last tag.
+	cloneSuffix = regexp.MustCompile(`-(\d+-g[0-9a-f]+|dirty)$`)
 )
 
 // Build identifies a set of Herald's images. The zero value is the release that the chart's source refers to.
@@ -51,10 +53,10 @@ func (b Build) Image(component string) string {
 	return b.registry() + "/" + component + ":" + b.Tag()
 }
 
-// Published returns the OCI reference and the version under which make release pushes the chart. ok is false if the
-// build's tag is not a semantic version.
+// Published returns the OCI reference and the version under which make release pushes the chart. ok is false for a
+// build that is not a release.
 func (b Build) Published() (reference, version string, ok bool) {
-	if !releaseTag.MatchString(b.Tag()) {
+	if !releaseTag.MatchString(b.Tag()) || cloneSuffix.MatchString(b.Tag()) {
 		return "", "", false
 	}
 	return "oci://" + b.registry() + "/charts/herald", strings.TrimPrefix(b.Tag(), "v"), true

@@ -99,7 +99,7 @@ func layers() []layer {
 			not: []string{"k8s.io/client-go/", "sigs.k8s.io/controller-runtime"},
 			why: "status is pure: plan and problems in, desired statuses out",
 		},
-		{dir: "internal/ctl", may: []string{"api", "internal/core", "internal/kube", "internal/ctl"},
+		{dir: "internal/ctl", may: []string{"api", "charts", "internal/core", "internal/kube", "internal/ctl"},
 			why: "heraldctl reads the cluster as the components do, and shows what their planners decide; " +
 				"it runs nowhere near them"},
 		{dir: "internal/ctl/ui", may: []string{"internal/core", "internal/ctl"},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command heraldctl inspects Herald in a cluster: which Service has which LoadBalancer IP, and why a Service has none
-// or gets no traffic. It also moves VIPs between nodes, drains nodes, and migrates from other load balancers.
+// Command heraldctl installs Herald, explains why a Service has no IP or is unreachable, moves VIPs, drains nodes, and
+// migrates from other load balancers.
 package main
 
 import (
@@ -33,27 +33,15 @@ func thisBuild() charts.Build {
 	return charts.Build{Version: version, Registry: registry}
 }
 
-const long = `heraldctl shows which Service has which LoadBalancer IP, and why.
+const long = `heraldctl installs, inspects and operates Herald.
 
-  heraldctl status                        what is wrong in the whole cluster
-  heraldctl addresses                     all LoadBalancer IPs, with their Services and nodes
-  heraldctl explain service shop/web      the IPs of a Service, who announces them, and what is wrong
-  heraldctl check shop/web                test connectivity from this host to a Service
-  heraldctl l2 owners                     the node that answers ARP and NDP for each VIP
-  heraldctl l2 move shop/web --to node2   move the VIPs of a Service to another node
-  heraldctl bgp sessions                  the BGP sessions and their errors
-  heraldctl bgp explain shop/web          the routers that have the routes of a Service
-  heraldctl drain node2 --wait            take a node out of service, and wait for its connections
-  heraldctl ui                            all of this as a live diagram in your browser
-  heraldctl dump cluster.yaml             save the state, so that somebody else can look at it
-  heraldctl explain service shop/web --from cluster.yaml
+  heraldctl install --addresses RANGE   install Herald with a pool of IPs
+  heraldctl status                      find problems in the whole cluster
+  heraldctl explain shop/web            find out why a Service is unreachable
+  heraldctl ui                          show a live diagram in your browser
 
-  heraldctl migrate                       replace MetalLB with Herald, step by step
-  heraldctl migrate from kube-vip         the same for kube-vip, cilium or servicelb
-  heraldctl vip manifest --address IP     a VIP for the control plane, before there is a cluster
-
-It uses the permissions of your kubeconfig or, inside a Pod, of the ServiceAccount. Only l2 move, l2 balance,
-drain and migrate change something in the cluster.`
+It uses your kubeconfig or, inside a Pod, the ServiceAccount. Only install, upgrade, uninstall, migrate,
+drain, l2 move and l2 balance modify the cluster.`
 
 func main() {
 	ctrllog.SetLogger(logr.Discard()) // informers would log on the terminal
@@ -67,13 +55,16 @@ func command() *cobra.Command {
 	s := &source{}
 	cmd := &cobra.Command{
 		Use:     "heraldctl",
-		Short:   "Show which Service has which LoadBalancer IP, and why",
+		Short:   "Install, inspect and operate Herald",
 		Long:    long,
 		Version: version,
 	}
 	cmd.SetOut(ctl.EscapeControls(os.Stdout))
 	cmd.SetErr(ctl.EscapeControls(os.Stderr))
 	cmd.AddCommand(
+		installCommand(s),
+		upgradeCommand(s),
+		uninstallCommand(s),
 		statusCommand(s),
 		addressesCommand(s),
 		explainCommand(s),

@@ -56,7 +56,7 @@ func command() *cobra.Command {
 	}, func(ctx context.Context, cfg *rest.Config, log *slog.Logger) error {
 		return speaker.Run(ctx, cfg, o, log)
 	})
-	cmd.AddCommand(vipCommand())
+	cmd.AddCommand(vipCommand(), preflightCommand())
 	f := cmd.Flags()
 	f.StringVar(&o.NodeName, "node-name", os.Getenv("METALLB_NODE_NAME"),
 		"name of the node of this speaker [METALLB_NODE_NAME]")

@@ -7,27 +7,37 @@ package real_test
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
 	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/probe"
 )
 
-const releaseVersion = "v0.0.1"
+const (
+	firstVersion  = "v0.0.1"
+	secondVersion = "v0.0.2"
+	releasePool   = "192.168.2.130-192.168.2.140"
+	// releaseVIP is the pool's second IP. The first was used by the test Service of heraldctl install.
+	releaseVIP = "192.168.2.131"
+)
 
-// TestRelease makes a release with a registry on loopback, and installs it in a new cluster from this registry alone,
-// as a user does.
+// TestRelease makes two releases with a registry on loopback. Using only their files, it installs the first, upgrades
+// to the second under traffic, and uninstalls it.
 func TestRelease(t *testing.T) {
 	needHost(t)
 	server := httptest.NewServer(
@@ -35,17 +45,82 @@ func TestRelease(t *testing.T) {
 	)
 	t.Cleanup(server.Close)
 	host := server.Listener.Addr().String()
-	dir := release(t, host)
-	if again := release(t, host); read(t, again, "checksums.txt") != read(t, dir, "checksums.txt") {
-		t.Errorf(
-			"the same commit gave other bytes (-first +second):\n-%s\n+%s",
-			read(t, dir, "checksums.txt"),
-			read(t, again, "checksums.txt"),
-		)
+	thisPlatform := "PLATFORMS=linux/" + runtime.GOARCH
+	first := release(t, host, "VERSION="+firstVersion, thisPlatform)
+	again := release(t, host, "VERSION="+firstVersion, thisPlatform)
+	if a, b := read(t, first, "checksums.txt"), read(t, again, "checksums.txt"); a != b {
+		t.Errorf("the release is not reproducible (-first +second):\n-%s\n+%s", a, b)
 	}
+	second := release(t, host, "VERSION="+secondVersion)
 
+	v := labWithRegistry(t, host, server.Config.Handler)
+	oldCLI := v.unpackCLI(first, firstVersion)
+	newCLI := v.unpackCLI(second, secondVersion)
+
+	v.run("cp", "kubectl", "delete", "namespace", "metallb-system", "--ignore-not-found")
+	v.prints("192.168.2.130 accepts connections", oldCLI, "install", "--addresses="+releasePool)
+	v.contains(host+"/herald/speaker:"+firstVersion, "kubectl", "get", "pods", "-n", "metallb-system", "-o", "yaml")
+	v.run("cp", "kubectl", "create", "deployment", "my-lb", "--image=nginx", "--port=80")
+	v.run("cp", "kubectl", "expose", "deployment", "my-lb", "--type=LoadBalancer")
+	v.contains("pod=my-lb-", "client1:curl", "-sS", "-m2", "http://"+releaseVIP)
+
+	v.underTraffic(func() { v.prints(firstVersion+" to "+secondVersion, newCLI, "upgrade") })
+	v.prints(secondVersion, "kubectl", "exec", "-n", "metallb-system", "ds/herald-speaker", "--", "/speaker", "version")
+	v.prints(releasePool, "helm", "get", "values", "herald", "-n", "metallb-system")
+
+	v.prints("uninstalled", newCLI, "uninstall", "--yes")
+	v.contains("No resources", "sh", "-c", "kubectl get all -n metallb-system 2>&1")
+
+	// The script that --dry-run prints installs the published chart.
+	v.run("cp", "sh", "-c", `"$0" install --dry-run | sed 's/^helm upgrade/& --plain-http/' | sh`, newCLI)
+	v.contains("Announcing", "kubectl", "get", "service", "my-lb", "-o", "yaml")
+	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
+
+	// So does the manifest, without Helm.
+	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(second, "herald.yaml"))
+	v.run("cp", "kubectl", "rollout", "status", "-n", "metallb-system", "daemonset/herald-speaker", "--timeout=60s")
+	v.contains("Announcing", "kubectl", "get", "service", "my-lb", "-o", "yaml")
+	v.contains("from "+releaseVIP, "client1:arping", "-c1", "-w2", "-I", "eth0", releaseVIP)
+}
+
+// underTraffic fails the test if a new or an established connection to releaseVIP fails during an operation.
+func (v inspector) underTraffic(operation func()) {
+	const established = 20
+	target := netip.MustParseAddrPort(releaseVIP + ":80")
+	fromClient := func(f func() error) error { return v.Do("client1", f) }
+	held, err := probe.Connect(v.Context(), target, established, 200*time.Millisecond, fromClient)
+	if err != nil {
+		v.Fatal(err)
+	}
+	defer held.Close()
+	fresh := probe.Start(v.Context(), probe.NewTCP(target, 10*time.Millisecond, fromClient))
+	operation()
+	if err := errors.Join(fresh.WaitAnswers(v.Context(), 200), fresh.Stop()); err != nil {
+		v.Fatal(err)
+	}
+	tried, _, _ := fresh.Counts()
+	health := held.Check()
+	v.Logf("new connections: %d of %d failed; established: %+v", fresh.Failed(), tried, health)
+	if fresh.Failed() > 0 || health.Alive != established {
+		v.Error("connections failed")
+	}
+}
+
+// prints runs a command once, and checks its output.
+func (v inspector) prints(want string, argv ...string) {
+	v.Helper()
+	start := time.Now()
+	out, err := v.Exec(v.Context(), "cp", argv...)
+	v.Logf("%s took %s:\n%s", strings.Join(argv, " "), time.Since(start).Round(time.Second), out)
+	if err != nil || !strings.Contains(string(out), want) {
+		v.Fatalf("want %q in the output; error: %v", want, err)
+	}
+}
+
+// labWithRegistry starts an empty cluster that reaches a registry at its loopback address.
+func labWithRegistry(t *testing.T, host string, handler http.Handler) inspector {
 	l, err := lab.Up(t.Context(), lab.Options{
-		Name: "test-release", Nodes: 1, NoInstall: true, StateDir: t.TempDir(), Progress: t.Output(),
+		Name: "test-release", Nodes: 2, NoInstall: true, StateDir: t.TempDir(), Progress: t.Output(),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -56,51 +131,24 @@ func TestRelease(t *testing.T) {
 		}
 	})
 	v := inspector{T: t, Lab: l}
-	// The registry has the same address in the lab. The node would ask the registry of the lab instead.
-	for _, where := range []string{"cp", "node1"} {
-		v.listen(where, host, server.Config.Handler)
+	v.listen("cp", host, handler)
+	for _, node := range []string{"node1", "node2"} {
+		v.listen(node, host, handler)
+		// By default, a node pulls every image from the lab's own registry.
+		v.run(
+			node, "sh", "-c", `mkdir -p "$0" && echo "server = \"http://$1\"" >"$0/hosts.toml"`,
+			"/run/lab-node/registries/"+host, host,
+		)
 	}
-	v.run(
-		"node1", "sh", "-c", `mkdir -p "$0" && echo "server = \"http://$1\"" >"$0/hosts.toml"`,
-		"/run/lab-node/registries/"+host, host,
-	)
-
-	v.run(
-		"cp",
-		"helm",
-		"install",
-		"herald",
-		"oci://"+host+"/herald/charts/herald",
-		"--plain-http",
-		"--version="+strings.TrimPrefix(
-			releaseVersion, "v"), "--namespace=metallb-system", "--set=addresses=192.168.2.130-192.168.2.140",
-	)
-	v.contains(host+"/herald/speaker:"+releaseVersion, "kubectl", "get", "pods", "-n", "metallb-system", "-o", "yaml")
-	v.run("cp", "kubectl", "create", "deployment", "my-lb", "--image=nginx", "--port=80")
-	v.run("cp", "kubectl", "expose", "deployment", "my-lb", "--type=LoadBalancer")
-	v.contains("pod=my-lb-", "client1:curl", "-sS", "-m2", "http://192.168.2.130/")
-
-	// The same without Helm.
-	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
-	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(dir, "herald.yaml"))
-	v.run(
-		"cp", "kubectl", "rollout", "status", "--namespace=metallb-system", "daemonset/herald-speaker",
-		"--timeout=60s",
-	)
-	v.contains("Announcing", "kubectl", "get", "service", "my-lb", "-o", "yaml")
-	v.run("cp", "kubectl", "delete", "service", "my-lb")
-	v.run("cp", "kubectl", "delete", "--namespace=metallb-system", "ipaddresspools,l2advertisements", "--all")
-	v.service()
-	v.heraldctl(dir)
+	return v
 }
 
 // release returns the directory with the files of a release.
-func release(t *testing.T, host string) string {
+func release(t *testing.T, host string, variables ...string) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(
-		t.Context(), "make", "release", "VERSION="+releaseVersion, "REGISTRY="+host+"/herald", "RELEASE_DIR="+dir,
-	)
+	args := []string{"release", "REGISTRY=" + host + "/herald", "RELEASE_DIR=" + dir, "ALLOW_VULNERABLE_GO=1", "UPDATE_DOCS=0"}
+	cmd := exec.CommandContext(t.Context(), "make", append(args, variables...)...)
 	cmd.Dir = "../.."
 	cmd.Stdout = t.Output()
 	cmd.Stderr = t.Output()
@@ -142,8 +190,8 @@ func (v inspector) run(where string, argv ...string) {
 	}
 }
 
-// heraldctl unpacks the archive for this host, as krew does, and runs the binary in it.
-func (v inspector) heraldctl(dir string) {
+// unpackCLI unpacks the heraldctl archive for this host, as krew does, and returns the path of the binary.
+func (v inspector) unpackCLI(dir, version string) string {
 	v.Helper()
 	archive := "heraldctl-linux-" + runtime.GOARCH + ".tar.gz"
 	want := fmt.Sprintf("/%s\n      sha256: %x\n", archive, sha256.Sum256([]byte(read(v.T, dir, archive))))
@@ -151,6 +199,7 @@ func (v inspector) heraldctl(dir string) {
 		v.Errorf("the manifest for krew lacks %q:\n%s", want, manifest)
 	}
 	v.run("cp", "tar", "-C", dir, "-xzf", filepath.Join(dir, archive))
-	v.contains(releaseVersion, filepath.Join(dir, "heraldctl"), "version")
-	v.contains("default/web", filepath.Join(dir, "heraldctl"), "addresses")
+	binary := filepath.Join(dir, "heraldctl")
+	v.prints(version, binary, "version")
+	return binary
 }

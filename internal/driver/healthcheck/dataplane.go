@@ -110,6 +110,14 @@ func (d *DataPlane) Run(ctx context.Context) error {
 	}
 }
 
+// Inspect checks and identifies the data plane once. It is an alternative to Run.
+func (d *DataPlane) Inspect(ctx context.Context) readiness.Node {
+	defer d.client.CloseIdleConnections()
+	node := d.check(ctx, readiness.Node{})
+	node.DataPlane = node.Identify(d.observe(ctx))
+	return node
+}
+
 // check returns the present state of the node. What has been seen once is not asked again.
 func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
 	node.KubeProxy = d.askKubeProxy(ctx)

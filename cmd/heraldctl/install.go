@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/discovery"
+
+	"github.com/heraldlb/herald/cmd/internal/program"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl/install"
+	"github.com/heraldlb/herald/internal/driver/netcheck"
+)
+
+const installLong = `Checks the cluster, installs the Helm chart that is built into heraldctl, and connects to a test
+Service. Requires helm on the PATH.
+
+Exit code:
+  0  Herald is running
+  1  a check or the installation failed
+  2  Herald is running, but the test Service is unreachable`
+
+const upgradeLong = `Upgrades Herald to the version of this heraldctl, or changes its values. Your earlier values are
+kept. The nodes pull the new speaker image before any speaker restarts.`
+
+// deployment holds the flags of install, upgrade and uninstall.
+type deployment struct {
+	source     *source
+	release    string
+	timeout    time.Duration
+	dryRun     bool
+	yes        bool
+	force      bool
+	addresses  []string
+	valueFiles []string
+	set        []string
+	setString  []string
+}
+
+func installCommand(s *source) *cobra.Command {
+	d := &deployment{source: s}
+	cmd := &cobra.Command{
+		Use:   "install",
+		Short: "Check the cluster and install Herald",
+		Long:  installLong,
+		Example: `  heraldctl install --addresses 192.168.2.130-192.168.2.140
+  heraldctl install -f values.yaml --dry-run`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return d.deploy(cmd, false) },
+	}
+	d.addDeployFlags(cmd)
+	return cmd
+}
+
+func upgradeCommand(s *source) *cobra.Command {
+	d := &deployment{source: s}
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Upgrade Herald, or change its values",
+		Long:  upgradeLong,
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return d.deploy(cmd, true) },
+	}
+	d.addDeployFlags(cmd)
+	return cmd
+}
+
+func uninstallCommand(s *source) *cobra.Command {
+	d := &deployment{source: s}
+	cmd := &cobra.Command{
+		Use:   "uninstall",
+		Short: "Remove Herald, and keep its CRDs and your pools",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			installer, err := d.installer(cmd)
+			if err != nil {
+				return err
+			}
+			return installer.Uninstall(cmd.Context(), d.dryRun)
+		},
+	}
+	d.addFlags(cmd)
+	return cmd
+}
+
+func (d *deployment) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&d.release, "release", "herald", "name of the Helm release")
+	f.DurationVar(&d.timeout, "timeout", install.DefaultTimeout, "how long a step may go without progress")
+	f.BoolVar(&d.dryRun, "dry-run", false, "print the equivalent Helm command, and change nothing")
+	f.BoolVarP(&d.yes, "yes", "y", false, "skip the confirmation prompt")
+}
+
+func (d *deployment) addDeployFlags(cmd *cobra.Command) {
+	d.addFlags(cmd)
+	f := cmd.Flags()
+	f.StringSliceVar(&d.addresses, "addresses", nil, "ranges or CIDRs of the default L2 pool")
+	f.StringArrayVarP(&d.valueFiles, "values", "f", nil, "file with chart values")
+	f.StringArrayVar(&d.set, "set", nil, "chart value, as KEY=VALUE")
+	f.StringArrayVar(&d.setString, "set-string", nil, "like --set, but the value is always a string")
+	f.BoolVar(&d.force, "force", false, "continue if a check fails")
+}
+
+// deploy installs or upgrades Herald.
+func (d *deployment) deploy(cmd *cobra.Command, upgrade bool) error {
+	installer, err := d.installer(cmd)
+	if err != nil {
+		return err
+	}
+	if installer.Helm.Chart, err = os.MkdirTemp("", "herald-chart-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(installer.Helm.Chart)
+	if err := installer.Build.Extract(installer.Helm.Chart); err != nil {
+		return err
+	}
+	if d.dryRun {
+		installer.Out = cmd.ErrOrStderr() // standard output is the script
+	}
+	plan, err := installer.Plan(cmd.Context(), upgrade)
+	if err != nil {
+		return err
+	}
+	if d.dryRun {
+		return installer.WriteScript(cmd.OutOrStdout(), plan)
+	}
+	if err := installer.Apply(cmd.Context(), plan); err != nil {
+		return err
+	}
+	if upgrade {
+		fmt.Fprintln(installer.Out, "Herald is upgraded. To check your Services, run: heraldctl status")
+		return nil
+	}
+	return d.verify(cmd, installer, plan)
+}
+
+// verify tests a new installation. The diagnosis of a failure is the output of explain and check.
+func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, plan *install.Plan) error {
+	d.source.namespace = installer.Namespace
+	d.source.heraldNamespace = installer.Namespace
+	err := installer.Verify(cmd.Context(), plan, netcheck.Host{}, func(key model.ServiceKey) {
+		fmt.Fprintln(installer.Out)
+		_ = explainService(cmd, d.source, key.String()) // best effort
+		fmt.Fprintln(installer.Out)
+		_ = runCheck(cmd, d.source, []string{key.String()}, "table")
+	})
+	if errors.Is(err, install.ErrUnreachable) {
+		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable. See the diagnosis above.")
+		return program.Exit(exitProblems)
+	}
+	if err == nil {
+		fmt.Fprintln(installer.Out, "Herald is installed. To check it at any time, run: heraldctl status")
+	}
+	return err
+}
+
+// installer connects to the cluster.
+func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
+	cfg, err := d.source.restConfig()
+	if err != nil {
+		return nil, err
+	}
+	server, err := discovery.NewDiscoveryClientForConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	serverVersion, err := server.ServerVersion()
+	if err != nil {
+		return nil, fmt.Errorf("connect to the cluster: %w", err)
+	}
+	api, err := install.NewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	namespace := cmp.Or(d.source.heraldNamespace, d.source.namespace, "metallb-system")
+	// Empty flags override $HELM_KUBECONTEXT, so that Helm uses the cluster that was checked.
+	target := []string{
+		"--namespace=" + namespace, "--kubeconfig=" + d.source.kubeconfig, "--kube-context=" + d.source.context,
+	}
+	helm := install.Helm{Release: d.release, Target: target, Values: d.valueFlags(cmd), Stdin: cmd.InOrStdin()}
+	return &install.Installer{
+		Cluster:           install.Cluster{Client: api, Namespace: namespace, Timeout: d.timeout},
+		Helm:              helm,
+		Build:             thisBuild(),
+		KubernetesVersion: serverVersion.GitVersion,
+		Out:               cmd.OutOrStdout(),
+		Confirm:           func() bool { return d.yes || shell{Command: cmd}.confirm() },
+		Force:             d.force,
+	}, nil
+}
+
+// valueFlags translates heraldctl's flags to Helm's.
+func (d *deployment) valueFlags(cmd *cobra.Command) (flags []string) {
+	add := func(flag string, values ...string) {
+		for _, value := range values {
+			flags = append(flags, flag+"="+value)
+		}
+	}
+	add("--values", d.valueFiles...)
+	add("--set", d.set...)
+	add("--set-string", d.setString...)
+	if len(d.addresses) > 0 {
+		add("--set-string", "addresses={"+strings.Join(d.addresses, ",")+"}")
+	}
+	if cmd.Flags().Changed("lb-class") {
+		add("--set-string", "loadBalancerClass="+d.source.lbClass)
+	}
+	if cmd.Flags().Changed("ignore-exclude-lb") {
+		add("--set", "speaker.ignoreExcludeLB="+strconv.FormatBool(d.source.ignoreExcludeLB))
+	}
+	return flags
+}

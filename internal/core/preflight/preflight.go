@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package preflight decides whether a cluster is ready for Herald. heraldctl install collects the facts, partly by
+// running "speaker preflight" on each node.
+package preflight
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Severity is the outcome of a check.
+type Severity string
+
+// A Failure stops the installation. A Warning asks for confirmation.
+const (
+	Passed  Severity = "ok"
+	Warning Severity = "warning"
+	Failure Severity = "failed"
+)
+
+// Result is the outcome of one check, for people.
+type Result struct {
+	Severity Severity
+	Message  string
+	// Fix is empty if the check passed.
+	Fix string
+}
+
+// Pass returns the Result of a check that passed.
+func Pass(format string, args ...any) Result {
+	return Result{Severity: Passed, Message: fmt.Sprintf(format, args...)}
+}
+
+// Report is what "speaker preflight" observes on one node.
+type Report struct {
+	DataPlane model.DataPlane `json:"dataPlane"`
+	// ProxyMode is kube-proxy's mode, or empty if it is unknown.
+	ProxyMode string `json:"proxyMode,omitempty"`
+	// ServicesWork is true if kube-proxy is healthy, or the API server's ClusterIP is reachable.
+	ServicesWork bool `json:"servicesWork"`
+	// NeedsStrictARP is true if the kernel would answer ARP for the VIPs that kube-proxy adds to kube-ipvs0.
+	NeedsStrictARP bool `json:"needsStrictARP,omitempty"`
+	// Addresses are the node's own IPs, with the lengths of their subnets.
+	Addresses []netip.Prefix `json:"addresses"`
+	// Replies maps each probed IP that is in use to a MAC address that replied.
+	Replies map[netip.Addr]string `json:"replies,omitempty"`
+}
+
+// Reports maps node names to their reports.
+type Reports map[string]Report
+
+// nodesWhere returns the sorted names of the matching nodes.
+func (r Reports) nodesWhere(matches func(Report) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), func(node string) bool { return !matches(r[node]) })
+}
+
+// DataPlane checks that something forwards Service traffic on every node.
+func (r Reports) DataPlane() Result {
+	if nodes := r.nodesWhere(func(n Report) bool { return !n.ServicesWork }); len(nodes) > 0 {
+		return Result{
+			Severity: Warning,
+			Message:  "ClusterIPs do not work on " + List(nodes),
+			Fix:      "Herald does not forward traffic itself. Check kube-proxy, or the CNI that replaces it.",
+		}
+	}
+	names := map[string]bool{}
+	for _, n := range r {
+		name := string(n.DataPlane)
+		if n.ProxyMode != "" {
+			name += " in " + n.ProxyMode + " mode"
+		}
+		names[name] = true
+	}
+	return Pass("%s", List(slices.Sorted(maps.Keys(names))))
+}
+
+// StrictARP checks that only the owner of a VIP will answer ARP for it. usesL2 means that L2 mode is being configured.
+func (r Reports) StrictARP(usesL2 bool) Result {
+	nodes := r.nodesWhere(func(n Report) bool { return n.NeedsStrictARP })
+	if len(nodes) == 0 {
+		return Pass("enabled, or not needed")
+	}
+	result := Result{
+		Severity: Warning,
+		Message:  "kube-proxy runs in IPVS mode without strictARP on " + List(nodes),
+		Fix:      "For L2 mode, set ipvs.strictARP: true in kube-proxy's configuration, and restart kube-proxy.",
+	}
+	if usesL2 {
+		result.Severity = Failure
+	}
+	return result
+}
+
+// List joins the first few items with commas, and counts the rest.
+func List(items []string) string {
+	const shown = 4
+	if len(items) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
+	}
+	return strings.Join(items, ", ")
+}

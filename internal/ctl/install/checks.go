@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// minKubernetes is the kubeVersion of the chart.
+const minKubernetes = "1.31"
+
+// inventory has the objects that the checks read.
+type inventory struct {
+	nodes      corev1.NodeList
+	services   corev1.ServiceList // of type LoadBalancer
+	daemonSets appsv1.DaemonSetList
+	systemPods corev1.PodList // includes static Pods
+	pools      v1beta1.IPAddressPoolList
+	peers      v1beta2.BGPPeerList
+}
+
+func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
+	inv := &inventory{}
+	for list, option := range map[client.ObjectList]client.ListOption{
+		&inv.nodes:      client.InNamespace(metav1.NamespaceAll),
+		&inv.services:   client.MatchingFields{"spec.type": string(corev1.ServiceTypeLoadBalancer)},
+		&inv.daemonSets: client.InNamespace(metav1.NamespaceAll),
+		&inv.systemPods: client.InNamespace(metav1.NamespaceSystem),
+		&inv.pools:      client.InNamespace(c.Namespace),
+		&inv.peers:      client.InNamespace(c.Namespace),
+	} {
+		if err := c.Client.List(ctx, list, option); err != nil && !meta.IsNoMatchError(err) {
+			return nil, err
+		}
+	}
+	return inv, nil
+}
+
+// checkKubernetes checks the API server's gitVersion.
+func checkKubernetes(gitVersion string) error {
+	parsed, err := version.ParseGeneric(gitVersion)
+	if err == nil && parsed.LessThan(version.MustParseGeneric(minKubernetes)) {
+		return fmt.Errorf("the cluster runs Kubernetes %s, but Herald needs %s or later", gitVersion, minKubernetes)
+	}
+	return nil
+}
+
+// otherLoadBalancer is a load balancer that is running in the cluster.
+type otherLoadBalancer struct{ name, fix string }
+
+// identify recognizes the node agent of a load balancer.
+func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
+	hasEnv := func(name string) bool {
+		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
+	}
+	kubeVIPServices := slices.Contains(c.Env, corev1.EnvVar{Name: "svc_enable", Value: "true"}) ||
+		slices.Contains(c.Args, "--services")
+	const replace = "Install Herald without a pool, and then run: heraldctl migrate from "
+	switch {
+	case slices.Contains(c.Args, "--saved-plan=/var/lib/herald/plan"):
+		return otherLoadBalancer{"another Herald", "Upgrade that installation instead, or set loadBalancerClass."}, true
+	case hasEnv("METALLB_NODE_NAME"):
+		return otherLoadBalancer{"MetalLB", "To replace it and keep your IPs, run: heraldctl migrate"}, true
+	case strings.Contains(c.Image, "kube-vip") && kubeVIPServices:
+		return otherLoadBalancer{"kube-vip", replace + "kube-vip"}, true
+	case strings.Contains(c.Image, "klipper-lb"):
+		return otherLoadBalancer{"ServiceLB", "Start k3s with --disable=servicelb. Or: " + replace + "servicelb"}, true
+	}
+	return other, false
+}
+
+// running returns the first load balancer that it recognizes.
+func (inv *inventory) running() (other otherLoadBalancer, found bool) {
+	var containers []corev1.Container
+	for _, set := range inv.daemonSets.Items {
+		containers = append(containers, set.Spec.Template.Spec.Containers...)
+	}
+	for _, pod := range inv.systemPods.Items {
+		containers = append(containers, pod.Spec.Containers...)
+	}
+	for _, container := range containers {
+		if other, found = identify(container); found {
+			break
+		}
+	}
+	return other, found
+}
+
+// checkOthers looks for a load balancer that would compete for the same Services. Without a pool, Herald does not
+// compete, which is how a migration begins.
+func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Result {
+	if other, found := inv.running(); found {
+		result := preflight.Result{Severity: preflight.Warning, Message: other.name + " is installed", Fix: other.fix}
+		if class != "" {
+			result.Fix = "Make sure that it does not serve the " + class + " class, and that it uses other IPs."
+		} else if createsPool || len(inv.pools.Items) > 0 {
+			result.Severity = preflight.Failure
+		}
+		return result
+	}
+	if names := inv.servedByOthers(class); len(names) > 0 {
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  "another load balancer has assigned IPs to " + preflight.List(names),
+			Fix:      "If it is still running, set loadBalancerClass, or see: heraldctl migrate from --help",
+		}
+	}
+	if slices.ContainsFunc(inv.nodes.Items, enablesServiceLB) {
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  "k3s appears to have ServiceLB enabled",
+			Fix:      "Start every k3s server with --disable=servicelb.",
+		}
+	}
+	return preflight.Pass("none found")
+}
+
+// enablesServiceLB reports whether a node is a k3s server that does not mention ServiceLB in its arguments. ServiceLB has
+// no Pods until there is a Service for it.
+func enablesServiceLB(node corev1.Node) bool {
+	args := node.Annotations["k3s.io/node-args"]
+	return strings.HasPrefix(args, `["server"`) && !strings.Contains(args, "servicelb")
+}
+
+// servedByOthers names the Services of a class that have an IP from outside the existing pools.
+func (inv *inventory) servedByOthers(class string) (names []string) {
+	isForeign := func(ip netip.Addr) bool { return !inv.hasRange(ip, ip) }
+	for _, svc := range inv.services.Items {
+		ownClass := ""
+		if svc.Spec.LoadBalancerClass != nil {
+			ownClass = *svc.Spec.LoadBalancerClass
+		}
+		if ownClass == class && slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isForeign) {
+			names = append(names, svc.Namespace+"/"+svc.Name)
+		}
+	}
+	return names
+}
+
+// hasRange reports whether one range of an existing pool contains both IPs.
+func (inv *inventory) hasRange(from, to netip.Addr) bool {
+	for _, pool := range inv.pools.Items {
+		for _, text := range pool.Spec.Addresses {
+			if ips, err := snapshot.ParseRange(text); err == nil && ips.Contains(from) && ips.Contains(to) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// assigned returns the IPs that Services have from the existing pools.
+func (inv *inventory) assigned() map[netip.Addr]bool {
+	ips := map[netip.Addr]bool{}
+	for _, svc := range inv.services.Items {
+		for _, ip := range snapshot.IngressIPs(svc.Status.LoadBalancer) {
+			ips[ip] = inv.hasRange(ip, ip)
+		}
+	}
+	return ips
+}
+
+// checkNodes checks that some node may announce VIPs. kubeadm and Talos exclude control-plane nodes.
+func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
+	eligible := 0
+	for _, node := range inv.nodes.Items {
+		if _, excluded := node.Labels[api.LabelExcludeNode]; !excluded || ignoreLabel {
+			eligible++
+		}
+	}
+	if eligible == 0 {
+		return preflight.Result{
+			Severity: preflight.Failure,
+			Message:  "there is no node without the " + api.LabelExcludeNode + " label",
+			Fix:      "Remove the label, or add --set speaker.ignoreExcludeLB=true.",
+		}
+	}
+	return preflight.Pass("%d of %d may announce VIPs", eligible, len(inv.nodes.Items))
+}
+
+// checkRestart checks that established connections survive a restart of the running speakers.
+func (inv *inventory) checkRestart() preflight.Result {
+	var unprotected []string
+	for _, peer := range inv.peers.Items {
+		if !peer.Spec.EnableGracefulRestart {
+			unprotected = append(unprotected, peer.Name)
+		}
+	}
+	if len(unprotected) == 0 {
+		return preflight.Pass("no BGPPeer lacks graceful restart")
+	}
+	return preflight.Result{
+		Severity: preflight.Warning,
+		Message:  "graceful restart is disabled for BGPPeer " + preflight.List(unprotected),
+		Fix:      "Restarting the speakers breaks established connections, except TCP with connection handoff.",
+	}
+}
+
+// checkVersions warns about an upgrade that is not one: a downgrade, or values that pin an image.
+func checkVersions(w *workloads, from, to string) preflight.Result {
+	for _, c := range w.containers() {
+		if !strings.HasSuffix(c.Image, ":"+to) {
+			return preflight.Result{
+				Severity: preflight.Warning,
+				Message:  fmt.Sprintf("the chart is for %s, but the values pin %s", to, c.Image),
+				Fix:      "Update or clear image.tag and image.digest, for both the speaker and the controller.",
+			}
+		}
+	}
+	current, _ := version.ParseSemantic(from)
+	next, _ := version.ParseSemantic(to)
+	if current != nil && next != nil && next.LessThan(current) {
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  fmt.Sprintf("%s to %s is a downgrade", from, to),
+			Fix:      "heraldctl deploys its own version. Download a newer heraldctl.",
+		}
+	}
+	return preflight.Pass("%s to %s", from, to)
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/charts"
+	"github.com/heraldlb/herald/internal/core/preflight"
+)
+
+// inventoryOf parses pairs of a resource and one object in YAML.
+func inventoryOf(t *testing.T, pairs ...string) *inventory {
+	inv := &inventory{}
+	lists := map[string]any{
+		"node": &inv.nodes, "service": &inv.services, "daemonset": &inv.daemonSets, "pod": &inv.systemPods,
+		"pool": &inv.pools, "peer": &inv.peers,
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		if err := yaml.UnmarshalStrict([]byte("items: ["+pairs[i+1]+"]"), lists[pairs[i]]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return inv
+}
+
+func defaultWorkloads(t *testing.T) *workloads {
+	rendered, err := os.ReadFile("../../../config/manifests/herald.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, err := parseWorkloads(rendered)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func TestChecks(t *testing.T) {
+	t.Parallel()
+	const (
+		service = "{metadata: {namespace: a, name: web}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}"
+		kubeVIP = "{spec: {containers: [{image: kube-vip, env: [{name: svc_enable, value: '%t'}]}]}}"
+		k3s     = `{metadata: {annotations: {k3s.io/node-args: '["server"%s]'}}}`
+	)
+	metalLB := inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{env: [{name: METALLB_NODE_NAME}]}]}}}}")
+	excluded := inventoryOf(t, "node", "{metadata: {labels: {node.kubernetes.io/exclude-from-external-load-balancers: ''}}}")
+	w := defaultWorkloads(t)
+	herald := &inventory{}
+	herald.daemonSets.Items = append(herald.daemonSets.Items, w.speaker)
+	tag := charts.Build{}.Tag()
+	for i, tc := range []struct {
+		want string
+		got  preflight.Result
+	}{
+		{"failed: MetalLB", metalLB.checkOthers("", true)},
+		{"warning: MetalLB", metalLB.checkOthers("example.com/lb", true)},
+		{"failed: another Herald", herald.checkOthers("", true)},
+		{"failed: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", true)},
+		{"warning: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", false)},
+		{"ok: none", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, false)).checkOthers("", true)},
+		{"failed: ServiceLB", inventoryOf(t, "pod", "{spec: {containers: [{image: rancher/klipper-lb}]}}").checkOthers("", true)},
+		{"warning: ServiceLB", inventoryOf(t, "node", fmt.Sprintf(k3s, "")).checkOthers("", true)},
+		{"ok: none", inventoryOf(t, "node", fmt.Sprintf(k3s, `,"--disable","servicelb"`)).checkOthers("", true)},
+		{"warning: a/web", inventoryOf(t, "service", service).checkOthers("", true)},
+		{"ok: none", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
+		{"ok: none", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
+		{"failed: label", excluded.checkNodes(false)},
+		{"ok: 1 of 1", excluded.checkNodes(true)},
+		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},
+		{"ok: no BGPPeer", inventoryOf(t, "peer", "{spec: {enableGracefulRestart: true}}").checkRestart()},
+		{"ok: v0.0.1 to", checkVersions(w, "v0.0.1", tag)},
+		{"warning: downgrade", checkVersions(w, "v99.0.0", tag)},
+		{"warning: pin", checkVersions(w, tag, "v99.0.0")},
+	} {
+		severity, message, _ := strings.Cut(tc.want, ": ")
+		if string(tc.got.Severity) != severity || !strings.Contains(tc.got.Message, message) {
+			t.Errorf("case %d: got %+v, want %s", i, tc.got, tc.want)
+		}
+	}
+}
+
+func TestKubernetesVersion(t *testing.T) {
+	t.Parallel()
+	for version, supported := range map[string]bool{"v1.30.9+k3s1": false, "v1.31.0-rc.1": true, "v1.37.0": true} {
+		if err := checkKubernetes(version); (err == nil) != supported {
+			t.Errorf("%s: %v", version, err)
+		}
+	}
+	chart, err := os.ReadFile("../../../charts/herald/Chart.yaml")
+	if err != nil || !strings.Contains(string(chart), `kubeVersion: ">=`+minKubernetes+".") {
+		t.Errorf("the chart does not require Kubernetes %s (%v)", minKubernetes, err)
+	}
+}
+
+func TestOnlyL2PoolsMustBeInTheSubnet(t *testing.T) {
+	t.Parallel()
+	const pool = `"ipAddressPools": [{"spec": {"addresses": ["192.0.2.0/28"]}}]`
+	for values, l2 := range map[string]bool{
+		`{"addresses": "192.0.2.0/28"}`:                                       true,
+		`{"addresses": ["fd00::1-fd00::9"]}`:                                  true,
+		`{` + pool + `}`:                                                      false,
+		`{` + pool + `, "l2Advertisements": [{"name": "a"}]}`:                 true,
+		`{` + pool + `, "l2Advertisements": [{}], "bgpAdvertisements": [{}]}`: false,
+	} {
+		ranges, createsPool, err := parsePools([]byte(values))
+		if err != nil || !createsPool || len(ranges) != 1 || ranges[0].l2 != l2 {
+			t.Errorf("%s: got %+v, %t, %v", values, ranges, createsPool, err)
+		}
+	}
+}
+
+// A crash-looping Pod alternates between ready and not ready, which is not progress.
+func TestOnlyProgressExtendsTheTimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := Cluster{Timeout: 3 * time.Minute}
+		start := time.Now()
+		err := c.wait(t.Context(), func() (string, error) { return fmt.Sprint(int(time.Since(start).Minutes()) % 10), nil })
+		if elapsed := time.Since(start); !errors.Is(err, errTimeout) || elapsed.Round(time.Minute) != 12*time.Minute {
+			t.Errorf("got %v after %s", err, elapsed)
+		}
+	})
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package install implements heraldctl install, upgrade and uninstall. Helm does the deploying; this package checks the
+// cluster beforehand, and tests the result afterwards.
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/charts"
+	"github.com/heraldlb/herald/internal/core/preflight"
+)
+
+const labelPodSecurity = "pod-security.kubernetes.io/enforce"
+
+var errCanceled = errors.New("canceled; the release was not changed")
+
+// Installer installs, upgrades or uninstalls one Helm release of Herald. Use it for one operation.
+type Installer struct {
+	Cluster
+	Helm  Helm
+	Build charts.Build
+	// KubernetesVersion is the API server's gitVersion.
+	KubernetesVersion string
+	// Out receives the progress.
+	Out io.Writer
+	// Confirm asks the user whether to continue.
+	Confirm func() bool
+	// Force continues after failed checks and warnings.
+	Force bool
+
+	outcomes []preflight.Severity // of the checks so far
+}
+
+// Plan is a rendered release, with the state of the cluster before it is applied.
+type Plan struct {
+	upgrade   bool
+	release   *release
+	workloads *workloads
+	inventory *inventory
+	// newRanges are the ranges in the values that no pool has yet.
+	newRanges   []poolRange
+	createsPool bool
+}
+
+// Plan renders the release and runs the checks that only read from the cluster.
+func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
+	if err := checkKubernetes(in.KubernetesVersion); err != nil {
+		return nil, err
+	}
+	from, err := in.requireRelease(ctx, upgrade)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{upgrade: upgrade}
+	if p.inventory, err = in.readInventory(ctx); err != nil {
+		return nil, err
+	}
+	if p.release, err = in.Helm.plan(ctx); err != nil {
+		// MetalLB owns CRDs with the same names, which Helm reports in many words.
+		if other, found := p.inventory.running(); found && strings.Contains(err.Error(), "ownership") && !upgrade {
+			return nil, fmt.Errorf("%s is already installed. %s", other.name, other.fix)
+		}
+		return nil, err
+	}
+	if p.workloads, err = parseWorkloads([]byte(p.release.Manifest)); err != nil {
+		return nil, err
+	}
+	if p.newRanges, p.createsPool, err = parsePools(p.release.Values); err != nil {
+		return nil, err
+	}
+	p.newRanges = slices.DeleteFunc(p.newRanges, func(r poolRange) bool { return p.inventory.hasRange(r.From, r.To) })
+	in.checkCluster(p, from)
+	return p, nil
+}
+
+func (in *Installer) checkCluster(p *Plan, installedVersion string) {
+	fmt.Fprintln(in.Out, "Checking the cluster")
+	in.report("Kubernetes", preflight.Pass("%s", in.KubernetesVersion))
+	for line := range strings.Lines(p.release.Info.Notes) {
+		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
+			in.report("Values", preflight.Result{Severity: preflight.Warning, Message: warning})
+		}
+	}
+	in.report("Nodes", p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+	if p.upgrade {
+		in.report("Version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
+		in.report("BGP", p.inventory.checkRestart())
+	} else {
+		in.report("Other load balancers", p.inventory.checkOthers(p.workloads.class(), p.createsPool))
+	}
+}
+
+// requireRelease checks whether the release exists, and returns its version if it does.
+func (in *Installer) requireRelease(ctx context.Context, exists bool) (string, error) {
+	version, err := in.Helm.installedVersion(ctx)
+	switch {
+	case err != nil:
+		return "", err
+	case exists && version == "":
+		return "", fmt.Errorf("namespace %s has no Helm release named %s; check --herald-namespace and --release",
+			in.Namespace, in.Helm.Release)
+	case !exists && version != "":
+		return "", fmt.Errorf("namespace %s already has Herald %s; use heraldctl upgrade", in.Namespace, version)
+	}
+	return version, nil
+}
+
+// WriteScript writes a shell script that applies the plan with kubectl and Helm.
+func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
+	values, err := yaml.JSONToYAML(p.release.Values)
+	if err != nil {
+		return err
+	}
+	if !p.upgrade {
+		fmt.Fprintf(w, "kubectl create namespace %s\n", in.Namespace)
+		fmt.Fprintf(w, "kubectl label namespace %s %s=privileged\n", in.Namespace, labelPodSecurity)
+	}
+	fmt.Fprintf(w, "helm upgrade --install %s %s \\\n", in.Helm.Release, in.chartArguments(p.workloads))
+	_, err = fmt.Fprintf(w, "  --namespace %s --reset-values --wait --values - <<'EOF'\n%sEOF\n", in.Namespace, values)
+	return err
+}
+
+// chartArguments names the published chart or, for a build from a clone, the clone's chart and the build's images.
+func (in *Installer) chartArguments(w *workloads) string {
+	if reference, version, ok := in.Build.Published(); ok {
+		return reference + " --version " + version
+	}
+	arguments := "charts/herald"
+	for _, c := range w.containers() {
+		if repository, ok := strings.CutSuffix(c.Image, ":"+in.Build.Tag()); ok {
+			const format = " \\\n  --set-string %[1]s.image.repository=%[2]s,%[1]s.image.tag=%[3]s"
+			arguments += fmt.Sprintf(format, c.Name, repository, in.Build.Tag())
+		}
+	}
+	return arguments
+}
+
+// Apply runs the remaining checks in temporary Pods, applies the release, and waits for the rollout. It creates the
+// namespace, and leaves it in place if a check fails.
+func (in *Installer) Apply(ctx context.Context, p *Plan) error {
+	if err := in.stopOnFailure(); err != nil {
+		return err
+	}
+	if err := in.createNamespace(ctx); err != nil {
+		return err
+	}
+	in.checkOnNodes(ctx, p)
+	if ctx.Err() != nil {
+		return errCanceled
+	}
+	if err := in.stopOnFailure(); err != nil {
+		return err
+	}
+	if slices.Contains(in.outcomes, preflight.Warning) && !in.Force && !in.Confirm() {
+		return errCanceled
+	}
+	fmt.Fprintf(in.Out, "Deploying Herald %s to namespace %s\n", in.Build.Tag(), in.Namespace)
+	if err := in.Helm.apply(ctx, p.release); err != nil {
+		return err
+	}
+	err := in.awaitRollout(ctx, p.workloads)
+	if errors.Is(err, errTimeout) && p.upgrade {
+		return fmt.Errorf("%w\nTo undo the upgrade: helm rollback %s -n %s", err, in.Helm.Release, in.Namespace)
+	}
+	return err
+}
+
+func (in *Installer) stopOnFailure() error {
+	if slices.Contains(in.outcomes, preflight.Failure) && !in.Force {
+		return errors.New("a check failed, so nothing was deployed; fix the problem, or use --force")
+	}
+	return nil
+}
+
+// createNamespace never relaxes the Pod Security level of a namespace that already exists.
+func (in *Installer) createNamespace(ctx context.Context) error {
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		Name:   in.Namespace,
+		Labels: map[string]string{labelPodSecurity: "privileged"},
+	}}
+	return client.IgnoreAlreadyExists(in.Client.Create(ctx, namespace))
+}
+
+func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
+	fmt.Fprintln(in.Out, "Pulling the images and checking the nodes")
+	reports, err := in.tryImages(ctx, p.workloads)
+	if err != nil {
+		in.report("Images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		return
+	}
+	in.report("Images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
+	in.report("Data plane", reports.DataPlane())
+	usesARP := func(r poolRange) bool { return r.l2 && r.From.Is4() }
+	in.report("strictARP", reports.StrictARP(slices.ContainsFunc(p.newRanges, usesARP)))
+	for _, r := range p.newRanges {
+		if r.l2 {
+			in.report("Subnet", reports.Subnet(r.Range))
+		}
+		attached := reports.Attached(r.Range)
+		if len(attached) == 0 {
+			continue
+		}
+		probes := preflight.ToProbe(r.Range, p.inventory.assigned())
+		replies, err := in.probe(ctx, p.workloads, attached[0], probes)
+		if err != nil {
+			in.report("Free IPs", preflight.Result{Severity: preflight.Warning, Message: "not checked: " + err.Error()})
+			continue
+		}
+		in.report("Free IPs", reports.Free(r.Range, probes, replies))
+	}
+}
+
+func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
+	printed := ""
+	err := in.wait(ctx, func() (string, error) {
+		progress, done, err := in.rollout(ctx, w)
+		if err != nil {
+			progress = err.Error() // the rollout continues, for example while the API server restarts
+		}
+		if progress != printed {
+			fmt.Fprintln(in.Out, "  "+progress)
+			printed = progress
+		}
+		if done {
+			return "", nil
+		}
+		return "the rollout: " + progress, nil
+	})
+	return in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
+}
+
+// report prints and records the result of a check.
+func (in *Installer) report(name string, result preflight.Result) {
+	in.outcomes = append(in.outcomes, result.Severity)
+	prefix := fmt.Sprintf("  %-8s %-21s ", result.Severity, name)
+	text := strings.TrimSpace(result.Message + "\n" + result.Fix)
+	fmt.Fprintln(in.Out, prefix+strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", len(prefix))))
+}
+
+// Uninstall removes the release after confirmation. CRDs, pools and the IPs of Services are kept.
+func (in *Installer) Uninstall(ctx context.Context, dryRun bool) error {
+	version, err := in.requireRelease(ctx, true)
+	if err != nil {
+		return err
+	}
+	if dryRun {
+		fmt.Fprintf(in.Out, "helm uninstall %s --namespace %s --wait\n", in.Helm.Release, in.Namespace)
+		return nil
+	}
+	fmt.Fprintf(in.Out, "This removes Herald %s from namespace %s. The Services that it announces become unreachable.\n",
+		version, in.Namespace)
+	if !in.Confirm() {
+		return errCanceled
+	}
+	_, err = in.Helm.run(ctx, nil, "uninstall", in.Helm.Release, "--wait", "--timeout="+in.Timeout.String())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(in.Out, "Herald is uninstalled. The CRDs and your pools remain, so a new installation keeps the IPs.")
+	return nil
+}

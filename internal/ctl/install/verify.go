@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+const (
+	testPort = 80
+	// testTimeout covers a leader election and the start of BGP sessions.
+	testTimeout = 45 * time.Second
+)
+
+// ErrUnreachable means that Herald is running, but that the test Service did not answer.
+var ErrUnreachable = errors.New("the test Service is unreachable")
+
+var errPoolsFull = errors.New("the pools have no free IP")
+
+// Verify creates a temporary Service, and connects to it from this host. If that fails, it calls diagnose while the
+// Service still exists, and returns ErrUnreachable.
+func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diagnose func(model.ServiceKey)) error {
+	in.Timeout = min(in.Timeout, testTimeout)
+	pools, err := in.awaitPools(ctx, p)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(pools, servesAnyService) {
+		fmt.Fprintln(in.Out, "Skipping the test Service, because no pool assigns IPs to all Services automatically.")
+		return nil
+	}
+	fmt.Fprintln(in.Out, "Testing with a temporary Service")
+	svc := in.testService(p.workloads)
+	defer in.remove(ctx, svc)
+	if err := in.Client.Create(ctx, svc); err != nil {
+		return err
+	}
+	err = in.awaitAnnouncement(ctx, svc)
+	if err == nil {
+		err = in.connect(ctx, p.workloads, host, snapshot.IngressIPs(svc.Status.LoadBalancer))
+	}
+	switch {
+	case errors.Is(err, errPoolsFull):
+		in.report("Test Service", preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
+		return nil
+	case errors.Is(err, errTimeout):
+		in.report("Test Service", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		diagnose(model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name})
+		return ErrUnreachable
+	}
+	return err
+}
+
+// awaitPools returns the pools, once the controller has created those of the values.
+func (in *Installer) awaitPools(ctx context.Context, p *Plan) ([]v1beta1.IPAddressPool, error) {
+	var pools v1beta1.IPAddressPoolList
+	err := in.wait(ctx, func() (string, error) {
+		err := in.Client.List(ctx, &pools, client.InNamespace(in.Namespace))
+		if p.createsPool && len(pools.Items) == 0 {
+			return "the controller to create the pools; see its log", err
+		}
+		return "", err
+	})
+	return pools.Items, err
+}
+
+func servesAnyService(pool v1beta1.IPAddressPool) bool {
+	return pool.Spec.AllocateTo == nil && (pool.Spec.AutoAssign == nil || *pool.Spec.AutoAssign)
+}
+
+// testService exposes the controller's health port, so that the test needs no other image.
+func (in *Installer) testService(w *workloads) *corev1.Service {
+	svc := &corev1.Service{
+		ObjectMeta: in.temporaryMeta(),
+		Spec: corev1.ServiceSpec{
+			Type:           corev1.ServiceTypeLoadBalancer,
+			Selector:       w.controller.Spec.Selector.MatchLabels,
+			Ports:          []corev1.ServicePort{{Port: testPort, TargetPort: intstr.FromString("health")}},
+			IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
+		},
+	}
+	if class := w.class(); class != "" {
+		svc.Spec.LoadBalancerClass = &class
+	}
+	return svc
+}
+
+// awaitAnnouncement refreshes the Service until Herald announces it.
+func (in *Installer) awaitAnnouncement(ctx context.Context, svc *corev1.Service) error {
+	return in.wait(ctx, func() (string, error) {
+		if err := in.Client.Get(ctx, client.ObjectKeyFromObject(svc), svc); err != nil {
+			return "", err
+		}
+		allocated := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
+		switch {
+		case allocated != nil && allocated.Reason == string(reason.PoolsExhausted):
+			return "", errPoolsFull
+		case len(svc.Status.LoadBalancer.Ingress) == 0:
+			return "an IP", nil
+		case !meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced):
+			return "an announcement", nil
+		}
+		return "", nil
+	})
+}
+
+// connect waits until each VIP accepts a connection.
+func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network, vips []netip.Addr) error {
+	for _, vip := range vips {
+		obstacle := ""
+		if _, _, err := host.Route(vip); err != nil {
+			obstacle = "this host has no route to it"
+		} else if w.isolated {
+			obstacle = "networkpolicies.enabled blocks the test"
+		}
+		if obstacle != "" {
+			message := fmt.Sprintf("%s is announced, but %s", vip, obstacle)
+			in.report("Test Service", preflight.Result{Severity: preflight.Warning, Message: message})
+			continue
+		}
+		err := in.wait(ctx, func() (pending string, _ error) {
+			if host.Connect(ctx, netip.AddrPortFrom(vip, testPort)) != nil {
+				pending = fmt.Sprintf("%s to accept a connection from this host", vip)
+			}
+			return pending, nil
+		})
+		if err != nil {
+			return err
+		}
+		in.report("Test Service", preflight.Pass("%s accepts connections from this host", vip))
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+var errTimeout = errors.New("timed out")
+
+// wait polls until the condition fails, or reports that nothing is pending. A description that has not been seen before
+// counts as progress and restarts the timeout, so that the rollout in a large cluster can take its time.
+func (c *Cluster) wait(ctx context.Context, condition func() (pending string, err error)) error {
+	seen := map[string]bool{}
+	var deadline time.Time
+	for {
+		pending, err := condition()
+		switch {
+		case err != nil || pending == "":
+			return err
+		case !seen[pending]:
+			seen[pending] = true
+			deadline = time.Now().Add(c.Timeout)
+		case time.Now().After(deadline):
+			return fmt.Errorf("%w after %s, waiting for %s", errTimeout, c.Timeout, pending)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// rollout describes the progress of both workloads, and reports whether all their Pods are up to date and ready.
+func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, done bool, err error) {
+	var controller appsv1.Deployment
+	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.controller), &controller); err != nil {
+		return "", false, err
+	}
+	var speaker appsv1.DaemonSet
+	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.speaker), &speaker); err != nil {
+		return "", false, err
+	}
+	replicas := controller.Status
+	nodes := speaker.Status
+	if replicas.ObservedGeneration < controller.Generation || nodes.ObservedGeneration < speaker.Generation {
+		return "starting", false, nil
+	}
+	// The status does not say which of the available Pods are outdated, so assume that all outdated Pods are available.
+	outdatedControllers := replicas.Replicas - replicas.UpdatedReplicas
+	controllers := max(0, replicas.AvailableReplicas-outdatedControllers)
+	outdatedSpeakers := nodes.CurrentNumberScheduled - nodes.UpdatedNumberScheduled
+	if speaker.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
+		outdatedSpeakers = 0 // the user restarts them
+	}
+	speakers := max(0, nodes.NumberAvailable-outdatedSpeakers)
+	progress = fmt.Sprintf("%d/%d controllers and %d/%d speakers ready",
+		controllers, *controller.Spec.Replicas, speakers, nodes.DesiredNumberScheduled)
+	return progress, controllers >= *controller.Spec.Replicas && speakers >= nodes.DesiredNumberScheduled, nil
+}
+
+// explainTimeout adds to a timeout why the first unready Pod with these labels is stuck. It returns other errors as
+// they are.
+func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[string]string) error {
+	if !errors.Is(err, errTimeout) {
+		return err
+	}
+	pods, _ := c.pods(ctx, labels) // best effort, as are the events
+	for _, pod := range pods {
+		if slices.ContainsFunc(pod.Status.Conditions, isReady) {
+			continue
+		}
+		var events corev1.EventList
+		warnings := client.MatchingFields{"involvedObject.name": pod.Name, "type": corev1.EventTypeWarning}
+		_ = c.Client.List(ctx, &events, client.InNamespace(c.Namespace), warnings)
+		detail := fmt.Sprintf("it is %s on node %q", pod.Status.Phase, pod.Spec.NodeName)
+		if n := len(events.Items); n > 0 {
+			detail = events.Items[n-1].Message
+		}
+		return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, detail)
+	}
+	return err
+}
+
+func isReady(c corev1.PodCondition) bool {
+	return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+}

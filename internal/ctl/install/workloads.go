@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube"
+)
+
+// workloads is what the checks need to know about a rendered chart.
+type workloads struct {
+	controller appsv1.Deployment
+	speaker    appsv1.DaemonSet
+	// isolated is true if a NetworkPolicy keeps clients away from the controller.
+	isolated bool
+}
+
+// parseWorkloads reads a stream of YAML documents.
+func parseWorkloads(rendered []byte) (*workloads, error) {
+	w := &workloads{}
+	decoder := utilyaml.NewYAMLToJSONDecoder(bytes.NewReader(rendered))
+	for {
+		var document json.RawMessage
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil && len(document) > 0 {
+			err = w.add(document)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("parse the rendered chart: %w", err)
+		}
+	}
+	if w.controller.Name == "" || w.speaker.Name == "" {
+		return nil, errors.New("with these values, the chart installs no controller or no speaker")
+	}
+	return w, nil
+}
+
+func (w *workloads) add(document []byte) error {
+	var object metav1.PartialObjectMetadata
+	if err := json.Unmarshal(document, &object); err != nil {
+		return err
+	}
+	switch object.Kind + " " + object.Labels[kube.LabelComponent] {
+	case "Deployment " + api.ComponentController:
+		return json.Unmarshal(document, &w.controller)
+	case "NetworkPolicy " + api.ComponentController:
+		w.isolated = true
+	case "DaemonSet " + api.ComponentSpeaker:
+		return json.Unmarshal(document, &w.speaker)
+	}
+	return nil
+}
+
+func (w *workloads) speakerContainer() *corev1.Container {
+	return &w.speaker.Spec.Template.Spec.Containers[0]
+}
+
+// class returns the loadBalancerClass that the installation serves.
+func (w *workloads) class() string {
+	for _, arg := range w.speakerContainer().Args {
+		if class, ok := strings.CutPrefix(arg, "--lb-class="); ok {
+			return class
+		}
+	}
+	return ""
+}
+
+func (w *workloads) ignoresExcludeLabel() bool {
+	return slices.Contains(w.speakerContainer().Args, "--ignore-exclude-lb")
+}
+
+// containers returns the main containers of both components.
+func (w *workloads) containers() []*corev1.Container {
+	return []*corev1.Container{&w.controller.Spec.Template.Spec.Containers[0], w.speakerContainer()}
+}
