@@ -39,8 +39,8 @@ func TestPage(t *testing.T) {
 			name: "one", size: size{nodes: 1, services: 1}, width: 1000, height: 500,
 			want: []string{"Clients reach the Service", "192.168.2.1", "shop/web", "node1", "1 address", "node1"},
 		},
-		{ // docs/ui.png
-			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 490,
+		{ // make pictures saves this case as docs/ui.png
+			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 540,
 			want: []string{"Clients do not reach 1 of 4 Services", "shop/search"},
 		},
 		{
@@ -205,6 +205,9 @@ func shoot(t *testing.T, p *browser.Page, name string) {
 	if *shots == "" {
 		return
 	}
+	// After a resize, the page redraws its lines in the next frame, and then animates them into place.
+	eval(t, p, "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
+	until(t, p, "document.getAnimations().length", "0")
 	png, err := p.Screenshot()
 	if err == nil {
 		err = os.WriteFile(filepath.Join(*shots, strings.ReplaceAll(name, " ", "-")+".png"), png, 0o600)

@@ -202,12 +202,12 @@ func (p *Page) Show(width, height int, dark bool) error {
 	)
 }
 
-// Screenshot returns the whole page as a PNG image, even if it is taller than the window.
+// Screenshot returns what is in the window as PNG.
 func (p *Page) Screenshot() ([]byte, error) {
 	var shot struct {
 		Data []byte `json:"data"`
 	}
-	err := p.Do("Page.captureScreenshot", map[string]any{"format": "png", "captureBeyondViewport": true}, &shot)
+	err := p.Do("Page.captureScreenshot", map[string]any{"format": "png"}, &shot)
 	return shot.Data, err
 }
 
