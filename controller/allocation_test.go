@@ -361,7 +361,7 @@ func TestOptions(t *testing.T) {
 		t.Errorf("good options: %v", err)
 	}
 	for what, change := range map[string]func(*Options){
-		"--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald": func(o *Options) {
+		"--namespace (or METALLB_NAMESPACE) is required": func(o *Options) {
 			o.Namespace = ""
 		},
 	} {

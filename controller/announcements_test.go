@@ -148,7 +148,7 @@ func TestAnnouncedOnce(t *testing.T) {
 	s.objs.L2Statuses = nil
 	s.want("no endpoints any more", s.after(0))
 	s.want("for a while", s.after(announce.Debounce),
-		"False NoEndpoints: no endpoint of this Service is serving", "announceFailed")
+		"False NoEndpoints: the Service has no serving endpoints", "announceFailed")
 }
 
 // TestTakeOver: a takeover is written at once, also before the old owner or somebody else has said that it is over.
@@ -197,7 +197,7 @@ func TestPartition(t *testing.T) {
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
 			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
-			"if it is open, see that both speakers have the same key", "nodeAssigned")
+			"if it is open, check that both speakers have the same key", "nodeAssigned")
 	s.reports("a")
 	s.reports("b")
 	s.want("they have met again", s.after(time.Second), fromB, "nodeAssigned")
@@ -221,7 +221,7 @@ func TestOneWayLoss(t *testing.T) {
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
 			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
-			"if it is open, see that both speakers have the same key", "nodeAssigned")
+			"if it is open, check that both speakers have the same key", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 }
 
@@ -240,8 +240,8 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.objs.ConfigurationStates = onlyB
 	s.want("it is gone for good", s.after(time.Second))
 	s.want("for a while", s.after(announce.Debounce),
-		`False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
-			`no speaker on node "a" is reachable; node "b" may answer for 192.0.2.1, which nobody does yet`,
+		`False NoCandidate: no node answers for 192.0.2.1; node "a" answered last; `+
+			`no speaker on node "a" is reachable; node "b" is eligible to answer for 192.0.2.1, which has no owner yet`,
 		"announceFailed")
 	s.answers("b")
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")

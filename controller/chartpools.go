@@ -117,8 +117,9 @@ func (r *chartPoolReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ct
 func (r *chartPoolReconciler) ensure(ctx context.Context, want chartPool, objs snapshot.Objects) error {
 	pool, exists := findByName(objs.Pools, want.name)
 	if exists && pool.Labels[labelManagedBy] != chartPoolsManager {
-		return fmt.Errorf("the chart values ask for the IPAddressPool %s, but somebody else has created it: "+
-			"remove the value, or give the pool the label %s=%s", want.name, labelManagedBy, chartPoolsManager)
+		return fmt.Errorf("IPAddressPool %s is defined in the chart values, "+
+			"but already exists and is not managed by Herald: remove the value, or label the pool %s=%s",
+			want.name, labelManagedBy, chartPoolsManager)
 	}
 	if exists && pool.Labels[api.LabelChartValueHash] == want.hash() {
 		return nil
@@ -138,9 +139,9 @@ func (r *chartPoolReconciler) apply(ctx context.Context, object *unstructured.Un
 	err := r.client.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
 		client.FieldOwner(chartPoolsManager), client.ForceOwnership)
 	if err != nil {
-		return fmt.Errorf("write the %s %s that the chart values ask for: %w", object.GetKind(), object.GetName(), err)
+		return fmt.Errorf("write the %s %s from the chart values: %w", object.GetKind(), object.GetName(), err)
 	}
-	r.log.Info("wrote an object that the chart values ask for",
+	r.log.Info("applied an object from the chart values",
 		telemetry.KeyKind, object.GetKind(), telemetry.KeyObject, client.ObjectKeyFromObject(object).String())
 	return nil
 }

@@ -69,7 +69,7 @@ func (g *guard) check(
 	missing := slices.Sorted(maps.Keys(g.missing))
 	reinstallGrace, err := g.definitions.Missing(ctx, poolDefinition)
 	if err != nil {
-		return nil, 0, fmt.Errorf("look whether the pools %v were deleted: %w", missing, err)
+		return nil, 0, fmt.Errorf("check whether pools %v were deleted: %w", missing, err)
 	}
 	mayComeBack := slices.DeleteFunc(slices.Clone(missing), func(name string) bool {
 		return !kube.MayComeBack(g.created[name], reinstallGrace, now)

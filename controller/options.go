@@ -40,18 +40,18 @@ type Options struct {
 // validate returns an error that names the flag that is wrong, if any.
 func (o *Options) validate() error {
 	if o.Namespace == "" {
-		return errors.New("--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald")
+		return errors.New("--namespace (or METALLB_NAMESPACE) is required")
 	}
 	var earlier []netipx.IPRange
 	for _, text := range o.DefaultPool {
 		parsed, err := snapshot.ParseRange(text)
 		if err != nil {
-			return fmt.Errorf("--default-pool (the chart value addresses) has %q: %w", text, err)
+			return fmt.Errorf("--default-pool (chart: addresses) contains %q: %w", text, err)
 		}
 		ips := netipx.IPRangeFrom(parsed.From, parsed.To)
 		if i := slices.IndexFunc(earlier, ips.Overlaps); i >= 0 {
-			return fmt.Errorf("--default-pool (the chart value addresses) has %q and %q, which overlap: "+
-				"name each IP only once", o.DefaultPool[i], text)
+			return fmt.Errorf("--default-pool (chart: addresses) contains %q and %q, which overlap: "+
+				"list each IP only once", o.DefaultPool[i], text)
 		}
 		earlier = append(earlier, ips)
 	}

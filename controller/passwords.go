@@ -61,15 +61,15 @@ func (r *passwordReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctr
 func (r *passwordReconciler) grant(ctx context.Context, names []string) error {
 	var role rbacv1.Role
 	if err := r.client.Get(ctx, r.role, &role); err != nil {
-		return fmt.Errorf("read the Role that lets speakers read passwords of BGP peers: %w", err)
+		return fmt.Errorf("read the Role that lets speakers read BGP passwords: %w", err)
 	}
 	if rules := secretReadRules(names); !equality.Semantic.DeepEqual(role.Rules, rules) {
 		before := role.DeepCopy()
 		role.Rules = rules
 		if err := r.client.Patch(ctx, &role, client.MergeFrom(before)); err != nil {
-			return fmt.Errorf("let speakers read passwords of BGP peers: %w", err)
+			return fmt.Errorf("let speakers read BGP passwords: %w", err)
 		}
-		r.log.Info("speakers may read these Secrets, and no others", "secrets", names)
+		r.log.Info("updated the list of Secrets that speakers may read", "secrets", names)
 	}
 	r.granted = names
 	r.lastCheck = time.Now()

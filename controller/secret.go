@@ -63,7 +63,7 @@ func (r *secretReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 		return ctrl.Result{RequeueAfter: pollInterval}, nil
 	}
 	if err != nil {
-		return kube.Result(0, fmt.Errorf("read or make the Secret that speakers need to start: %w", err))
+		return kube.Result(0, fmt.Errorf("read or create the memberlist Secret: %w", err))
 	}
 	r.key = secret.Data[secretKey]
 	return ctrl.Result{RequeueAfter: pollInterval}, nil
@@ -83,7 +83,7 @@ func (r *secretReconciler) create(ctx context.Context) (*corev1.Secret, error) {
 	if err := r.client.Create(ctx, secret); err != nil {
 		return nil, err
 	}
-	r.log.Info("made the Secret with the key of the speakers", "secret", r.name.String())
+	r.log.Info("created the memberlist Secret", "secret", r.name.String())
 	return secret, nil
 }
 

@@ -63,10 +63,10 @@ func uninstall(ctx context.Context, c client.Client, namespace, lbClass string, 
 	if err := requests.Wait(); err != nil {
 		return err
 	}
-	log.Info("removed the conditions of Services", telemetry.KeyCount, changed)
+	log.Info("removed Service conditions", telemetry.KeyCount, changed)
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: api.LeaseController}}
 	if err := client.IgnoreNotFound(c.Delete(ctx, lease)); err != nil {
-		return fmt.Errorf("delete the Lease of the leader: %w", err)
+		return fmt.Errorf("delete the leader Lease: %w", err)
 	}
 	return nil
 }

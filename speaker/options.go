@@ -65,8 +65,8 @@ type Options struct {
 	// L2ProxyTimeout is how long a backup does proxy ARP/NDP for a healthy owner whose speaker is down, before it takes
 	// over.
 	L2ProxyTimeout time.Duration
-	// L2TerminatingTimeout is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but
-	// still serving.
+	// L2TerminatingTimeout is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are
+	// terminating but still serving.
 	L2TerminatingTimeout time.Duration
 	// L2AnswerPing makes the owner of a VIP answer ICMP echo requests for it. IPs from DHCP answer them anyway.
 	L2AnswerPing bool
@@ -122,8 +122,8 @@ const secretKeyName = "secretkey"
 // Validate returns one joined error for all invalid options, or nil.
 func (o *Options) Validate() error {
 	var v validation
-	v.require(o.Namespace != "", "--namespace is required (in a Pod: set METALLB_NAMESPACE by the downward API)")
-	v.require(o.NodeName != "", "--node-name is required (in a Pod: set METALLB_NODE_NAME by the downward API)")
+	v.require(o.Namespace != "", "--namespace is required (in a Pod: set METALLB_NAMESPACE with the downward API)")
+	v.require(o.NodeName != "", "--node-name is required (in a Pod: set METALLB_NODE_NAME with the downward API)")
 	o.validateGossip(&v)
 	o.validateL2(&v)
 	o.validateBGP(&v)
@@ -155,8 +155,8 @@ func (o *Options) validateGossip(v *validation) {
 		v.errs = append(v.errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
 	}
 	v.require(o.FailoverAfter >= liveness.DefaultDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
-		"--failover-after %v is not between %v and %v "+
-			"(chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
+		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; use 1s to 3s if nodes pause, "+
+			"or omit it)",
 		o.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
 }
 
@@ -177,7 +177,8 @@ func (o *Options) validateL2(v *validation) {
 
 func (o *Options) validateBGP(v *validation) {
 	v.require(o.BGPShutdownDelay >= 0 && o.BGPShutdownDelay <= maxDrainWait,
-		"--bgp-shutdown-delay %s: want 0 to %s, which is within the grace period of the Pod", o.BGPShutdownDelay, maxDrainWait)
+		"--bgp-shutdown-delay %s must be between 0 and %s, to fit within the Pod's grace period",
+		o.BGPShutdownDelay, maxDrainWait)
 	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
 		"--announce-delay %v is not between 0 and %v", o.AnnounceDelay, maxAnnounceDelay)
 	v.require(o.BGPConflictHoldDown >= 0,
@@ -188,7 +189,8 @@ func (o *Options) validateBGP(v *validation) {
 
 func (o *Options) validateDraining(v *validation) {
 	v.require(o.ConnectionHandoffTimeout >= 0,
-		"--connection-handoff-timeout %v is negative (chart: speaker.connectionHandoffTimeout)", o.ConnectionHandoffTimeout)
+		"--connection-handoff-timeout %v is negative (chart: speaker.connectionHandoffTimeout)",
+		o.ConnectionHandoffTimeout)
 	if o.drainTimeout() <= 0 {
 		return
 	}
@@ -196,7 +198,7 @@ func (o *Options) validateDraining(v *validation) {
 		"--connection-handoff-rate %d is less than %d (chart: speaker.connectionHandoffRate)",
 		o.ConnectionHandoffRate, minDrainRate)
 	v.require(o.ConnectionHandoffPort != 0 && int(o.ConnectionHandoffPort) != o.GossipBindPort,
-		"--connection-handoff-port %d is 0, or the port of --ml-bindport (chart: speaker.connectionHandoffPort)",
+		"--connection-handoff-port %d must differ from 0 and from --ml-bindport (chart: speaker.connectionHandoffPort)",
 		o.ConnectionHandoffPort)
 }
 
@@ -236,7 +238,8 @@ func (o *Options) gossipKey() ([]byte, error) {
 			"(the controller creates the Secret; is it mounted at --ml-secret-key-path?)", err)
 	}
 	if len(key) == 0 {
-		return nil, fmt.Errorf("the gossip key in %s is empty: delete the Secret, the controller makes a new one", path)
+		return nil, fmt.Errorf("the gossip key in %s is empty: delete the Secret, and the controller will recreate it",
+			path)
 	}
 	return key, nil
 }

@@ -128,7 +128,7 @@ func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	}
 	r := header.planInput
 	if r.Node != node || r.Snapshot == nil {
-		return planInput{}, fmt.Errorf("it is of node %q", r.Node)
+		return planInput{}, fmt.Errorf("it belongs to node %q", r.Node)
 	}
 	for { // to the end, where the checksum is
 		var s model.Service

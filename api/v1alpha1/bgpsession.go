@@ -8,8 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BGPSession shows the BGP session between a node and a router. The node writes
-// it.
+// BGPSession reports a node's session with a router.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -54,16 +53,15 @@ type BGPSessionStatus struct {
 	// +optional
 	Node string `json:"node,omitempty"`
 
-	// peer is the name of the BGPPeer object.
+	// peer is the BGPPeer's name.
 	// +optional
 	Peer string `json:"peer,omitempty"`
 
-	// gateway is the default gateway that the session is with, as
-	// ADDRESS%INTERFACE, if the BGPPeer has defaultGateways.
+	// gateway is the peer as ADDRESS%INTERFACE, with defaultGateways.
 	// +optional
 	Gateway string `json:"gateway,omitempty"`
 
-	// peerAddress is the configured or discovered address of the router.
+	// peerAddress is the router's address.
 	// +optional
 	PeerAddress string `json:"peerAddress,omitempty"`
 
@@ -71,44 +69,38 @@ type BGPSessionStatus struct {
 	// +optional
 	State SessionState `json:"state,omitempty"`
 
-	// since is the time at which the session came up or went down.
+	// since is the last up or down transition.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 
-	// lastError says why the session was closed, or why it cannot be
-	// established.
+	// lastError is why the session closed or failed.
 	// +optional
 	LastError string `json:"lastError,omitempty"`
 
-	// prefixesSent is the number of prefixes announced to the router. In a cluster
-	// above the limit for ServiceBGPStatus objects, it may be off by a tenth.
+	// prefixesSent counts advertised prefixes, to within 10% above speaker.bgpStatusLimit.
 	// +optional
 	PrefixesSent int32 `json:"prefixesSent"`
 
-	// unsentFamilies lists the address families that the session should carry but cannot: the
-	// router did not negotiate them, or the node has no next hop for them.
+	// unsentFamilies lists families that were not negotiated or lack a next hop.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	UnsentFamilies []string `json:"unsentFamilies,omitempty"`
 
-	// waiting lists the Services whose routes the node delays until kube-proxy has programmed them,
-	// as namespace/name, sorted.
+	// waiting lists Services whose routes await kube-proxy.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	Waiting []string `json:"waiting,omitempty"`
 
-	// withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Their
-	// clients fail on this node, and healthy nodes advertise these routes.
+	// withdrawn lists Services withdrawn because client connections fail here.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	Withdrawn []string `json:"withdrawn,omitempty"`
 
-	// bfdState is the state of the BFD session with the router; empty without
-	// BFD.
+	// bfdState is empty without BFD.
 	// +optional
 	BFDState BFDState `json:"bfdState,omitempty"`
 }

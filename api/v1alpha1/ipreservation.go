@@ -9,8 +9,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
-// IPReservation reserves addresses for Services of its own namespace, before
-// the Services exist and after they are deleted.
+// IPReservation holds addresses for Services in its namespace, whether or not they exist.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -43,51 +42,45 @@ type IPReservation struct {
 // IPReservationSpec lists the addresses to reserve, or a pool and the number of
 // addresses, and selects the Services that may use them.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.addresses) != (has(self.ipv4) || has(self.ipv6))",message="give either addresses, or pool together with ipv4, ipv6 or both: the number of addresses of each family"
-// +kubebuilder:validation:XValidation:rule="has(self.pool) == (has(self.ipv4) || has(self.ipv6))",fieldPath=".pool",message="pool goes together with ipv4, ipv6 or both: the number of addresses of each family that are taken from it"
-// +kubebuilder:validation:XValidation:rule="!(has(self.ipv4) || has(self.ipv6)) || (has(self.ipv4) ? self.ipv4 : 0) + (has(self.ipv6) ? self.ipv6 : 0) > 0",message="ipv4 and ipv6 are both 0: ask for at least one address"
+// +kubebuilder:validation:XValidation:rule="has(self.addresses) != (has(self.ipv4) || has(self.ipv6))",message="specify either addresses, or pool together with ipv4, ipv6 or both: the number of addresses of each family"
+// +kubebuilder:validation:XValidation:rule="has(self.pool) == (has(self.ipv4) || has(self.ipv6))",fieldPath=".pool",message="pool must be set together with ipv4, ipv6 or both: the number of addresses of each family to reserve"
+// +kubebuilder:validation:XValidation:rule="!(has(self.ipv4) || has(self.ipv6)) || (has(self.ipv4) ? self.ipv4 : 0) + (has(self.ipv6) ? self.ipv6 : 0) > 0",message="ipv4 and ipv6 are both 0: request at least one address"
 type IPReservationSpec struct {
-	// addresses are the addresses to reserve, each one address such as
-	// 192.0.2.10 or 2001:db8::10. They must be in pools that the namespace may
-	// use.
+	// addresses lists individual IPs from pools available to the namespace.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=45
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",messageExpression="'addresses: \"' + self + '\" is no address: write each one as 192.0.2.10 or 2001:db8::10, without a prefix length'"
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",messageExpression="'addresses: \"' + self + '\" is not an IP address: use the form 192.0.2.10 or 2001:db8::10, without a prefix length'"
 	Addresses []string `json:"addresses,omitempty"`
 
-	// pool is the IPAddressPool from which Herald chooses addresses. The status
-	// shows the chosen addresses. They do not change later.
+	// pool is the IPAddressPool to reserve from.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Pool string `json:"pool,omitempty"`
 
-	// ipv4 is the number of IPv4 addresses to reserve from the pool.
+	// ipv4 is the number of IPv4 addresses.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=256
 	IPv4 *int32 `json:"ipv4,omitempty"`
 
-	// ipv6 is the number of IPv6 addresses to reserve from the pool.
+	// ipv6 is the number of IPv6 addresses.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=256
 	IPv6 *int32 `json:"ipv6,omitempty"`
 
-	// services are the names of the Services that may use the addresses. The
-	// Services need not exist yet.
+	// services names the eligible Services.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=63
 	Services []string `json:"services,omitempty"`
 
-	// serviceSelectors select further Services by their labels. If services and
-	// serviceSelectors are empty, all Services of the namespace may use the
-	// addresses.
+	// serviceSelectors adds Services by label. If both are empty, the whole namespace is eligible.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -111,27 +104,25 @@ const (
 
 // IPReservationStatus says what the reservation holds.
 type IPReservationStatus struct {
-	// held is the number of IPs as "reserved/requested".
+	// held is "reserved/requested".
 	// +optional
 	Held string `json:"held,omitempty"`
 
-	// inUse is the number of addresses that Services use.
+	// inUse counts addresses in use.
 	// +optional
 	InUse int32 `json:"inUse"`
 
-	// addressList is an abbreviated list of the reserved IPs, for kubectl get.
+	// addressList is a summary for kubectl get.
 	// +optional
 	AddressList string `json:"addressList,omitempty"`
 
-	// addresses are the reserved addresses. If you remove this list, Herald may
-	// choose other addresses.
+	// addresses lists the reserved IPs. Clearing it may change them.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
 	Addresses []ReservedAddress `json:"addresses,omitempty"`
 
-	// conditions holds the condition Valid, which says whether the reservation
-	// has all its addresses.
+	// conditions contains Valid.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -145,23 +136,20 @@ type ReservedAddress struct {
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address"`
 
-	// pool is the IPAddressPool of the address. It is empty if no valid pool
-	// has the address.
+	// pool is empty if no valid pool contains the address.
 	// +optional
 	Pool string `json:"pool,omitempty"`
 
-	// state is Free, InUse (by a Service of the reservation) or Waiting
-	// (another Service still has it).
+	// state is Free, InUse or Waiting (for another Service to release it).
 	// +optional
 	State ReservedState `json:"state,omitempty"`
 
-	// usedBy are the Services that have the address, as namespace/name.
+	// usedBy lists Services as namespace/name.
 	// +optional
 	// +listType=atomic
 	UsedBy []string `json:"usedBy,omitempty"`
 
-	// lastUsedBy are the names of the Services that had the address last. They
-	// get it again when you create them again.
+	// lastUsedBy lists Services that regain the address if recreated.
 	// +optional
 	// +listType=atomic
 	LastUsedBy []string `json:"lastUsedBy,omitempty"`

@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BFDProfile is a set of BFD settings (RFC 5880) that BGPPeer objects name.
+// BFDProfile holds BFD settings (RFC 5880) for BGPPeers.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -38,44 +38,39 @@ type BFDProfile struct {
 
 // BFDProfileSpec holds the settings of a BFD session.
 type BFDProfileSpec struct {
-	// receiveInterval is the shortest time between two packets from the router,
-	// in milliseconds.
+	// receiveInterval is the minimum receive interval in milliseconds.
 	// +optional
 	// +kubebuilder:default=300
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	ReceiveInterval *int32 `json:"receiveInterval,omitempty"`
 
-	// transmitInterval is the shortest time between two packets to the router,
-	// in milliseconds.
+	// transmitInterval is the minimum transmit interval in milliseconds.
 	// +optional
 	// +kubebuilder:default=300
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	TransmitInterval *int32 `json:"transmitInterval,omitempty"`
 
-	// detectMultiplier is the number of lost packets after which the session is
-	// down.
+	// detectMultiplier is how many lost packets end the session.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=2
 	// +kubebuilder:validation:Maximum=255
 	DetectMultiplier *int32 `json:"detectMultiplier,omitempty"`
 
-	// echoInterval has no effect: Herald does not support BFD echo. It exists
-	// for compatibility with MetalLB.
+	// echoInterval is ignored: BFD echo is unsupported.
 	// +optional
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	EchoInterval *int32 `json:"echoInterval,omitempty"`
 
-	// echoMode has no effect: Herald does not support BFD echo. It exists for
-	// compatibility with MetalLB.
+	// echoMode is ignored: BFD echo is unsupported.
 	// +optional
 	EchoMode *bool `json:"echoMode,omitempty"`
 
-	// passiveMode waits for the first packet of the router.
+	// passiveMode waits for the router to send first.
 	// +optional
 	PassiveMode *bool `json:"passiveMode,omitempty"`
 

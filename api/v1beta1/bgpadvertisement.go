@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BGPAdvertisement announces the LoadBalancer IPs of pools with BGP.
+// BGPAdvertisement advertises LoadBalancer IPs over BGP.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -36,67 +36,56 @@ type BGPAdvertisement struct {
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
 
-// BGPAdvertisementSpec selects the addresses to announce, the nodes that
-// announce them, the routers, and the attributes of the routes.
+// BGPAdvertisementSpec selects addresses, nodes and peers, and sets route attributes.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLength) || self.aggregationLength == 32",fieldPath=".aggregationLength",messageExpression="'aggregationLength ' + '0123456789'.substring(self.aggregationLength / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLength % 10, self.aggregationLength % 10 + 1) + ' announces addresses of Services that serviceSelectors does not select: use 32, or remove serviceSelectors'"
-// +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128",fieldPath=".aggregationLengthV6",messageExpression="'aggregationLengthV6 ' + '0123456789'.substring(self.aggregationLengthV6 / 100 % 10, self.aggregationLengthV6 / 100 % 10 + (self.aggregationLengthV6 < 100 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6 < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 % 10, self.aggregationLengthV6 % 10 + 1) + ' announces addresses of Services that serviceSelectors does not select: use 128, or remove serviceSelectors'"
+// +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLength) || self.aggregationLength == 32",fieldPath=".aggregationLength",messageExpression="'aggregationLength ' + '0123456789'.substring(self.aggregationLength / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLength % 10, self.aggregationLength % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 32, or remove serviceSelectors'"
+// +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128",fieldPath=".aggregationLengthV6",messageExpression="'aggregationLengthV6 ' + '0123456789'.substring(self.aggregationLengthV6 / 100 % 10, self.aggregationLengthV6 / 100 % 10 + (self.aggregationLengthV6 < 100 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6 < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 % 10, self.aggregationLengthV6 % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 128, or remove serviceSelectors'"
 type BGPAdvertisementSpec struct {
-	// aggregationLength is the length of the IPv4 prefixes announced: 32
-	// announces each address, 24 one prefix for up to 256 addresses.
+	// aggregationLength is the advertised IPv4 prefix length.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	AggregationLength *int32 `json:"aggregationLength,omitempty"`
 
-	// aggregationLengthV6 is the length of the IPv6 prefixes announced.
+	// aggregationLengthV6 is the advertised IPv6 prefix length.
 	// +optional
 	// +kubebuilder:default=128
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=128
 	AggregationLengthV6 *int32 `json:"aggregationLengthV6,omitempty"`
 
-	// localPref is the LOCAL_PREF attribute, sent to peers of the same AS
-	// only. Absent: 100. If several advertisements with serviceSelectors
-	// select a Service, the highest value counts.
+	// localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements with serviceSelectors, the
+	// highest wins.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalPref *uint32 `json:"localPref,omitempty"`
 
-	// asPathPrepend is how often the nodes repeat their AS number in the AS
-	// path, towards peers of another AS. Routers prefer the shorter path. If
-	// several advertisements give a route, the highest value counts.
+	// asPathPrepend is how often to repeat the local ASN for eBGP peers. Among advertisements, the highest wins.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=32
 	ASPathPrepend int32 `json:"asPathPrepend,omitempty"`
 
-	// med is the MULTI_EXIT_DISC attribute. Of routes from the same AS, routers
-	// prefer the one with the lower value. 0 sends none, which routers take for
-	// 0. If several advertisements give a route, the highest value counts.
+	// med is MULTI_EXIT_DISC; 0 omits it. Among advertisements, the highest wins.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	MED uint32 `json:"med,omitempty"`
 
-	// communities are added to the announcement: standard communities
-	// (64512:100), large communities (large:64512:1:2), or names of aliases
-	// from a Community object.
+	// communities are standard (64512:100), large (large:64512:1:2) or Community aliases.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=250
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=253
-	// +kubebuilder:validation:items:XValidation:rule="!self.matches('^(large:)?[0-9:]+$') || (self.matches('^[0-9]{1,9}:[0-9]{1,9}$') && self.split(':').all(n, int(n) <= 65535)) || (self.matches('^large(:[0-9]{1,10}){3}$') && self.substring(6).split(':').all(n, int(n) <= 4294967295))",messageExpression="'communities: \"' + self + '\" is no community: write n:n with numbers up to 65535, large:n:n:n with numbers up to 4294967295, or the name of an alias'"
+	// +kubebuilder:validation:items:XValidation:rule="!self.matches('^(large:)?[0-9:]+$') || (self.matches('^[0-9]{1,9}:[0-9]{1,9}$') && self.split(':').all(n, int(n) <= 65535)) || (self.matches('^large(:[0-9]{1,10}){3}$') && self.substring(6).split(':').all(n, int(n) <= 4294967295))",messageExpression="'communities: \"' + self + '\" is not a valid community: use n:n with numbers up to 65535, large:n:n:n with numbers up to 4294967295, or the name of an alias'"
 	Communities []string `json:"communities,omitempty"`
 
-	// ipAddressPools are the names of the pools. Pools that
-	// ipAddressPoolSelectors selects are added. If both are empty, the
-	// advertisement is for all pools.
+	// ipAddressPools names pools, in addition to ipAddressPoolSelectors. If both are empty, all pools match.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
@@ -109,33 +98,28 @@ type BGPAdvertisementSpec struct {
 	// +kubebuilder:validation:MaxItems=128
 	IPAddressPoolSelectors []LabelSelector `json:"ipAddressPoolSelectors,omitempty"`
 
-	// nodeSelectors select the nodes that announce. A node must match at least
-	// one selector. If empty, all nodes announce.
+	// nodeSelectors selects nodes matching any selector. Empty means all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// peers are the names of the BGPPeer objects to announce to. If empty,
-	// nodes announce to all peers.
+	// peers names BGPPeers. Empty means all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
-	// +kubebuilder:validation:items:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",messageExpression="'peers: \"' + self + '\" cannot be the name of a BGPPeer: write the metadata.name of one (lower case letters, digits, - and .)'"
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",messageExpression="'peers: \"' + self + '\" is not a valid BGPPeer name: use its metadata.name (lower case letters, digits, - and .)'"
 	Peers []string `json:"peers,omitempty"`
 
-	// serviceSelectors select Services by their labels. A Service must match at
-	// least one selector. If empty, the advertisement is for all Services. Do
-	// not use them together with aggregation.
+	// serviceSelectors selects Services matching any selector. Empty means all. Incompatible with aggregation.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	ServiceSelectors []LabelSelector `json:"serviceSelectors,omitempty"`
 
-	// weighted: endpoints adds a link bandwidth community in proportion to the
-	// ready endpoints of the node. With externalTrafficPolicy Local, routers
-	// then spread the traffic evenly over the Pods, not over the nodes.
+	// weighted set to endpoints adds a link bandwidth community proportional to the node's ready endpoints, for
+	// externalTrafficPolicy Local.
 	// +optional
 	Weighted BGPWeighting `json:"weighted,omitempty"`
 }

@@ -4,10 +4,7 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// BGPPeer is a router to which nodes have a BGP session.
-//
-// It is stored as v1beta2. This version has the same fields, so an object
-// read and written back as v1beta1 loses nothing.
+// BGPPeer is a router that nodes peer with. It is stored as v1beta2, which has the same fields.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -42,78 +39,71 @@ type DynamicASN string
 // BGPPeerSpec holds the settings of the BGP session. Both versions of BGPPeer
 // use it.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))",fieldPath=".myASN",reason="FieldValueRequired",message="set myASN to the AS number of the nodes, or set fromNode.myASN"
-// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN) || (has(self.localASN) && self.localASN != 0))",fieldPath=".fromNode.myASN",message="fromNode.myASN excludes myASN and localASN: remove them"
-// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN))",fieldPath=".fromNode.peerASN",message="fromNode.peerASN excludes peerASN and dynamicASN: remove them"
-// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.sourceAddress)) || !(has(self.sourceAddress) && size(self.sourceAddress) > 0)",fieldPath=".fromNode.sourceAddress",message="fromNode.sourceAddress excludes sourceAddress: remove one of them"
-// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways))",fieldPath=".fromNode.peerAddress",message="fromNode.peerAddress excludes peerAddress, interface and defaultGateways: remove them"
-// +kubebuilder:validation:XValidation:rule="!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf) && size(self.vrf) > 0))",fieldPath=".defaultGateways",message="defaultGateways excludes peerAddress, interface and vrf: remove them"
-// +kubebuilder:validation:XValidation:rule="(has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN) || (has(self.fromNode) && has(self.fromNode.peerASN))",message="neither peerASN nor dynamicASN is set: set peerASN to the AS number of the router, or dynamicASN to internal or external"
-// +kubebuilder:validation:XValidation:rule="!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)",fieldPath=".dynamicASN",messageExpression="'dynamicASN ' + self.dynamicASN + ' and peerASN exclude each other: remove one of them'"
-// +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode) && has(self.fromNode.peerAddress))",message="neither peerAddress nor interface is set: set peerAddress to the address of the router, or interface to the network interface behind which it is, or defaultGateways, or fromNode.peerAddress"
-// +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0)",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' exclude each other: remove one of them'"
-// +kubebuilder:validation:XValidation:rule="!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret) && has(self.passwordSecret.name) && size(self.passwordSecret.name) > 0)",fieldPath=".passwordSecret",messageExpression="'passwordSecret ' + self.passwordSecret.name + ' and password exclude each other: remove password'"
-// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true is for a peer of another AS, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or correct peerASN"
+// +kubebuilder:validation:XValidation:rule="has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))",fieldPath=".myASN",reason="FieldValueRequired",message="set myASN to the local ASN, or set fromNode.myASN"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN) || (has(self.localASN) && self.localASN != 0))",fieldPath=".fromNode.myASN",message="fromNode.myASN cannot be combined with myASN and localASN: remove them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN))",fieldPath=".fromNode.peerASN",message="fromNode.peerASN cannot be combined with peerASN and dynamicASN: remove them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.sourceAddress)) || !(has(self.sourceAddress) && size(self.sourceAddress) > 0)",fieldPath=".fromNode.sourceAddress",message="fromNode.sourceAddress cannot be combined with sourceAddress: remove one of them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways))",fieldPath=".fromNode.peerAddress",message="fromNode.peerAddress cannot be combined with peerAddress, interface and defaultGateways: remove them"
+// +kubebuilder:validation:XValidation:rule="!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf) && size(self.vrf) > 0))",fieldPath=".defaultGateways",message="defaultGateways cannot be combined with peerAddress, interface and vrf: remove them"
+// +kubebuilder:validation:XValidation:rule="(has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN) || (has(self.fromNode) && has(self.fromNode.peerASN))",message="neither peerASN nor dynamicASN is set: set peerASN to the router's ASN, or dynamicASN to internal or external"
+// +kubebuilder:validation:XValidation:rule="!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)",fieldPath=".dynamicASN",messageExpression="'dynamicASN ' + self.dynamicASN + ' and peerASN are mutually exclusive: remove one of them'"
+// +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode) && has(self.fromNode.peerAddress))",message="neither peerAddress nor interface is set: set peerAddress to the router's IP, or use interface, defaultGateways or fromNode.peerAddress"
+// +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0)",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' are mutually exclusive: remove one of them'"
+// +kubebuilder:validation:XValidation:rule="!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret) && has(self.passwordSecret.name) && size(self.passwordSecret.name) > 0)",fieldPath=".passwordSecret",messageExpression="'passwordSecret ' + self.passwordSecret.name + ' and password are mutually exclusive: remove password'"
+// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true requires an eBGP peer, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or change peerASN"
 // +kubebuilder:validation:XValidation:rule="!has(self.keepaliveTime) || !self.keepaliveTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') || (has(self.holdTime) && !self.holdTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')) || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime) : duration('90s'))",fieldPath=".keepaliveTime",messageExpression="'keepaliveTime ' + self.keepaliveTime + ' is longer than holdTime ' + (has(self.holdTime) ? self.holdTime : '90s') + ': make it a third of holdTime, or remove it'"
 type BGPPeerSpec struct {
-	// myASN is the AS number of the nodes. Set either myASN or fromNode.myASN.
+	// myASN is the local ASN. Required unless fromNode.myASN is set.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967295
 	MyASN uint32 `json:"myASN,omitempty"`
 
-	// peerASN is the AS number of the router. Set one of peerASN, dynamicASN
-	// and fromNode.peerASN.
+	// peerASN is the router's ASN. Alternatives: dynamicASN, fromNode.peerASN.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	PeerASN uint32 `json:"peerASN,omitempty"`
 
-	// dynamicASN accepts the AS number of the router if it is the same as myASN
-	// (internal) or if it is different (external).
+	// dynamicASN accepts myASN (internal) or any other ASN (external).
 	// +optional
 	DynamicASN DynamicASN `json:"dynamicASN,omitempty"`
 
-	// localASN replaces myASN towards this router. myASN then does not appear
-	// in the AS path.
+	// localASN replaces myASN, including in the AS path.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalASN uint32 `json:"localASN,omitempty"`
 
-	// peerAddress is the address of the router. Set one of peerAddress,
-	// interface, defaultGateways and fromNode.peerAddress.
+	// peerAddress is the router's IP. Alternatives: interface, defaultGateways, fromNode.peerAddress.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is no IP address: write one such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address use interface'"
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address use interface'"
 	PeerAddress string `json:"peerAddress,omitempty"`
 
-	// interface is the network interface of the node that connects it to the
-	// router (unnumbered BGP). The node finds the IPv6 link-local address of
-	// the router.
+	// interface is the node's interface for unnumbered BGP.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Interface string `json:"interface,omitempty"`
 
-	// defaultGateways gives each node a session with each of its default
-	// gateways. A session goes on when its default route disappears.
+	// defaultGateways peers with each default gateway. Sessions outlive the default route.
 	// +optional
 	DefaultGateways *DefaultGateways `json:"defaultGateways,omitempty"`
 
-	// fromNode takes values from labels or annotations of each node.
+	// fromNode reads settings from node labels or annotations.
 	// +optional
 	FromNode *PeerFromNode `json:"fromNode,omitempty"`
 
-	// sourceAddress is the local address of the session.
+	// sourceAddress is the local IP.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'sourceAddress \"' + self + '\" is no IP address: write one such as 192.0.2.1 or 2001:db8::1'"
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'sourceAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1'"
 	SourceAddress string `json:"sourceAddress,omitempty"`
 
-	// peerPort is the TCP port of the router.
+	// peerPort is the router's TCP port.
 	// +optional
 	// +kubebuilder:default=179
 	// +kubebuilder:validation:Format=int32
@@ -121,81 +111,69 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:Maximum=16384
 	PeerPort uint16 `json:"peerPort,omitempty"`
 
-	// holdTime is the time after which the session is closed if no message arrives from the router:
-	// 0s (never) or at least 3s, in whole seconds. The default is 90s.
+	// holdTime is 0s (disabled) or at least 3s, in whole seconds. Defaults to 90s.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && (duration(self) == duration('0s') || (duration(self) >= duration('3s') && duration(self) < duration('65536s')))",messageExpression="'holdTime \"' + self + '\" is no possible hold time: write 0s (never), or 3s to 65535s, such as 90s'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && (duration(self) == duration('0s') || (duration(self) >= duration('3s') && duration(self) < duration('65536s')))",messageExpression="'holdTime \"' + self + '\" is invalid: use 0s (never), or 3s to 65535s, such as 90s'"
 	HoldTime *metav1.Duration `json:"holdTime,omitempty"`
 
-	// keepaliveTime is the time between two keepalive messages, at most
-	// holdTime. The default is a third of holdTime.
+	// keepaliveTime is at most holdTime. Defaults to a third of it.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')",messageExpression="'keepaliveTime \"' + self + '\" is no duration: write one such as 30s'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')",messageExpression="'keepaliveTime \"' + self + '\" is not a duration: use a value such as 30s'"
 	KeepaliveTime *metav1.Duration `json:"keepaliveTime,omitempty"`
 
-	// connectTime is the longest time between two attempts to connect: 1s to
-	// 65535s, in whole seconds.
+	// connectTime is the maximum retry interval: 1s to 65535s, in whole seconds.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && duration(self) >= duration('1s') && duration(self) <= duration('65535s') && duration(self).getMilliseconds() % 1000 == 0",messageExpression="'connectTime \"' + self + '\" is no possible time: write whole seconds from 1s to 65535s, such as 10s'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && duration(self) >= duration('1s') && duration(self) <= duration('65535s') && duration(self).getMilliseconds() % 1000 == 0",messageExpression="'connectTime \"' + self + '\" is invalid: use whole seconds from 1s to 65535s, such as 10s'"
 	ConnectTime *metav1.Duration `json:"connectTime,omitempty"`
 
-	// routerID identifies the node, and is written as an IPv4 address. The
-	// default is the first IPv4 address of the node or, if it has none, a
-	// number derived from its name.
+	// routerID is an IPv4 address. Defaults to the node's first, or a hash of its name.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || (isIP(self) && ip(self).family() == 4)",messageExpression="'routerID \"' + self + '\" is no IPv4 address: write one such as 192.0.2.1, or remove routerID'"
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || (isIP(self) && ip(self).family() == 4)",messageExpression="'routerID \"' + self + '\" is not an IPv4 address: use a value such as 192.0.2.1, or remove routerID'"
 	RouterID string `json:"routerID,omitempty"`
 
-	// nodeSelectors select the nodes that connect to the router. A node must
-	// match at least one selector. If empty, all nodes connect.
+	// nodeSelectors selects nodes matching any selector. Empty means all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// password protects the session with TCP MD5 (RFC 2385). Do not set both
-	// password and passwordSecret.
+	// password is the TCP MD5 password. Incompatible with passwordSecret.
 	// +optional
 	// +kubebuilder:validation:MaxLength=1024
 	Password string `json:"password,omitempty"`
 
-	// passwordSecret names a Secret of type kubernetes.io/basic-auth in the
-	// namespace of Herald. Its key "password" holds the password.
+	// passwordSecret names a kubernetes.io/basic-auth Secret with a "password" key.
 	// +optional
 	PasswordSecret SecretReference `json:"passwordSecret,omitzero"`
 
-	// bfdProfile is the name of the BFDProfile for this router. If empty, BFD
-	// is off.
+	// bfdProfile names a BFDProfile. Empty disables BFD.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	BFDProfile string `json:"bfdProfile,omitempty"`
 
-	// enableGracefulRestart asks the router to keep the routes while the
-	// speaker restarts (RFC 4724). You cannot change it later.
+	// enableGracefulRestart keeps routes during speaker restarts (RFC 4724). Immutable.
 	// +optional
 	// +kubebuilder:default=false
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",messageExpression="(oldSelf ? 'enableGracefulRestart cannot change from true to false, since' : 'enableGracefulRestart cannot change from false to true, since') + ' it is agreed when a session opens: delete the BGPPeer and create it again'"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",messageExpression="(oldSelf ? 'enableGracefulRestart cannot change from true to false, since' : 'enableGracefulRestart cannot change from false to true, since') + ' it is negotiated when the session opens: delete and recreate the BGPPeer'"
 	EnableGracefulRestart bool `json:"enableGracefulRestart,omitempty"`
 
-	// ebgpMultiHop allows an eBGP session with a router that is not directly
-	// connected.
+	// ebgpMultiHop allows an eBGP peer that is not directly connected.
 	// +optional
 	EBGPMultiHop bool `json:"ebgpMultiHop,omitempty"`
 
-	// vrf is the VRF device of the session.
+	// vrf is the VRF device.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	VRF string `json:"vrf,omitempty"`
 
-	// dualStackAddressFamily announces IPv4 and IPv6 routes on the session. By
-	// default, a session has only routes of the family of peerAddress.
+	// dualStackAddressFamily advertises both IP families, not only peerAddress's.
 	// +optional
 	// +kubebuilder:default=false
 	DualStackAddressFamily bool `json:"dualStackAddressFamily,omitempty"`
@@ -206,16 +184,13 @@ type BGPPeerSpec struct {
 	DisableMP bool `json:"disableMP,omitempty"`
 }
 
-// DefaultGateways says which gateways of the default routes in the main table
-// of a node are routers to connect to.
+// DefaultGateways selects the default gateways in a node's main routing table to peer with.
 type DefaultGateways struct {
-	// within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
-	// Link-local gateways are within fe80::/64.
+	// within lists allowed CIDRs of one family; fe80::/64 for link-local gateways.
 	// +required
 	Within Networks `json:"within"`
 
-	// interfaces are the uplinks. Default routes on other interfaces do not
-	// count. If empty, all interfaces count. Link-local gateways need the list.
+	// interfaces lists the uplinks. Empty means all. Required for link-local gateways.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -229,7 +204,7 @@ type DefaultGateways struct {
 // +kubebuilder:validation:MinItems=1
 // +kubebuilder:validation:MaxItems=64
 // +kubebuilder:validation:items:MaxLength=64
-// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",messageExpression="'within: \"' + self + '\" is no subnet: write one such as 10.0.0.0/16 or 2001:db8::/48'"
+// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",messageExpression="'within: \"' + self + '\" is not a CIDR: use a value such as 10.0.0.0/16 or 2001:db8::/48'"
 // +kubebuilder:validation:XValidation:rule="self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))",message="within has IPv4 and IPv6 subnets: use one family, and dualStackAddressFamily or a second BGPPeer for the other one"
 type Networks []string
 
@@ -240,51 +215,49 @@ type PeerFromNode struct {
 	// +optional
 	PeerAddress *AddressFromNode `json:"peerAddress,omitempty"`
 
-	// sourceAddress is the local address of the session.
+	// sourceAddress is the local IP.
 	// +optional
 	SourceAddress *AddressFromNode `json:"sourceAddress,omitempty"`
 
-	// myASN is the AS number of the node.
+	// myASN is the local ASN.
 	// +optional
 	MyASN *ASNFromNode `json:"myASN,omitempty"`
 
-	// peerASN is the AS number of the router.
+	// peerASN is the router's ASN.
 	// +optional
 	PeerASN *ASNFromNode `json:"peerASN,omitempty"`
 }
 
 // AddressFromNode is an address in a label or an annotation of a node.
 type AddressFromNode struct {
-	// key names the label. If it begins with heraldlb.io/, an annotation of
-	// this name counts first. Labels cannot hold IPv6 addresses.
+	// key names a label, or a heraldlb.io/ annotation, which takes precedence. IPv6 requires an annotation.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	Key string `json:"key"`
 
-	// within lists the CIDRs that the address must be in, all of one family.
+	// within lists allowed CIDRs of one family.
 	// +required
 	Within Networks `json:"within"`
 }
 
 // ASNFromNode is an AS number in a label or an annotation of a node.
-// +kubebuilder:validation:XValidation:rule="self.min <= self.max",fieldPath=".max",message="max is less than min: exchange them"
+// +kubebuilder:validation:XValidation:rule="self.min <= self.max",fieldPath=".max",message="max is less than min: swap them"
 type ASNFromNode struct {
-	// key names the label. If it begins with heraldlb.io/, an annotation of
-	// this name counts first.
+	// key names a label, or a heraldlb.io/ annotation, which takes precedence.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	Key string `json:"key"`
 
-	// min is the lowest AS number that a node may give.
+	// min is the lowest allowed ASN.
 	// +required
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967295
 	Min uint32 `json:"min"`
 
-	// max is the highest AS number that a node may give.
+	// max is the highest allowed ASN.
 	// +required
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
@@ -300,8 +273,7 @@ type SecretReference struct {
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
 
-	// namespace is the namespace of the Secret. It must be the namespace of
-	// Herald.
+	// namespace must be Herald's namespace.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Namespace string `json:"namespace,omitempty"`

@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// IPAddressPool is a set of IP addresses for Services of type LoadBalancer.
+// IPAddressPool provides IPs for LoadBalancer Services.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -47,10 +47,8 @@ type IPAddressPool struct {
 // +kubebuilder:validation:XValidation:rule="[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x, x)",message="a pool needs exactly one of addresses, ipv6Prefix and dhcp"
 // +kubebuilder:validation:XValidation:rule="!has(self.controlPlane) || has(self.addresses)",message="controlPlane needs addresses: list the control-plane VIP there"
 type IPAddressPoolSpec struct {
-	// addresses are the ranges of the pool, each a CIDR (192.0.2.0/24; host
-	// bits are allowed and ignored) or a first and a last address
-	// (192.0.2.10-192.0.2.20). IPv4 and IPv6 may be mixed. Ranges may not
-	// overlap, neither in this pool nor with another one.
+	// addresses lists IPv4 or IPv6 CIDRs (192.0.2.0/24) or ranges (192.0.2.10-192.0.2.20). They must not overlap,
+	// even across pools.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -62,68 +60,54 @@ type IPAddressPoolSpec struct {
 	// +kubebuilder:validation:XValidation:rule="@addressOverlap",messageExpression="@addressOverlapMessage"
 	Addresses []string `json:"addresses,omitempty"`
 
-	// ipv6Prefix makes the pool track a dynamic IPv6 prefix, instead of using addresses. A Service
-	// keeps its suffix when the prefix changes.
+	// ipv6Prefix tracks a dynamic prefix instead of addresses. Services keep their suffixes.
 	// +optional
 	IPv6Prefix *IPv6Prefix `json:"ipv6Prefix,omitempty"`
 
-	// dhcp makes the pool lease an IPv4 address for each Service from a DHCP server, instead of
-	// using addresses.
+	// dhcp leases IPv4 addresses instead of using addresses.
 	// +optional
 	DHCP *DHCP `json:"dhcp,omitempty"`
 
-	// autoAssign allows Services to get an IP from this pool without requesting the pool.
+	// autoAssign serves Services that do not request this pool.
 	// +optional
 	// +kubebuilder:default=true
 	AutoAssign *bool `json:"autoAssign,omitempty"`
 
-	// avoidBuggyIPs leaves out IPv4 addresses that end in .0 or .255, which
-	// some old network equipment drops.
+	// avoidBuggyIPs skips IPv4 addresses ending in .0 or .255.
 	// +optional
 	// +kubebuilder:default=false
 	AvoidBuggyIPs bool `json:"avoidBuggyIPs,omitempty"`
 
-	// serviceAllocation reserves the pool for some Services. These Services get
-	// addresses from this pool first. If the selectors and names match no
-	// Service, no Service gets an address.
+	// serviceAllocation restricts the pool to matching Services, which prefer it.
 	// +optional
 	AllocateTo *ServiceAllocation `json:"serviceAllocation,omitempty"`
 
-	// quotas limit the number of addresses that each namespace can have from
-	// this pool, including reserved addresses. The most specific quota counts:
-	// first one that names the namespace, then one that selects its labels,
-	// then one for all namespaces. Of two equally specific quotas, the lower
-	// one counts. If you lower a quota, Services keep their addresses.
+	// quotas limits used and reserved IPs per namespace. Name matches override selectors, which override catch-all
+	// quotas; ties use the lower limit. Existing IPs are kept.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	Quotas []NamespaceQuota `json:"quotas,omitempty"`
 
-	// sharing says which Services can share an address of this pool, if they
-	// have the same sharing key (annotation metallb.io/allow-shared-ip): those
-	// of the whole cluster (Cluster), or of one namespace (Namespace). Anybody
-	// who can guess the key can use it. If you change this to Namespace,
-	// Services that share an address already keep it.
+	// sharing scopes metallb.io/allow-shared-ip keys to the Cluster or a Namespace. Anyone in scope who guesses a
+	// key can use it. Existing sharing is kept.
 	// +optional
 	// +kubebuilder:default=Cluster
 	Sharing Sharing `json:"sharing,omitempty"`
 
-	// allowEgress lets the Pods of a Service use its LoadBalancer IP from this pool as their source
-	// IP (SNAT), if the Service has the annotation heraldlb.io/egress: "true".
+	// allowEgress permits the heraldlb.io/egress annotation (SNAT to the LoadBalancer IP).
 	// +optional
 	AllowEgress bool `json:"allowEgress,omitempty"`
 
-	// controlPlane says that the addresses are the control-plane VIPs, and lets Services with
-	// externalTrafficPolicy Cluster use their other ports. A Service must request the IP or the pool,
-	// whatever autoAssign says. "speaker vip" announces these IPs, and no advertisement applies to them.
+	// controlPlane marks the addresses as control-plane VIPs. Services with externalTrafficPolicy Cluster can share
+	// them on explicit request. Advertisements do not apply.
 	// +optional
 	ControlPlane *ControlPlanePool `json:"controlPlane,omitempty"`
 }
 
 // ControlPlanePool says how Services can share the control-plane VIP with the API servers.
 type ControlPlanePool struct {
-	// reservedPorts are the TCP ports that the control plane uses at the VIP. No Service with one of
-	// them gets the VIP, because kube-proxy would send the connections of the nodes to its Pods.
+	// reservedPorts lists control-plane TCP ports that Services cannot use.
 	// +optional
 	// +listType=set
 	// +kubebuilder:default={6443}
@@ -133,9 +117,8 @@ type ControlPlanePool struct {
 	// +kubebuilder:validation:items:Maximum=65535
 	ReservedPorts []int32 `json:"reservedPorts,omitempty"`
 
-	// allowEBPF lets Services get the VIP even if the data plane uses eBPF, or is not known yet. By default,
-	// Cilium drops traffic to all other ports of a LoadBalancer IP, including the API port. Set Cilium's
-	// defaultLBServiceIPAM Helm value to none before you set this field.
+	// allowEBPF allows sharing with an eBPF or unknown data plane. First set Cilium's defaultLBServiceIPAM Helm
+	// value to none, or it blocks the API port.
 	// +optional
 	AllowEBPF bool `json:"allowEBPF,omitempty"`
 }
@@ -151,7 +134,7 @@ const SharingNamespace Sharing = "Namespace"
 // NamespaceQuota is how many addresses of a pool a namespace may hold. Without
 // namespaces and namespaceSelectors it is for every namespace, each on its own.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.ipv4) || has(self.ipv6)",message="a quota needs ipv4, ipv6 or both: the most addresses of that family that a namespace may hold"
+// +kubebuilder:validation:XValidation:rule="has(self.ipv4) || has(self.ipv6)",message="a quota needs ipv4, ipv6 or both: the maximum number of addresses per namespace"
 type NamespaceQuota struct {
 	// namespaces are names of namespaces.
 	// +optional
@@ -160,21 +143,18 @@ type NamespaceQuota struct {
 	// +kubebuilder:validation:items:MaxLength=63
 	Namespaces []string `json:"namespaces,omitempty"`
 
-	// namespaceSelectors select namespaces by their labels, in addition to
-	// those in namespaces.
+	// namespaceSelectors adds namespaces by label.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	NamespaceSelectors []LabelSelector `json:"namespaceSelectors,omitempty"`
 
-	// ipv4 is the maximum number of IPv4 addresses of the pool that a namespace may hold;
-	// without it, this quota does not limit them.
+	// ipv4 is the IPv4 limit, if any.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	IPv4 *int32 `json:"ipv4,omitempty"`
 
-	// ipv6 is the maximum number of IPv6 addresses of the pool that a namespace may hold;
-	// without it, this quota does not limit them.
+	// ipv6 is the IPv6 limit, if any.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	IPv6 *int32 `json:"ipv6,omitempty"`
@@ -184,8 +164,7 @@ type NamespaceQuota struct {
 // namespaces (if any is named or selected) and selected by one of the service
 // selectors (if there are any).
 type ServiceAllocation struct {
-	// priority orders the pools that are eligible for a Service: the lowest number is tried first.
-	// 0 means last.
+	// priority orders eligible pools, lowest first. 0 means last.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Priority int `json:"priority,omitempty"`
@@ -197,15 +176,13 @@ type ServiceAllocation struct {
 	// +kubebuilder:validation:items:MaxLength=63
 	Namespaces []string `json:"namespaces,omitempty"`
 
-	// namespaceSelectors select namespaces by their labels, in addition to
-	// those in namespaces.
+	// namespaceSelectors adds namespaces by label.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NamespaceSelectors []LabelSelector `json:"namespaceSelectors,omitempty"`
 
-	// serviceSelectors select Services by their labels; one of them must
-	// match.
+	// serviceSelectors selects Services matching any selector.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
@@ -215,43 +192,39 @@ type ServiceAllocation struct {
 // IPAddressPoolStatus says how much of the pool is in use. Counts stop at the
 // largest number they can hold.
 type IPAddressPoolStatus struct {
-	// assignedIPv4 is the number of IPv4 addresses in use.
+	// assignedIPv4 counts used IPv4 addresses.
 	// +optional
 	AssignedIPv4 int64 `json:"assignedIPv4"`
 
-	// assignedIPv6 is the number of IPv6 addresses in use.
+	// assignedIPv6 counts used IPv6 addresses.
 	// +optional
 	AssignedIPv6 int64 `json:"assignedIPv6"`
 
-	// availableIPv4 is the number of IPv4 addresses still free.
+	// availableIPv4 counts free IPv4 addresses.
 	// +optional
 	AvailableIPv4 int64 `json:"availableIPv4"`
 
-	// availableIPv6 is the number of IPv6 addresses still free.
+	// availableIPv6 counts free IPv6 addresses.
 	// +optional
 	AvailableIPv6 int64 `json:"availableIPv6"`
 
-	// reservedIPv4 is the number of unused IPv4 addresses that are reserved by
-	// IPReservations. They do not count as available.
+	// reservedIPv4 counts reserved, unused IPv4 addresses.
 	// +optional
 	ReservedIPv4 int64 `json:"reservedIPv4,omitempty"`
 
-	// reservedIPv6 is the number of unused IPv6 addresses that are reserved by IPReservations. They
-	// do not count as available.
+	// reservedIPv6 counts reserved, unused IPv6 addresses.
 	// +optional
 	ReservedIPv6 int64 `json:"reservedIPv6,omitempty"`
 
-	// usedIPv4 is "assigned/total" for IPv4. It is empty if the pool has no
-	// IPv4 addresses.
+	// usedIPv4 is "assigned/total".
 	// +optional
 	UsedIPv4 string `json:"usedIPv4,omitempty"`
 
-	// usedIPv6 is "assigned/total" for IPv6. It is empty if the pool has no
-	// IPv6 addresses.
+	// usedIPv6 is "assigned/total".
 	// +optional
 	UsedIPv6 string `json:"usedIPv6,omitempty"`
 
-	// ipv6Prefix shows the prefix that the pool currently uses.
+	// ipv6Prefix reports the tracked prefix.
 	// +optional
 	IPv6Prefix *IPv6PrefixStatus `json:"ipv6Prefix,omitempty"`
 
@@ -259,10 +232,7 @@ type IPAddressPoolStatus struct {
 	// +optional
 	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
-	// conditions holds the condition Valid, which says what is wrong with the
-	// pool. If a pool becomes invalid, Services keep their addresses, and the
-	// pool allocates no new ones. A pool with spec.controlPlane may also have
-	// the APIPortBlocked condition.
+	// conditions contains Valid and, with spec.controlPlane, possibly APIPortBlocked.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// L2Advertisement announces the LoadBalancer IPs of pools with ARP and NDP.
+// L2Advertisement announces LoadBalancer IPs with ARP and NDP.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -39,9 +39,7 @@ type L2Advertisement struct {
 // L2AdvertisementSpec selects the addresses to announce, and the nodes that
 // announce them.
 type L2AdvertisementSpec struct {
-	// ipAddressPools are the names of the pools. Pools that
-	// ipAddressPoolSelectors selects are added. If both are empty, the
-	// advertisement is for all pools.
+	// ipAddressPools names pools, in addition to ipAddressPoolSelectors. If both are empty, all pools match.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
@@ -54,44 +52,37 @@ type L2AdvertisementSpec struct {
 	// +kubebuilder:validation:MaxItems=128
 	IPAddressPoolSelectors []LabelSelector `json:"ipAddressPoolSelectors,omitempty"`
 
-	// nodeSelectors select the nodes that may answer. A node must match at
-	// least one selector. If empty, all nodes may answer.
+	// nodeSelectors selects nodes matching any selector. Empty means all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// interfaces are the network interfaces to answer on. A node needs at least one of these
-	// interfaces, and the interface must be up. If empty, a node answers on the interfaces whose
-	// subnet contains the IP, or on all interfaces if there is no such subnet.
+	// interfaces lists interfaces to answer on; at least one must be up. Defaults to those on the IP's subnet, or
+	// else all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
 	Interfaces []string `json:"interfaces,omitempty"`
 
-	// gateway is the next hop for replies from IPv4 LoadBalancer IPs, instead of the default route
-	// of the node (policy routing). Set it if the IPs are in a secondary subnet. It needs the chart
-	// value speaker.netAdmin.
+	// gateway is the next hop for IPv4 replies, overriding the default route. Requires speaker.netAdmin.
 	// +optional
 	// +kubebuilder:validation:Format=ipv4
 	Gateway string `json:"gateway,omitempty"`
 
-	// gatewayV6 is the next hop for replies from IPv6 LoadBalancer IPs; see gateway. It may be
-	// link-local.
+	// gatewayV6 is gateway for IPv6. It may be link-local.
 	// +optional
 	// +kubebuilder:validation:Format=ipv6
 	GatewayV6 string `json:"gatewayV6,omitempty"`
 
-	// serviceSelectors select Services by their labels. A Service must match at
-	// least one selector. If empty, the advertisement is for all Services.
+	// serviceSelectors selects Services matching any selector. Empty means all.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	ServiceSelectors []LabelSelector `json:"serviceSelectors,omitempty"`
 
-	// preferredNodeSelectors select the nodes that should answer if possible.
-	// The node with the highest sum of weights answers.
+	// preferredNodeSelectors prefers the node with the highest total weight.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
@@ -100,7 +91,7 @@ type L2AdvertisementSpec struct {
 
 // PreferredNodeSelector gives a weight to the nodes that it selects.
 type PreferredNodeSelector struct {
-	// weight is the weight of the nodes that preference selects.
+	// weight is added to matching nodes.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100

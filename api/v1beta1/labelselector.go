@@ -7,11 +7,11 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// LabelSelector selects objects by their labels: all of matchLabels and all of
-// matchExpressions must hold. An empty selector selects everything.
-//
-// It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-// on a selector has no upper limit, and the API server refuses the rule.
+// LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+// everything.
+// ---
+// It is metav1.LabelSelector with size limits, without which the API server rejects CEL rules on it as too
+// costly.
 //
 // +structType=atomic
 type LabelSelector struct {
@@ -29,10 +29,10 @@ type LabelSelector struct {
 
 // LabelSelectorRequirement is a condition on one label.
 //
-// +kubebuilder:validation:XValidation:rule="!(self.operator in ['In', 'NotIn']) || (has(self.values) && size(self.values) > 0)",fieldPath=".values",messageExpression="'values is empty, but operator ' + self.operator + ' of key ' + self.key + ' compares with values: name at least one, or use Exists or DoesNotExist'"
+// +kubebuilder:validation:XValidation:rule="!(self.operator in ['In', 'NotIn']) || (has(self.values) && size(self.values) > 0)",fieldPath=".values",messageExpression="'values is empty, but operator ' + self.operator + ' of key ' + self.key + ' requires values: list at least one, or use Exists or DoesNotExist'"
 // +kubebuilder:validation:XValidation:rule="!(self.operator in ['Exists', 'DoesNotExist']) || !has(self.values) || size(self.values) == 0",fieldPath=".values",messageExpression="'values is set, but operator ' + self.operator + ' of key ' + self.key + ' takes none: remove values, or use In or NotIn'"
 type LabelSelectorRequirement struct {
-	// key is the label the requirement is about.
+	// key is the label key.
 	// +required
 	// +kubebuilder:validation:MaxLength=317
 	// +kubebuilder:validation:Pattern=`^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$`

@@ -8,9 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// ServiceL2Status shows the node that announces a Service with ARP and NDP, or
-// that should announce it and cannot. The speaker of the node writes it.
-//
+// ServiceL2Status reports which node announces a Service in L2 mode, or why it cannot.
+// ---
 // It has no status subresource, so that one request creates the whole object.
 //
 // +kubebuilder:object:root=true
@@ -40,7 +39,7 @@ type EmptySpec struct{}
 
 // ServiceL2StatusStatus names a Service and the node that announces it with ARP and NDP.
 type ServiceL2StatusStatus struct {
-	// node is the node that answers ARP and NDP for the Service.
+	// node is the announcing node.
 	// +optional
 	Node string `json:"node,omitempty"`
 
@@ -52,13 +51,12 @@ type ServiceL2StatusStatus struct {
 	// +optional
 	ServiceNamespace string `json:"serviceNamespace,omitempty"`
 
-	// interfaces are the network interfaces the node answers on. Without any, the
-	// node does not announce the Service, and reason says why.
+	// interfaces lists the announcing interfaces. If empty, see reason.
 	// +optional
 	// +listType=atomic
 	Interfaces []InterfaceInfo `json:"interfaces,omitempty"`
 
-	// reason is AddressConflict or ReversePathFilter, or empty if all is well.
+	// reason is AddressConflict, ReversePathFilter or empty.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
@@ -66,14 +64,12 @@ type ServiceL2StatusStatus struct {
 	// +optional
 	Message string `json:"message,omitempty"`
 
-	// conflictingNodes are the other nodes of the cluster that answer for the IP
-	// that message is about.
+	// conflictingNodes lists other nodes answering for the IP.
 	// +optional
 	// +listType=atomic
 	ConflictingNodes []string `json:"conflictingNodes,omitempty"`
 
-	// conflicts lists the IPs of the Service that the node does not announce because another host
-	// uses them.
+	// conflicts lists IPs withheld because another host uses them.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
@@ -87,7 +83,7 @@ type AddressConflict struct {
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address"`
 
-	// mac is the MAC address of the other host.
+	// mac is the other host's MAC address.
 	// +optional
 	MAC string `json:"mac,omitempty"`
 }
@@ -112,10 +108,10 @@ type ServiceL2StatusList struct {
 	Items []ServiceL2Status `json:"items"`
 }
 
-// ServiceBGPStatus shows the routers to which a node announces a Service with
-// BGP. The speaker of the node writes it, as long as nodes times Services with
-// BGP are at most speaker.bgpStatusLimit of the chart. Herald itself does not
-// read it. It has no status subresource, like ServiceL2Status.
+// ServiceBGPStatus reports the peers that a node advertises a Service to. It is informational, and not written
+// above speaker.bgpStatusLimit.
+// ---
+// It has no status subresource, like ServiceL2Status.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:printcolumn:name="Node",type=string,JSONPath=`.status.node`
@@ -153,13 +149,12 @@ type ServiceBGPStatusStatus struct {
 	// +optional
 	ServiceNamespace string `json:"serviceNamespace,omitempty"`
 
-	// peers are the names of the BGPPeer objects, sorted. Whether the router
-	// has the route depends on the session; see BGPSession.
+	// peers names BGPPeers. See BGPSession for their state.
 	// +optional
 	// +listType=atomic
 	Peers []string `json:"peers,omitempty"`
 
-	// message names the addresses of the Service that no session carries.
+	// message lists IPs that no session carries.
 	// +optional
 	Message string `json:"message,omitempty"`
 }

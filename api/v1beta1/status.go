@@ -7,8 +7,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // ConfigurationStatus is the status of a configuration object whose only
 // result is whether it could be used.
 type ConfigurationStatus struct {
-	// conditions holds the condition Valid, which says what is wrong with the
-	// object.
+	// conditions contains Valid.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

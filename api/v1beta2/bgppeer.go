@@ -9,11 +9,10 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
-// BGPPeer is a router to which nodes have a BGP session.
-//
-// Its fields are those of v1beta1: there is no conversion webhook, so the API
-// server only changes the version's name, and both versions must be able to
-// hold the same object.
+// BGPPeer is a router that nodes peer with.
+// ---
+// It has the same fields as v1beta1. There is no conversion webhook, so both versions must be able to hold the
+// same object.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status

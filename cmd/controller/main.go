@@ -20,16 +20,10 @@ import (
 // version is set at build time.
 var version = "dev"
 
-const long = `The controller allocates IPs from IPAddressPools to Services of type LoadBalancer. It also
-checks the configuration objects, and writes the result into their status. It writes on each Service which
-node announces it, or why no node does.
+const long = `The controller allocates IPs to LoadBalancer Services, validates the configuration, and reports
+status. Run two or more replicas; they elect a leader.
 
-Run two or more replicas. One replica is the leader, and another takes over when it stops.
-
-/metrics and /debug/plan (the last snapshot and plan as JSON, without secrets) are on
---port, /healthz and /readyz on --health-probe-port.
-
-If the description of a flag names an environment variable in brackets, the variable sets the default.`
+An environment variable in brackets sets the flag's default.`
 
 func main() { os.Exit(program.Run(context.Background(), command())) }
 
@@ -45,22 +39,19 @@ func command() *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.BoolVar(&o.IgnoreExcludeLB, "ignore-exclude-lb", false,
-		"set this if the speakers run with --ignore-exclude-lb; the condition heraldlb.io/Announced depends on it")
+		"must match the speakers' --ignore-exclude-lb")
 	f.StringVar(&o.MLSecretName, "ml-secret-name", os.Getenv("METALLB_ML_SECRET_NAME"),
-		"Secret with the key for messages between speakers; the controller creates it (default: no Secret) "+
-			"[METALLB_ML_SECRET_NAME]")
+		"memberlist key Secret to create (default: none) [METALLB_ML_SECRET_NAME]")
 	f.StringVar(&o.SpeakerSecretsRole, "speaker-secrets-role", "",
-		"Role that lets the speakers read the passwordSecrets of BGPPeers; the controller keeps its rules "+
-			"(default: no Role)")
+		"Role to maintain so that speakers can read BGP passwords (default: none)")
 	f.DurationVar(&o.RememberAddresses, "remember-addresses", 10*time.Minute,
-		"how long a deleted Service gets the same IPs when you create it again; 0 turns this off")
+		"how long to hold a deleted Service's IPs in case it is recreated; 0 disables")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
-		"when a node dies, mark its Pods behind load balancer Services not ready at once, "+
-			"so that new connections go to other Pods; this needs the right to patch pods/status")
+		"mark a dead node's LoadBalancer Pods not ready; requires patch on pods/status")
 	f.StringSliceVar(&o.DefaultPool, "default-pool", nil,
-		`create the IPAddressPool "default" with these ranges, and an L2Advertisement for it`)
+		`create a "default" pool with these ranges, and its L2Advertisement`)
 	f.BoolVar(&o.DHCPPool, "dhcp-pool", false,
-		`create the IPAddressPool "dhcp", which leases its IPs by DHCP, and an L2Advertisement for it`)
+		`create a "dhcp" pool of leased IPs, and its L2Advertisement`)
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	cmd.AddCommand(uninstall())
 	return cmd
@@ -71,14 +62,14 @@ func uninstall() *cobra.Command {
 	var namespace, class string
 	cmd := program.Daemon(&cobra.Command{
 		Use:     "uninstall",
-		Short:   "Remove Herald's conditions from all Services, and the leader's Lease, after uninstalling",
+		Short:   "Remove Herald's Service conditions and leader Lease",
 		Version: version,
 	}, func(ctx context.Context, cfg *rest.Config, log *slog.Logger) error {
 		return controller.Uninstall(ctx, cfg, namespace, class, log)
 	})
 	cmd.Flags().StringVar(&namespace, "namespace", "metallb-system",
-		"namespace that Herald was in")
+		"Herald's namespace")
 	cmd.Flags().StringVar(&class, "lb-class", "",
-		"only Services with this spec.loadBalancerClass (default: only Services without one)")
+		"loadBalancerClass to clean up (default: no class)")
 	return cmd
 }

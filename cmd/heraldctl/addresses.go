@@ -11,17 +11,13 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const addressesLong = `Shows the LoadBalancer IPs of Services, their pools, and the nodes that announce them.
+const addressesLong = `Lists LoadBalancer IPs with their Services, pools and announcing nodes.
 
-SINCE is the time at which the controller assigned the IP. "<TIME" means that the Service had the IP at that
-time already. "-" means none or unknown. A shared IP has one line for each Service. A reserved IP that no
-Service uses has "-" as its Service. -o wide also shows the quota of the namespace.`
+SINCE is when the IP was assigned; "<TIME" means at or before TIME. "-" means none or unknown.
+-o wide adds interfaces, sharing keys, reasons and quotas.`
 
-const addressesExample = `  heraldctl addresses                        all IPs
-  heraldctl addresses -n shop --pool web     IPs from pool web in namespace shop
-  heraldctl addresses -o wide                also interfaces, sharing keys, reasons and quotas
-  heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'
-  heraldctl addresses --from cluster.yaml    read a dump`
+const addressesExample = `  heraldctl addresses -n shop --pool web
+  heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'`
 
 func addressesCommand(s *source) *cobra.Command {
 	var f ctl.Filter
@@ -29,7 +25,7 @@ func addressesCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "addresses",
 		Aliases: []string{"address", "addr"},
-		Short:   "Show the LoadBalancer IPs of Services",
+		Short:   "List LoadBalancer IPs",
 		Long:    addressesLong,
 		Example: addressesExample,
 		Args:    cobra.NoArgs,
@@ -50,7 +46,7 @@ func addressesCommand(s *source) *cobra.Command {
 		},
 	}
 	s.addFromFlag(cmd)
-	cmd.Flags().StringVar(&f.Pool, "pool", "", "show only IPs from this IPAddressPool")
+	cmd.Flags().StringVar(&f.Pool, "pool", "", "filter by IPAddressPool")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, wide, json or yaml")
 	completeFlag(cmd, "pool", s.complete(ctl.Pools))
 	return cmd

@@ -25,27 +25,25 @@ func bgpCommand(s *source) *cobra.Command {
 // addBGPFlags adds the flags that all bgp commands have.
 func addBGPFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter, output *string) {
 	s.addFromFlag(cmd)
-	cmd.Flags().StringVar(&f.Node, "node", "", "show only this node")
-	cmd.Flags().StringVar(&f.Peer, "peer", "", "show only this BGPPeer")
+	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
+	cmd.Flags().StringVar(&f.Peer, "peer", "", "filter by BGPPeer")
 	cmd.Flags().StringVarP(output, "output", "o", "table", "table, wide, json or yaml")
 	completeFlag(cmd, "node", s.complete(ctl.Nodes))
 	completeFlag(cmd, "peer", s.complete(ctl.Peers))
 }
 
-const sessionsLong = `Shows the BGP sessions between nodes and routers: their state, since when, the prefixes
-that the router has (of those that it should have), the state of BFD, and the error. -o wide also shows the
-last error of sessions that are up.`
+const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and expected), BFD state and error.
+-o wide adds the last error of established sessions.`
 
 func sessionsCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
 	var output string
 	cmd := &cobra.Command{
-		Use:   "sessions",
-		Short: "Show the BGP sessions",
-		Long:  sessionsLong,
-		Example: `  heraldctl bgp sessions
-  heraldctl bgp sessions --peer tor1 -o json`,
-		Args: cobra.NoArgs,
+		Use:     "sessions",
+		Short:   "List BGP sessions",
+		Long:    sessionsLong,
+		Example: `  heraldctl bgp sessions --peer tor1`,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v, err := s.view(cmd, output, model.ServiceKey{})
 			if err != nil {
@@ -58,9 +56,9 @@ func sessionsCommand(s *source) *cobra.Command {
 			switch {
 			case len(list) > 0:
 			case f.Node != "" || f.Peer != "":
-				fmt.Fprintln(cmd.ErrOrStderr(), "There is no such BGP session, and no valid BGPPeer for it.")
+				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP session or valid BGPPeer matches.")
 			default:
-				fmt.Fprintln(cmd.ErrOrStderr(), "There is no BGP session, because no valid BGPPeer selects a node.")
+				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP sessions: no valid BGPPeer selects a node.")
 			}
 			return ctl.PrintSessions(cmd.OutOrStdout(), list, output)
 		},
@@ -69,19 +67,17 @@ func sessionsCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-const routesLong = `Shows the routes that nodes announce to routers, their attributes, and their Services.
+const routesLong = `Lists advertised routes with their attributes and Services.
 If SESSION is down, the router does not have the route.`
 
 func routesCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
 	var output string
 	cmd := &cobra.Command{
-		Use:   "routes [NAMESPACE/NAME]",
-		Short: "Show the routes that nodes announce",
-		Long:  routesLong,
-		Example: `  heraldctl bgp routes
-  heraldctl bgp routes shop/web --node node1
-  heraldctl bgp routes --peer tor1 -o yaml`,
+		Use:               "routes [NAMESPACE/NAME]",
+		Short:             "List advertised routes",
+		Long:              routesLong,
+		Example:           `  heraldctl bgp routes shop/web --node node1`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -100,7 +96,7 @@ func routesCommand(s *source) *cobra.Command {
 			}
 			if len(list) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(),
-					"There is no such route. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
+					"No routes found. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
 			}
 			return ctl.PrintRoutes(cmd.OutOrStdout(), list, output)
 		},
@@ -109,19 +105,17 @@ func routesCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-const explainBGPLong = `Shows for each node and router whether the router has the routes of a Service.
-If not, it shows why, and what to do. It also says which events break the established connections of
-the Service, and how to keep them.`
+const explainBGPLong = `Shows which routers have a Service's routes, why the others do not, and which events
+would break its connections.`
 
 func explainBGPCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
 	var output string
 	cmd := &cobra.Command{
-		Use:   "explain NAMESPACE/NAME",
-		Short: "Show which routers have the routes of a Service, and why others do not",
-		Long:  explainBGPLong,
-		Example: `  heraldctl bgp explain shop/web
-  heraldctl bgp explain shop/web --peer tor1 -o json`,
+		Use:               "explain NAMESPACE/NAME",
+		Short:             "Diagnose a Service's BGP routes",
+		Long:              explainBGPLong,
+		Example:           `  heraldctl bgp explain shop/web`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -12,25 +12,23 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 )
 
-const checkLong = `Tests the path from this host to a Service, or to all Services, and compares the results with what
-Herald reports: the route, the replies to ARP or NDP, and three connections to each TCP port. It sends no data.
-On Linux it also finds connections that hang after the handshake, as when replies bypass a stateful router.
-ARP and NDP need root on Linux. Run it on a client: on a node, kube-proxy takes the connections at once.
+const checkLong = `Tests the path from this host to one or all Services: the route, ARP or NDP (requires root on Linux),
+and three connections to each TCP port. It sends no data. Run it on a client: on a node, kube-proxy
+intercepts the connections.
 
 Exit code:
-  0  no step has failed
-  1  the command could not read the cluster
-  2  a step has failed`
+  0  passed
+  1  cannot read the cluster
+  2  failed`
 
 const checkExample = `  heraldctl check shop/web
-  heraldctl check -n shop
-  heraldctl check --from cluster.yaml        on a client without a kubeconfig (see heraldctl dump)`
+  heraldctl check --from cluster.yaml`
 
 func checkCommand(s *source) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:               "check [NAMESPACE/NAME]",
-		Short:             "Test whether this host reaches Services",
+		Short:             "Test connectivity from this host to Services",
 		Long:              checkLong,
 		Example:           checkExample,
 		Args:              cobra.MaximumNArgs(1),

@@ -13,16 +13,14 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const drainLong = `Takes a node out of service: it hands its L2 VIPs over, withdraws its BGP routes, and gets
-no new ones. The command returns when that is done. It changes nothing if no other node can announce
-one of its Services. Pods are not evicted (see kubectl drain), and the control-plane VIP does not move.
+const drainLong = `Moves a node's L2 VIPs away and withdraws its BGP routes, unless that would leave a Service
+unannounced. It does not evict Pods or move the control-plane VIP.
 
-With speaker.netAdmin, the node goes on serving its established TCP connections. With --wait, the command
-returns when these have ended, or when speaker.connectionHandoffTimeout has expired: then you can switch the
-node off. --wait changes nothing if connection draining does not work on the nodes involved.
+--wait also waits until the node's TCP connections close or speaker.connectionHandoffTimeout expires.
+It refuses to drain unless connection handoff (speaker.netAdmin) works.
 
-The node stays drained until you run the command with --undo, also after Ctrl-C or a reboot. You need the
-permission to patch the Node: the command sets the annotation heraldlb.io/drain.`
+The node stays drained until --undo, even after Ctrl-C or a reboot. Requires patch on Nodes, to set the
+heraldlb.io/drain annotation.`
 
 // withdrawalTimeout limits the wait until a drained node has given up its VIPs and routes.
 const withdrawalTimeout = time.Minute
@@ -31,11 +29,11 @@ func drainCommand(s *source) *cobra.Command {
 	var wait, undo bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Take a node out of service, and wait for its connections",
+		Short: "Take a node out of service",
 		Long:  drainLong,
 		Example: `  heraldctl drain node2 --wait
   heraldctl drain node2 --undo`,
-		Args:              oneArgument("name one node: heraldctl drain NODE"),
+		Args:              oneArgument("specify one node: heraldctl drain NODE"),
 		ValidArgsFunction: s.complete(ctl.Nodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			api, err := s.connect()
@@ -48,8 +46,8 @@ func drainCommand(s *source) *cobra.Command {
 			return runDrain(cmd, s, api, args[0], wait)
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when the node serves no connection any more")
-	cmd.Flags().BoolVar(&undo, "undo", false, "put the node back into service")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for established connections to close")
+	cmd.Flags().BoolVar(&undo, "undo", false, "return the node to service")
 	cmd.MarkFlagsMutuallyExclusive("wait", "undo")
 	return cmd
 }
@@ -110,8 +108,8 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 		}
 		withdrawn = withdrawn || progress.Withdrawn
 		if !withdrawn && time.Now().After(deadline) {
-			return fmt.Errorf("node %q has not given up its VIPs and routes after %s: "+
-				"see heraldctl status, and the log of its speaker", node, withdrawalTimeout)
+			return fmt.Errorf("node %q has not released its VIPs and routes after %s: "+
+				"check heraldctl status and the speaker's log", node, withdrawalTimeout)
 		}
 		if !sleep(cmd.Context(), pollInterval, nil) {
 			return fmt.Errorf("stopped waiting: node %q stays drained", node)

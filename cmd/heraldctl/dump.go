@@ -15,24 +15,19 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const dumpLong = `Saves the state of the cluster into a file: pools, advertisements, peers, Services of type
-LoadBalancer and their endpoints, nodes, namespaces, and the reports of the speakers. Other heraldctl commands
-can read the file with --from, so that somebody without access to the cluster can help you.
+const dumpLong = `Writes the cluster's state to a new FILE or standard output, for use with --from.
 
-The file contains names, labels and addresses. It contains no Secrets and no passwords, and only the annotations
-of MetalLB and Herald. Read the file before you send it to somebody.
-
-Without FILE, the command writes to standard output. It does not overwrite an existing file.`
+The dump contains names, labels, addresses, and Herald's and MetalLB's annotations, but no Secrets or
+passwords. Review it before sharing.`
 
 const dumpExample = `  heraldctl dump cluster.yaml
-  heraldctl dump -o json | jq '.services | length'
-  heraldctl dump | heraldctl explain service shop/web --from -`
+  heraldctl explain service shop/web --from cluster.yaml`
 
 func dumpCommand(s *source) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:     "dump [FILE]",
-		Short:   "Save the state of the cluster into a file",
+		Short:   "Save the cluster's state to a file",
 		Long:    dumpLong,
 		Example: dumpExample,
 		Args:    cobra.MaximumNArgs(1),
@@ -58,7 +53,7 @@ func dumpCommand(s *source) *cobra.Command {
 			return createFile(file, b.Bytes())
 		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "", "yaml or json (default: json for a FILE named .json, else yaml)")
+	cmd.Flags().StringVarP(&format, "output", "o", "", "yaml or json (default: json for *.json, otherwise yaml)")
 	return cmd
 }
 

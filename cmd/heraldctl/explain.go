@@ -26,7 +26,7 @@ func explainCommand(s *source) *cobra.Command {
 				return explainService(cmd, s, args[0])
 			}
 			if len(args) > 0 {
-				return fmt.Errorf("%q cannot be explained: heraldctl explain service NAMESPACE/NAME", args[0])
+				return fmt.Errorf("cannot explain %q: use heraldctl explain service NAMESPACE/NAME", args[0])
 			}
 			return cmd.Help()
 		},
@@ -36,26 +36,20 @@ func explainCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-const explainServiceLong = `Shows whether a Service has a LoadBalancer IP, and which nodes announce it. If something is
-wrong, it says why, and what to do. Then come the details: what the Service requests, its IPs,
-the nodes that could announce them, and when a client last connected. For the latter, it reads the
-metrics of the speakers through the API server, which needs the permission to get pods/proxy.
-
-The command compares the configuration with what the controller and the speakers report, so it also
-shows what they have not done yet. docs/reference/reasons.md explains every reason.`
+const explainServiceLong = `Shows a Service's IPs, the nodes that announce them, and how to fix any problem.
+Client statistics require get on pods/proxy. See docs/reference/reasons.md for the reasons.`
 
 const explainServiceExample = `  heraldctl explain service shop/web
-  heraldctl explain service -n shop web
-  heraldctl explain service shop/web --from cluster.yaml    read a dump`
+  heraldctl explain service -n shop web`
 
 func explainServiceCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "service NAMESPACE/NAME",
 		Aliases:           []string{"services", "svc"},
-		Short:             "Show the IPs of a Service, who announces them, and what is wrong",
+		Short:             "Diagnose a Service",
 		Long:              explainServiceLong,
 		Example:           explainServiceExample,
-		Args:              oneArgument("name one Service: heraldctl explain service NAMESPACE/NAME"),
+		Args:              oneArgument("specify one Service: heraldctl explain service NAMESPACE/NAME"),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return explainService(cmd, s, args[0])

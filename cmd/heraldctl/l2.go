@@ -14,15 +14,13 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const l2Long = `Each VIP that is announced with ARP or NDP has one owner: the node that answers for it. These
-commands show the owners, and move VIPs to other nodes. New connections do not fail during a move.
-Established connections survive it with the chart value speaker.netAdmin; without that, most of them
-break (see docs/how-to/connection-handoff.md).`
+const l2Long = `Each L2 VIP has one owner: the node that answers ARP and NDP for it. Moving a VIP breaks most
+established connections unless speaker.netAdmin is set (see docs/how-to/connection-handoff.md).`
 
 func l2Command(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "l2",
-		Short: "Show and change the node that answers for a VIP",
+		Short: "List and move L2 VIPs",
 		Long:  l2Long,
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
@@ -31,21 +29,17 @@ func l2Command(s *source) *cobra.Command {
 	return cmd
 }
 
-const ownersLong = `Shows the node that answers for each VIP, the nodes that could take over, and the number of VIPs
-of each node. If Services share VIPs, one node answers for all of them. If no node answers, see
-heraldctl explain service.`
+const ownersLong = `Lists each VIP's owner, the nodes that could take over, and the number of VIPs per node.`
 
 func ownersCommand(s *source) *cobra.Command {
 	var f ctl.OwnersFilter
 	var output string
 	cmd := &cobra.Command{
-		Use:   "owners",
-		Short: "Show the node that answers for each VIP",
-		Long:  ownersLong,
-		Example: `  heraldctl l2 owners                  all VIPs
-  heraldctl l2 owners --node node1     the VIPs of node1
-  heraldctl l2 owners -n shop -o json`,
-		Args: cobra.NoArgs,
+		Use:     "owners",
+		Short:   "List VIP owners",
+		Long:    ownersLong,
+		Example: `  heraldctl l2 owners --node node1`,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v, err := s.view(cmd, output, model.ServiceKey{})
 			if err != nil {
@@ -60,40 +54,39 @@ func ownersCommand(s *source) *cobra.Command {
 		},
 	}
 	s.addFromFlag(cmd)
-	cmd.Flags().StringVar(&f.Node, "node", "", "show only the VIPs of this node")
+	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
 	completeFlag(cmd, "node", s.complete(ctl.Nodes))
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, wide, json or yaml")
 	return cmd
 }
 
-const moveLong = `Moves the VIPs of a Service to another node, and waits until that node answers. You need the
-permission to patch the Service: the command sets the annotation heraldlb.io/l2-move-to, and removes it again.
+const moveLong = `Moves a Service's VIPs and waits for the new owner to answer. Requires patch on Services, to set the
+temporary heraldlb.io/l2-move-to annotation.
 
-The VIPs can move again later, for example when the node fails. To prefer certain nodes permanently,
-use preferredNodeSelectors of the L2Advertisement. The command refuses a node that has a lower preference
-than the current owner, because the VIPs would move back.`
+This does not pin the VIPs; use the L2Advertisement's preferredNodeSelectors for that. Moves to a less
+preferred node are refused.`
 
 func moveCommand(s *source) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:               "move NAMESPACE/NAME --to NODE",
-		Short:             "Move the VIPs of a Service to another node",
+		Short:             "Move a Service's VIPs to another node",
 		Long:              moveLong,
 		Example:           "  heraldctl l2 move shop/web --to node2",
-		Args:              oneArgument("name one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
+		Args:              oneArgument("specify one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runMove(cmd, s, args[0], to)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "node that should answer for the VIPs")
+	cmd.Flags().StringVar(&to, "to", "", "destination node")
 	completeFlag(cmd, "to", s.complete(ctl.Nodes))
 	return cmd
 }
 
 func runMove(cmd *cobra.Command, s *source, service, to string) error {
 	if to == "" {
-		return fmt.Errorf("say which node: heraldctl l2 move %s --to NODE", service)
+		return fmt.Errorf("--to is required: heraldctl l2 move %s --to NODE", service)
 	}
 	key, err := s.serviceKey(service)
 	if err != nil {
@@ -114,7 +107,7 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		return err
 	}
 	if done {
-		fmt.Fprintf(cmd.OutOrStdout(), "Node %s answers for Service %s already.\n", to, key)
+		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for Service %s.\n", to, key)
 		return nil
 	}
 	printWarning(cmd, l2.MoveWarning(m))
@@ -130,23 +123,21 @@ func applyMove(cmd *cobra.Command, api client.Client, namespace string, m ctl.Mo
 	return err
 }
 
-const balanceLong = `Moves VIPs, one after the other, until all nodes answer for about the same number of them.
-If a move fails, the command continues with the next one.`
+const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails.`
 
 func balanceCommand(s *source) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "balance",
-		Short: "Balance the number of VIPs between nodes",
-		Long:  balanceLong,
-		Example: `  heraldctl l2 balance --dry-run
-  heraldctl l2 balance`,
-		Args: cobra.NoArgs,
+		Use:     "balance",
+		Short:   "Spread VIPs evenly across nodes",
+		Long:    balanceLong,
+		Example: `  heraldctl l2 balance --dry-run`,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runBalance(cmd, s, dryRun)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the moves, but do not make them")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print the moves")
 	return cmd
 }
 

@@ -37,21 +37,21 @@ type source struct {
 func (s *source) addGlobalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringVar(&s.kubeconfig, "kubeconfig", "",
-		"kubeconfig file (default: $KUBECONFIG, else ~/.kube/config, else the Pod's ServiceAccount)")
-	f.StringVar(&s.context, "context", "", "context of the kubeconfig (default: the current context)")
-	f.StringVarP(&s.namespace, "namespace", "n", "", "namespace of the Services")
+		"kubeconfig file (default: $KUBECONFIG, ~/.kube/config, or in-cluster)")
+	f.StringVar(&s.context, "context", "", "kubeconfig context (default: current)")
+	f.StringVarP(&s.namespace, "namespace", "n", "", "Service namespace")
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
-		"Herald's own namespace (default: the namespace of the IPAddressPools, else metallb-system)")
-	f.StringVar(&s.lbClass, "lb-class", "", "the --lb-class that Herald runs with (default: read from its Pods)")
+		"Herald's namespace (default: the pools' namespace, or metallb-system)")
+	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
 	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
-		"whether Herald runs with --ignore-exclude-lb (default: read from its Pods)")
+		"Herald's --ignore-exclude-lb (default: detected)")
 	completeFlag(root, "namespace", s.complete(ctl.Namespaces))
 }
 
 // addFromFlag lets a command read a dump instead of the cluster.
 func (s *source) addFromFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.from, "from", "",
-		"read this dump instead of a cluster (see heraldctl dump); - is standard input")
+		"read a dump instead of the cluster; - for stdin")
 }
 
 // view validates the output format, loads the dump or the cluster, prints its notes, and runs the planners.
@@ -92,7 +92,7 @@ func (s *source) connect() (client.Client, error) {
 func (s *source) restConfig() (*rest.Config, error) {
 	cfg, err := s.clientConfig().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("no cluster is known: give --kubeconfig, set KUBECONFIG, or read a dump with --from")
+		return nil, errors.New("no cluster configured: use --kubeconfig, set KUBECONFIG, or read a dump with --from")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("find the cluster: %w", err)
@@ -124,7 +124,7 @@ func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) ctl.Read
 func (s *source) loadDump(cmd *cobra.Command) (*ctl.Cluster, error) {
 	for _, name := range []string{"kubeconfig", "context", "herald-namespace", "lb-class", "ignore-exclude-lb"} {
 		if cmd.Flags().Changed(name) {
-			return nil, fmt.Errorf("--%s does not go with --from: the dump says it", name)
+			return nil, fmt.Errorf("--%s cannot be used with --from: the dump provides this setting", name)
 		}
 	}
 	in := cmd.InOrStdin()
@@ -160,10 +160,10 @@ func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
 		name = arg
 	case s.namespace != "" && s.namespace != namespace:
 		return model.ServiceKey{}, fmt.Errorf(
-			"the Service %s is not in the namespace of -n %s: leave out one of the two", arg, s.namespace)
+			"the namespace of Service %s does not match -n %s: specify only one", arg, s.namespace)
 	}
 	if namespace == "" || name == "" || strings.Contains(name, "/") {
-		return model.ServiceKey{}, fmt.Errorf("%q names no Service: write NAMESPACE/NAME", arg)
+		return model.ServiceKey{}, fmt.Errorf("invalid Service name %q: use NAMESPACE/NAME", arg)
 	}
 	return model.ServiceKey{Namespace: namespace, Name: name}, nil
 }

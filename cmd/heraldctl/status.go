@@ -17,19 +17,15 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const statusLong = `Shows the state of Herald and of all its Services: versions, the leading controller, speakers,
-nodes that fail a health check, BGP sessions, pools that are nearly full, invalid objects, harmful settings
-of kube-proxy, and each Service that clients do not reach, with the reason.
+const statusLong = `Reports the health of Herald's components, nodes, BGP sessions, pools and Services.
 
 Exit code:
-  0  no problem. There may be warnings
-  1  the command could not read the cluster
-  2  there are problems`
+  0  healthy, or only warnings
+  1  cannot read the cluster
+  2  problems found`
 
-const statusExample = `  heraldctl status
-  heraldctl status -w                        print the status again when it changes
-  heraldctl status -o json | jq -r '.problems[].about'
-  until heraldctl status; do sleep 1; done   wait until all is well`
+const statusExample = `  heraldctl status -w
+  heraldctl status -o json | jq -r '.problems[].about'`
 
 // exitProblems is the exit code if the cluster has problems.
 const exitProblems = 2
@@ -39,7 +35,7 @@ func statusCommand(s *source) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use:     "status",
-		Short:   "Show what is wrong in the whole cluster",
+		Short:   "Show cluster health",
 		Long:    statusLong,
 		Example: statusExample,
 		Args:    cobra.NoArgs,
@@ -63,7 +59,7 @@ func statusCommand(s *source) *cobra.Command {
 		},
 	}
 	s.addFromFlag(cmd)
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print the status again when it changes, until you press Ctrl-C")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "watch for changes")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
 	return cmd
 }
@@ -80,7 +76,7 @@ const (
 // the command: later ones are printed in place of the status.
 func watchStatus(cmd *cobra.Command, s *source, output string) error {
 	if s.from != "" {
-		return errors.New("--watch does not go with --from: a dump does not change")
+		return errors.New("--watch cannot be used with --from")
 	}
 	last := ""
 	for {

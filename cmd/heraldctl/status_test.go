@@ -33,7 +33,7 @@ func TestStatusExitCode(t *testing.T) {
 		t.Errorf("printed\n%s\nwant %q in it", stdout, want)
 	}
 	if _, _, err := run(t, "status", "--from", "-", "-w"); err == nil ||
-		!strings.Contains(err.Error(), "a dump does not change") {
+		!strings.Contains(err.Error(), "--watch cannot be used with --from") {
 		t.Errorf("-w with --from: error %v", err)
 	}
 }

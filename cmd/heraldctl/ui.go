@@ -19,14 +19,10 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-const uiLong = `Shows the cluster as a diagram in your browser: which node answers for each VIP, which Pods get the
-traffic, which VIPs clients do not reach, and what to do. The diagram changes as soon as the cluster does.
-
-The command serves the page itself, to this host only, and with your permissions. It installs nothing in the
-cluster, and the page cannot change anything. The URL of the page contains a secret token: do not share it.`
+const uiLong = `Serves a live, read-only diagram of VIPs, nodes and Pods on localhost, using your credentials.
+The URL contains a secret token: do not share it.`
 
 const uiExample = `  heraldctl ui
-  heraldctl ui --from cluster.yaml    draw a dump
   ssh -t -L 8470:127.0.0.1:8470 admin.example.com heraldctl ui --port 8470`
 
 const (
@@ -62,7 +58,7 @@ func uiCommand(s *source) *cobra.Command {
 		},
 	}
 	s.addFromFlag(cmd)
-	cmd.Flags().IntVar(&port, "port", uiPort, "port of the page; without this flag, another one if it is taken")
+	cmd.Flags().IntVar(&port, "port", uiPort, "listen port; if the default is in use, a free one is chosen")
 	return cmd
 }
 

@@ -19,11 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/driver/localapi"
 )
 
-const manifestLong = `Prints a manifest that runs "speaker vip" on a node of the control plane. Give the same flags on
-all nodes.
-
-Only nodes with the same key take part. If this host has no key yet, the command makes one, so run it as root.
-Copy the key to the other nodes before you run the command there:
+const manifestLong = `Prints a manifest that runs "speaker vip". All control-plane nodes need the same flags and key.
+Run it as root to generate the key, and copy the key to the other nodes before running it there:
 
   tar -C /etc -c herald | ssh root@NODE tar -C /etc -x`
 
@@ -33,18 +30,18 @@ const manifestExample = `  heraldctl vip manifest --address 192.168.2.9 > /etc/k
   heraldctl vip manifest --address 192.168.2.9,fd00:2::9 --kind systemd > /etc/systemd/system/herald-vip.service
   heraldctl vip manifest --address 10.0.0.9 --bgp-router 192.168.2.1 --bgp-my-asn 64512 --bgp-peer-asn 64600`
 
-const vipStatusLong = `Shows which nodes serve the control-plane VIP, and how their API servers answer. Run it on a node
-of the control plane. It needs no API server and no kubeconfig.
+const vipStatusLong = `Shows the control-plane VIP's owner and each API server's health. Run it on a control-plane node;
+it needs no API server or kubeconfig.
 
 Exit code:
-  0  a node with an API server serves the VIP, and no node has a problem
-  1  "speaker vip" does not run on this host
-  2  there are problems`
+  0  healthy
+  1  "speaker vip" is not running here
+  2  problems found`
 
 func vipCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vip",
-		Short: "Give the control plane a VIP, and show who serves it",
+		Short: "Set up and inspect the control-plane VIP",
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
@@ -63,7 +60,7 @@ func vipManifestCommand() *cobra.Command {
 		Example: manifestExample,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf("%q is no flag: give the address as --address IP", args[0])
+				return fmt.Errorf("unexpected argument %q: use --address IP", args[0])
 			}
 			return nil
 		},
@@ -87,9 +84,9 @@ func vipManifestCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.AddFlagSet(speakerFlags)
 	f.StringVar(&m.Kind, "kind", "pod", "pod (kubeadm, Talos, Cluster API), daemonset (k3s, RKE2) or systemd (k0s)")
-	f.StringVar(&m.Image, "image", thisBuild().Image("speaker"), "image of the speaker, for a pod or a daemonset")
-	f.StringVar(&m.Binary, "binary", "/usr/local/bin/herald-speaker", "path of the speaker, for systemd")
-	f.BoolVar(&noKey, "no-key", false, "make no key: this host is no node")
+	f.StringVar(&m.Image, "image", thisBuild().Image("speaker"), "speaker image, for pod and daemonset")
+	f.StringVar(&m.Binary, "binary", "/usr/local/bin/herald-speaker", "speaker path, for systemd")
+	f.BoolVar(&noKey, "no-key", false, "do not generate a key")
 	return cmd
 }
 
@@ -103,18 +100,18 @@ func ensureKey(path string) string {
 		err = os.WriteFile(path, []byte(rand.Text()+"\n"), 0o600)
 	}
 	if err != nil {
-		return fmt.Sprintf("Made no key (%v). Run this as root, "+
-			"or put the same 16 or more random characters into %s on each node of the control plane.\n", err, path)
+		return fmt.Sprintf("Cannot generate a key (%v). Run this as root, "+
+			"or put the same 16 or more random characters into %s on each control-plane node.\n", err, path)
 	}
-	return fmt.Sprintf("Made a new key in %s. All nodes of the control plane need the same one:\n"+
-		"copy it to the others, or replace it with theirs if they have one already.\n", path)
+	return fmt.Sprintf("Generated a new key in %s. All control-plane nodes need the same key:\ncopy it to the "+
+		"others, or replace it with theirs if they already have one.\n", path)
 }
 
 func vipStatusCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show who serves the VIP, without an API server",
+		Short: "Show the VIP's owner, without an API server",
 		Long:  vipStatusLong,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -131,7 +128,7 @@ func runVIPStatus(cmd *cobra.Command, output string) error {
 	}
 	status, err := localapi.Query(cmd.Context(), nil)
 	if err != nil {
-		return fmt.Errorf("speaker vip does not answer on this host: %w. On a node of the control plane, look at "+
+		return fmt.Errorf("speaker vip is not responding on this host: %w. On a control-plane node, check "+
 			`"crictl ps -a --name vip" or "systemctl status herald-vip". Elsewhere, use "heraldctl status"`, err)
 	}
 	if err := ctl.PrintVIP(cmd.OutOrStdout(), &status, output); err != nil {

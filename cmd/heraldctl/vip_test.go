@@ -46,7 +46,7 @@ func TestVIPManifest(t *testing.T) {
 	if err != nil || len(first) < 16 {
 		t.Fatalf("the key has %d bytes (%v)", len(first), err)
 	}
-	if !strings.Contains(notice, "Made a new key") || strings.Contains(text+notice, string(first[:16])) {
+	if !strings.Contains(notice, "Generated a new key") || strings.Contains(text+notice, string(first[:16])) {
 		t.Fatalf("the command must mention the new key without printing it: %s", notice)
 	}
 
@@ -88,15 +88,15 @@ func TestVIPManifestRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"--kind pod":                            "--address is required",
 		"--address 192.0.2.9/24":                "without a prefix length",
-		"192.0.2.9":                             "give the address as --address",
+		"192.0.2.9":                             "use --address IP",
 		"--address 192.0.2.9 --port 6443":       "--api-port",
 		"--address 192.0.2.9 --binary speaker":  "not an absolute path",
 		"--address 192.0.2.9 --kind job":        "use pod, daemonset or systemd",
 		"--address 192.0.2.9 --key-file my.key": "absolute paths",
 
-		"--address 192.0.2.9 --readyz-token-file /a/token": "needs --readyz-ca-file",
-		"--address 192.0.2.9 --readyz-cert-file /a/crt":    "need each other",
-		"--address 192.0.2.9 --readyz-ca-file /a/crt":      "needs --readyz-token-file or",
+		"--address 192.0.2.9 --readyz-token-file /a/token": "requires --readyz-ca-file",
+		"--address 192.0.2.9 --readyz-cert-file /a/crt":    "must be used together",
+		"--address 192.0.2.9 --readyz-ca-file /a/crt":      "requires --readyz-token-file or",
 	} {
 		if text, _, err := manifest(t, strings.Fields(args)...); text != "" || err == nil ||
 			!strings.Contains(err.Error(), want) {

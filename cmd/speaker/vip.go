@@ -15,10 +15,8 @@ import (
 	"github.com/heraldlb/herald/speaker/vip"
 )
 
-const vipLong = `Serves the control-plane VIP. It runs on each control-plane node, and needs no cluster and no
-credentials. "heraldctl vip manifest" writes a static Pod, a DaemonSet or a systemd unit that runs it.
-
-It needs the network namespace of the node, and the capabilities NET_RAW and NET_ADMIN.`
+const vipLong = `Serves the control-plane VIP without a cluster or credentials. Requires host networking, NET_RAW
+and NET_ADMIN. Deploy it with "heraldctl vip manifest".`
 
 func vipCommand() *cobra.Command {
 	var c corevip.Config

@@ -227,5 +227,5 @@ func (r *release) refusesForeignPool(t *testing.T) {
 	t.Helper()
 	r.patch(t, pools, herald, "default", `{"metadata": {"labels": null}}`)
 	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, "--set=addresses=192.0.2.0/26")
-	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default, but somebody else has created it"))
+	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default is defined in the chart values, but already exists"))
 }

@@ -57,7 +57,7 @@ func (s suite) communityLimits(t *testing.T) {
 	}
 	aliases[most-1] = `{name: ` + fmt.Sprintf("a%0127d", 0) + `, value: "1:1"}`
 	if err := dryCreate(t, s.client, community(aliases)); err == nil ||
-		!strings.Contains(err.Error(), "is there more than once") {
+		!strings.Contains(err.Error(), "is duplicated") {
 		t.Errorf("the first name again at the end: %.600v", err)
 	}
 }

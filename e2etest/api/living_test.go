@@ -65,7 +65,7 @@ func TestLivingService(t *testing.T) {
 			`; AddressInUse: 192.0.2.1 belongs to Service shop/other`},
 		{"asks for another one", fmt.Sprintf(ask, `"192.0.2.3"`), "", `192.0.2.3; AddressAssigned: `},
 		{"asks for what no pool has", fmt.Sprintf(ask, `"198.51.100.1"`), "",
-			`192.0.2.3; AddressNotInPool: 198.51.100.1 is in no pool`},
+			`192.0.2.3; AddressNotInPool: 198.51.100.1 is not in any pool`},
 		{"asks for nothing", fmt.Sprintf(ask, "null"), "", `192.0.2.3; AddressAssigned: `},
 	} {
 		if step.patch != "" {

@@ -78,7 +78,7 @@ func (c *controllers) teamReturns(t *testing.T) {
 		`^False AddressReserved .*192.168.2.170.*shop/shop-front`)
 	c.says(t, "heraldctl addresses", `^192.168.2.170 +- +shared +- +- +shop/shop-front`,
 		`^192.168.2.128 +default/my-lb +first-pool `)
-	c.says(t, "heraldctl explain service default/thief", `change the IPReservation that the message names`)
+	c.says(t, "heraldctl explain service default/thief", `change the IPReservation`)
 
 	c.asks(t, "shop", "front", "")
 	c.shows(t, "shop", "front", "192.168.2.170")
@@ -93,7 +93,7 @@ func (c *controllers) teamQuota(t *testing.T) {
 	const why = `quota of 8 for the IPv4 addresses of namespace shop, which holds 8`
 	c.prints(t, services, "shop", "web-6", allocatedCondition, `^False QuotaExceeded .*pool "shared" has a `+why)
 	c.event(t, "shop", "web-6", `AllocationFailed .*quota of 8`)
-	c.says(t, "heraldctl explain service shop/web-6", why, `raise the quota in spec.quotas`)
+	c.says(t, "heraldctl explain service shop/web-6", why, `raise the pool's spec.quotas`)
 	c.says(t, "heraldctl addresses -n shop --pool shared -o wide", `^192.168.2.162 +shop/web-1 .* 8/8`)
 
 	// A higher quota lets the Service in. A lower one takes nothing away.

@@ -188,7 +188,7 @@ func (c *cluster) page(ctx context.Context) ([]Result, error) {
 	defer page.Close()
 	err = await(ctx, func(context.Context) error {
 		text, err := page.Eval("document.body.innerText")
-		if !strings.Contains(text, "Clients reach all") {
+		if !strings.Contains(text, "Services are reachable") {
 			return errors.Join(err, fmt.Errorf("the page says: %.600s", text))
 		}
 		c.say("heraldctl ui:\n%.600s", text)

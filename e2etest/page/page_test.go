@@ -37,22 +37,22 @@ func TestPage(t *testing.T) {
 	}{
 		{
 			name: "one", size: size{nodes: 1, services: 1}, width: 1000, height: 500,
-			want: []string{"Clients reach the Service", "192.168.2.1", "shop/web", "node1", "1 address", "node1"},
+			want: []string{"The Service is reachable", "192.168.2.1", "shop/web", "node1", "1 address", "node1"},
 		},
 		{ // make pictures saves this case as docs/ui.png
 			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 540,
-			want: []string{"Clients do not reach 1 of 4 Services", "shop/search"},
+			want: []string{"1 of 4 Services is unreachable", "shop/search"},
 		},
 		{
 			name: "few", size: size{nodes: 3, services: 5}, width: 1600, height: 900,
 			want: []string{
-				"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "See why the Pods",
+				"1 of 5 Services is unreachable", "192.168.2.3", "has no serving endpoints", "Check Pod readiness",
 				"Clients connect to", "192.168.2.5",
 			},
 		},
 		{
 			name: "few on a phone", size: size{nodes: 3, services: 5}, width: 400, height: 900, dark: true,
-			want: []string{"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "192.168.2.5"},
+			want: []string{"1 of 5 Services is unreachable", "192.168.2.3", "has no serving endpoints", "192.168.2.5"},
 		},
 		{
 			name: "routers", size: size{nodes: 3, services: 4, routers: 2}, width: 1600, height: 900, dark: true,
@@ -65,13 +65,13 @@ func TestPage(t *testing.T) {
 		{
 			name: "many", size: size{nodes: 30, services: 1000}, width: 1600, height: 1000,
 			want: []string{
-				"Clients do not reach 10 of 1,000 Services", "192.168.2.3", "and 7 more", "No endpoint",
+				"10 of 1,000 Services are unreachable", "192.168.2.3", "and 7 more", "has no serving endpoints",
 				"990 Services", "node30", "Pods",
 			},
 		},
 		{
 			name: "many on a phone", size: size{nodes: 30, services: 1000}, width: 400, height: 900, dark: true,
-			want: []string{"Clients do not reach 10 of 1,000 Services", "and 7 more", "990 Services", "node30", "Pods"},
+			want: []string{"10 of 1,000 Services are unreachable", "and 7 more", "990 Services", "node30", "Pods"},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

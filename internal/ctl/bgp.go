@@ -160,7 +160,7 @@ func (b BGP) Sessions(f BGPFilter) ([]Session, error) {
 		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.node && s.Peer == id.peer })
 		if !listed && f.admits(id.node, id.peer) {
 			s := reportedSession(obj)
-			s.Problem = "no BGPPeer asks for this session any more"
+			s.Problem = "no BGPPeer defines this session any more"
 			out = append(out, s)
 		}
 	}

@@ -33,9 +33,9 @@ type Path struct {
 const (
 	// unsentFamilyFix applies if the session is configured for the family, but cannot carry it.
 	unsentFamilyFix = "Activate the family for this neighbor on the router, " +
-		"and see whether the node has an address of it."
+		"and check that the node has an address in that family."
 	// missingFamilyFix applies if no session is configured for the family.
-	missingFamilyFix = "Set dualStackAddressFamily of the BGPPeer, and activate the family on the router; " +
+	missingFamilyFix = "Set the BGPPeer's dualStackAddressFamily, and activate the family on the router; " +
 		"or add a BGPPeer with an address of that family."
 )
 
@@ -115,7 +115,7 @@ func (t pathTracer) bgpFix(key model.ServiceKey, code reason.Code) string {
 		return "If the Service needs only layer 2, see heraldctl explain service. " +
 			"Otherwise create a BGPAdvertisement that selects the Service."
 	}
-	return "Create a BGPAdvertisement, or have one select the Service and the pool of its address."
+	return "Create a BGPAdvertisement that selects the Service and its pool."
 }
 
 // fixOf returns the standard advice for a reason, or "" if there is none.
@@ -177,7 +177,7 @@ func (t pathTracer) peerPaths(svc *model.Service, node *model.Node, peer string,
 	}
 	if out == nil {
 		why := reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node")
-		return []Path{newPath(node.Name, peer, why, "Change nodeSelectors of the BGPPeer, or the labels of the node.")}
+		return []Path{newPath(node.Name, peer, why, "Change the BGPPeer's nodeSelectors or the node's labels.")}
 	}
 	return out
 }
@@ -206,15 +206,14 @@ func (t pathTracer) explainSession(
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
 	case t.hasWithdrawn(node.Name, svc.Key):
 		why = reason.New(reason.NodeWithdrawn,
-			"the session is up, but clients fail on the node, so the speaker leaves the Service to healthy nodes")
+			"the session is up, but the routes were withdrawn because client connections fail on the node")
 		return why, fixOf(why.Code)
 	case t.holdsBack(node.Name, svc.Key):
 		return t.whyHeldBack(svc)
 	case t.routesMissing(&s, desired, plan):
 		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
 			s.Prefixes, plural(s.Desired, "route"), lastError)
-		return why, "Wait a moment. If this continues, " +
-			"check that the router accepts this address family and reads its messages."
+		return why, "If this persists, check that the router accepts this address family and reads its messages."
 	}
 
 	why = reason.New(reason.Announcing, "the router has %s", enumerate(sendable, 4))
@@ -233,11 +232,11 @@ func (t pathTracer) explainSession(
 // whyHeldBack says why a node whose session is up does not announce a Service yet.
 func (t pathTracer) whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
 	if svc.HealthPort == 0 {
-		why = reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet")
-		return why, "Wait a moment. If this continues, see the log of the speaker."
+		why = reason.New(reason.ProxyNotReady, "the session is up, but the speaker does not advertise the Service yet")
+		return why, "If this persists, check the speaker's log."
 	}
 	why = reason.New(reason.ProxyNotReady,
-		"the session is up; the speaker waits until %s says at port %d that it serves the Service",
+		"the session is up; waiting for %s to report the Service as healthy on port %d",
 		t.view.serviceProxy(), svc.HealthPort)
 	return why, fixOf(reason.ProxyNotReady)
 }
@@ -276,9 +275,9 @@ func (t pathTracer) routesMissing(reported *Session, desired *bgp.Session, plan 
 // sessionFix returns the advice for a session of the node that does not work.
 func (b BGP) sessionFix(node model.NodeName) string {
 	if b.view.whyStale(node) != "" {
-		return "See whether the node and its speaker run."
+		return "Check that the node and its speaker are running."
 	}
-	return "Repair the session: docs/reference/bgp.md says what to do for each error."
+	return "Fix the session: docs/reference/bgp.md explains the errors."
 }
 
 // asSuffix returns ": text" for appending to a sentence, or "" if the text is empty.
@@ -307,9 +306,9 @@ func (t pathTracer) whyNoRoute(
 		}
 	}
 	if covering > 0 && covering == len(forOtherPeers) {
-		why = reason.New(reason.NodeNoPeer, "peers of BGPAdvertisement %s does not name it",
+		why = reason.New(reason.NodeNoPeer, "BGPAdvertisement %s does not list it in peers",
 			enumerate(forOtherPeers, 3))
-		return why, fmt.Sprintf("Add %s to peers of the BGPAdvertisement.", peer)
+		return why, fmt.Sprintf("Add %s to the BGPAdvertisement's peers.", peer)
 	}
 
 	ips := enumerate(svc.Assigned, 2)
@@ -319,7 +318,7 @@ func (t pathTracer) whyNoRoute(
 		return reason.New(reason.NodeNoPeer, "the session does not carry the family of %s", ips), missingFamilyFix
 	}
 	why = reason.New(reason.NodeNotSelected, "no BGPAdvertisement for this router covers %s", ips)
-	return why, "Have a BGPAdvertisement for the router select the Service."
+	return why, "Select the Service in a BGPAdvertisement for this router."
 }
 
 // covers reports whether an advertisement selects a Service, and the pool of at least one of its IPs.

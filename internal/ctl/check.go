@@ -103,7 +103,7 @@ func (v *View) servicesToCheck(namespace string, key model.ServiceKey) ([]*model
 		return []*model.Service{svc}, nil
 	}
 	if v.objects[key] != nil {
-		return nil, fmt.Errorf("the Service %s is not Herald's: heraldctl explain service %[1]s says why", key)
+		return nil, fmt.Errorf("the Service %s is not managed by Herald: see heraldctl explain service %[1]s", key)
 	}
 	if key.Name != "" {
 		return nil, v.notFoundError(key)
@@ -166,7 +166,7 @@ func (c *checker) checkStatus(announced bool) {
 	case announced:
 		c.pass(name, "reports that routers have a route")
 	default:
-		c.skip(name, "another load balancer has given the address")
+		c.skip(name, "another load balancer assigned the address")
 	}
 }
 
@@ -183,7 +183,7 @@ func (c *checker) checkNetwork(ctx context.Context) {
 		if p.Protocol == "TCP" {
 			c.checkPort(ctx, name, netip.AddrPortFrom(c.Address, p.Number))
 		} else {
-			c.skip(name, "only TCP can be tested without knowing the protocol of the Pods")
+			c.skip(name, "only TCP can be tested")
 		}
 	}
 }
@@ -249,8 +249,8 @@ func (c *checker) checkNeighbor() (proceed bool) {
 	case err != nil:
 		c.skip(name, fmt.Sprintf("needs root on Linux (%v)", err))
 	case len(macs) == 0 && c.owner != "":
-		c.fail(name, fmt.Sprintf("the answers of %s do not arrive", c.owner),
-			"See whether the node is on this L2 segment. If it is a virtual machine, its virtual switch must not "+
+		c.fail(name, fmt.Sprintf("no reply from %s", c.owner),
+			"Check that the node is on this L2 segment. If it is a virtual machine, its virtual switch must not "+
 				`filter by IP: see "IP filter" in Proxmox, or "allowed address pairs" in OpenStack.`)
 		return false
 	case len(macs) == 0 && c.knownFault:
@@ -261,12 +261,12 @@ func (c *checker) checkNeighbor() (proceed bool) {
 		c.fail(name, "several hosts answer: "+enumerate(macs, 5),
 			"Find the other host. If all of them are nodes, and kube-proxy runs in IPVS mode, set strictARP: true.")
 	case len(ownerMACs) == 0:
-		c.pass(name, macs[0]+" answers; it is not known whose MAC address that is")
+		c.pass(name, macs[0]+" answers; the owner of this MAC address is unknown")
 	case !slices.Contains(ownerMACs, macs[0]) && c.view.L2().hasBalanceALB(c.owner):
 		c.skip(name, fmt.Sprintf("%s answers; it is not known whether the balance-alb bond of %s has that MAC address",
 			macs[0], c.owner))
 	case !slices.Contains(ownerMACs, macs[0]):
-		text := fmt.Sprintf("%s answers, but with another MAC address: %s, and the node has %s",
+		text := fmt.Sprintf("%s answers, but with a different MAC address: %s, and the node has %s",
 			c.owner, macs[0], ownerMACs[0])
 		c.fail(name, text, "Find the host with this MAC address. "+
 			"It may be another NIC of the node on the same L2 segment, or an ARP proxy.")
@@ -298,7 +298,7 @@ func (c *checker) checkPort(ctx context.Context, name string, to netip.AddrPort)
 	case c.knownFault:
 		c.fail(name, "no connection, as Herald reports", "")
 	case errors.Is(err, syscall.ECONNREFUSED): // not loadBalancerSourceRanges: kube-proxy drops those packets
-		c.fail(name, "refused", "See whether the Pods listen on targetPort. "+c.podsFix())
+		c.fail(name, "refused", "Check that the Pods listen on targetPort. "+c.podsFix())
 	default:
 		text, fix := c.whyNoAnswer()
 		c.fail(name, text, fix)
@@ -308,13 +308,12 @@ func (c *checker) checkPort(ctx context.Context, name string, to netip.AddrPort)
 // whyNoAnswer returns the most likely reason why all connections to a port have gone unanswered, and the advice.
 func (c *checker) whyNoAnswer() (text, fix string) {
 	if c.blockedBySourceRanges() {
-		return fmt.Sprintf("refused by loadBalancerSourceRanges, which do not have %s", c.source),
-			"If this host is a client, add its address there. Behind NAT, the translated address counts."
+		return fmt.Sprintf("refused by loadBalancerSourceRanges, which does not include %s", c.source),
+			"If this host is a client, add its address there. Behind NAT, use the translated address."
 	}
 	if c.iface != "" {
-		return "no answer", "See whether a firewall or a NetworkPolicy is in the way, whether " +
-			c.view.serviceProxy() + " runs on the node, " +
-			"and whether targetPort names a port of the Pods. " + c.podsFix()
+		return "no answer", "Check that no firewall or NetworkPolicy blocks the traffic, that " +
+			c.view.serviceProxy() + " is running on the node, and that targetPort matches a Pod port. " + c.podsFix()
 	}
 	if problem, fix := c.view.returnPathProblem(c.svc.Key, c.Address, c.owner); problem != "" {
 		return "no answer: " + problem, fix
@@ -323,8 +322,8 @@ func (c *checker) whyNoAnswer() (text, fix string) {
 	if c.view.announce.CoveredByBGP(c.svc.Key) {
 		destination = "the address (heraldctl bgp explain)"
 	}
-	return "no answer", "See whether the routers on the path have a route to " + destination +
-		", and whether a firewall is in the way."
+	return "no answer", "Check that the routers on the path have a route to " + destination +
+		", and that no firewall blocks the traffic."
 }
 
 // whyStalled returns the most likely reason why the packets that follow the SYN of a connection do not arrive, and the
@@ -332,10 +331,10 @@ func (c *checker) whyNoAnswer() (text, fix string) {
 func (c *checker) whyStalled() (text, fix string) {
 	if c.iface != "" || c.runsOnNode() {
 		return "nothing after the handshake is acknowledged",
-			"See whether a firewall is in the way, and whether the Pods still accept connections. " + c.podsFix()
+			"Check that no firewall blocks the traffic, and that the Pods still accept connections. " + c.podsFix()
 	}
 	if c.inSubnetOfNode() {
-		return "this host is in the subnet of the nodes, so replies bypass the router, " +
+		return "this host is in the nodes' subnet, so replies bypass the router, " +
 				"whose stateful firewall then drops the connection",
 			"Exempt the pool from connection tracking on the router, or let it masquerade these clients. " +
 				"Or put clients and nodes into different subnets, or announce an IP of their subnet with an " +
@@ -345,8 +344,8 @@ func (c *checker) whyStalled() (text, fix string) {
 		return problem, fix
 	}
 	return "replies probably bypass a stateful firewall, which then drops the connection",
-		"Route the replies of the nodes through that firewall, or exempt the pool from its connection tracking. " +
-			"If there is none, see whether the Pods still accept connections."
+		"Route the nodes' replies through that firewall, or exempt the pool from its connection tracking. " +
+			"If there is none, check that the Pods still accept connections."
 }
 
 // inSubnetOfNode reports whether a node is on-link for this host's source IP, and so replies to it directly.

@@ -90,12 +90,12 @@ func TestCheck(t *testing.T) {
 		{
 			client: &client{from: near, iface: "eth0"},
 			failed: true,
-			want:   "ARP failed the answers of node2 do not arrive",
+			want:   "ARP failed no reply from node2",
 		},
 		{
 			client: &client{from: near, iface: "eth0", macs: []string{"other"}},
 			failed: true,
-			want:   "node2 answers, but with another MAC address: other, and the node has its own",
+			want:   "node2 answers, but with a different MAC address: other, and the node has its own",
 		},
 		{
 			client: &client{from: near, iface: "eth0", macs: []string{"its own", "other"}},
@@ -106,36 +106,36 @@ func TestCheck(t *testing.T) {
 			client: &client{from: far, refusal: timeout},
 			ranges: []string{"10.0.0.0/8"},
 			failed: true,
-			want:   "refused by loadBalancerSourceRanges, which do not have 203.0.113.101",
+			want:   "refused by loadBalancerSourceRanges, which does not include 203.0.113.101",
 		},
 		{
 			client: &client{from: far, refusal: timeout},
 			ranges: []string{"10.0.0.0/8", " 203.0.113.0/24"},
 			failed: true,
-			want:   "no answer See whether the routers on the path have a route to the subnet",
+			want:   "no answer Check that the routers on the path have a route to the subnet",
 		},
 		{
 			client: &client{from: far, refusal: timeout},
 			ranges: []string{"2001:db8::/32"},
 			failed: true,
-			want:   "no answer See whether the routers on the path",
+			want:   "no answer Check that the routers on the path",
 		},
 		{
 			client: &client{from: near, iface: "eth0", macs: own, refusal: timeout},
 			failed: true,
-			want:   "no answer See whether a firewall",
+			want:   "no answer Check that no firewall",
 		},
 		{
 			client: &client{from: far, refusal: syscall.ECONNREFUSED},
 			ranges: []string{"10.0.0.0/8"},
 			failed: true,
-			want:   "TCP/80 failed refused See whether the Pods listen",
+			want:   "TCP/80 failed refused Check that the Pods listen",
 		},
 		{client: &client{from: far, refusal: timeout, good: 1}, failed: true, want: "some connections fail"},
 		{
 			client: &client{from: near, besideNodes: true, refusal: tcpip.ErrStalled},
 			failed: true,
-			want:   "TCP/80 failed connects, but then hangs: this host is in the subnet of the nodes",
+			want:   "TCP/80 failed connects, but then hangs: this host is in the nodes' subnet",
 		},
 		{
 			client: &client{from: far, refusal: tcpip.ErrStalled, good: 1},
@@ -174,7 +174,7 @@ func TestCheckOfKnownFault(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*ctl.Cluster){
 		"no host answers, as Herald reports": func(c *ctl.Cluster) { c.L2Statuses = nil },
-		"the answers of node2 do not arrive": func(c *ctl.Cluster) {
+		"no reply from node2": func(c *ctl.Cluster) {
 			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
 				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",
 				Message: `announcing from node "node2" with protocol "layer2"; but no connection gets through`,

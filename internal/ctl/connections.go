@@ -26,8 +26,8 @@ type BGPConnections struct {
 
 // Values of BGPConnections.Remedies.
 const (
-	netAdminRemedy = "Set speaker.netAdmin: true in the values of the chart. Connection draining then keeps TCP " +
-		"connections, except those through a node that dies."
+	netAdminRemedy = "Set speaker.netAdmin: true in the chart values. Connection handoff then keeps TCP connections, " +
+		"except those through a node that dies."
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
@@ -52,8 +52,8 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 	}
 
 	c := &BGPConnections{Notes: []string{
-		fmt.Sprintf("Connection draining does not keep them: %s.", why),
-		"They break, also on other nodes, when a node begins or stops to announce the Service:",
+		fmt.Sprintf("Connection handoff does not keep them: %s.", why),
+		"They break, even on other nodes, when a node starts or stops advertising the Service:",
 		"- a node joins, is drained or dies, or loses its BGP session",
 	}}
 	if svc.Local {
@@ -61,7 +61,7 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
 	}
 	if peers := d.peersWithoutGracefulRestart(paths); len(peers) > 0 {
-		c.Notes = append(c.Notes, "- a speaker restarts, as in an upgrade of Herald")
+		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
 		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
 			"restart on the router. It keeps connections when a speaker restarts.", enumerate(peers, 3)))
 	}
@@ -79,7 +79,7 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 // drainedConnections describes the connections of a Service whose announcing nodes all drain connections.
 func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
 	c := &BGPConnections{Draining: true}
-	text := fmt.Sprintf("Connection draining keeps TCP connections when routes change. The Service is on %s",
+	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s",
 		plural(len(nodes), "node"))
 	hasTunnel := func(node model.NodeName) bool { return d.view.speakerState(string(node)).Rules.Tunnel }
 	switch {
@@ -142,7 +142,7 @@ func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
 		return why
 	}
 	if len(nodes) > chain.MaxLength {
-		return fmt.Sprintf("more than %d nodes announce the Service: select fewer in the BGPAdvertisement",
+		return fmt.Sprintf("more than %d nodes advertise the Service: select fewer in the BGPAdvertisement",
 			chain.MaxLength)
 	}
 	return firstReason(nodes, func(node model.NodeName) string {
@@ -174,9 +174,9 @@ func (d connectionDraining) whyNoDraining(node model.NodeName) string {
 	unsupported := d.view.unsupported(node, model.ConnectionHandoff)
 	switch {
 	case state == nil:
-		return fmt.Sprintf("no speaker reports from node %q", node)
+		return fmt.Sprintf("no speaker is reporting from node %q", node)
 	case state.Rules == nil:
-		return fmt.Sprintf("the speaker of node %q runs without speaker.netAdmin", node)
+		return fmt.Sprintf("the speaker on node %q runs without speaker.netAdmin", node)
 	case unsupported != "":
 		return fmt.Sprintf("node %q: %s", node, unsupported)
 	case state.Rules.Problem != "":
@@ -218,8 +218,8 @@ func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string 
 		return fmt.Sprintf("node %q: %s", node, why)
 	}
 	if dataPlane == model.DataPlaneUnknown && d.view.speakerState(string(node)).Rules != nil {
-		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes netfilter, "+
-			"which connection draining requires", node)
+		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes through netfilter, "+
+			"which connection handoff requires", node)
 	}
 	return ""
 }
@@ -228,15 +228,15 @@ func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string 
 func (d connectionDraining) checkCountsConnections(node string) error {
 	name := model.NodeName(node)
 	if d.view.states[node] == nil || d.view.dead[name] {
-		return fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status",
+		return fmt.Errorf("no speaker is reporting from node %q, so its connections are unknown: see heraldctl status",
 			node)
 	}
 	if why := d.whyDataPlaneCannotDrain(name); why != "" {
-		return fmt.Errorf("%s. To drain the node although connections may break, leave out --wait", why)
+		return fmt.Errorf("%s. To drain the node even though connections may break, omit --wait", why)
 	}
 	if d.view.states[node].Rules == nil {
-		return errors.New("--wait needs speaker.netAdmin: true in the values of the chart. " +
-			"Without it, a drain breaks the connections of the node")
+		return errors.New("--wait requires speaker.netAdmin: true in the chart values. Without it, " +
+			"draining breaks the node's connections")
 	}
 	if why := d.whyNoDraining(name); why != "" {
 		return errors.New(why)
@@ -253,6 +253,6 @@ func (d connectionDraining) resetWarning(node string) string {
 	if state := d.view.states[node]; state == nil || state.Rules != nil {
 		return ""
 	}
-	return fmt.Sprintf("established connections will be reset, because connection draining is off on node %q. "+
+	return fmt.Sprintf("established connections will be reset, because connection handoff is disabled on node %q. "+
 		"To keep TCP connections, set speaker.netAdmin: true in the chart values", node)
 }

@@ -30,10 +30,10 @@ func SetDrained(ctx context.Context, c client.Client, node string, drained bool)
 	}
 	err := setAnnotation(ctx, c, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, api.AnnotationDrain, value)
 	if apierrors.IsForbidden(err) {
-		err = fmt.Errorf("%w (you need a role that allows patch for Nodes)", err)
+		err = fmt.Errorf("%w (requires permission to patch Nodes)", err)
 	}
 	if err != nil {
-		return fmt.Errorf("change the annotation %s of node %q: %w", api.AnnotationDrain, node, err)
+		return fmt.Errorf("change the %s annotation of node %q: %w", api.AnnotationDrain, node, err)
 	}
 	return nil
 }
@@ -72,11 +72,11 @@ func (d Drain) Check(wait bool) error {
 		return err
 	}
 	if why := d.view.connectionDraining().whyChainTooLong(d.node); why != "" {
-		return fmt.Errorf("%s. To accept that, leave out --wait", why)
+		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, h := range handovers {
 		if h.whyBreaks != "" {
-			return fmt.Errorf("the connections of Service %s would break: %s. To accept that, leave out --wait",
+			return fmt.Errorf("the connections of Service %s would break: %s. To drain anyway, omit --wait",
 				h.service, h.whyBreaks)
 		}
 	}
@@ -194,7 +194,7 @@ type DrainProgress struct {
 func (d Drain) Progress(wait bool) (DrainProgress, error) {
 	node := string(d.node)
 	if !d.Started() {
-		return DrainProgress{}, fmt.Errorf("node %q was deleted, or has lost the annotation %s",
+		return DrainProgress{}, fmt.Errorf("node %q was deleted, or its %s annotation was removed",
 			node, api.AnnotationDrain)
 	}
 	if wait {
@@ -204,12 +204,13 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 	}
 	state := d.view.states[node]
 	if state == nil || d.view.dead[d.node] {
-		text := fmt.Sprintf("No speaker reports from node %s. Routers keep its routes until their timers expire.", node)
+		text := fmt.Sprintf("No speaker is reporting from node %s. Routers keep its routes until their timers expire.",
+			node)
 		return DrainProgress{Done: true, Text: text}, nil
 	}
 	// A report without drained may be older than the annotation, and then its idle means nothing.
 	if !state.Drained || len(d.l2Handovers()) > 0 {
-		return DrainProgress{Text: fmt.Sprintf("Node %s gives up its VIPs and routes.", node)}, nil
+		return DrainProgress{Text: fmt.Sprintf("Node %s is releasing its VIPs and routes.", node)}, nil
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
 	switch {
@@ -217,9 +218,9 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 		// Its connections are not known.
 	case state.Rules.Idle:
 		p.Done = true
-		p.Text = fmt.Sprintf("Node %s announces nothing, and serves no connection.", node)
+		p.Text = fmt.Sprintf("Node %s announces nothing and has no connections left.", node)
 	case state.Rules.Connections > 0:
-		p.Text += fmt.Sprintf(" Connections that it still serves: %d.", state.Rules.Connections)
+		p.Text += fmt.Sprintf(" Remaining connections: %d.", state.Rules.Connections)
 	}
 	return p, nil
 }
@@ -235,7 +236,8 @@ func (s *Status) checkDrainedNodes(v *View) {
 		if rules := v.speakerState(node).Rules; rules != nil && rules.Connections > 0 {
 			text += ", and still serves " + plural(int(rules.Connections), "connection")
 		}
-		s.warning(named("Node", node), reason.NodeDrained, "%s. To put it back: heraldctl drain %s --undo", text, node)
+		s.warning(named("Node", node), reason.NodeDrained, "%s. To return it to service: heraldctl drain %s --undo",
+			text, node)
 	}
 }
 

@@ -45,7 +45,7 @@ func TestSetDrainedForbidden(t *testing.T) {
 		return nil, apierrors.NewForbidden(schema.GroupResource{Resource: "nodes"}, "n1", nil)
 	})
 	err := ctl.SetDrained(t.Context(), c, "n1", true)
-	if err == nil || !strings.Contains(err.Error(), "you need a role that allows patch for Nodes") {
+	if err == nil || !strings.Contains(err.Error(), "requires permission to patch Nodes") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -55,7 +55,7 @@ func TestDrainUndone(t *testing.T) {
 	t.Parallel()
 	v := ctl.NewView(read(t, threeNodes(t), []string{"drain"}))
 	_, err := v.Drain("node1").Progress(false)
-	if err == nil || !strings.Contains(err.Error(), "has lost the annotation heraldlb.io/drain") {
+	if err == nil || !strings.Contains(err.Error(), "heraldlb.io/drain annotation was removed") {
 		t.Errorf("the error is %v", err)
 	}
 }

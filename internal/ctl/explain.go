@@ -54,7 +54,7 @@ func (v *View) notFoundError(key model.ServiceKey) error {
 		}
 	}
 	if len(sameName) > 0 {
-		return fmt.Errorf("there is no Service %s, but there is %s", key, enumerate(sameName, 5))
+		return fmt.Errorf("there is no Service %s; did you mean %s?", key, enumerate(sameName, 5))
 	}
 	return fmt.Errorf("there is no Service %s; "+
 		"see kubectl get services -A (a dump has only those of type LoadBalancer)", key)
@@ -97,7 +97,7 @@ func (e *explanation) adviseFor(code reason.Code) {
 func (e *explanation) adviseOnInvalid(kinds ...string) {
 	for _, p := range e.view.problems {
 		if slices.Contains(kinds, p.Kind) && !p.Reason.Good() {
-			e.advise(fmt.Sprintf("If %s %s is meant for the Service, repair it: %s.", p.Kind, p.Name, p.Reason.Text))
+			e.advise(fmt.Sprintf("If %s %s is meant for the Service, fix it: %s.", p.Kind, p.Name, p.Reason.Text))
 		}
 	}
 }
@@ -110,8 +110,8 @@ func (e *explanation) explainNotServed() {
 	}
 	switch {
 	case e.obj.Spec.Type != corev1.ServiceTypeLoadBalancer:
-		e.headline = fmt.Sprintf("Service %s is of type %s: "+
-			"Herald gives addresses only to Services of type LoadBalancer.", e.key, e.obj.Spec.Type)
+		e.headline = fmt.Sprintf("Service %s is of type %s: Herald assigns addresses only to Services of type "+
+			"LoadBalancer.", e.key, e.obj.Spec.Type)
 		e.advise("Set spec.type to LoadBalancer if the Service needs an external address.")
 		e.adviseOnExternalIPs(nil)
 	case class != e.view.cluster.LBClass:
@@ -134,7 +134,7 @@ func (e *explanation) explainOtherClass(class string) {
 		needs = "with spec.loadBalancerClass " + ours
 	}
 	e.headline = fmt.Sprintf("Service %s has %s: Herald runs %s.", e.key, has, serves)
-	e.advise("If Herald is to serve it, and no other load balancer, create it again " + needs +
+	e.advise("To have Herald serve it, recreate it " + needs +
 		" (the field cannot be changed).")
 }
 
@@ -149,13 +149,13 @@ func (e *explanation) explainServed() {
 			e.key, enumerate(e.svc.Assigned, 2))
 		return
 	}
-	e.addSection("Reserved for it", e.reservationLines())
+	e.addSection("Reservations", e.reservationLines())
 	e.explainAnnouncement()
 	e.addSection("Clients", e.clientLines())
 	e.addSection("Failover time", e.failoverLines())
-	e.addSection("Rules in the kernel", e.ruleLines())
+	e.addSection("Kernel rules", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
-	e.addSection("Dead nodes with its Pods", e.deadNodeLines())
+	e.addSection("Pods on dead nodes", e.deadNodeLines())
 	e.adviseOnAnnotations()
 	e.adviseOnExternalIPs(e.decision.Addresses)
 }
@@ -164,7 +164,7 @@ func (e *explanation) explainServed() {
 func (e *explanation) adviseOnAnnotations() {
 	for _, old := range e.svc.Request.Deprecated {
 		current := api.Prefix + strings.TrimPrefix(old, api.PrefixLegacy)
-		e.advise(fmt.Sprintf("The annotation %s is deprecated: use %s.", old, current))
+		e.advise(fmt.Sprintf("The %s annotation is deprecated: use %s.", old, current))
 	}
 	for _, m := range snapshot.MisspeltAnnotations(e.obj.Annotations) {
 		e.advise(m.String() + ".")
@@ -195,7 +195,7 @@ func (e *explanation) allocationLines() []string {
 		lines = append(lines, line)
 	}
 	for _, cleared := range e.decision.Cleared {
-		lines = append(lines, fmt.Sprintf("the controller will take %s away: %s", cleared.Address, cleared.Why))
+		lines = append(lines, fmt.Sprintf("the controller will release %s: %s", cleared.Address, cleared.Why))
 	}
 	if len(e.svc.Assigned) > 0 && len(e.decision.Added) > 0 {
 		lines = append(lines, "the controller will add "+enumerate(e.decision.Added, 2))
@@ -232,11 +232,11 @@ func (e *explanation) explainAllocationFailure() {
 func (e *explanation) explainPendingChanges() {
 	switch {
 	case e.view.down(api.ComponentController, ""):
-		e.causes = append(e.causes, "no controller is ready, so no address changes now")
-		e.advise(fmt.Sprintf("See why no controller is ready: kubectl -n %s get pods -l %s=%s",
+		e.causes = append(e.causes, "no controller is ready, so addresses cannot change")
+		e.advise(fmt.Sprintf("Check why no controller is ready: kubectl -n %s get pods -l %s=%s",
 			e.view.cluster.Namespace, labelComponent, api.ComponentController))
 	case len(e.decision.Added)+len(e.decision.Cleared) > 0:
-		e.advise("Wait a few seconds. If the addresses do not change, see the log of the controller.")
+		e.advise("Wait a few seconds. If the addresses do not change, check the controller's log.")
 	}
 }
 
@@ -265,7 +265,7 @@ func (e *explanation) describeState(a announcement) string {
 	if len(e.svc.Assigned) == 0 {
 		planned := enumerate(e.decision.Addresses, 2)
 		if cause := status.Emptied(e.obj, e.decision); cause != "" {
-			return fmt.Sprintf("has lost %s. It was restored just now, or %s", planned, cause)
+			return fmt.Sprintf("has lost %s. It was just restored, or %s", planned, cause)
 		}
 		if len(e.decision.Addresses) > 0 {
 			return "has no address yet. It will get " + planned
@@ -281,9 +281,9 @@ func (e *explanation) describeState(a announcement) string {
 	case a.code == reason.ReversePathFilter && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but drops the requests: %s", ips, a.summary, a.code)
 	case announce.FailsHealthCheck(a.code) && a.summary != "":
-		return fmt.Sprintf("has %s. %s, but its clients fail: %s", ips, a.summary, a.code)
+		return fmt.Sprintf("has %s. %s, but client connections fail: %s", ips, a.summary, a.code)
 	case a.code == "":
-		return fmt.Sprintf("has %s, but no node reports that it announces it", ips)
+		return fmt.Sprintf("has %s, but no node reports announcing it", ips)
 	}
 	return fmt.Sprintf("has %s, but no node announces it: %s", ips, a.code)
 }

@@ -97,7 +97,7 @@ func (e *explanation) l2WithOwners(owners []owner) announcement {
 		}
 		a.summary = fmt.Sprintf("Nodes %s report that they answer for it", enumerate(names, 5))
 		e.advise("Wait a few seconds: one node may be taking over from another. " +
-			"If several nodes still report the Service then, see the logs of their speakers.")
+			"If several nodes still report the Service, check their speaker logs.")
 	}
 	if failure := failureOf(condition(e.obj, api.ConditionAnnounced)); despiteOwner(failure.Code) {
 		a.code = failure.Code
@@ -122,7 +122,7 @@ func (e *explanation) l2WithoutOwner() announcement {
 	}
 	switch why.Code {
 	case "":
-		e.advise("Wait a few seconds. If no node reports the Service then, see the logs of the speakers.")
+		e.advise("If this persists for more than a few seconds, check the speaker logs.")
 		return announcement{}
 	case reason.NoCandidate: // the lines of the nodes give the causes
 		return announcement{code: why.Code}
@@ -176,10 +176,10 @@ func (e *explanation) bgpAnnouncement() announcement {
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement, snapshot.KindPeer, snapshot.KindBFDProfile)
 	case 1:
 		a.code = reason.Announcing
-		a.summary = fmt.Sprintf("Node %q announces it to %s", nodes[0], enumerate(peers, 3))
+		a.summary = fmt.Sprintf("Node %q advertises it to %s", nodes[0], enumerate(peers, 3))
 	default:
 		a.code = reason.Announcing
-		a.summary = fmt.Sprintf("%d nodes announce it to routers: %s", len(nodes), enumerate(nodes, 5))
+		a.summary = fmt.Sprintf("%d nodes advertise it to routers: %s", len(nodes), enumerate(nodes, 5))
 	}
 	a.nodes, _ = summarizeNodes(lines)
 	if a.code == reason.NoCandidate && e.svc.Local {

@@ -111,18 +111,18 @@ func (e *explanation) clientLines() (lines []string) {
 		last := fmt.Sprintf("clients last connected %s ago, through %s", duration.HumanDuration(age), latest.node)
 		lines = append(lines, last, counts)
 	case total.unanswered > 0:
-		lines = append(lines, "the packets of clients arrive, but get no answer: the fault is in the cluster, "+
-			"or on the way back", counts)
+		lines = append(lines, "client packets arrive, but get no response: "+
+			"the fault is in the cluster or on the return path", counts)
 	case len(asked) > 0:
 		lines = append(lines,
-			fmt.Sprintf("no client's packet has arrived on %s since the speaker started", enumerate(asked, 5)),
-			"if a client has tried to connect, the fault is in the network before the node")
+			fmt.Sprintf("no client packets have arrived on %s since the speaker started", enumerate(asked, 5)),
+			"if a client has tried to connect, the fault is in the network upstream of the node")
 		if len(e.svc.SourceRanges) > 0 {
 			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
 		}
 	}
 	if total.err != nil {
-		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read the metrics of its speaker: %v",
+		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read its speaker's metrics: %v",
 			total.node, total.err))
 	}
 	return lines

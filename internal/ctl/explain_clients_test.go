@@ -35,9 +35,9 @@ func TestExplainClients(t *testing.T) {
 				metric(health.MetricLastAnswered, "shop/web", float64(now.Unix()-2)),
 			want: "clients last connected 2s ago, through node1\n  7 connections answered and 0 unanswered on node1",
 		},
-		{metrics: metric(health.MetricUnanswered, "shop/web", 3), want: "arrive, but get no answer"},
-		{metrics: metric(health.MetricAnswered, "shop/other", 7), want: "no client's packet has arrived on node1"},
-		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read the metrics of its speaker"},
+		{metrics: metric(health.MetricUnanswered, "shop/web", 3), want: "arrive, but get no response"},
+		{metrics: metric(health.MetricAnswered, "shop/other", 7), want: "no client packets have arrived on node1"},
+		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read its speaker's metrics"},
 	} {
 		view := ctl.NewView(read(t, objects, []string{"explain", "service", "shop/web"}))
 		view.AskSpeakers(t.Context(), key("shop/web"), func(context.Context, string) ([]byte, error) {

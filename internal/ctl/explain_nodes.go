@@ -89,8 +89,7 @@ func trimNodeName(text, node string) string {
 }
 
 // localPolicyFix is the advice for a Service with externalTrafficPolicy Local that no node may announce.
-const localPolicyFix = "Run a Pod of the Service on a node that may announce it, " +
-	"or set externalTrafficPolicy to Cluster."
+const localPolicyFix = "Run a Pod of the Service on an eligible node, or set externalTrafficPolicy to Cluster."
 
 // adviseOnNodes adds advice for a Service that no node may announce: how to remove each group's obstacle.
 func (e *explanation) adviseOnNodes(groups []nodeGroup) {
@@ -104,7 +103,7 @@ func (e *explanation) adviseOnNodes(groups []nodeGroup) {
 	}
 	e.advise(localPolicyFix)
 	if e.couldServe("") {
-		e.advise("An endpoint is on no node. If every node serves the Service, as with a Gateway of Cilium, " +
+		e.advise("An endpoint has no node. If every node serves the Service, as with a Cilium Gateway, " +
 			"set the annotation " + api.AnnotationWithoutEndpoints + ` to "true".`)
 	}
 }
@@ -136,7 +135,7 @@ func (e *explanation) l2NodeLines() []nodeLine {
 	}
 	for _, o := range owners {
 		if !e.view.hasNode(o.node) {
-			deleted := reason.New(reason.NodeNotSelected, "node %q does not exist any more", o.node)
+			deleted := reason.New(reason.NodeNotSelected, "node %q no longer exists", o.node)
 			ownerLines = append(ownerLines, nodeLine{name: o.node, reason: ownerReason(o, deleted), eligible: true})
 		}
 	}
@@ -172,7 +171,7 @@ func ownerReason(o owner, objection reason.Reason) reason.Reason {
 	if objection.Code == "" {
 		return reason.New(reason.NodeOwner, "answers%s", on)
 	}
-	return reason.New(objection.Code, "reports that it answers%s, but may not: %s", on, objection.Text)
+	return reason.New(objection.Code, "reports that it answers%s, but is not eligible: %s", on, objection.Text)
 }
 
 // candidateReason says why an eligible node does not answer for a VIP group. If hasOwner is true, another node does.
@@ -181,10 +180,10 @@ func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, ha
 		return fault
 	}
 	if e.view.down(api.ComponentSpeaker, string(name)) {
-		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
+		return reason.New(reason.NodeNotAlive, "has no ready speaker Pod")
 	}
 	if e.view.dead[name] {
-		return reason.New(reason.NodeNotAlive, "is unreachable for the other speakers")
+		return reason.New(reason.NodeNotAlive, "is unreachable from the other speakers")
 	}
 	if s := e.view.speakers[name]; !hasOwner && s != nil {
 		if why := g.IdleReason(name, s); why.Code == reason.NodeNoInterface {
@@ -218,9 +217,9 @@ func (e *explanation) deadNodeLines() []string {
 	hasReadyPod := e.deadNodesWithEndpoints()
 	var lines []string
 	for _, node := range slices.Sorted(maps.Keys(hasReadyPod)) {
-		text := "no speaker reaches it; its Pods are not ready, so connections go to others"
+		text := "no speaker can reach it; its Pods are not ready, so connections go to others"
 		if hasReadyPod[node] {
-			text = "no speaker reaches it, but its Pods are ready: " +
+			text = "no speaker can reach it, but its Pods are ready: " +
 				"see kubectl get events --field-selector involvedObject.name=" + string(node)
 		}
 		lines = append(lines, string(node)+"\t"+text)

@@ -18,16 +18,16 @@ func requestLines(svc *model.Service, obj *corev1.Service) []string {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
 	if len(r.Addresses) > 0 {
-		add("asks for %s", enumerate(r.Addresses, 2))
+		add("requests %s", enumerate(r.Addresses, 2))
 	}
 	if r.Pool != "" {
-		add("asks for pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)
+		add("requests pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)
 	}
 	if key, annotation := snapshot.SharingKey(obj); key != "" {
-		add("shares addresses with Services of the key %q (annotation %s)", key, annotation)
+		add("shares addresses with Services that use key %q (annotation %s)", key, annotation)
 	}
 	if svc.Everywhere {
-		add("is announced whatever its endpoints and its externalTrafficPolicy say (annotation %s)",
+		add("is announced regardless of its endpoints and externalTrafficPolicy (annotation %s)",
 			api.AnnotationWithoutEndpoints)
 	}
 	if svc.Local {

@@ -49,7 +49,7 @@ func (v *View) returnPathProblem(key model.ServiceKey, vip netip.Addr, node mode
 		fix = "Set net.ipv4.conf.INTERFACE.rp_filter=2 on the nodes."
 	case ad != nil && state.Rules == nil:
 		problem = fmt.Sprintf("%s does not use the gateway of L2Advertisement %s", node, ad.Name)
-		fix = "Set speaker.netAdmin: true in the values of the chart."
+		fix = "Set speaker.netAdmin: true in the chart values."
 	case ad != nil && v.unsupported(node, model.PolicyRouting) != "":
 		problem = fmt.Sprintf("%s: %s", node, v.unsupported(node, model.PolicyRouting))
 	case ad != nil && state.Rules.Problem != "":
@@ -57,8 +57,8 @@ func (v *View) returnPathProblem(key model.ServiceKey, vip netip.Addr, node mode
 	case ad == nil && anyContains(state.SecondarySubnets, vip):
 		problem = fmt.Sprintf("replies from %s to clients behind a router leave %s by its default route, "+
 			"which is on another interface; a firewall may drop them", vip, node)
-		fix = fmt.Sprintf("If the nodes have no routes of their own for these replies, "+
-			"name the router as spec.%s of the L2Advertisement. That needs speaker.netAdmin.", gatewayField(vip))
+		fix = fmt.Sprintf("Unless the nodes already route these replies, "+
+			"set the L2Advertisement's spec.%s to the router. This requires speaker.netAdmin.", gatewayField(vip))
 	}
 	return problem, fix
 }

@@ -21,7 +21,7 @@ func Write(w io.Writer, c *Cluster, format string) error {
 	case "yaml":
 		data, err = yaml.Marshal(c)
 	default:
-		return fmt.Errorf("a dump is written as yaml or json, not %q", format)
+		return fmt.Errorf("the dump format must be yaml or json, not %q", format)
 	}
 	if err != nil {
 		return fmt.Errorf("encode the dump: %w", err)
@@ -40,11 +40,11 @@ func Load(r io.Reader) (*Cluster, error) {
 	}
 	c := &Cluster{}
 	if err := yaml.Unmarshal(data, c); err != nil {
-		return nil, fmt.Errorf("this is no dump (make one with heraldctl dump): %w", err)
+		return nil, fmt.Errorf("not a valid dump (create one with heraldctl dump): %w", err)
 	}
 	if c.Format != Format {
-		return nil, fmt.Errorf("the dump has format %q, and this heraldctl reads %q: "+
-			"make it with heraldctl dump of the same version", c.Format, Format)
+		return nil, fmt.Errorf("the dump has format %q, but this heraldctl reads %q: "+
+			"use the same heraldctl version for both", c.Format, Format)
 	}
 	c.restoreDecodeErrors()
 	return c, nil

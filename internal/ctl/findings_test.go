@@ -17,7 +17,7 @@ import (
 func TestInterference(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*ctl.Cluster){
-		"as it does with the definitions of MetalLB": func(c *ctl.Cluster) {
+		"as happens with MetalLB's CRDs": func(c *ctl.Cluster) {
 			c.Pools[0].Status.AvailableIPv4 = 4
 		},
 		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) {
@@ -26,7 +26,7 @@ func TestInterference(t *testing.T) {
 		"another controller removes the annotation": func(c *ctl.Cluster) {
 			c.Services[0].Annotations = nil
 		},
-		"another controller empties its status": func(c *ctl.Cluster) {
+		"another controller clears its status": func(c *ctl.Cluster) {
 			s := c.Services[0]
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 			s.Status.LoadBalancer.Ingress = nil
@@ -90,10 +90,10 @@ func TestTextOfTenant(t *testing.T) {
 func TestExplainNoAddress(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*corev1.Service){
-		"another controller empties its status": func(s *corev1.Service) {
+		"another controller clears its status": func(s *corev1.Service) {
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 		},
-		"spec.externalIPs is no request": func(s *corev1.Service) {
+		"does not allocate or announce spec.externalIPs": func(s *corev1.Service) {
 			s.Spec.Type = corev1.ServiceTypeClusterIP
 			s.Spec.ExternalIPs = []string{"192.0.2.7"}
 		},

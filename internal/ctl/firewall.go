@@ -21,9 +21,9 @@ func (s *Status) checkFirewalls(v *View) {
 			blockedFrom[checked] = append(blockedFrom[checked], node)
 		}
 		for _, name := range state.UnmonitoredInterfaces {
-			s.warning(named("Node", string(node)), "", "no other node answers its liveness probes on %s, so clients "+
-				"may not reach its VIPs there, and these would not move: check the VLAN of its switch port, and let "+
-				"ARP and NDP pass between the nodes", name)
+			s.warning(named("Node", string(node)), "", "no other node answers its liveness probes on %s, "+
+				"so its VIPs may be unreachable there without failing over: check the VLAN of its switch port, "+
+				"and allow ARP and NDP between the nodes", name)
 		}
 		if state.Rules == nil {
 			continue
@@ -34,7 +34,7 @@ func (s *Status) checkFirewalls(v *View) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(blockedFrom)) {
 		s.warning(named("Node", node), "", "neither %s nor the kubelet responds to the health checks of %s, "+
-			"so its VIPs would stay if it hung: open TCP port 10256 between the nodes",
+			"so its VIPs would not fail over if it hung: open TCP port 10256 between the nodes",
 			v.serviceProxy(), enumerate(blockedFrom[node], 3))
 	}
 }

@@ -47,7 +47,7 @@ func (s *Status) warnOfRules(v *View, problemsOf func(*v1beta1.RulesStatus) []st
 	for _, problem := range slices.Sorted(maps.Keys(nodesWith)) {
 		nodes := nodesWith[problem]
 		if len(nodes) > 1 {
-			problem += ". The same on " + enumerate(nodes[1:], 3)
+			problem += ". Also on " + enumerate(nodes[1:], 3)
 		}
 		s.warning(named("Node", string(nodes[0])), "", "%s", problem)
 	}

@@ -159,8 +159,8 @@ func (m *Manifest) validate() error {
 	}
 	for _, dir := range m.Directories() {
 		if !filepath.IsAbs(dir) || dir == "/" {
-			return fmt.Errorf("--key-file, --bgp-password-file and --readyz-*-file need absolute paths "+
-				"in a directory of their own, such as %s", controlplane.DefaultKeyFile)
+			return fmt.Errorf("--key-file, --bgp-password-file and --readyz-*-file need absolute paths in a "+
+				"dedicated directory, such as %s", controlplane.DefaultKeyFile)
 		}
 	}
 	return nil

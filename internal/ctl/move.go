@@ -95,7 +95,7 @@ func (l L2) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to st
 		return fmt.Errorf("there is no node %q", to)
 	}
 	if why := l.view.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
-		return fmt.Errorf("node %q may not answer for Service %s: %s: %s",
+		return fmt.Errorf("node %q is not eligible to answer for Service %s: %s: %s",
 			to, key, why.Code, trimNodeName(why.Text, to))
 	}
 	if l.view.down(api.ComponentSpeaker, to) {
@@ -106,9 +106,9 @@ func (l L2) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to st
 	}
 	target, _ := g.Candidate(model.NodeName(to))
 	if owner, ok := g.Candidate(model.NodeName(from)); ok && owner.Score > target.Score {
-		return fmt.Errorf("the addresses of Service %s would move back at once: "+
-			"node %q has preference %d, and node %q has %d. "+
-			"Change preferredNodeSelectors of the L2Advertisement instead", key, from, owner.Score, to, target.Score)
+		return fmt.Errorf("the addresses of Service %s would move back immediately: node %q has preference %d, "+
+			"and node %q has %d. Change the L2Advertisement's preferredNodeSelectors instead",
+			key, from, owner.Score, to, target.Score)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, n
 	for _, key := range annotated {
 		removeErr := setMoveAnnotation(cleanup, c, key, nil)
 		if err == nil && removeErr != nil && !apierrors.IsNotFound(removeErr) {
-			err = fmt.Errorf("remove the annotation %s from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
+			err = fmt.Errorf("remove the %s annotation from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
 		}
 	}
 	return err
@@ -155,7 +155,7 @@ func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([
 	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
 		err := setMoveAnnotation(ctx, c, key, &request)
 		if apierrors.IsForbidden(err) {
-			err = fmt.Errorf("%w (you need a role that allows patch for Services)", err)
+			err = fmt.Errorf("%w (requires permission to patch Services)", err)
 		}
 		if err != nil {
 			return annotated, fmt.Errorf("move Service %s: %w", key, err)
@@ -202,9 +202,8 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 		select {
 		case <-ctx.Done():
 			//nolint:staticcheck // a kind has a capital letter
-			return fmt.Errorf("Service %s has not moved to node %q after %s: node %s answers. "+
-				"Check whether an interface that the L2Advertisement allows is up on node %q, "+
-				"and whether the clocks of the nodes agree",
+			return fmt.Errorf("Service %s has not moved to node %q after %s: node %s answers. Check that an "+
+				"interface that the L2Advertisement allows is up on node %q, and that the node clocks are synchronized",
 				m.Service, m.To, moveTimeout, orDash(strings.Join(lastSeen, " and ")), m.To)
 		case <-tick.C:
 		}

@@ -97,7 +97,7 @@ func TestApplyMove(t *testing.T) {
 		},
 		"not allowed": {
 			api: mover{refuse: apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", nil)},
-			err: "you need a role that allows patch for Services",
+			err: "requires permission to patch Services",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,7 +20,7 @@ const clockSkew = time.Minute
 func (r *reader) readLeader() {
 	c := r.cluster
 	var lease coordinationv1.Lease
-	if !r.getOptional("Lease", c.Namespace, api.LeaseController, &lease, "which controller leads") {
+	if !r.getOptional("Lease", c.Namespace, api.LeaseController, &lease, "which controller is the leader") {
 		return
 	}
 	if isHeld(&lease.Spec, c.Taken.Time) {

@@ -235,7 +235,8 @@ func (r *reader) getServiceStub(key model.ServiceKey) *corev1.Service {
 func (r *reader) readJournal() {
 	c := r.cluster
 	var stored corev1.ConfigMap
-	if !r.getOptional("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses deleted Services get back") {
+	if !r.getOptional("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses are held for deleted "+
+		"Services") {
 		return
 	}
 	// An entry that has expired, or whose Service has an IP again, stays in the journal until the next write. The
@@ -267,7 +268,7 @@ func (r *reader) addPods() {
 	}
 	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")
 	if c.Absent {
-		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.",
+		r.note("There are no Herald Pods in namespace %s (label %s), so heraldctl does not know %s.",
 			c.Namespace, labelComponent, unknownWithout("pods"))
 	}
 }
@@ -356,9 +357,9 @@ func (r *reader) store(list client.ObjectList, err error) {
 	case err == nil:
 		kube.Put(&r.objs, list)
 	case apierrors.IsNotFound(err) && isCustom:
-		r.note("The kind %s is not installed: install Herald's CustomResourceDefinitions.", kind)
+		r.note("The %s kind is not installed: install Herald's CustomResourceDefinitions.", kind)
 	case apierrors.IsForbidden(err) && unknown != "":
-		r.note("You may not list %s, so heraldctl does not know %s.", kind.Resource, unknown)
+		r.note("You are not allowed to list %s, so heraldctl does not know %s.", kind.Resource, unknown)
 		r.denied = append(r.denied, kind.Resource)
 	default:
 		r.fail(kind.Resource, err)
@@ -374,7 +375,7 @@ func (r *reader) getOptional(kind, namespace, name string, into client.Object, u
 	err := r.from.Get(r.ctx, types.NamespacedName{Namespace: namespace, Name: name}, into)
 	switch {
 	case apierrors.IsForbidden(err):
-		r.note("You may not read the %s %s in namespace %s, so heraldctl does not know %s.",
+		r.note("You are not allowed to read the %s %s in namespace %s, so heraldctl does not know %s.",
 			kind, name, namespace, unknown)
 	case !apierrors.IsNotFound(err):
 		r.fail(kind+" "+name, err)
@@ -397,9 +398,9 @@ func (r *reader) fail(what string, err error) {
 	advice := ""
 	switch {
 	case apierrors.IsForbidden(err):
-		advice = " (you need a role that allows get and list; or ask somebody for a heraldctl dump, and use --from)"
+		advice = " (requires get and list permissions; or ask an administrator for a heraldctl dump, and use --from)"
 	case apierrors.IsUnauthorized(err):
-		advice = " (the API server does not accept the credentials of the kubeconfig: log in again)"
+		advice = " (the API server rejected your credentials: log in again)"
 	case apierrors.IsResourceExpired(err):
 		advice = " (the cluster has changed too much: try again)"
 	}

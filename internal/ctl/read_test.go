@@ -180,7 +180,7 @@ func TestReadErrors(t *testing.T) {
 		{"forbidden", "services", apierrors.NewForbidden(resource("services"), "", nil), "read services: ", ""},
 		{
 			"forbidden, with advice", "nodes", apierrors.NewForbidden(resource("nodes"), "", nil),
-			"you need a role that allows get and list", "",
+			"requires get and list", "",
 		},
 		{"logged out", "ipaddresspools", apierrors.NewUnauthorized("no"), "log in again", ""},
 		{"broken", "endpointslices", errors.New("connection refused"), "read endpointslices: " +
@@ -202,7 +202,7 @@ func TestReadErrors(t *testing.T) {
 		},
 		{
 			"journal forbidden", "configmaps", apierrors.NewForbidden(resource("configmaps"), "", nil), "",
-			"does not know which addresses deleted Services get back",
+			"does not know which addresses are held for deleted Services",
 		},
 		{
 			"journal broken", "configmaps", errors.New("connection refused"),
@@ -210,11 +210,11 @@ func TestReadErrors(t *testing.T) {
 		},
 		{
 			"reservations not installed", "ipreservations", apierrors.NewNotFound(resource("ipreservations"), ""),
-			"", "ipreservations.heraldlb.io is not installed",
+			"", "ipreservations.heraldlb.io kind is not installed",
 		},
 		{
 			"kind not installed", "bfdprofiles", apierrors.NewNotFound(resource("bfdprofiles"), ""), "",
-			"bfdprofiles.metallb.io is not installed",
+			"bfdprofiles.metallb.io kind is not installed",
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -288,8 +288,8 @@ func TestLoadRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                             "the dump has format \"\"",
 		"format: heraldlb.io/dump/v99": "this heraldctl reads",
-		"kind: List\nitems: []":        "make it with heraldctl dump",
-		"\tnonsense: [":                "this is no dump",
+		"kind: List\nitems: []":        "use the same heraldctl version",
+		"\tnonsense: [":                "not a valid dump",
 	} {
 		if _, err := ctl.Load(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(%q): %v, want an error with %q", text, err, want)

@@ -177,21 +177,22 @@ func (v *View) componentStatus(component string) ComponentStatus {
 func (s *Status) checkComponents(v *View) {
 	c := v.cluster
 	if c.Absent {
-		s.problem(whole("Herald"), "", "it has no Pod in namespace %s: install it, or name its namespace", c.Namespace)
+		s.problem(whole("Herald"), "", "no Pods found in namespace %s: install Herald, or set --herald-namespace",
+			c.Namespace)
 	}
 	if len(c.Pods) == 0 {
 		return // a note says that nothing is known about them
 	}
 	switch {
 	case s.Controller.Pods.Good == 0:
-		s.problem(whole(kindController), "", "no controller is ready, so no Service gets an address")
+		s.problem(whole(kindController), "", "no controller is ready, so addresses cannot be allocated")
 	case c.Leaderless:
-		s.problem(whole(kindController), "", "no controller leads, so no Service gets an address. "+
-			"One takes over 15 seconds after the last leader has ended")
+		s.problem(whole(kindController), "", "no controller is the leader, so addresses cannot be allocated. "+
+			"A new leader is elected 15 seconds after the last one stops")
 	}
 	reported := s.checkPods(v)
 	if s.Speaker.Pods.Total == 0 {
-		s.problem(whole(kindSpeaker), "", "no speaker runs, so no node announces an address")
+		s.problem(whole(kindSpeaker), "", "no speaker is running, so no addresses are announced")
 	}
 	s.checkReachability(v, reported)
 
@@ -199,7 +200,7 @@ func (s *Status) checkComponents(v *View) {
 	slices.Sort(versions)
 	versions = slices.Compact(versions)
 	if len(versions) > 1 {
-		s.warning(whole("versions"), "", "Pods of the versions %s run at the same time", enumerate(versions, 5))
+		s.warning(whole("versions"), "", "Pods are running different versions: %s", enumerate(versions, 5))
 	}
 }
 
@@ -272,8 +273,8 @@ func (s *Status) checkKubeProxy(v *View) {
 	}
 	if len(v.snap.L2Advertisements) > 0 && !p.StrictARP {
 		s.problem(whole("kube-proxy"), "",
-			"it runs in IPVS mode without strictARP, so every node answers for every address: set ipvs.strictARP "+
-				"to true in the ConfigMap kube-proxy of the namespace kube-system, and restart kube-proxy")
+			"it runs in IPVS mode without strictARP, so every node answers for every address: "+
+				"set ipvs.strictARP to true in the kube-system/kube-proxy ConfigMap, and restart kube-proxy")
 	}
 }
 
@@ -306,8 +307,8 @@ func checkDecodeErrors[T snapshot.Object](s *Status, kind string, objs []T) {
 func (s *Status) checkInterference(v *View) {
 	if v.cluster.Leader != "" && slices.ContainsFunc(v.cluster.Pools, conditionsPruned) {
 		s.problem(whole("CustomResourceDefinitions"), "",
-			"the API server drops Herald's fields, as it does with the definitions of MetalLB: "+
-				"apply Herald's definitions again, and stop what applies the others")
+			"the API server drops Herald's fields, as happens with MetalLB's CRDs: reapply Herald's CRDs, "+
+				"and stop whatever overwrites them")
 	}
 	for i := range v.snap.Services {
 		key := v.snap.Services[i].Key
@@ -329,8 +330,8 @@ func conditionsPruned(p *v1beta1.IPAddressPool) bool {
 func (s *Status) checkSessions(v *View) {
 	if limit, exceeded := v.statusLimit(); exceeded && limit > 0 {
 		s.warning(whole("ServiceBGPStatus"), "",
-			"speakers write no such objects, because nodes times Services with BGP are more than %d. "+
-				"Herald does not need them. If other tools do, raise speaker.bgpStatusLimit of the chart", limit)
+			"speakers do not write these objects, because nodes times BGP Services exceeds %d. "+
+				"Herald does not need them. If other tools do, raise the speaker.bgpStatusLimit chart value", limit)
 	}
 	for _, session := range v.BGP().desiredSessions() {
 		s.Sessions.Total++
@@ -416,7 +417,7 @@ func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Re
 // whyNoIP says why the Service of a decision has no IP in its status.
 func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
 	if cause := status.Emptied(v.objects[d.Key], d); cause != "" {
-		return reason.New(reason.NoAddress, "it was restored just now, or %s", cause)
+		return reason.New(reason.NoAddress, "it was just restored, or %s", cause)
 	}
 	if len(d.Addresses) > 0 {
 		return reason.New(reason.NoAddress, "the controller has not assigned %s yet", enumerate(d.Addresses, 2))
@@ -434,9 +435,9 @@ func (v *View) whyNotAnnounced(key model.ServiceKey) reason.Reason {
 		return why
 	}
 	if v.L2().noSpeakerReady(key) {
-		return reason.New(reason.NoSpeaker, "no speaker is ready on the nodes that may announce the Service")
+		return reason.New(reason.NoSpeaker, "no speaker is ready on any eligible node")
 	}
-	return reason.Reason{Text: "no node reports that it announces the Service"}
+	return reason.Reason{Text: "no node reports announcing the Service"}
 }
 
 // checkPools lists the utilization of the pools, and finds those that are nearly full.

@@ -19,7 +19,7 @@ func PrintStatus(w io.Writer, s *Status, format string) error {
 	text += section("Problems", findingLines(s.Problems))
 	text += section("Warnings", findingLines(s.Warnings))
 	if s.Services.Good < s.Services.Total {
-		text += "\nTo see what to do: heraldctl explain service NAMESPACE/NAME\n"
+		text += "\nFor details, run: heraldctl explain service NAMESPACE/NAME\n"
 	}
 	_, err := io.WriteString(w, text)
 	return err

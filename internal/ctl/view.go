@@ -240,7 +240,7 @@ func (v *View) poolOf(svc *model.Service, i int) string {
 // poolNames lists the pools as part of an error message.
 func (v *View) poolNames() string {
 	if len(v.snap.Pools) == 0 {
-		return "there is none at all"
+		return "no pools exist"
 	}
 	if len(v.snap.Pools) == 1 {
 		return "the only pool is " + v.snap.Pools[0].Name

@@ -27,7 +27,7 @@ type ControlPlane struct {
 }
 
 // unreachableCauses lists why a node of the control plane may be unreachable for the others.
-const unreachableCauses = "the node is down, speaker vip has ended there, or a firewall is in the way"
+const unreachableCauses = "the node is down, speaker vip has stopped, or a firewall blocks it"
 
 // checkControlPlane sets the field ControlPlane from the speakers' reports, and adds their findings. A dead node counts
 // as a participant, but its report is ignored.
@@ -94,8 +94,8 @@ func VIPProblems(s *controlplane.Status) (out []Finding) {
 	}
 	servesAPI := func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Responding }
 	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, servesAPI) {
-		text := "no API server answers at the address. That is normal before the cluster is made; " +
-			"otherwise look at the API servers, and at --api-port"
+		text := "no API server answers at the address. That is normal before the cluster is created; " +
+			"otherwise check the API servers and --api-port"
 		out = append(out, Finding{About: kindControlPlane, Kind: kindControlPlane, Text: text})
 	}
 	return out

@@ -188,8 +188,8 @@ func (w *Writer) noteRevert(id objectID, write *status.Write, now time.Time) {
 	}
 	w.drifts[key] = drift
 	if drift.reverts == driftBurst {
-		w.log.Warn("another controller reverts what Herald writes; backing off",
+		w.log.Warn("another controller keeps reverting Herald's changes; backing off",
 			telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Drift)
-		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Drift)
+		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Repeated conflict: "+write.Drift)
 	}
 }

@@ -110,7 +110,7 @@ func (c *Cache) NewSibling(ctx context.Context, selection Selection) (*Cache, er
 func (c *Cache) addInformers(ctx context.Context) error {
 	for obj := range c.options.ByObject {
 		if err := c.addInformer(ctx, obj); err != nil {
-			return fmt.Errorf("make the informer for %T: %w", obj, err)
+			return fmt.Errorf("create the informer for %T: %w", obj, err)
 		}
 	}
 	close(c.hasInformers)
@@ -184,7 +184,8 @@ func (c *Cache) noteList(kind *cachedKind, err error) {
 	newlyMissing := apierrors.IsNotFound(err) && !kind.missing.Swap(true)
 	if newlyMissing {
 		c.log.Error("the API server does not know this kind; "+
-			"nothing is changed until its CustomResourceDefinition is installed", telemetry.KeyKind, kind.String())
+			"reconciliation is paused until its CustomResourceDefinition is installed",
+			telemetry.KeyKind, kind.String())
 	}
 	if newlyMissing || (firstError && !kind.informer.HasSynced()) {
 		c.notify() // the NotSyncedError of the kind has changed
@@ -194,7 +195,7 @@ func (c *Cache) noteList(kind *cachedKind, err error) {
 func (c *Cache) logDecodeErrors(obj client.Object) {
 	errs := api.DecodeErrorsOf(obj)
 	for _, why := range errs.Descriptions() {
-		c.log.Warn("cannot decode a part of an object, and goes on without that part",
+		c.log.Warn("ignoring part of an object that cannot be decoded",
 			telemetry.KeyKind, KindOf(obj, c.options.Scheme).GroupKind().String(),
 			telemetry.KeyObject, client.ObjectKeyFromObject(obj).String(),
 			telemetry.KeyError, why)

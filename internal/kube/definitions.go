@@ -37,12 +37,14 @@ func (read Definitions) Missing(ctx context.Context, definition string) (time.Du
 	crd, err := read(ctx, definition)
 	switch {
 	case apierrors.IsNotFound(err):
-		return 0, fmt.Errorf("the CustomResourceDefinition %s is gone: nothing is changed until it is back", definition)
+		return 0, fmt.Errorf("the CustomResourceDefinition %s is missing: "+
+			"reconciliation is paused until it is restored", definition)
 	case err != nil:
 		return 0, fmt.Errorf("read the CustomResourceDefinition %s to find out why objects are missing: %w",
 			definition, err)
 	case crd.DeletionTimestamp != nil:
-		return 0, fmt.Errorf("the CustomResourceDefinition %s is being deleted: nothing is changed until it is back",
+		return 0, fmt.Errorf("the CustomResourceDefinition %s is being deleted: "+
+			"reconciliation is paused until it is restored",
 			definition)
 	}
 	return max(0, ReinstallGrace-time.Since(crd.CreationTimestamp.Time)), nil

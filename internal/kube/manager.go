@@ -52,7 +52,7 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 	o.Controller.SkipNameValidation = new(true) // tests run several Managers in one process
 	mgr, err := manager.New(cfg, o.Options)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the manager: %w", err)
+		return nil, nil, fmt.Errorf("create the manager: %w", err)
 	}
 	herald.keepTombstones(NewDefinitions(mgr.GetAPIReader()))
 	// A Manager starts nothing until the informers that already exist have synced. So, like those of an ordinary

@@ -42,12 +42,12 @@ type permitted struct {
 func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok || token == "" {
-		http.Error(w, "send the token of a ServiceAccount: Authorization: Bearer TOKEN", http.StatusUnauthorized)
+		http.Error(w, "send a ServiceAccount token: Authorization: Bearer TOKEN", http.StatusUnauthorized)
 		return
 	}
 	switch code, err := p.check(r.Context(), token, r.URL.Path); {
 	case err != nil:
-		http.Error(w, "the API server cannot be asked about this token now", http.StatusServiceUnavailable)
+		http.Error(w, "cannot verify the token with the API server", http.StatusServiceUnavailable)
 	case code != http.StatusOK:
 		http.Error(w, http.StatusText(code), code)
 	default:

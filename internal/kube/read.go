@@ -36,7 +36,7 @@ func (e *NotSyncedError) Error() string {
 	var parts []string
 	if len(e.Missing) > 0 {
 		parts = append(parts, fmt.Sprintf("the API server does not know %s: install the CustomResourceDefinitions; "+
-			"until then nothing is changed", strings.Join(e.Missing, ", ")))
+			"reconciliation is paused until then", strings.Join(e.Missing, ", ")))
 	}
 	if len(e.Waiting) > 0 {
 		parts = append(parts, "waiting for the first list of "+strings.Join(e.Waiting, ", "))

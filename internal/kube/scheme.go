@@ -59,7 +59,7 @@ func NewClient(cfg *rest.Config) (client.Client, error) {
 	scheme := NewScheme()
 	c, err := client.New(cfg, client.Options{Scheme: scheme, Mapper: newRESTMapper(scheme)})
 	if err != nil {
-		return nil, fmt.Errorf("make the client: %w", err)
+		return nil, fmt.Errorf("create the client: %w", err)
 	}
 	return c, nil
 }

@@ -142,7 +142,7 @@ func (t *tombstones) run(ctx context.Context) {
 		}
 		wait, err := t.expire(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
-			t.log.Warn("objects have gone, but still count", telemetry.KeyError, err)
+			t.log.Warn("objects have disappeared; still using their last known state", telemetry.KeyError, err)
 		}
 		failing = err != nil
 		recheck = nil

@@ -436,7 +436,7 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		warnedOnce := len(f.events.Events) == 1 &&
-			<-f.events.Events == "Warning Overwritten Again and again, it is undone"
+			<-f.events.Events == "Warning Overwritten Repeated conflict: it is undone"
 		if written != 21 || !warnedOnce { // 8 in the first 31 s, and then one in retryMax
 			t.Errorf("%d writes, %d events", written, len(f.events.Events))
 		}

@@ -37,7 +37,7 @@ func (p *PlanPage) Set(view func() PlanView) { p.last.Store(&view) }
 // ServeHTTP implements http.Handler.
 func (p *PlanPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !fromThisHost(r) {
-		http.Error(w, "only for clients on this host: use kubectl port-forward", http.StatusForbidden)
+		http.Error(w, "only available from localhost: use kubectl port-forward", http.StatusForbidden)
 		return
 	}
 	last := p.last.Load()

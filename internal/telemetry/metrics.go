@@ -84,37 +84,37 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		metrics: []metric[pool]{
 			{
 				name: "metallb_allocator_addresses_total", kind: gauge,
-				help:  "Addresses of the pool.",
+				help:  "Pool size.",
 				value: func(p *pool) float64 { return float64(p.IPv4.Total) + float64(p.IPv6.Total) },
 			},
 			{
 				name: "metallb_allocator_ipv4_addresses_total", kind: gauge,
-				help:  "IPv4 addresses of the pool.",
+				help:  "IPv4 pool size.",
 				value: func(p *pool) float64 { return float64(p.IPv4.Total) },
 			},
 			{
 				name: "metallb_allocator_ipv6_addresses_total", kind: gauge,
-				help:  "IPv6 addresses of the pool.",
+				help:  "IPv6 pool size.",
 				value: func(p *pool) float64 { return float64(p.IPv6.Total) },
 			},
 			{
 				name: "metallb_allocator_addresses_in_use_total", kind: gauge,
-				help:  "Addresses of the pool that Services have.",
+				help:  "Addresses in use.",
 				value: func(p *pool) float64 { return float64(p.IPv4.Assigned) + float64(p.IPv6.Assigned) },
 			},
 			{
 				name: "metallb_allocator_ipv4_addresses_in_use_total", kind: gauge,
-				help:  "IPv4 addresses of the pool that Services have.",
+				help:  "IPv4 addresses in use.",
 				value: func(p *pool) float64 { return float64(p.IPv4.Assigned) },
 			},
 			{
 				name: "metallb_allocator_ipv6_addresses_in_use_total", kind: gauge,
-				help:  "IPv6 addresses of the pool that Services have.",
+				help:  "IPv6 addresses in use.",
 				value: func(p *pool) float64 { return float64(p.IPv6.Assigned) },
 			},
 			{
 				name: "metallb_allocator_services_allocated_total", kind: gauge,
-				help:  "Services that have an address of the pool.",
+				help:  "Services using the pool.",
 				value: func(p *pool) float64 { return float64(p.Services) },
 			},
 		},
@@ -126,8 +126,7 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		metrics: []metric[Unreachable]{
 			{
 				name: "herald_service_unreachable", kind: gauge,
-				help: "1 for each Service that has no LoadBalancer IP, that no node announces, or whose " +
-					"clients get no answer. The reason is that of its condition.",
+				help:  "1 per Service that is unallocated, unannounced or not responding.",
 				value: func(*Unreachable) float64 { return 1 },
 			},
 		},
@@ -139,7 +138,7 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		metrics: []metric[Invalid]{
 			{
 				name: "herald_object_invalid", kind: gauge,
-				help:  "1 for each configuration object whose condition Valid is False.",
+				help:  "1 per invalid configuration object.",
 				value: func(*Invalid) float64 { return 1 },
 			},
 		},
@@ -156,13 +155,13 @@ func addHealth(m *Metrics) {
 		metrics: []metric[UnhealthyNode]{
 			{
 				name: "herald_node_unhealthy", kind: gauge,
-				help:  "1 for each node that fails a health check. The reason is that of its last event.",
+				help:  "1 per node failing a health check.",
 				value: func(*UnhealthyNode) float64 { return 1 },
 			},
 		},
 	})
 	m.HealthFailovers = m.counter("herald_health_check_failovers_total",
-		"Services that have moved away from a node because it failed a health check.", "reason")
+		"Services moved after a failed health check.", "reason")
 	for _, code := range announce.FailoverCodes() {
 		m.HealthFailovers.WithLabelValues(string(code)) // increase() misses the first one unless the series was 0
 	}
@@ -178,7 +177,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		metrics: []metric[Announcement]{
 			{
 				name: "metallb_speaker_announced", kind: gauge,
-				help:  "1 for each IP that this node announces.",
+				help:  "1 per IP that this node announces.",
 				value: func(*Announcement) float64 { return 1 },
 			},
 		},
@@ -189,7 +188,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		metrics: []metric[uint64]{
 			{
 				name: "herald_l2_takeovers_total", kind: counter,
-				help:  "Takeovers of VIPs from another node. Several VIPs at the same time count once.",
+				help:  "VIP takeovers. Simultaneous ones count once.",
 				value: func(n *uint64) float64 { return float64(*n) },
 			},
 		},
@@ -200,8 +199,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		metrics: []metric[time.Duration]{
 			{
 				name: "herald_l2_longest_step_seconds", kind: gauge,
-				help: "Duration of the longest iteration of the failover loop. After 0.2 s, backups start proxy " +
-					"ARP/NDP for this node.",
+				help:  "Longest failover loop iteration. Above 0.2s, backups answer for this node.",
 				value: (*time.Duration).Seconds,
 			},
 		},
@@ -224,18 +222,17 @@ func addClients(m *Metrics, state func() []health.Counts) {
 		metrics: []metric[counts]{
 			{
 				name: health.MetricAnswered, kind: counter,
-				help: "TCP connections of clients through this node whose SYN was not retransmitted. At most 1,000 " +
-					"SYNs per second and NIC are counted.",
+				help:  "Client connections without a SYN retransmit. Counts up to 1,000 SYNs per second per NIC.",
 				value: func(c *counts) float64 { return float64(c.Answered) },
 			},
 			{
 				name: health.MetricUnanswered, kind: counter,
-				help:  "TCP connections of clients through this node whose first SYN got no answer.",
+				help:  "Client connections whose first SYN went unanswered.",
 				value: func(c *counts) float64 { return float64(c.Unanswered) },
 			},
 			{
 				name: health.MetricLastAnswered, kind: gauge,
-				help:  "When a client last opened a connection that was answered, as Unix time; 0 if none has.",
+				help:  "Unix time of the last answered connection, or 0.",
 				value: func(c *counts) float64 { return float64(max(0, c.LastAnswered.Unix())) },
 			},
 		},
@@ -260,25 +257,22 @@ func addControlPlane(m *Metrics, state func() *controlplane.Status) {
 		metrics: []metric[status]{
 			{
 				name: "herald_vip_serving_bool", kind: gauge,
-				help: "1 if this node serves the control-plane VIP. Only nodes that run speaker vip have these " +
-					"metrics.",
+				help:  "1 if this node serves the control-plane VIP.",
 				value: func(s *status) float64 { return oneIf(s.Nodes[0].Serving) },
 			},
 			{
 				name: "herald_vip_api_server_health", kind: gauge,
-				help: "Health of the API server of this node: 3 ready, 2 answering but not ready, 1 timing out, 0 " +
-					"not listening.",
+				help:  "Local API server: 3 ready, 2 not ready, 1 timing out, 0 not listening.",
 				value: func(s *status) float64 { return float64(s.Nodes[0].Best) },
 			},
 			{
 				name: "herald_vip_backups", kind: gauge,
-				help: "Backups for the control-plane VIP: other nodes that are reachable, and whose API servers " +
-					"answer.",
+				help:  "Other reachable nodes with a responding API server.",
 				value: func(s *status) float64 { return float64(s.Backups()) },
 			},
 			{
 				name: "herald_vip_problem_bool", kind: gauge,
-				help:  "1 if the control-plane VIP has a problem on this node. heraldctl status shows it.",
+				help:  "1 if the control-plane VIP has a problem on this node.",
 				value: func(s *status) float64 { return oneIf(s.Problem() != "") },
 			},
 		},
@@ -294,17 +288,17 @@ func addL2(m *Metrics, state func() []l2.VIPState) {
 		metrics: []metric[address]{
 			{
 				name: "metallb_layer2_requests_received", kind: counter,
-				help:  "ARP requests and neighbour solicitations received for the VIP.",
+				help:  "ARP and NDP requests received.",
 				value: func(a *address) float64 { return float64(a.RequestsReceived) },
 			},
 			{
 				name: "metallb_layer2_responses_sent", kind: counter,
-				help:  "ARP replies and neighbour advertisements sent in answer.",
+				help:  "ARP and NDP replies sent.",
 				value: func(a *address) float64 { return float64(a.ResponsesSent) },
 			},
 			{
 				name: "metallb_layer2_gratuitous_sent", kind: counter,
-				help:  "Gratuitous ARP packets and unsolicited neighbour advertisements sent.",
+				help:  "Gratuitous ARP and NDP packets sent.",
 				value: func(a *address) float64 { return float64(a.GratuitousSent) },
 			},
 		},
@@ -325,7 +319,7 @@ func addBGP(m *Metrics, state func() []bgp.SessionState) {
 			},
 			{
 				name: "metallb_bgp_announced_prefixes_total", kind: gauge,
-				help:  "Prefixes that this node announces to the peer.",
+				help:  "Prefixes advertised.",
 				value: func(s *session) float64 { return float64(s.Prefixes) },
 			},
 			{
@@ -335,7 +329,7 @@ func addBGP(m *Metrics, state func() []bgp.SessionState) {
 			},
 			{
 				name: "metallb_bgp_updates_total_received", kind: counter,
-				help:  "UPDATE messages received. Herald does not use the routes in them.",
+				help:  "UPDATE messages received and ignored.",
 				value: func(s *session) float64 { return float64(s.Received[bgp.TypeUpdate]) },
 			},
 			{
@@ -365,7 +359,7 @@ func addBGP(m *Metrics, state func() []bgp.SessionState) {
 			},
 			{
 				name: "metallb_bgp_route_refresh_sent", kind: counter,
-				help:  "ROUTE-REFRESH messages sent. Always 0: Herald does not use the routes of its peers.",
+				help:  "ROUTE-REFRESH messages sent. Always 0.",
 				value: func(s *session) float64 { return float64(s.Sent[bgp.TypeRouteRefresh]) },
 			},
 			{
@@ -411,12 +405,12 @@ func addBFD(m *Metrics, state func() []bfd.Status) {
 			},
 			{
 				name: "metallb_bfd_session_up_events", kind: counter,
-				help:  "How often the BFD session came up.",
+				help:  "BFD up transitions.",
 				value: func(s *session) float64 { return float64(s.Ups) },
 			},
 			{
 				name: "metallb_bfd_session_down_events", kind: counter,
-				help:  "How often the BFD session went down.",
+				help:  "BFD down transitions.",
 				value: func(s *session) float64 { return float64(s.Downs) },
 			},
 		},
@@ -431,22 +425,22 @@ func addSpeakers(m *Metrics, state func() []liveness.View) {
 		metrics: []metric[others]{
 			{
 				name: "herald_speakers_known", kind: gauge,
-				help:  "Other speakers that are alive, or that are down and still monitored.",
+				help:  "Other speakers, alive or still monitored.",
 				value: func(o *others) float64 { return float64(len(o.Nodes)) },
 			},
 			{
 				name: "herald_speakers_alive", kind: gauge,
-				help:  "Other speakers that are alive.",
+				help:  "Other live speakers.",
 				value: func(o *others) float64 { return float64(alive(o.Nodes)) },
 			},
 			{
 				name: "herald_speaker_isolated_bool", kind: gauge,
-				help:  "1 if this speaker reaches no other speaker: its node is isolated, or all others are down.",
+				help:  "1 if no other speaker is reachable.",
 				value: func(o *others) float64 { return oneIf(o.Isolated) },
 			},
 			{
 				name: "herald_speaker_isolated_interfaces", kind: gauge,
-				help:  "Interfaces that have a carrier, but on which no other node and no gateway is reachable.",
+				help:  "Interfaces with a carrier but no reachable node or gateway.",
 				value: func(o *others) float64 { return float64(len(o.IsolatedInterfaces)) },
 			},
 		},
@@ -484,15 +478,15 @@ func newMetrics(stale func() bool) *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry()}
 	m.Client = &ClientMetrics{
 		updates: m.counter("metallb_k8s_client_updates_total",
-			"Reconciles: the component reads the state of the cluster and applies it.").WithLabelValues(),
+			"Reconciles run.").WithLabelValues(),
 		errors: m.counter("metallb_k8s_client_update_errors_total",
-			"Reconciles that ended with an error. They are retried.").WithLabelValues(),
+			"Failed reconciles.").WithLabelValues(),
 		loaded: m.gauge("metallb_k8s_client_config_loaded_bool",
-			"1 if the component has applied a configuration since it started.").WithLabelValues(),
+			"1 once a configuration has been applied.").WithLabelValues(),
 		duration: m.histogram("herald_sync_duration_seconds",
-			"Duration of a reconcile.", prometheus.ExponentialBuckets(0.001, 4, 8)).WithLabelValues(),
+			"Reconcile duration.", prometheus.ExponentialBuckets(0.001, 4, 8)).WithLabelValues(),
 		Writes: m.counter("herald_api_writes_total",
-			"Requests that change an object, by result: ok, conflict or error. A converged cluster causes none.",
+			"API writes by result: ok, conflict or error.",
 			"kind", "result"),
 	}
 	addGroup(m, &group[bool]{
@@ -504,7 +498,7 @@ func newMetrics(stale func() bool) *Metrics {
 		metrics: []metric[bool]{
 			{
 				name: "metallb_k8s_client_config_stale_bool", kind: gauge,
-				help:  "1 if the component cannot read or apply the newest configuration, and uses an older one.",
+				help:  "1 if the latest configuration cannot be read or applied.",
 				value: func(stale *bool) float64 { return oneIf(*stale) },
 			},
 		},

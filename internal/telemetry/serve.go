@@ -78,7 +78,7 @@ func Certificate(dir string) (*tls.Config, error) {
 	if dir == "" {
 		crt, key, err := cert.GenerateSelfSignedCertKey("herald", nil, nil)
 		if err != nil {
-			return nil, fmt.Errorf("make a certificate: %w", err)
+			return nil, fmt.Errorf("generate a certificate: %w", err)
 		}
 		own, err := tls.X509KeyPair(crt, key)
 		load = func() (*tls.Certificate, error) { return &own, err }

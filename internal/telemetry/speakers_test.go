@@ -24,16 +24,16 @@ func TestSpeakers(t *testing.T) {
 		}}
 	}})
 	const want = `
-# HELP herald_speaker_isolated_interfaces Interfaces that have a carrier, but on which no other node and no gateway is reachable.
+# HELP herald_speaker_isolated_interfaces Interfaces with a carrier but no reachable node or gateway.
 # TYPE herald_speaker_isolated_interfaces gauge
 herald_speaker_isolated_interfaces 1
-# HELP herald_speaker_isolated_bool 1 if this speaker reaches no other speaker: its node is isolated, or all others are down.
+# HELP herald_speaker_isolated_bool 1 if no other speaker is reachable.
 # TYPE herald_speaker_isolated_bool gauge
 herald_speaker_isolated_bool 1
-# HELP herald_speakers_alive Other speakers that are alive.
+# HELP herald_speakers_alive Other live speakers.
 # TYPE herald_speakers_alive gauge
 herald_speakers_alive 1
-# HELP herald_speakers_known Other speakers that are alive, or that are down and still monitored.
+# HELP herald_speakers_known Other speakers, alive or still monitored.
 # TYPE herald_speakers_known gauge
 herald_speakers_known 2
 `

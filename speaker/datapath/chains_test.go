@@ -62,7 +62,7 @@ func TestTunnelPortIsTaken(t *testing.T) {
 	if !published.Forwarding || strings.Contains(rules, "dport 7949") {
 		t.Errorf("it has published %+v, with the rules\n%s", published, rules)
 	}
-	if l.kernel.tunnelErr == nil || !strings.Contains(l.kernel.tunnelErr.Error(), "another program has the UDP port 7949") {
+	if l.kernel.tunnelErr == nil || !strings.Contains(l.kernel.tunnelErr.Error(), "UDP port 7949 is already in use") {
 		t.Errorf("the error is %v", l.kernel.tunnelErr)
 	}
 	if strings.Contains(rules, "dup to 24") {

@@ -141,8 +141,8 @@ func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
 		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(met.Limit), Problem: met.Problem})
 	}
 	if k.inFight() {
-		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +
-			"herald-speaker, and the routing rules with the priorities 32000 to 32002"
+		status.Problem = "another program keeps removing Herald's rules: configure it to preserve the herald-speaker " +
+			"nftables table and the routing rules with priorities 32000 to 32002"
 		status.Firewall = append(status.Firewall, status.Problem)
 	}
 }

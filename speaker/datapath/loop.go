@@ -231,16 +231,16 @@ func (l *loop) publish() {
 // logProblems logs the problems in a status that the one before it did not have.
 func (l *loop) logProblems(status, before *v1beta1.RulesStatus) {
 	if status.Problem != "" && status.Problem != before.Problem {
-		l.cfg.Logger.Error("not all rules work", telemetry.KeyError, status.Problem)
+		l.cfg.Logger.Error("some rules are not working", telemetry.KeyError, status.Problem)
 	}
 	for _, problem := range status.Firewall {
 		if problem != status.Problem && !slices.Contains(before.Firewall, problem) {
-			l.cfg.Logger.Warn("a firewall defeats the rules", telemetry.KeyError, problem)
+			l.cfg.Logger.Warn("a firewall is interfering with the rules", telemetry.KeyError, problem)
 		}
 	}
 	for _, limit := range status.Limits {
 		if !slices.Contains(before.Limits, limit) {
-			l.cfg.Logger.Warn("connection draining has met a limit", telemetry.KeyError, limit.Problem)
+			l.cfg.Logger.Warn("connection handoff reached a limit", telemetry.KeyError, limit.Problem)
 		}
 	}
 }

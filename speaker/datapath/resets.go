@@ -49,6 +49,6 @@ func (r *resetter) step(updateRules func()) {
 		updateRules()
 	}
 	if err := tickle.Send(stale); err != nil {
-		r.cfg.Logger.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
+		r.cfg.Logger.Warn("cannot reset connections to a failed node", telemetry.KeyError, err)
 	}
 }

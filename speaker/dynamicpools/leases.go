@@ -235,7 +235,7 @@ func (c *Leases) releaseIfUnused(s *model.Snapshot, l *managedLease) {
 		return
 	}
 	if err := c.Release(l.iface, own); err != nil {
-		c.Logger.Warn("a lease is not released, and will run out",
+		c.Logger.Warn("cannot release a lease; it will expire",
 			"service", own.Service.String(), telemetry.KeyError, err)
 	}
 }
@@ -245,7 +245,7 @@ func (c *Leases) obtain(ctx context.Context, s *model.Snapshot, pool *model.Pool
 	iface, ok := c.interfaceFor(pool, lease.Address)
 	if !ok {
 		return outcome{err: errors.New(
-			"the node that asks has no interface in the subnet of the lease: set or correct spec.dhcp.subnet")}
+			"the requesting node has no interface in the lease's subnet: set or fix spec.dhcp.subnet")}
 	}
 	refusalReason := func(ip netip.Addr) string {
 		if !slices.ContainsFunc(iface.Addrs, func(subnet netip.Prefix) bool { return subnet.Contains(ip) }) {

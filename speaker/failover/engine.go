@@ -388,10 +388,10 @@ func (e *Engine) logFailures(failures []health.Failure) {
 	}
 	e.loggedFailures = failures
 	if len(failures) == 0 {
-		e.cfg.Logger.Info("clients no longer fail on this node")
+		e.cfg.Logger.Info("client connections have recovered on this node")
 		return
 	}
 	first := &failures[0]
-	e.cfg.Logger.Warn("clients fail on this node", "count", len(failures),
+	e.cfg.Logger.Warn("client connections are failing on this node", "count", len(failures),
 		"first", first.Target, "announced", first.Announced, "passesThrough", first.PassesThrough)
 }

@@ -20,13 +20,13 @@ import (
 // and whose MAC addresses are therefore unknown.
 func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2.Conflict) string {
 	texts := make([]string, len(others))
-	remedy := "find the host with that MAC address, or take the address out of the pool"
+	remedy := "find the host with that MAC address, or remove the address from the pool"
 	for i, c := range others {
 		texts[i] = fmt.Sprintf("%s (seen on %s)", c.MAC, c.Interface)
 		if node, ok := n.NodesByMAC[c.MAC]; ok {
 			texts[i] = announce.NodeText(node) + ", " + texts[i]
 			remedy = "that node has the address on an interface, or another load balancer runs there, " +
-				"or its speaker cannot be reached on the memberlist port or has another key"
+				"or its speaker cannot be reached on the memberlist port or has a different key"
 			if a.IP.Is4() && n.hasIPVS() {
 				remedy += ", or its kube-proxy still lacks strictARP: true"
 			}
@@ -35,14 +35,14 @@ func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2
 	if holder := n.kernelAnswersFrom(a.IP, others); holder != "" {
 		remedy = "the address is configured on interface " + holder + " of this node, so probably on every node: "
 		if holder == model.IPVSInterface {
-			remedy += "set strictARP: true in the configuration of kube-proxy"
+			remedy += "set strictARP: true in the kube-proxy configuration"
 		} else {
 			remedy += "remove it there"
 		}
 	}
-	text := fmt.Sprintf("node %q does not announce %s, because somebody else has it", self, a.IP)
+	text := fmt.Sprintf("node %q does not announce %s, because another host is using it", self, a.IP)
 	if len(a.Interfaces) > 0 {
-		text = fmt.Sprintf("node %q announces %s, but somebody else answers for it too", self, a.IP)
+		text = fmt.Sprintf("node %q announces %s, but another host answers for it too", self, a.IP)
 	}
 	return fmt.Sprintf("%s: %s; %s", text, strings.Join(texts, "; "), remedy)
 }

@@ -211,7 +211,7 @@ func bfdStatus(s *bfd.Status) status.BFD {
 	out.Problem = s.Problem
 	expectsPackets := s.State != bfd.AdminDown // a router need not send any before BFD starts
 	if out.Problem == "" && expectsPackets && s.DetectionTime == 0 {
-		out.Problem = "no BFD packets come from the router: is BFD enabled there?"
+		out.Problem = "no BFD packets received from the router: is BFD enabled there?"
 	}
 	return out
 }

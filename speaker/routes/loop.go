@@ -164,7 +164,7 @@ func (r *Routes) logWithdrawal(withdrawn []model.ServiceKey) {
 	case len(withdrawn) == 0:
 		r.cfg.Logger.Info("advertising all routes again")
 	default:
-		r.cfg.Logger.Warn("clients fail on this node: leaving their routes to healthy nodes",
+		r.cfg.Logger.Warn("client connections are failing on this node: withdrawing the affected routes",
 			"count", len(withdrawn), "first", withdrawn[0])
 	}
 }
@@ -191,7 +191,7 @@ func (r *Routes) drain() {
 	if !slices.ContainsFunc(draining.Sessions, needsDrain) {
 		return
 	}
-	r.cfg.Logger.Info("asking routers to prefer other nodes", telemetry.KeyDuration, r.cfg.DrainWait)
+	r.cfg.Logger.Info("graceful shutdown: asking routers to prefer other nodes", telemetry.KeyDuration, r.cfg.DrainWait)
 	r.sessions.Set(draining)
 	time.Sleep(r.cfg.DrainWait)
 }

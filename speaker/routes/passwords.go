@@ -63,7 +63,7 @@ func (s secrets) get(name string) (bgp.Password, error) {
 	entry, ok := s[name]
 	switch {
 	case !ok:
-		return "", fmt.Errorf("the Secret %q with the password has not been read yet", name)
+		return "", fmt.Errorf("the password Secret %q has not been read yet", name)
 	case entry.problem != "":
 		return entry.password, errors.New(entry.problem)
 	}
@@ -115,13 +115,13 @@ func (p *passwords) readOne(ctx context.Context, name string, previous secret) s
 	switch {
 	case apierrors.IsNotFound(err):
 		problem = fmt.Sprintf(
-			"the Secret %q with the password does not exist: create it in Herald's namespace, of type %s",
+			"the password Secret %q does not exist: create it in Herald's namespace, with type %s",
 			name, corev1.SecretTypeBasicAuth)
 	case err != nil && previous.password != "":
 		return previous
 	case err != nil:
 		reason := cmp.Or(apierrors.ReasonForError(err), "no answer")
-		problem = fmt.Sprintf("the Secret %q with the password cannot be read now (%s)", name, reason)
+		problem = fmt.Sprintf("the password Secret %q cannot be read (%s)", name, reason)
 	case obj.Type != corev1.SecretTypeBasicAuth:
 		problem = fmt.Sprintf("the Secret %q is of type %s: it must be of type %s",
 			name, obj.Type, corev1.SecretTypeBasicAuth)

@@ -101,7 +101,7 @@ func TestPasswords(t *testing.T) {
 		forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "tor", nil)
 		store.fail(forbidden)
 		s.names.Put([]string{"tor"})
-		expect(time.Second, "", "cannot be read now (Forbidden)")
+		expect(time.Second, "", "cannot be read (Forbidden)")
 		store.fail(nil)
 		expect(secretRetryInterval, "", "does not exist")
 		store.put(corev1.SecretTypeOpaque, "password", "x")

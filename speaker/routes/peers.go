@@ -35,7 +35,7 @@ func newPeers(cfg Config) *peers {
 func (p *peers) readGateways() []bgp.Gateway {
 	list, err := p.cfg.Gateways()
 	if err != nil {
-		p.cfg.Logger.Warn("cannot read the default routes; the known gateways stay", telemetry.KeyError, err)
+		p.cfg.Logger.Warn("cannot read the default routes; keeping the known gateways", telemetry.KeyError, err)
 	}
 	return list
 }

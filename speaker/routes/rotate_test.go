@@ -57,7 +57,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 		}
 	}
 	s.plan()
-	expect("no Secret", "easy", says(`the Secret "shared" with the password does not exist`))
+	expect("no Secret", "easy", says(`the password Secret "shared" does not exist`))
 	time.Sleep(700 * time.Millisecond) // more than the first wait between attempts
 	if n := easy.accepted.Load(); n != 0 {
 		t.Fatalf("%d connections without the desired password", n)

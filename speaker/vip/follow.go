@@ -56,7 +56,7 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 func endedStatus(last *controlplane.Status) *controlplane.Status {
 	self := controlplane.Node{
 		Name:    last.Nodes[0].Name,
-		Problem: "speaker vip has ended on this node: look at its Pod or its unit",
+		Problem: "speaker vip has stopped on this node: check its Pod or systemd unit",
 	}
 	return &controlplane.Status{Addresses: last.Addresses, Nodes: []controlplane.Node{self}}
 }

@@ -62,8 +62,8 @@ func (d *daemon) serve(ctx context.Context) error {
 		return err
 	}
 	if other, err := localapi.Query(ctx, nil); err == nil && !slices.Equal(other.Addresses, d.cfg.Sorted()) {
-		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: "+
-			"stop that one, or this one", other.Addresses)
+		return fmt.Errorf("another speaker vip on this node serves %v, and only one can run per node: stop one of them",
+			other.Addresses)
 	}
 	s, err := d.newServer(inUse)
 	if err != nil {
@@ -242,7 +242,7 @@ func (s *server) execute(work controlplane.Work) {
 		s.hellos.Send(work.Send[i].To, &work.Send[i].Hello)
 	}
 	if err := tickle.Send(work.Tickle); err != nil {
-		s.log.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
+		s.log.Warn("cannot reset connections to a failed node", telemetry.KeyError, err)
 	}
 }
 

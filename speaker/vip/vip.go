@@ -95,7 +95,7 @@ func (d *daemon) retry(ctx context.Context, component string, task func() error)
 	for ctx.Err() == nil {
 		if err := task(); err != nil && err.Error() != logged {
 			logged = err.Error()
-			d.log.Error("trying again each second", telemetry.KeyComponent, component, telemetry.KeyError, err)
+			d.log.Error("retrying every second", telemetry.KeyComponent, component, telemetry.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -135,20 +135,20 @@ func (d *daemon) interfaces() (out []controlplane.Interface) {
 func (d *daemon) readSecrets() (secrets, error) {
 	key, err := os.ReadFile(d.cfg.KeyFile)
 	if err != nil {
-		return secrets{}, fmt.Errorf("read the key: %w. Copy it from another node of the control plane; "+
-			"on the first one, heraldctl vip manifest makes it", err)
+		return secrets{}, fmt.Errorf("read the key: %w. Copy it from another control-plane node; on the first one, "+
+			"heraldctl vip manifest generates it", err)
 	}
 	key = bytes.TrimSpace(key)
 	if len(key) < minKeySize {
 		return secrets{}, fmt.Errorf("the key in %s has %d bytes, and needs at least %d: "+
-			"copy it again from another node of the control plane", d.cfg.KeyFile, len(key), minKeySize)
+			"copy it again from another control-plane node", d.cfg.KeyFile, len(key), minKeySize)
 	}
 	if d.cfg.PasswordFile == "" {
 		return secrets{key: key}, nil
 	}
 	password, err := os.ReadFile(d.cfg.PasswordFile)
 	if err != nil {
-		return secrets{}, fmt.Errorf("read the password of BGP: %w", err)
+		return secrets{}, fmt.Errorf("read the BGP password: %w", err)
 	}
 	return secrets{key: key, password: bytes.TrimSpace(password)}, nil
 }

@@ -186,7 +186,7 @@ func TestMistakes(t *testing.T) {
 
 	cfg.KeyFile = l.key("wrong")
 	foreign.start(cfg)
-	foreign.complains("with another key")
+	foreign.complains("with a different key")
 	reaches(node, client, foreign)
 	node.await(
 		"undisturbed",
@@ -256,7 +256,7 @@ func TestFollow(t *testing.T) {
 		})
 		want := []string{
 			"2s serves",
-			"1m15s speaker vip has ended on this node: look at its Pod or its unit",
+			"1m15s speaker vip has stopped on this node: check its Pod or systemd unit",
 			"11m0s nothing",
 		}
 		if !slices.Equal(want, story) {

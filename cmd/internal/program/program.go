@@ -55,14 +55,14 @@ func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Lo
 	Logging(cmd, func(ctx context.Context, log *slog.Logger) error {
 		cfg, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 		if err != nil {
-			return fmt.Errorf("find the API server: %w (outside a Pod give --kubeconfig)", err)
+			return fmt.Errorf("find the API server: %w (outside a Pod, use --kubeconfig)", err)
 		}
 		return run(ctx, cfg, log)
 	})
 	cmd.CompletionOptions.DisableDefaultCmd = true
 	cmd.AddCommand(Version(cmd.Version))
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"),
-		"kubeconfig file; only needed outside a Pod [KUBECONFIG]")
+		"kubeconfig file, outside a Pod [KUBECONFIG]")
 	return cmd
 }
 
@@ -110,17 +110,17 @@ func Version(version string) *cobra.Command {
 func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
 	f := cmd.Flags()
 	f.StringVar(&which.Namespace, "namespace", os.Getenv("METALLB_NAMESPACE"),
-		"namespace of Herald and of its configuration objects [METALLB_NAMESPACE]")
+		"Herald's namespace [METALLB_NAMESPACE]")
 	f.StringVar(&which.LBClass, "lb-class", "",
-		"serve only Services with this spec.loadBalancerClass (default: only Services without one)")
+		"loadBalancerClass to serve (default: no class)")
 	f.Uint16Var(&o.Metrics, "port", 9120,
-		"port of /metrics and /debug/plan; 0 turns it off")
+		"port for /metrics and /debug/plan; 0 disables")
 	f.BoolVar(&o.Secure, "metrics-secure", false,
-		"serve /metrics and /debug/plan with HTTPS, and only to users whom the API server authorizes for these paths")
+		"require HTTPS and Kubernetes authorization on --port")
 	f.StringVar(&o.CertPath, "metrics-cert-path", "",
-		"directory with tls.crt and tls.key for --metrics-secure (default: a self-signed certificate)")
+		"directory with tls.crt and tls.key for --metrics-secure (default: self-signed)")
 	f.Uint16Var(&o.Health, "health-probe-port", 17472,
-		"port of /healthz and /readyz; 0 turns it off")
+		"port for /healthz and /readyz; 0 disables")
 	f.StringVar(&o.Profiles, "pprof-bind-address", "",
-		"address of net/http/pprof, for example 127.0.0.1:6060 (default: off)")
+		"pprof address, such as 127.0.0.1:6060 (default: off)")
 }

@@ -20,40 +20,40 @@ import (
 func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 	f := pflag.NewFlagSet("vip", pflag.ContinueOnError)
 	f.Var(addresses{list: &c.Addresses}, "address",
-		"control-plane VIP; one IPv4 address, one IPv6 address, or both")
+		"control-plane VIP, one per IP family")
 	f.StringVar(&c.Interface, "interface", "",
-		"interface towards the clients (default: the one on the subnet of the VIP, or of the router)")
+		"client-facing interface (default: on the VIP's or router's subnet)")
 	f.Var(addresses{list: &c.Peers}, "peer",
-		"IPs of the control-plane nodes, if a broadcast does not reach them all")
+		"control-plane node IPs, if broadcasts cannot reach them")
 	f.Uint16Var(&c.APIPort, "api-port", controlplane.DefaultAPIPort,
-		"port of the API servers: it is translated to the node's own IP, where /readyz is probed")
+		"API server port")
 	c.NodePorts = controlplane.DefaultNodePorts()
 	f.Var((*portRange)(&c.NodePorts), "node-ports",
-		"range of NodePorts, which are translated to the node's own IP, or none")
+		"NodePort range to expose on the VIP, or none")
 	f.StringVar(&c.Credentials.CertFile, "readyz-cert-file", "",
-		"file with a client certificate for /readyz, where the API server denies anonymous requests")
+		"client certificate, if /readyz requires authentication")
 	f.StringVar(&c.Credentials.KeyFile, "readyz-key-file", "",
-		"file with the private key of --readyz-cert-file")
+		"private key for --readyz-cert-file")
 	f.StringVar(&c.Credentials.TokenFile, "readyz-token-file", "",
-		"file with a bearer token for /readyz, in place of a client certificate")
+		"bearer token, if /readyz requires authentication")
 	f.StringVar(&c.Credentials.CAFile, "readyz-ca-file", "",
-		"file with the CA of the API server's certificate; required for --readyz-token-file")
+		"API server CA; required with --readyz-token-file")
 	f.Uint16Var(&c.Port, "port", controlplane.DefaultPort,
-		"port for messages between the nodes (TCP and UDP); they use the next one (UDP), too")
+		"node-to-node TCP and UDP port; also uses the next UDP port")
 	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile,
-		"file with the key for messages between the nodes, the same on all of them")
+		"key shared by all nodes")
 	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
-		"dead interval: how long a node may miss heartbeats before the VIP fails over; from 250ms to 10s")
+		"heartbeat dead interval, 250ms to 10s")
 	f.Var(addresses{list: &c.Routers}, "bgp-router",
-		"routers to which the VIP is advertised with BGP (default: a node answers ARP and NDP)")
+		"routers to advertise the VIP to (default: L2 mode)")
 	f.Uint32Var(&c.MyASN, "bgp-my-asn", 0,
-		"AS number of the nodes")
+		"local ASN")
 	f.Uint32Var(&c.PeerASN, "bgp-peer-asn", 0,
-		"AS number of the routers")
+		"router ASN")
 	f.DurationVar(&c.HoldTime, "bgp-hold-time", controlplane.DefaultHoldTime,
-		"how long a router keeps the route of a node that has died")
+		"BGP hold time")
 	f.StringVar(&c.PasswordFile, "bgp-password-file", "",
-		"file with the password of the sessions (default: none)")
+		"BGP password file (default: none)")
 	return f
 }
 
@@ -65,7 +65,7 @@ func (a addresses) Set(text string) error {
 	for one := range strings.SplitSeq(text, ",") {
 		ip, err := netip.ParseAddr(one)
 		if err != nil {
-			return errors.New("want IP addresses, without a prefix length or a port")
+			return errors.New("expected IP addresses, without a prefix length or a port")
 		}
 		*a.list = append(*a.list, ip)
 	}
@@ -98,7 +98,7 @@ func (r *portRange) Set(text string) error {
 	first, firstErr := strconv.ParseUint(firstText, 10, 16)
 	last, lastErr := strconv.ParseUint(lastText, 10, 16)
 	if errors.Join(firstErr, lastErr) != nil || first == 0 || first > last {
-		return errors.New("want a range of ports such as 30000-32767, or none")
+		return errors.New("expected a port range such as 30000-32767, or none")
 	}
 	*r = portRange{First: uint16(first), Last: uint16(last)}
 	return nil

@@ -138,10 +138,10 @@ func (r *Result) eligibleNode(name model.NodeName) (*model.Node, reason.Reason) 
 	node := &r.snapshot.Nodes[i]
 	switch {
 	case node.NetworkUnavailable:
-		return nil, reason.New(reason.NodeNetworkUnavailable, "node %q: its condition NetworkUnavailable is True", name)
+		return nil, reason.New(reason.NodeNetworkUnavailable, "node %q: its NetworkUnavailable condition is True", name)
 	case node.Excluded:
 		return nil, reason.New(reason.NodeExcluded,
-			"node %q has the label node.kubernetes.io/exclude-from-external-load-balancers", name)
+			"node %q has the node.kubernetes.io/exclude-from-external-load-balancers label", name)
 	case node.Drained:
 		return nil, reason.New(reason.NodeDrained, "node %q is drained (annotation heraldlb.io/drain)", name)
 	}

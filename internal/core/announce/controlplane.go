@@ -125,11 +125,11 @@ func (c *ControlPlane) translatedPort(ports []model.Port) reason.Reason {
 		switch {
 		case port.Protocol == "TCP" && port.Number == c.APIPort:
 			return reason.New(reason.ControlPlaneNotServing, "but port %d leads to the API server: "+
-				"give the Service another port, and add this one to spec.controlPlane.reservedPorts of the pool",
+				"use a different Service port, and add this one to the pool's spec.controlPlane.reservedPorts",
 				port.Number)
 		case port.Protocol != "SCTP" && c.NodePorts.Contains(port.Number):
 			return reason.New(reason.ControlPlaneNotServing, "but port %d leads to the NodePort of that number: "+
-				"give the Service another port, or change --node-ports of speaker vip", port.Number)
+				"use a different Service port, or change --node-ports of speaker vip", port.Number)
 		}
 	}
 	return reason.Reason{}

@@ -29,7 +29,7 @@ func (r *Result) noEndpointOnOwner(key model.ServiceKey, owner model.NodeName) r
 	}
 	return reason.New(reason.NoEndpoints,
 		"node %q answers for %s, but has no serving endpoint of this Service, which externalTrafficPolicy Local "+
-			"asks for; with Local, Services that share an address need the same Pods",
+			"requires; with Local, Services that share an address need the same Pods",
 		owner, list(svc.Assigned))
 }
 
@@ -44,7 +44,7 @@ func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Rea
 		}
 		if svc.Portless {
 			return reason.New(reason.NoEndpoints,
-				"but no connection gets through: the Pods have none of the ports that targetPort names")
+				"but no connection gets through: targetPort matches no port of the Pods")
 		}
 		inGroup := hasGroup && group.Has(ip)
 		if len(svc.Assigned) == 1 || (inGroup && answered) {
@@ -72,7 +72,7 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 	case slices.ContainsFunc(paths, sessionUp):
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
 		return reason.New(reason.ProxyNotReady,
-			"but not %s: its routes wait for %s", ip, r.reports.Speakers[node].ServiceProxy())
+			"but not %s: its routes are waiting for %s", ip, r.reports.Speakers[node].ServiceProxy())
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 	case inGroup:
@@ -80,10 +80,10 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 	case len(r.bgpAdsFor(ip, nil)) == 0:
 		return reason.New(reason.NoAdvertisement, "but not %s: no advertisement covers it", ip)
 	case len(paths) == 0:
-		return reason.New(reason.NoCandidate, "but not %s: no node that may announce it has a BGPPeer", ip)
+		return reason.New(reason.NoCandidate, "but not %s: no eligible node has a BGPPeer", ip)
 	}
 	return reason.New(reason.NoSession,
-		"but not %s: no session with a router carries that family; see dualStackAddressFamily of the BGPPeer", ip)
+		"but not %s: no session with a router carries that family; see the BGPPeer's dualStackAddressFamily", ip)
 }
 
 // nobodyAnswers is the Outcome of a Service for which no node answers ARP and NDP. last is its last owner, if any.
@@ -103,9 +103,9 @@ func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) Outc
 		texts = append(texts, group.IdleReason(c.Node, speakers[c.Node]).Text)
 	}
 	details := perNode(texts, len(group.Candidates))
-	why := reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), details)
+	why := reason.New(code, "no node answers for %s yet; %s", list(group.Addresses), details)
 	if last != "" {
-		why = reason.New(code, "nobody answers for %s; %s; %s", list(group.Addresses), lastOwnerText(last), details)
+		why = reason.New(code, "no node answers for %s; %s; %s", list(group.Addresses), lastOwnerText(last), details)
 	}
 	return Outcome{Announcer: Announcer{LastOwner: last}, Reason: why, Delay: Debounce}
 }
@@ -128,13 +128,13 @@ func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason 
 		case c.Interfaces != nil && !slices.ContainsFunc(c.Interfaces, isUp):
 			text := fmt.Sprintf("node %q has none of the interfaces %s up", node, strings.Join(c.Interfaces, ", "))
 			if g.Covers != nil {
-				text += fmt.Sprintf(", where %s may be answered", ip)
+				text += fmt.Sprintf(" (required for %s)", ip)
 			}
 			return reason.New(reason.NodeNoInterface, "%s", text)
 		}
 	}
 	return reason.New(reason.NodeNotElected,
-		"node %q may answer for %s, which nobody does yet", node, list(g.Addresses))
+		"node %q is eligible to answer for %s, which has no owner yet", node, list(g.Addresses))
 }
 
 func noSpeakerText(node model.NodeName) string {
@@ -170,22 +170,21 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 		return noSpeakerText(p.Node)
 	case len(p.Peers) == 0:
 		return fmt.Sprintf("node %q has no session that carries the family of %s; "+
-			"see dualStackAddressFamily of the BGPPeer", p.Node, list(r.uncarriedIPs(svc, p)))
+			"see the BGPPeer's dualStackAddressFamily", p.Node, list(r.uncarriedIPs(svc, p)))
 	case len(p.Up) == 0 && slices.ContainsFunc(r.reports.Sessions[p.Node].Up, isPeerOfPath):
 		return fmt.Sprintf("node %q has a session, but cannot send routes of this family on it; "+
 			"see BGPSession objects", p.Node)
 	case len(p.Up) == 0:
-		return fmt.Sprintf("node %q may announce the Service with BGP, but has no session with %s; "+
+		return fmt.Sprintf("node %q is eligible to advertise the Service, but has no session with %s; "+
 			"see BGPSession objects", p.Node, list(p.Peers))
 	case p.Withdrawn:
-		return fmt.Sprintf("node %q has withdrawn the routes, because clients fail there", p.Node)
+		return fmt.Sprintf("node %q has withdrawn the routes because client connections are failing", p.Node)
 	case svc.HealthPort != 0:
-		return fmt.Sprintf("node %q does not announce the Service yet: "+
-			"%s there does not say at port %d that it serves it",
+		return fmt.Sprintf("node %q does not advertise the Service yet: %s does not report it as healthy on port %d",
 			p.Node, r.reports.Speakers[p.Node].ServiceProxy(), svc.HealthPort)
 	}
-	return fmt.Sprintf("node %q does not announce the Service yet: "+
-		"new routes wait for --announce-delay, and until %s on the node is healthy",
+	return fmt.Sprintf("node %q does not advertise the Service yet: "+
+		"waiting for --announce-delay and for %s to become healthy",
 		p.Node, r.reports.Speakers[p.Node].ServiceProxy())
 }
 

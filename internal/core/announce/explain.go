@@ -60,11 +60,11 @@ func (r *Result) verdict(protocol string, key model.ServiceKey, firstNodesOnly b
 		}
 	}
 	details := perNode(texts, len(r.snapshot.Nodes))
-	return reason.New(reason.NoCandidate, "no node may announce %s: %s", list(svc.Assigned), details)
+	return reason.New(reason.NoCandidate, "no node is eligible to announce %s: %s", list(svc.Assigned), details)
 }
 
 func noEndpoints() reason.Reason {
-	return reason.New(reason.NoEndpoints, "no endpoint of this Service is serving")
+	return reason.New(reason.NoEndpoints, "the Service has no serving endpoints")
 }
 
 // notCovered explains that no advertisement of the named kinds covers any IP of a Service.
@@ -75,7 +75,7 @@ func (r *Result) notCovered(kinds string, svc *model.Service) reason.Reason {
 		if r.selection.isControlPlaneVIP(ip, svc) {
 			text = fmt.Sprintf("no %s applies to %s, because speaker vip announces the control-plane VIP", kinds, ip)
 		} else if pools := r.selection.poolsOf(ip, svc); len(pools) > 0 {
-			text = fmt.Sprintf("no %s covers both this Service and pool %s, which %s is from", kinds, list(pools), ip)
+			text = fmt.Sprintf("no %s covers both this Service and pool %s, which contains %s", kinds, list(pools), ip)
 		}
 		texts = append(texts, text)
 	}
@@ -119,7 +119,7 @@ func (r *Result) explainBGP(svc *model.Service, node *model.Node) reason.Reason 
 	}
 	if !r.hasPeer(ads, node) {
 		return reason.New(reason.NodeNoPeer,
-			"node %q is selected by no valid BGPPeer that the Service is announced to", node.Name)
+			"node %q is not selected by any valid BGPPeer that the Service is advertised to", node.Name)
 	}
 	sharersServed := func(ip netip.Addr) bool { return r.sharersServe(ip, node.Name) }
 	if !servesOn(svc, node.Name) || !slices.ContainsFunc(svc.Assigned, sharersServed) {
@@ -138,7 +138,7 @@ func notServed(svc *model.Service, node model.NodeName) reason.Reason {
 		return noEndpoints()
 	}
 	return reason.New(reason.NodeNoEndpoint,
-		"node %q has no serving endpoint, which externalTrafficPolicy Local asks for", node)
+		"node %q has no serving endpoint, which externalTrafficPolicy Local requires", node)
 }
 
 // firstListed returns as many items as a message names.

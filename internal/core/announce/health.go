@@ -84,8 +84,8 @@ func (r *Reports) Faults() map[model.NodeName]Fault {
 	for _, speaker := range live {
 		for _, node := range speaker.Hung {
 			faults[node] = Fault{reason.New(reason.NodeHung,
-				"node %q hangs: its kernel answers, but its speaker, kubelet and %s do not; "+
-					"check its disk and its memory, or reboot it", node, r.Speakers[node].ServiceProxy())}
+				"node %q is hung: its kernel responds, but its speaker, kubelet and %s do not; "+
+					"check its disk and memory, or reboot it", node, r.Speakers[node].ServiceProxy())}
 		}
 	}
 	return faults
@@ -189,7 +189,7 @@ func (r *Outcomes) failedClients(key model.ServiceKey, node model.NodeName) reas
 				f.Target, node, f.PassesThrough, speaker.nodeCauses())
 		}
 		if f.Service == key {
-			return reason.New(reason.ConnectionsUnanswered, "but connections to %s get no answer on node %q; %s",
+			return reason.New(reason.ConnectionsUnanswered, "but connections to %s get no response on node %q; %s",
 				f.Target, node, speaker.serviceCauses())
 		}
 	}

@@ -135,7 +135,7 @@ func TestOutcome(t *testing.T) {
 		return announce.Report{Node: model.NodeName(node), At: time.Unix(second, 0)}
 	}
 	trouble := l2("a", 1)
-	trouble.Problem = reason.New(reason.AddressConflict, "somebody else has it")
+	trouble.Problem = reason.New(reason.AddressConflict, "another host is using it")
 	silent := trouble
 	silent.Suppressed = true
 	found := silent
@@ -200,7 +200,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{l2("b", 1)},
 			none,
 			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, ` +
-				`which externalTrafficPolicy Local asks for; with Local, ` +
+				`which externalTrafficPolicy Local requires; with Local, ` +
 				`Services that share an address need the same Pods`,
 			false,
 		},
@@ -280,7 +280,7 @@ func TestOutcome(t *testing.T) {
 			connected,
 			[]announce.Report{trouble},
 			none,
-			`AddressConflict: somebody else has it`,
+			`AddressConflict: another host is using it`,
 			true,
 		},
 		{
@@ -308,7 +308,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{l2("a", 1)},
 			none,
 			`NoEndpoints: announcing from node "a" with protocol "layer2"; ` +
-				`but no connection gets through: the Pods have none of the ports`,
+				`but no connection gets through: targetPort matches no port`,
 			false,
 		},
 		{
@@ -342,8 +342,8 @@ func TestOutcome(t *testing.T) {
 			connected,
 			nil,
 			none,
-			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, ` +
-				`which nobody does yet; node "b" may`,
+			`NoCandidate: no node answers for 192.0.2.1 yet; node "a" is eligible to answer for ` +
+				`192.0.2.1, which has no owner yet; node "b" is eligible`,
 			false,
 		},
 		{
@@ -352,18 +352,18 @@ func TestOutcome(t *testing.T) {
 			nil,
 			nil,
 			answeredBy("b"),
-			`NoSpeaker: nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is reachable`,
+			`NoSpeaker: no node answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is reachable`,
 			false,
 		},
 		{"and that is remembered", nil, connected, nil, announce.Announcer{LastOwner: "b"},
-			`NoCandidate: nobody answers for 192.0.2.1; node "b" answered last; node "a" may`, false},
+			`NoCandidate: no node answers for 192.0.2.1; node "b" answered last; node "a" is eligible`, false},
 		{
 			"no speaker runs",
 			nil,
 			nil,
 			nil,
 			none,
-			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is reachable; ` +
+			`NoSpeaker: no node answers for 192.0.2.1 yet; no speaker on node "a" is reachable; ` +
 				`no speaker on node "b" is reachable`,
 			false,
 		},
@@ -373,12 +373,12 @@ func TestOutcome(t *testing.T) {
 			noInterfaces,
 			nil,
 			none,
-			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; ` +
+			`NoCandidate: no node answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; ` +
 				`node "b" has none of`,
 			false,
 		},
 		{"no interface at all", func(s *model.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, none,
-			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has no usable interface`, false},
+			`NoCandidate: no node answers for 192.0.2.1 yet; node "a" has no usable interface`, false},
 		{
 			"no endpoints",
 			func(s *model.Snapshot) { s.Services[0].Endpoints = nil },
@@ -438,7 +438,7 @@ func TestUnknownPeerEndsLastOwner(t *testing.T) {
 	backup := announce.Report{
 		Node:       "a",
 		Suppressed: true,
-		Problem:    reason.New(reason.AddressConflict, "somebody else has it"),
+		Problem:    reason.New(reason.AddressConflict, "another host is using it"),
 	}
 	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {backup}}}
 	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: backup.Problem}) {
@@ -526,7 +526,7 @@ func TestOutcomeBGP(t *testing.T) {
 			up,
 			announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting},
 			routedBy("a"),
-			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy",
+			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes are waiting for kube-proxy",
 			announce.Debounce,
 		},
 		{
@@ -541,7 +541,7 @@ func TestOutcomeBGP(t *testing.T) {
 		{"no address", func(s *model.Snapshot) { s.Peers[0].Address = six }, up, up, none,
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Debounce},
 		{"no session", nil, announce.Sessions{}, announce.Sessions{}, routedBy("a"),
-			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Debounce},
+			`NoSession: node "a" is eligible to advertise the Service, but has no session with tor`, announce.Debounce},
 		{
 			"only a router that the Service is not for has a session",
 			func(s *model.Snapshot) {
@@ -551,7 +551,7 @@ func TestOutcomeBGP(t *testing.T) {
 			up,
 			up,
 			none,
-			`NoSession: node "a" may announce the Service with BGP, but has no session with upper`,
+			`NoSession: node "a" is eligible to advertise the Service, but has no session with upper`,
 			announce.Debounce,
 		},
 		{
@@ -560,10 +560,10 @@ func TestOutcomeBGP(t *testing.T) {
 			announce.Sessions{},
 			waits,
 			none,
-			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; ` +
+			`ProxyNotReady: node "a" is eligible to advertise the Service, but has no session with tor; ` +
 				`see BGPSession objects; ` +
-				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that ` +
-				`it serves it`,
+				`node "b" does not advertise the Service yet: kube-proxy does not report it as healthy on ` +
+				`port 30000`,
 			announce.Debounce,
 		},
 		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, none, "NoCandidate: ", announce.Debounce},
@@ -642,12 +642,12 @@ func TestIdle(t *testing.T) {
 		{&announce.Speaker{Interfaces: []string{"eth0"}},
 			reason.Reason{
 				Code: reason.NodeNoInterface,
-				Text: `node "a" has none of the interfaces eth7 up, where 192.0.2.1 may be answered`,
+				Text: `node "a" has none of the interfaces eth7 up (required for 192.0.2.1)`,
 			}},
 		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}},
 			reason.Reason{
 				Code: reason.NodeNotElected,
-				Text: `node "a" may answer for 192.0.2.1, 2001:db8::1, which nobody does yet`,
+				Text: `node "a" is eligible to answer for 192.0.2.1, 2001:db8::1, which has no owner yet`,
 			}},
 	} {
 		if diff := cmp.Diff(tt.want, g.IdleReason("a", tt.speaker)); diff != "" {

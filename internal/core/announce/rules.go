@@ -69,10 +69,10 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
 	case r.FollowsControlPlane(svc.Key):
 		return reason.New(reason.RulesRefused,
-			"egress and connection reset do not work at the control-plane VIP: give the Service an IP of its own")
+			"egress and connection reset do not work on the control-plane VIP: give the Service a dedicated IP")
 	case !hasGroup:
 		return reason.New(reason.RulesRefused,
-			"egress and connection reset need an L2Advertisement: with BGP, no single node has the address")
+			"egress and connection reset need an L2Advertisement: with BGP, no single node owns the address")
 	case svc.Rules.Egress && !r.snapshot.HasEgress(svc):
 		return reason.New(reason.RulesRefused,
 			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
@@ -89,7 +89,8 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 	}
 	if speaker := speakers[owner]; speaker != nil && speaker.DataPlane == model.DataPlaneUnknown {
 		return reason.New(reason.DataPlaneUnknown,
-			"node %q cannot tell whether its Service traffic passes netfilter, so its rules may have no effect", owner)
+			"node %q cannot tell whether its Service traffic passes through netfilter, so its rules may have no effect",
+			owner)
 	}
 	return rulesApplied(svc)
 }
@@ -148,7 +149,7 @@ func rulesFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) re
 			"node %q: %s", owner, speaker.DataPlane.Prevents(model.ConnectionReset))
 	case !speaker.NetAdmin:
 		return reason.New(reason.NeedsNetAdmin,
-			"the speaker of node %q may not set rules: set speaker.netAdmin: true in the values of the chart", owner)
+			"the speaker on node %q lacks NET_ADMIN: set speaker.netAdmin: true in the chart values", owner)
 	case svc.Rules.Egress && speaker.Unsupported[model.Egress] != "":
 		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.Egress])
 	case svc.Rules.ResetConnections && speaker.Unsupported[model.ConnectionReset] != "":
@@ -174,7 +175,7 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 		return reason.Reason{}
 	}
 	return reason.New(reason.PodNotOnOwner,
-		"only the Pods on the node that has %s use it for egress, and the others cannot connect out of the cluster. "+
+		"only Pods on the node that owns %s can use it for egress, and the others cannot reach outside the cluster. "+
 			"On other nodes: %d, such as the %s",
 		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
 }

@@ -158,7 +158,8 @@ func (r *Reports) OpenPortHint(node model.NodeName) string {
 	if s := r.Speakers[node]; s != nil && s.Port != 0 {
 		port = fmt.Sprintf("port %d", s.Port)
 	}
-	return "open " + port + " (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key"
+	return "open " + port + " (TCP and UDP) between the nodes; if it is open, " +
+		"check that both speakers have the same key"
 }
 
 // Forget removes all reports of the given nodes. It also removes the reports of nodes without a Speaker. Those exist

@@ -162,7 +162,7 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 	case slices.ContainsFunc(open, a.usedByOther):
 		return inUse(a, "another program on this node")
 	case slices.ContainsFunc(open, a.UsedBy):
-		return inUse(a, "another BGPPeer or another process of Herald")
+		return inUse(a, "another BGPPeer or another Herald process")
 	}
 	return nil
 }
@@ -191,14 +191,15 @@ func (c *Conflicts) OpenSent(a Adjacency, s Socket, now time.Time) *Conflict {
 
 func (c *Conflicts) heldDown(a Adjacency) *Conflict {
 	text := fmt.Sprintf("another program on this node, such as the CNI, peers with %s from %s, "+
-		"and a router accepts one session from each IP. Herald stays away until %s after its last attempt. "+
-		"Set another sourceAddress, peer with another router, or let the CNI announce the IPs (docs/how-to/bgp.md)",
+		"and a router accepts only one session per IP. Herald backs off until %s after its last attempt. "+
+		"Set a different sourceAddress, peer with another router, "+
+		"or let the CNI advertise the IPs (docs/how-to/bgp.md)",
 		a.Router.Addr(), a.Local, c.HoldDown)
 	return &Conflict{Outcome: HeldDown, Text: text}
 }
 
 func inUse(a Adjacency, holder string) *Conflict {
-	text := fmt.Sprintf("%s has the session with %s from %s. This one connects when that ends",
+	text := fmt.Sprintf("%s holds the session with %s from %s. Waiting for that session to close",
 		holder, a.Router.Addr(), a.Local)
 	return &Conflict{Outcome: InUse, Text: text}
 }

@@ -67,11 +67,11 @@ func (n *nodeValues) lookup(peer *model.Peer, field, key, allowed string, valid 
 		return text, true
 	}
 
-	problem := fmt.Sprintf("%s of this node is %.64q, but spec.fromNode.%s allows only %s: correct one of the two",
+	problem := fmt.Sprintf("%s of this node is %.64q, but spec.fromNode.%s allows only %s: change one of them",
 		key, text, field, allowed)
 	if text == "" {
 		problem = fmt.Sprintf(
-			"this node has no label %s for spec.fromNode.%s: set it (an annotation must begin with heraldlb.io/)",
+			"this node has no %s label for spec.fromNode.%s: set it (an annotation must begin with heraldlb.io/)",
 			key, field)
 	}
 	previous := n.previous[id]
@@ -80,6 +80,6 @@ func (n *nodeValues) lookup(peer *model.Peer, field, key, allowed string, valid 
 		return "", false
 	}
 	n.used[id] = previous
-	peer.Notice = problem + "; the session goes on with " + previous
+	peer.Notice = problem + "; the session continues with " + previous
 	return previous, true
 }

@@ -153,7 +153,7 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 	default:
 		// RFC 6608: the subcode is the state.
 		subcode := map[State]uint8{OpenSent: 1, OpenConfirm: 2, Established: 3}[m.state]
-		text := fmt.Sprintf("router sent %s, which does not belong there (state %s)", t, m.state)
+		text := fmt.Sprintf("router sent %s unexpectedly (state %s)", t, m.state)
 		m.Close(&Notification{Code: codeFSM, Subcode: subcode}, text)
 	}
 }
@@ -162,9 +162,9 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 func (m *Machine) Tick(now time.Time) {
 	expired := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
 	if expired(m.HoldDeadline()) {
-		text := fmt.Sprintf("router sent nothing for the hold time of %s", m.hold)
+		text := fmt.Sprintf("hold timer expired: nothing received from the router for %s", m.hold)
 		if m.state != Established {
-			text = fmt.Sprintf("router accepted the connection and then was silent for %s (state %s)",
+			text = fmt.Sprintf("router accepted the connection but sent nothing for %s (state %s)",
 				openWait, m.state)
 		}
 		m.Close(&Notification{Code: codeHold}, text)
@@ -250,12 +250,12 @@ func checkOpen(o Open, key *Key) (*Notification, string) {
 		return openError(subRouterID), "router has no router ID"
 	case o.RouterID == key.RouterID && o.AS == key.LocalAS:
 		return openError(subRouterID), fmt.Sprintf("router has the same router ID as this node, %s: "+
-			"correct the router, or give this node a BGPPeer of its own with another routerID", o.RouterID)
+			"change the router's ID, or give this node its own BGPPeer with a different routerID", o.RouterID)
 	case o.Hold != 0 && o.Hold < minHold:
-		return openError(subHoldTime), fmt.Sprintf("router wants a hold time of %s; 3 s is the shortest there is",
+		return openError(subHoldTime), fmt.Sprintf("router proposed a hold time of %s; the minimum is 3s",
 			o.Hold)
 	case !bothV4 && !bothV6:
-		return openError(subCapability), fmt.Sprintf("router speaks %s on this session, and we want %s: "+
+		return openError(subCapability), fmt.Sprintf("router supports %s on this session, but Herald needs %s: "+
 			"activate the address family for this neighbor, or set dualStackAddressFamily",
 			families(o.V4, o.V6), families(key.V4, key.V6))
 	}
@@ -268,14 +268,14 @@ func openError(subcode uint8) *Notification { return &Notification{Code: codeOpe
 func checkPeerAS(as uint32, key *Key) string {
 	switch {
 	case key.PeerAS != 0 && as != key.PeerAS:
-		return fmt.Sprintf("router says it is AS %d, but peerASN of the BGPPeer is %d: correct one of the two",
+		return fmt.Sprintf("router reports AS %d, but the BGPPeer's peerASN is %d: change one of them",
 			as, key.PeerAS)
 	case key.PeerAS == 0 && key.Dynamic == "internal" && as != key.LocalAS:
-		return fmt.Sprintf("router says it is AS %d, but dynamicASN internal wants our own, %d: "+
-			"set dynamicASN to external, or correct the router", as, key.LocalAS)
+		return fmt.Sprintf("router reports AS %d, but dynamicASN internal requires the local AS %d: "+
+			"set dynamicASN to external, or reconfigure the router", as, key.LocalAS)
 	case key.PeerAS == 0 && key.Dynamic == "external" && as == key.LocalAS:
-		return fmt.Sprintf("router says it is AS %d, which is our own, but dynamicASN is external: "+
-			"set it to internal, or correct the router", as)
+		return fmt.Sprintf("router reports AS %d, which is the local AS, but dynamicASN is external: "+
+			"set it to internal, or reconfigure the router", as)
 	}
 	return ""
 }

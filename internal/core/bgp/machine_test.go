@@ -117,7 +117,7 @@ func TestMachineTimers(t *testing.T) {
 	}
 	m.Tick(begin.Add(55 * time.Second))
 	end := m.Ready().End
-	if !sendsCode(end, 4) || !strings.Contains(end.Text, "hold time of 30s") {
+	if !sendsCode(end, 4) || !strings.Contains(end.Text, "from the router for 30s") {
 		t.Errorf("end %+v, want NOTIFICATION 4", end)
 	}
 }
@@ -163,7 +163,7 @@ func TestMachineRefuses(t *testing.T) {
 			"AS",
 			func(_ *bgp.Config, o *bgp.Open) { o.AS = 64601 },
 			2,
-			"router says it is AS 64601, but peerASN of the BGPPeer is 64600",
+			"router reports AS 64601, but the BGPPeer's peerASN is 64600",
 		},
 		{"internal", func(c *bgp.Config, _ *bgp.Open) {
 			c.Key.PeerAS = 0
@@ -186,7 +186,7 @@ func TestMachineRefuses(t *testing.T) {
 			c.Key.V4 = false
 			c.Key.V6 = true
 			o.V6 = false
-		}, 7, "router speaks only IPv4 on this session, and we want only IPv6"},
+		}, 7, "router supports only IPv4 on this session, but Herald needs only IPv6"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -413,7 +413,7 @@ func TestNextHops(t *testing.T) {
 			"192.0.2.1",
 			"",
 			"",
-			"router does not take IPv6 routes on this session",
+			"router does not accept IPv6 routes on this session",
 		},
 	}
 	for _, tt := range tests {

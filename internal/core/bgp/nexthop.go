@@ -65,16 +65,16 @@ func (m *Machine) hops() []familyHop {
 	v4, v6 := m.chooseHops()
 	switch {
 	case !m.peer.V4:
-		v4.problem = "router does not take IPv4 routes on this session"
+		v4.problem = "router does not accept IPv4 routes on this session"
 	case !v4.nextHop.IsValid():
-		v4.problem = "router does not take IPv4 routes with an IPv6 next hop (RFC 8950), " +
+		v4.problem = "router does not accept IPv4 routes with an IPv6 next hop (RFC 8950), " +
 			"and this node has no IPv4 address"
 	}
 	switch {
 	case !m.peer.V6:
-		v6.problem = "router does not take IPv6 routes on this session"
+		v6.problem = "router does not accept IPv6 routes on this session"
 	case !v6.nextHop.IsValid():
-		v6.problem = "this node has no IPv6 address that could be the next hop of IPv6 routes"
+		v6.problem = "this node has no IPv6 address to use as the next hop for IPv6 routes"
 	}
 	var out []familyHop
 	if m.cfg.Key.V4 {

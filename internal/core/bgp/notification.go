@@ -74,23 +74,23 @@ func explain(n Notification, localAS uint32) string {
 	case [2]uint8{codeOpen, subPeerAS}:
 		return explainBadPeerAS(n.Data, localAS)
 	case [2]uint8{codeOpen, subRouterID}:
-		return "router does not accept our router ID: correct the router that has the same, " +
-			"or give this node a BGPPeer of its own with another routerID"
+		return "router rejected our router ID: if another router uses it, change that router's ID, " +
+			"or give this node its own BGPPeer with a different routerID"
 	case [2]uint8{codeOpen, subHoldTime}:
-		return "router does not accept our hold time: change holdTime of the BGPPeer"
+		return "router rejected our hold time: change the BGPPeer's holdTime"
 	case [2]uint8{codeOpen, subCapability}:
-		return "router wants a capability that this session does not offer: " +
-			"is the address family the one it is configured for? (dualStackAddressFamily)"
+		return "router requires a capability that this session does not offer: " +
+			"check that the address families match (dualStackAddressFamily)"
 	case [2]uint8{codeHold, 0}:
-		return "router closed the session: it received nothing from this node for its hold time"
+		return "router closed the session: its hold timer expired"
 	case [2]uint8{codeCease, subMaxPrefixes}:
-		return "router closed the session: we announce more prefixes than it allows"
+		return "router closed the session: its prefix limit was exceeded"
 	case [2]uint8{codeCease, subShutdown}:
-		return "router's operator shut the session down" + shutdownCommunication(n.Data)
+		return "router shut the session down administratively" + shutdownCommunication(n.Data)
 	case [2]uint8{codeCease, subDeconfigured}:
-		return "router's operator removed this node from its configuration"
+		return "this node was removed from the router's configuration"
 	case [2]uint8{codeCease, subReset}:
-		return "router's operator reset the session" + shutdownCommunication(n.Data)
+		return "router reset the session administratively" + shutdownCommunication(n.Data)
 	case [2]uint8{codeCease, subRejected}:
 		return "router rejected the connection: " +
 			"it has no neighbor configured with this node's address, or is not ready yet"
@@ -102,13 +102,13 @@ func explain(n Notification, localAS uint32) string {
 
 // explainBadPeerAS describes the NOTIFICATION "Bad Peer AS", with the AS that the router expects if its data has that.
 func explainBadPeerAS(data []byte, localAS uint32) string {
-	text := fmt.Sprintf("router says our AS %d is wrong", localAS)
+	text := fmt.Sprintf("router rejected our AS %d", localAS)
 	if as := asIn(data); as != 0 && as != localAS && as != TransAS {
-		return fmt.Sprintf("%s, it expects %d: set myASN of the BGPPeer (or localASN, if it has that) to it, "+
-			"or correct the router", text, as)
+		return fmt.Sprintf("%s and expects %d: change the BGPPeer's myASN (or localASN, if set), "+
+			"or reconfigure the router", text, as)
 	}
-	return text + ": set myASN of the BGPPeer (or localASN, if it has that) " +
-		"to the AS that the router is configured for, or correct the router"
+	return text + ": change the BGPPeer's myASN (or localASN, if set) to the AS that the router expects, " +
+		"or reconfigure the router"
 }
 
 // asIn returns the AS number in the data of a NOTIFICATION, or 0. No RFC specifies that data; routers put one of the
@@ -134,5 +134,5 @@ func shutdownCommunication(data []byte) string {
 	if length == 0 || length > len(text) {
 		return ""
 	}
-	return fmt.Sprintf(" and says: %q", text[:length])
+	return fmt.Sprintf(" with the message %q", text[:length])
 }

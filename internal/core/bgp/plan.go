@@ -96,7 +96,7 @@ func (p *planner) useSecret(out *Session, name string) {
 	case err != nil && password == "":
 		out.Problem = err.Error()
 	case err != nil:
-		out.Notice = err.Error() + "; the session goes on with the last password"
+		out.Notice = err.Error() + "; the session continues with the last password"
 	}
 	out.Key.Password = password
 }

@@ -335,7 +335,7 @@ func TestPlanGone(t *testing.T) {
 	s.Peers[0].BFDProfile = ""
 	in.Secret = func(string) (bgp.Password, error) { return "x", errors.New("gone") }
 	if got := bgp.Plan(&s, self, nil, in).Sessions[0]; got.Key.Password != "x" || got.Problem != "" ||
-		got.Notice != "gone; the session goes on with the last password" {
+		got.Notice != "gone; the session continues with the last password" {
 		t.Errorf("after the Secret has gone: %+v", got)
 	}
 }

@@ -134,8 +134,8 @@ type resolution struct {
 func (r *Resolver) expand(result *resolution, peer model.Peer, routes []Gateway, states []SessionState) {
 	gateways := r.gateways(&peer, routes, states)
 	if len(gateways) == 0 {
-		peer.Problem = fmt.Sprintf("this node has no default gateway that spec.defaultGateways allows, it has %v: "+
-			"correct within or interfaces, or add a default route", routes[:min(len(routes), maxGateways)])
+		peer.Problem = fmt.Sprintf("this node has no default gateway that spec.defaultGateways allows (found %v): "+
+			"change within or interfaces, or add a default route", routes[:min(len(routes), maxGateways)])
 		result.peers = append(result.peers, peer)
 		return
 	}
@@ -144,7 +144,7 @@ func (r *Resolver) expand(result *resolution, peer model.Peer, routes []Gateway,
 		session.Name = SessionName(peer.Name, g.String())
 		session.Address = g.router()
 		if !slices.Contains(routes, g) {
-			session.Notice = fmt.Sprintf("the default route through %s is gone; the session goes on", g)
+			session.Notice = fmt.Sprintf("the default route through %s is gone; the session continues", g)
 		}
 		if slices.Contains(r.Known, session.Name) {
 			result.peers = append(result.peers, session)
@@ -163,7 +163,7 @@ func (res *resolution) admitCandidates() {
 	for _, session := range res.candidates {
 		if other := conflictingPeer(res.peers, &session); other != "" {
 			session.Problem = fmt.Sprintf(
-				"BGPPeer %q has the session of this node with %s: delete that one when you are ready",
+				"BGPPeer %q already holds this node's session with %s: delete that BGPPeer to switch over",
 				other, session.Address)
 		} else {
 			res.known = append(res.known, session.Name)

@@ -112,14 +112,14 @@ func TestKnownGateways(t *testing.T) {
 	expect(
 		"fe80::1%eth2",
 		"tor/fe80::1%eth1 fe80::1%eth1 v4=false v6=true: the default route through fe80::1%eth1 is gone; "+
-			"the session goes on",
+			"the session continues",
 		"tor/fe80::1%eth2 fe80::1%eth2 v4=false v6=true: ",
 	)
 	s.Peers[0].Gateways.Interfaces = []string{"eth3"}
 	expect(
 		"fe80::1%eth2",
-		"tor invalid IP v4=false v6=true: this node has no default gateway that spec.defaultGateways allows, "+
-			"it has [fe80::1%eth2]: correct within or interfaces, or add a default route",
+		"tor invalid IP v4=false v6=true: this node has no default gateway that spec.defaultGateways allows "+
+			"(found [fe80::1%eth2]): change within or interfaces, or add a default route",
 	)
 	s.Peers[0].NodeSelectors = rack("b")
 	expect("fe80::1%eth3")
@@ -138,7 +138,7 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 	for i, peers := range [][]model.Peer{{all, one}, {all, one}, {all}, {all, one}} {
 		s.Peers = peers
 		sessions := resolved(&r, &s, one.Address.String()+"%eth0", "").Sessions
-		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`); waits != (i < 2) ||
+		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" already holds`); waits != (i < 2) ||
 			(waits && sessions[1].Problem != "") {
 			t.Errorf("step %d: %+v", i, sessions)
 		}
@@ -188,7 +188,7 @@ func TestRivalsOfAGateway(t *testing.T) {
 		}
 		for _, r := range []*bgp.Resolver{running, {Node: self}} {
 			sessions := resolved(r, &s, c.gateway+"%eth0", "").Sessions
-			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits ||
+			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" already holds`) != c.waits ||
 				sessions[1].Problem != "" {
 				t.Errorf("%s: %+v", name, sessions)
 			}
@@ -219,8 +219,8 @@ func TestFromNode(t *testing.T) {
 	const first, second = "10.0.1.1 from 10.1.0.2, AS 65000 to 64699: ", "10.0.2.1 from 10.1.0.2, AS 65000 to 64699: "
 	badAS := func(text string) string {
 		return fmt.Sprintf(
-			"as of this node is %q, but spec.fromNode.myASN allows only 65000 to 65099: correct one of the two; "+
-				"the session goes on with 65000",
+			"as of this node is %q, but spec.fromNode.myASN allows only 65000 to 65099: change one of them; "+
+				"the session continues with 65000",
 			text)
 	}
 	for i, step := range []struct {
@@ -229,8 +229,8 @@ func TestFromNode(t *testing.T) {
 	}{
 		{func() {}, first},
 		{func() { from.MyASN.Key = "typo" }, first +
-			"this node has no label typo for spec.fromNode.myASN: " +
-			"set it (an annotation must begin with heraldlb.io/); the session goes on with 65000"},
+			"this node has no typo label for spec.fromNode.myASN: " +
+			"set it (an annotation must begin with heraldlb.io/); the session continues with 65000"},
 		{func() {
 			from.MyASN.Key = "as"
 			labels["as"] = "64999"
@@ -243,12 +243,12 @@ func TestFromNode(t *testing.T) {
 		}, second},
 		{func() { labels["router"] = "192.0.2.66" }, second +
 			`router of this node is "192.0.2.66", but spec.fromNode.peerAddress allows only addresses in ` +
-			`[10.0.0.0/16]: correct one of the two; the session goes on with 10.0.2.1`},
+			`[10.0.0.0/16]: change one of them; the session continues with 10.0.2.1`},
 		{func() { delete(labels, "router") }, second +
-			"this node has no label router for spec.fromNode.peerAddress: " +
-			"set it (an annotation must begin with heraldlb.io/); the session goes on with 10.0.2.1"},
+			"this node has no router label for spec.fromNode.peerAddress: " +
+			"set it (an annotation must begin with heraldlb.io/); the session continues with 10.0.2.1"},
 		{func() { from.Address.Within = subnets("10.0.1.0/24") },
-			"no connection: this node has no label router for spec.fromNode.peerAddress: " +
+			"no connection: this node has no router label for spec.fromNode.peerAddress: " +
 				"set it (an annotation must begin with heraldlb.io/)"},
 	} {
 		step.change()

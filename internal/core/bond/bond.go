@@ -115,21 +115,21 @@ func (b Bond) Settings() string {
 // Warning says for which failure of a member the bond is too slow to wait for, and what to change. It is empty if there
 // is none.
 func (b Bond) Warning() string {
-	const consequence = "Herald does not wait for that, so the VIPs may move and their connections break"
+	const consequence = "Herald does not wait that long, so the VIPs may move and their connections break"
 	switch {
 	case !b.needsRecovery():
 		return ""
 	case b.MIIMon == 0 && b.ARPInterval == 0:
 		return "it has no link monitoring, so it never stops using a failed member: set miimon 100"
 	case b.carrierLossTime() > MaxRecoveryTime:
-		return fmt.Sprintf("it needs %v to stop using a member without a carrier. %s: lower miimon and downdelay",
+		return fmt.Sprintf("it takes %v to stop using a member without a carrier. %s: lower miimon and downdelay",
 			b.carrierLossTime(), consequence)
 	case b.silentFailureTime() > MaxRecoveryTime:
-		return fmt.Sprintf("it needs %v to stop using a failed member. %s: lower arp_interval to 1000 or less",
+		return fmt.Sprintf("it takes %v to stop using a failed member. %s: lower arp_interval to 1000 or less",
 			b.silentFailureTime(), consequence)
 	case b.Mode == LACP && !b.FastLACP:
-		return fmt.Sprintf("it needs 90s to stop using a member that has a carrier but drops packets. %s: "+
-			"set lacp_rate fast, also on the switch", consequence)
+		return fmt.Sprintf("it takes 90s to stop using a member that has a carrier but drops packets. %s: "+
+			"set lacp_rate fast on both the node and the switch", consequence)
 	}
 	return ""
 }

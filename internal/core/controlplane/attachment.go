@@ -72,12 +72,12 @@ func (c *Config) Locate(interfaces []Interface) (Attachment, error) {
 	for _, vip := range c.Sorted() {
 		own, ok := c.ownIP(chosen, vip)
 		if !ok {
-			return Attachment{}, fmt.Errorf("interface %s has no address of its own that %s could be translated to: "+
-				"give it one of that family", chosen.Name, vip)
+			return Attachment{}, fmt.Errorf("interface %s has no address of its own to translate %s to: "+
+				"assign one of the same family", chosen.Name, vip)
 		}
 		if subnet := own.Masked(); isReserved(vip, subnet) {
 			return Attachment{}, fmt.Errorf("%s is the first or last address of the subnet %s, "+
-				"which no host can have: correct --address", vip, subnet)
+				"which is not a host address: fix --address", vip, subnet)
 		}
 		attachment.Own = append(attachment.Own, own)
 	}
@@ -90,7 +90,7 @@ func (c *Config) chooseInterface(interfaces []Interface) (Interface, error) {
 		if i := slices.IndexFunc(interfaces, func(i Interface) bool { return i.Name == c.Interface }); i >= 0 {
 			return interfaces[i], nil
 		}
-		return Interface{}, fmt.Errorf("this node has no interface %s: correct --interface, or leave it out",
+		return Interface{}, fmt.Errorf("this node has no interface %s: fix or omit --interface",
 			c.Interface)
 	}
 	target := c.Sorted()[0]
@@ -106,14 +106,14 @@ func (c *Config) chooseInterface(interfaces []Interface) (Interface, error) {
 		if i := slices.IndexFunc(interfaces, func(i Interface) bool { return i.Default }); i >= 0 {
 			return interfaces[i], nil
 		}
-		return Interface{}, fmt.Errorf("this node has no default route, "+
-			"and is not in the subnet of the router %s: give --interface", target)
+		return Interface{}, fmt.Errorf("this node has no default route, and is not in the subnet of the router %s: "+
+			"set --interface", target)
 	}
 	if slices.ContainsFunc(interfaces, func(i Interface) bool { return i.hasIP(target) }) {
-		return Interface{}, fmt.Errorf("%s is this node's own address: give a free one as --address", target)
+		return Interface{}, fmt.Errorf("%s is this node's own address: set --address to an unused IP", target)
 	}
-	return Interface{}, fmt.Errorf("no interface of this node is in the subnet of %s: "+
-		"correct --address, or give --interface or --bgp-router", target)
+	return Interface{}, fmt.Errorf("no interface of this node is in the subnet of %s: fix --address, "+
+		"or set --interface or --bgp-router", target)
 }
 
 // ownIP returns the best global IP of the node on an interface, in the family of target. A VIP does not count:

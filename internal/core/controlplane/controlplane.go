@@ -97,36 +97,36 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	require(len(c.Addresses) > 0, "--address is required: a free address, for example in the subnet of the nodes")
+	require(len(c.Addresses) > 0, "--address is required: specify an unused IP, for example in the nodes' subnet")
 	for i, vip := range c.Addresses {
 		connectable := vip.IsGlobalUnicast() && !vip.Is4In6() && vip.Zone() == ""
-		require(connectable, "--address %s is no address that clients can connect to", vip)
+		require(connectable, "--address %s is not an address that clients can connect to", vip)
 		require(!slices.ContainsFunc(c.Addresses[:i], sameFamily(vip)),
-			"--address %s is the second one of its family: give at most one of IPv4 and one of IPv6", vip)
-		require(!slices.Contains(c.Peers, vip), "--peer %s is also the --address: give the nodes' own addresses", vip)
+			"--address %s is the second one of its family: specify at most one IPv4 and one IPv6 address", vip)
+		require(!slices.Contains(c.Peers, vip), "--peer %s is also the --address: specify the nodes' own addresses",
+			vip)
 	}
 	require(c.Port > 0 && c.Port < 65535, "--port %d is not between 1 and 65534", c.Port)
-	require(c.APIPort > 0, "--api-port 0 is no port")
-	require(c.APIPort != c.Port, "--port %d is that of the API server: "+
-		"--port is for messages between the nodes, and --api-port for the server", c.Port)
-	require(c.KeyFile != "", "--key-file is required: only nodes with the key take part")
+	require(c.APIPort > 0, "--api-port must not be 0")
+	require(c.APIPort != c.Port, "--port %d conflicts with --api-port: --port is for node-to-node traffic", c.Port)
+	require(c.KeyFile != "", "--key-file is required: nodes use the key to authenticate each other")
 	require(c.FailoverAfter >= liveness.DefaultDeadInterval && c.FailoverAfter <= liveness.MaxDeadInterval,
 		"--failover-after %v is not between %v and %v",
 		c.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
 	hasCert := c.Credentials.CertFile != ""
 	hasToken := c.Credentials.TokenFile != ""
 	hasCA := c.Credentials.CAFile != ""
-	require(hasCert == (c.Credentials.KeyFile != ""), "--readyz-cert-file and --readyz-key-file need each other")
-	require(hasCA || !hasToken, "--readyz-token-file needs --readyz-ca-file: "+
+	require(hasCert == (c.Credentials.KeyFile != ""), "--readyz-cert-file and --readyz-key-file must be used together")
+	require(hasCA || !hasToken, "--readyz-token-file requires --readyz-ca-file: "+
 		"otherwise any process that listens on --api-port would get the token")
-	require(hasCert || hasToken || !hasCA, "--readyz-ca-file needs --readyz-token-file or --readyz-cert-file")
+	require(hasCert || hasToken || !hasCA, "--readyz-ca-file requires --readyz-token-file or --readyz-cert-file")
 	if c.usesBGP() {
-		require(c.MyASN != 0 && c.PeerASN != 0, "--bgp-router needs --bgp-my-asn and --bgp-peer-asn")
+		require(c.MyASN != 0 && c.PeerASN != 0, "--bgp-router requires --bgp-my-asn and --bgp-peer-asn")
 		require(c.HoldTime >= 3*time.Second && c.HoldTime <= time.Hour,
 			"--bgp-hold-time %v is not between 3s and 1h", c.HoldTime)
 	} else {
 		require(c.MyASN == 0 && c.PeerASN == 0 && c.PasswordFile == "",
-			"--bgp-my-asn, --bgp-peer-asn and --bgp-password-file need --bgp-router")
+			"--bgp-my-asn, --bgp-peer-asn and --bgp-password-file require --bgp-router")
 	}
 	return errors.Join(errs...)
 }

@@ -532,7 +532,7 @@ func TestKeepalivedOnTheNode(t *testing.T) {
 		[]Interface{{Name: "eth0", Addrs: append([]netip.Prefix{netip.PrefixFrom(address, 32)}, n.attachment.Own...)}},
 	)
 	c.run(10 * time.Second)
-	if s := n.machine.Status(); n.serves || !strings.Contains(s.Problem(), "on the interface eth0") {
+	if s := n.machine.Status(); n.serves || !strings.Contains(s.Problem(), "on interface eth0") {
 		t.Errorf("the node does not wait: %+v", s)
 	}
 	if n.work.Rules == nil || len(n.work.Rules) > 0 {
@@ -780,12 +780,12 @@ func TestValidate(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"--address is required": func(c *Config) { c.Addresses = nil },
 		"second one of its":     func(c *Config) { c.Addresses = append(c.Addresses, address.Next()) },
-		"no address that":       func(c *Config) { c.Addresses[0] = netip.IPv6Loopback() },
+		"not an address that":   func(c *Config) { c.Addresses[0] = netip.IPv6Loopback() },
 		"is also the --address": func(c *Config) { c.Peers = c.Addresses },
 		"--port 65535":          func(c *Config) { c.Port = 65535 },
 		"--failover-after 0s":   func(c *Config) { c.FailoverAfter = 0 },
-		"needs --bgp-my-asn":    func(c *Config) { c.MyASN = 0 },
-		"need --bgp-router":     func(c *Config) { c.Routers = nil },
+		"requires --bgp-my-asn": func(c *Config) { c.MyASN = 0 },
+		"require --bgp-router":  func(c *Config) { c.Routers = nil },
 	} {
 		c := routed()
 		if err := c.Validate(); err != nil {
@@ -824,7 +824,7 @@ func TestLocate(t *testing.T) {
 		{"10.244.0.1", "", "", "10.244.0.1 is this node's own address"},
 		{"192.0.2.255", "", "", "192.0.2.255 is the first or last address of the subnet 192.0.2.0/24"},
 		{"192.0.2.9", "eth7", "", "this node has no interface eth7"},
-		{"198.51.100.9 2001:db8::9", "", "", "interface eth0 has no address of its own that 2001:db8::9"},
+		{"198.51.100.9 2001:db8::9", "", "", "interface eth0 has no address of its own to translate 2001:db8::9"},
 	} {
 		c := Config{Interface: tc.named}
 		for a := range strings.FieldsSeq(tc.addresses) {

@@ -75,7 +75,7 @@ func describeRoutesError(err error) string {
 	if err == nil {
 		return ""
 	}
-	return "hostPorts and processes of the node are not reachable at the VIP: " + err.Error()
+	return "hostPorts and host processes are not reachable at the VIP: " + err.Error()
 }
 
 // SetL2 gives the state of the ARP and NDP responder: whether it answers for the VIP, and any conflict.
@@ -84,9 +84,9 @@ func (m *Machine) SetL2(state l2.State) {
 	m.problems.conflict = ""
 	if len(state.Conflicts) > 0 {
 		c := state.Conflicts[0]
-		m.problems.conflict = fmt.Sprintf("another host (%s) answers for %s on %s. "+
-			"If it is a node with kube-vip or keepalived, stop that; "+
-			"if it is a node with Herald, open the ports %d and %d; otherwise take another address",
+		m.problems.conflict = fmt.Sprintf("another host (%s) answers for %s on %s. If it is a node with kube-vip or "+
+			"keepalived, stop that; if it is a node with Herald, open ports %d and %d; "+
+			"otherwise use a different address",
 			c.MAC, c.Address, c.Interface, m.cfg.Port, m.cfg.HelloPort())
 	}
 }
@@ -104,7 +104,7 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 		// A VIP that kube-proxy has put on its interface does not mean that another program serves it.
 		if i >= 0 && !m.cfg.usesBGP() && iface.Name != model.IPVSInterface {
 			m.problems.vipOnInterface = fmt.Sprintf(
-				"%s is on the interface %s of this node: stop kube-vip or keepalived, on this node last",
+				"%s is on interface %s of this node: stop kube-vip or keepalived, on this node last",
 				iface.Addrs[i].Addr(), iface.Name)
 		}
 	}
@@ -204,8 +204,8 @@ func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem s
 	if !p.foreignOwner.IsValid() {
 		return ""
 	}
-	return fmt.Sprintf("the node %s serves the address with another key, or with other addresses: "+
-		"copy its %s, and give the same --address", p.foreignOwner, m.cfg.KeyFile)
+	return fmt.Sprintf("node %s serves the address with a different key or address list: copy its %s, "+
+		"and use the same --address", p.foreignOwner, m.cfg.KeyFile)
 }
 
 // checkBlockedPeers describes a peer that a firewall hides from the failover engine, if there is one. The VIP would
@@ -221,7 +221,7 @@ func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 		}
 		if now.Sub(p.blockedSince) >= RestartGrace {
 			problem = fmt.Sprintf(
-				"the node %s is reachable on port %d, but not on port %d: open that one for TCP and UDP",
+				"node %s is reachable on port %d, but not on port %d: open that port for TCP and UDP",
 				p.Addr, m.cfg.HelloPort(), m.cfg.Port)
 		}
 	}

@@ -201,8 +201,8 @@ func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
 func (r *routerSession) checkFamilies(vips []netip.Addr) {
 	for _, vip := range vips {
 		if r.Up && !r.speaker.carries(vip) {
-			r.Error = "the session of the speaker lacks the family of an address: " +
-				"set spec.dualStackAddressFamily of the BGPPeer"
+			r.Error = "the speaker's session does not carry every VIP's address family: " +
+				"set the BGPPeer's spec.dualStackAddressFamily"
 		}
 	}
 }

@@ -208,8 +208,8 @@ func (p *planner) needsKubelet() map[model.NodeName]bool {
 func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 	if dead := p.recentlyDead(); 3*len(dead) > len(p.Speakers) {
 		why := reason.New(reason.TooManyDeadNodes,
-			"Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
-				"with more than a third, it may be the network",
+			"Pods of the dead node stay ready: %d of %d nodes are or were recently dead: %v; "+
+				"more than a third suggests a network failure",
 			len(dead), len(p.Speakers), dead)
 		return Change{Node: node, Why: why, MassFailure: true}
 	}
@@ -219,18 +219,19 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 	pods := slices.DeleteFunc(slices.Clone(ready), func(pod Pod) bool { return p.lastReady[pod] })
 	kept := len(ready) - len(pods)
 	if len(pods) == 0 {
-		why := reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: a Service has no others", kept)
+		why := reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: "+
+			"they are a Service's last endpoints", kept)
 		return Change{Node: node, Why: why}
 	}
 	pods = limitPerNamespace(pods)
-	evidence := "No speaker reaches the node, and the controller cannot reach it"
+	evidence := "The node is unreachable from all speakers and the controller"
 	if p.hung(node) {
-		evidence = "The node hangs: its kernel runs, but its speaker, kube-proxy and kubelet do not respond"
+		evidence = "The node is hung: its kernel is running, but its speaker, kube-proxy and kubelet do not respond"
 	}
 	why := reason.New(reason.NodeDead,
 		"Pods marked not ready, so that Services send no connections there: %d. %s", len(pods), evidence)
 	if kept > 0 {
-		why.Text += fmt.Sprintf(". %d Pods stay ready: a Service has no others", kept)
+		why.Text += fmt.Sprintf(". %d Pods stay ready: they are a Service's last endpoints", kept)
 	}
 	return Change{Node: node, Pods: pods, Why: why}
 }
@@ -239,7 +240,7 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 func (p *planner) reasonToWait(node model.NodeName) reason.Reason {
 	if p.Now.Sub(p.History[node].LastMassFailure) < massFailureGrace {
 		return reason.New(reason.TooManyDeadNodes,
-			"Pods of the dead node stay ready: other nodes are just coming back, and it may follow")
+			"Pods of the dead node stay ready: other nodes are recovering, and this one may too")
 	}
 	confirmed := slices.DeleteFunc(p.reportersToProbe(node), func(n model.NodeName) bool { return !p.Reached[n] })
 	if len(confirmed) < minConfirmations {
@@ -271,7 +272,7 @@ func (p *planner) planRecovery(node model.NodeName) Change {
 		Node:  node,
 		Alive: true,
 		Why: reason.New(reason.NodeRecovered,
-			"The node has recovered. Its Pods are ready again, or the kubelet will say whether they are"),
+			"The node has recovered. Its Pods are ready again, or the kubelet will update their readiness"),
 	}
 	history := p.History[node]
 	flapping := p.Now.Sub(history.LastRestored) < Window

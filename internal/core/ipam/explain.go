@@ -45,7 +45,7 @@ func (p *planner) reason(svc *service) reason.Reason {
 	switch {
 	case svc.untouched && len(p.pools.all) > 0:
 		return becausef(reason.OtherLoadBalancer,
-			"another load balancer has given %s, and no pool is for the Service", list(svc.spec.Assigned))
+			"another load balancer assigned %s, and no pool matches the Service", list(svc.spec.Assigned))
 	case svc.untouched && len(svc.spec.Assigned) > 0:
 		return becausef(reason.AddressKept,
 			"keeps %s: there is no IPAddressPool to check against", list(svc.spec.Assigned))
@@ -57,7 +57,7 @@ func (p *planner) reason(svc *service) reason.Reason {
 		return because(svc.request.refusal.Code, svc.request.refusal.Text+svc.keepsSuffix())
 	case svc.untouched:
 		return because(reason.NoPools,
-			"there is no IPAddressPool in Herald's own namespace; those of other namespaces do not count")
+			"there is no IPAddressPool in Herald's namespace; pools in other namespaces are ignored")
 	case len(missing) > 0:
 		return p.reasonForMissing(svc, missing)
 	case slices.ContainsFunc(svc.families, fromFrozenPool):
@@ -118,9 +118,9 @@ func (svc *service) describe() string {
 		switch {
 		case !a.ip.IsValid():
 		case a.pool == nil:
-			parts = append(parts, a.ip.String()+" from a pool that cannot be read now")
+			parts = append(parts, a.ip.String()+" from a pool that is currently unreadable")
 		case a.pool.Frozen:
-			parts = append(parts, fmt.Sprintf("%s from pool %q, which is invalid now", a.ip, a.pool.Name))
+			parts = append(parts, fmt.Sprintf("%s from pool %q, which is currently invalid", a.ip, a.pool.Name))
 		default:
 			parts = append(parts, fmt.Sprintf("%s from pool %q", a.ip, a.pool.Name))
 		}
@@ -153,11 +153,11 @@ func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (rea
 			}
 		}
 		if from := p.pools.poolOf(ip); !from.quotaAllows(svc.ns, resource{ip: ip}) {
-			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be given: %s", ip, from.whyOverQuota(svc.ns, f))
+			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be assigned: %s", ip, from.whyOverQuota(svc.ns, f))
 		}
 	}
 	return reason.SharingRefused, fmt.Sprintf(
-		"%s are not announced together: ask for two addresses that the same Services share, or for free ones",
+		"%s are not announced together: request two addresses that the same Services share, or free ones",
 		list(svc.spec.Request.Addresses))
 }
 
@@ -262,7 +262,7 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 		s := &p.space[f]
 		switch {
 		case s.total == 0 && s.firstOccupied != "":
-			parts = append(parts, fmt.Sprintf("no %s addresses to give out, because %s", f, s.firstOccupied))
+			parts = append(parts, fmt.Sprintf("no %s addresses available, because %s", f, s.firstOccupied))
 		case s.total == 0:
 			parts = append(parts, fmt.Sprintf("no %s addresses", f))
 		case s.full() && s.reserved > 0:
@@ -275,7 +275,7 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 		}
 	}
 	if len(parts) == 0 {
-		parts = append(parts, "no address that is announced together with the other one of the Service")
+		parts = append(parts, "no address that is announced together with the Service's other address")
 	}
 	return fmt.Sprintf("pool %q has %s", p.Name, strings.Join(parts, " and "))
 }
@@ -285,7 +285,7 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 func (p *pool) whyIneligible(svc *service) reason.Reason {
 	switch {
 	case p.Frozen:
-		return becausef(reason.PoolInvalid, "pool %q is invalid: its condition Valid says why", p.Name)
+		return becausef(reason.PoolInvalid, "pool %q is invalid: see its Valid condition", p.Name)
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
@@ -301,14 +301,14 @@ func (p *pool) whyNoCandidate(svc *service) string {
 		return why.Text
 	}
 	if p.ControlPlane != nil {
-		return fmt.Sprintf("pool %q is given only on request (controlPlane)", p.Name)
+		return fmt.Sprintf("pool %q must be requested explicitly (controlPlane)", p.Name)
 	}
-	return fmt.Sprintf("pool %q is given only on request (autoAssign: false)", p.Name)
+	return fmt.Sprintf("pool %q must be requested explicitly (autoAssign: false)", p.Name)
 }
 
 // whyNotAdmitted says which part of the pool's serviceAllocation rejects a Service of the namespace.
 func (p *pool) whyNotAdmitted(ns *namespace) string {
-	what := "the labels of the Service"
+	what := "the Service's labels"
 	if !p.admitsNamespace(ns) {
 		what = "namespace " + ns.Name
 	}

@@ -64,7 +64,8 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	case r.Invalid != "":
 		add(because(reason.BadField, r.Invalid))
 	case r.overLimit && len(r.holds) < desired:
-		add(becausef(reason.ReservationQuota, "%s, and as many older IPReservations", r.ns.describeReservationLimit()))
+		add(becausef(reason.ReservationQuota, "%s, and already has that many older IPReservations",
+			r.ns.describeReservationLimit()))
 	case r.overLimit:
 	case len(r.Addresses) > 0:
 		for _, ip := range r.Addresses {
@@ -73,7 +74,7 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	case r.pool == nil:
 		add(p.pools.noSuchPool(reason.UnknownReference, r.Pool))
 	case r.pool.Frozen:
-		add(becausef(reason.AddressOutsidePool, "pool %q is invalid: its condition Valid says why", r.Pool))
+		add(becausef(reason.AddressOutsidePool, "pool %q is invalid: see its Valid condition", r.Pool))
 	case !r.pool.admitsNamespace(r.ns):
 		add(because(reason.AddressOutsidePool, r.pool.whyNotAdmitted(r.ns)))
 	default:
@@ -95,7 +96,7 @@ func (r *reservation) whyShort(f model.Family) reason.Reason {
 		return because(reason.ReservationQuota, r.ns.describeReservationLimit())
 	case !r.pool.space[f].full():
 		return becausef(reason.ReservationShort,
-			"the free %s addresses of pool %q are kept for Services that were deleted a moment ago", f, r.pool.Name)
+			"the free %s addresses of pool %q are held for recently deleted Services", f, r.pool.Name)
 	}
 	return because(reason.ReservationShort, r.pool.whyShort(r.ns, f))
 }

@@ -99,11 +99,11 @@ func (s *slot) whyEvicted(svc *service) string {
 	case !c.exists():
 		return ""
 	case c.with.age < svc.age:
-		return fmt.Sprintf("the older Service %s, which has it too, %s", c.with.spec.Key, c.why)
+		return fmt.Sprintf("the older Service %s, which also uses it, %s", c.with.spec.Key, c.why)
 	case svc.spec.Foreign && !svc.edited:
-		return fmt.Sprintf("Herald has given it to Service %s, which %s", c.with.spec.Key, c.why)
+		return fmt.Sprintf("Herald has assigned it to Service %s, which %s", c.with.spec.Key, c.why)
 	}
-	return fmt.Sprintf("the sharing properties have changed, and Service %s, which has it too, %s",
+	return fmt.Sprintf("the sharing properties have changed, and Service %s, which also uses it, %s",
 		c.with.spec.Key, c.why)
 }
 
@@ -182,13 +182,13 @@ func (svc *service) whyUndesired(ip netip.Addr, from *pool) string {
 	case !slices.Contains(svc.families, f):
 		return fmt.Sprintf("the Service has no %s family", f)
 	case svc.has[f].valid():
-		return fmt.Sprintf("the Service has the %s address %s already", f, svc.has[f].ip)
+		return fmt.Sprintf("the Service already has the %s address %s", f, svc.has[f].ip)
 	case svc.request.refused():
 		return ""
 	case svc.requestsIP(f) && svc.request.ips[f] != ip:
-		return fmt.Sprintf("the Service asks for %s", svc.request.ips[f])
+		return fmt.Sprintf("the Service requests %s", svc.request.ips[f])
 	case svc.request.pool != nil && svc.request.pool != from:
-		return fmt.Sprintf("the Service asks for pool %q", svc.request.pool.Name)
+		return fmt.Sprintf("the Service requests pool %q", svc.request.pool.Name)
 	}
 	return ""
 }

@@ -65,11 +65,11 @@ func (p *pool) excludes(ip netip.Addr) bool { return p.avoids(ip) || p.occupant(
 func (p *pool) whyExcluded(ip netip.Addr) string {
 	o := p.occupant(ip)
 	if o == nil {
-		return fmt.Sprintf("pool %q leaves out %s (avoidBuggyIPs)", p.Name, ip)
+		return fmt.Sprintf("pool %q excludes %s (avoidBuggyIPs)", p.Name, ip)
 	}
-	why := fmt.Sprintf("pool %q does not give out %s, because it belongs to %s", p.Name, ip, o.By)
+	why := fmt.Sprintf("pool %q excludes %s, because it belongs to %s", p.Name, ip, o.By)
 	if o.Kind == model.ControlPlaneAddress {
-		why += "; to share it, move it to a pool of its own with spec.controlPlane"
+		why += "; to share it, move it to a dedicated pool with spec.controlPlane"
 	}
 	return why
 }
@@ -119,14 +119,16 @@ func (p *pool) whyReportsForbid(svc *service) string {
 		return ""
 	}
 	if node := p.ControlPlane.IPVSNode; node != "" {
-		return fmt.Sprintf("pool %q has the control-plane VIP, and kube-proxy in IPVS mode would cut node %q off "+
-			"from the API server: use another pool, or switch kube-proxy to another mode and delete the interface %s",
+		return fmt.Sprintf("pool %q contains the control-plane VIP, and kube-proxy in IPVS mode would cut node %q "+
+			"off from the API server: use another pool, "+
+			"or switch kube-proxy to another mode and delete the %s interface",
 			p.Name, node, model.IPVSInterface)
 	}
 	for _, port := range svc.spec.Ports {
 		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.APIPorts, port.Number) {
-			return fmt.Sprintf("port %d/TCP of the VIP in pool %q leads to the API server: give the Service "+
-				"another port, and add this one to spec.controlPlane.reservedPorts", port.Number, p.Name)
+			return fmt.Sprintf("port %d/TCP of the VIP in pool %q leads to the API server: "+
+				"use a different Service port, and add this one to spec.controlPlane.reservedPorts",
+				port.Number, p.Name)
 		}
 	}
 	return p.whyDataPlaneForbids()
@@ -134,11 +136,11 @@ func (p *pool) whyReportsForbid(svc *service) string {
 
 // ebpfFix tells the user how to share the control-plane VIP on an eBPF data plane.
 const ebpfFix = "with Cilium, set its defaultLBServiceIPAM Helm value to none and restart its agents; " +
-	"then set spec.controlPlane.allowEBPF of the pool to true"
+	"then set the pool's spec.controlPlane.allowEBPF to true"
 
 // APIPortBlockedText explains why a pool with model.ControlPlanePool.APIPortBlocked assigns no IP, and how to fix that.
 const APIPortBlockedText = "the API port was blocked while a Service shared the VIP: " + ebpfFix +
-	" (if it is true already, set it to false first)"
+	" (if it is already true, set it to false first)"
 
 // whyDataPlaneForbids says why the data plane might block the API port if a Service got the pool's control-plane VIP.
 // It returns "" if there is no such risk.
@@ -147,11 +149,13 @@ func (p *pool) whyDataPlaneForbids() string {
 	case p.ControlPlane.AllowEBPF:
 		return ""
 	case p.ControlPlane.DataPlaneUnknown:
-		return fmt.Sprintf("pool %q has the control-plane VIP, and waits for a speaker to identify the data plane: "+
-			"if none does, and you do not run Cilium, set spec.controlPlane.allowEBPF of the pool to true", p.Name)
+		return fmt.Sprintf("pool %q contains the control-plane VIP, and is waiting for a speaker to identify the "+
+			"data plane: if none does, and you do not run Cilium, set the pool's spec.controlPlane.allowEBPF to true",
+			p.Name)
 	case p.ControlPlane.EBPFNode != "":
-		return fmt.Sprintf("pool %q has the control-plane VIP, and the eBPF data plane of node %q may block the "+
-			"API port of a LoadBalancer IP: %s", p.Name, p.ControlPlane.EBPFNode, ebpfFix)
+		return fmt.Sprintf("pool %q contains the control-plane VIP, "+
+			"and the eBPF data plane of node %q may block the API port of a LoadBalancer IP: %s",
+			p.Name, p.ControlPlane.EBPFNode, ebpfFix)
 	}
 	return ""
 }
@@ -180,15 +184,15 @@ func (p *pool) whyNotBesideControlPlane(svc *service) string {
 		return ""
 	}
 	if p.ControlPlane.APIPortBlocked {
-		return fmt.Sprintf("pool %q has the control-plane VIP, and %s", p.Name, APIPortBlockedText)
+		return fmt.Sprintf("pool %q contains the control-plane VIP, and %s", p.Name, APIPortBlockedText)
 	}
 	if svc.spec.Local {
-		return fmt.Sprintf("pool %q has the control-plane VIP, which follows the API servers and not the Pods: "+
+		return fmt.Sprintf("pool %q contains the control-plane VIP, which follows the API servers and not the Pods: "+
 			"set externalTrafficPolicy to Cluster", p.Name)
 	}
 	for _, port := range svc.spec.Ports {
 		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.ReservedPorts, port.Number) {
-			return fmt.Sprintf("pool %q reserves port %d/TCP for the control plane: give the Service another port",
+			return fmt.Sprintf("pool %q reserves port %d/TCP for the control plane: use a different Service port",
 				p.Name, port.Number)
 		}
 	}
@@ -201,7 +205,7 @@ func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
 	for _, o := range p.nodeIPs {
 		for _, port := range svc.spec.Ports {
 			if o.From == ip && slices.Contains(o.Ports, port) {
-				return fmt.Sprintf("pool %q has the address %s of %s, which uses port %d/%s itself",
+				return fmt.Sprintf("pool %q contains the address %s of %s, which uses port %d/%s itself",
 					p.Name, o.From, o.By, port.Number, port.Protocol)
 			}
 		}

@@ -52,7 +52,7 @@ func (x *poolIndex) checkRequest(svc *service) request {
 
 // noSuchPool says that a Service or reservation names a pool that does not exist.
 func (x *poolIndex) noSuchPool(code reason.Code, name string) reason.Reason {
-	return becausef(code, "there is no pool %q; there are: %s", name, x.names())
+	return becausef(code, "pool %q does not exist; available pools: %s", name, x.names())
 }
 
 // checkPoolRequest says why svc, which requests the pool, can never get an IP from it.
@@ -85,7 +85,7 @@ func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason 
 	tooFew := len(families) < len(svc.families) && svc.bothOrNothing()
 	if tooFew || len(families) != len(ips) {
 		return becausef(reason.FamilyMismatch,
-			"asks for %s, but the families of the Service are %s", list(ips), list(svc.families))
+			"requests %s, but the Service's IP families are %s", list(ips), list(svc.families))
 	}
 	for _, f := range families {
 		if refusal := x.checkRequestedIP(svc, req.ips[f], req.pool); refusal.Code != "" {
@@ -105,17 +105,17 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 		return becausef(reason.AddressNotInPool, "%s is not in pool %q", ip, requested.Name)
 	case p == nil && frozen != nil:
 		return becausef(reason.PoolInvalid,
-			"%s is in pool %q, which is invalid: its condition Valid says why", ip, frozen.Name)
+			"%s is in pool %q, which is invalid: see its Valid condition", ip, frozen.Name)
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
-			"%s is in no pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
+			"%s is not in any pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
 	case p.occupant(ip) != nil:
 		return because(reason.AddressOccupied, p.whyExcluded(ip))
 	case p.avoids(ip):
 		return because(reason.AddressNotInPool, p.whyExcluded(ip))
 	case !p.eligible(svc):
 		refusal := p.whyIneligible(svc)
-		return becausef(refusal.Code, "%s cannot be given: %s", ip, refusal.Text)
+		return becausef(refusal.Code, "%s cannot be assigned: %s", ip, refusal.Text)
 	}
 	return reason.Reason{}
 }

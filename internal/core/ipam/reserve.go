@@ -238,7 +238,7 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 		return becausef(reason.AddressOutsidePool,
 			"%s is in pool %q, which is invalid", ip, p.pools.frozenPoolOf(ip).Name)
 	case from == nil:
-		return becausef(reason.AddressOutsidePool, "%s is in no pool", ip)
+		return becausef(reason.AddressOutsidePool, "%s is not in any pool", ip)
 	case held != nil && held.by == r:
 		return reason.Reason{}
 	case from.excludes(ip):
@@ -246,7 +246,7 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 	case !r.mayUse(from, ip):
 		return notReserved(reason.AddressOutsidePool, from.whyNotAdmitted(r.ns))
 	case user != "":
-		return notReserved(reason.UsedByOther, fmt.Sprintf("Service %s has it, or had it a moment ago", user))
+		return notReserved(reason.UsedByOther, fmt.Sprintf("Service %s uses it, or did until recently", user))
 	case !from.quotaAllows(r.ns, resource{ip: ip}):
 		return notReserved(reason.ReservationQuota, from.whyOverQuota(r.ns, f))
 	case r.ns.atReservationLimit(f):
@@ -298,7 +298,7 @@ func (ns *namespace) atReservationLimit(f model.Family) bool {
 func (ns *namespace) describeReservationLimit() string {
 	origin := "the default; services.loadbalancers in a ResourceQuota changes it"
 	if ns.LoadBalancers != nil {
-		origin = "the load balancers that its ResourceQuota allows"
+		origin = "services.loadbalancers in its ResourceQuota"
 	}
 	return fmt.Sprintf("namespace %s has a limit of %d for reserved addresses of each family (%s)",
 		ns.Name, ns.reservationLimit(), origin)

@@ -90,7 +90,7 @@ func (d *Decision) addIPs(svc *service) {
 func (d *Decision) waitFor(lease *newLease, svc *service) {
 	name := lease.pool.Name
 	d.PendingLease = &PendingLease{Pool: name, Holder: lease.slot.oldest.spec.Key}
-	d.Reason = reason.New(reason.LeasePending, "pool %q asks the DHCP server for an address", name)
+	d.Reason = reason.New(reason.LeasePending, "pool %q is requesting a DHCP lease", name)
 	d.Pools = slices.DeleteFunc(d.Pools, func(pool string) bool { return pool == name })
 	withheld := svc.spec.FamilyPolicy == model.RequireDualStack && len(d.Added) > 0
 	if withheld || len(d.Addresses) == 0 {

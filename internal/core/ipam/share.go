@@ -38,9 +38,9 @@ func (s *slot) keyOrPortConflict(svc *service) conflict {
 	case s.key == "":
 		return conflict{code: reason.AddressInUse, with: s.oldest, why: "does not share it"}
 	case svc.spec.SharingKey == "":
-		return sharingRefused(s.oldest, "shares it by key %q only", s.key)
+		return sharingRefused(s.oldest, "shares it only with key %q", s.key)
 	case svc.spec.SharingKey != s.key:
-		return sharingRefused(s.oldest, "shares it by key %q, not %q", s.key, svc.spec.SharingKey)
+		return sharingRefused(s.oldest, "shares it with key %q, not %q", s.key, svc.spec.SharingKey)
 	}
 	for _, port := range svc.spec.Ports {
 		if user := s.ports[port]; user != nil && user != svc {
@@ -65,7 +65,7 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 		return sharingRefused(s.oldest,
 			"shares it, but is announced differently: the same advertisements must select both")
 	case m == joining && s.pool.frozen():
-		return conflict{code: reason.AddressInUse, with: s.oldest, why: "has it from an invalid pool"}
+		return conflict{code: reason.AddressInUse, with: s.oldest, why: "holds it from an invalid pool"}
 	case svc.boundElsewhere(s, m):
 		return sharingRefused(s.oldest, "shares it, but is not announced together with %s, which this Service has",
 			svc.has[otherFamily(s.family())].resource)

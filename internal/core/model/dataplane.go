@@ -42,10 +42,10 @@ func (d DataPlane) Prevents(feature Feature) string {
 	if !d.BypassesNetfilter() {
 		return ""
 	}
-	const format = "%s is off, because the %s data plane bypasses netfilter; %s"
+	const format = "%s is disabled because the %s data plane bypasses netfilter; %s"
 	switch feature {
 	case ConnectionHandoff:
-		return fmt.Sprintf(format, "connection draining", d, "use the CNI's DSR mode with Maglev hashing instead")
+		return fmt.Sprintf(format, "connection handoff", d, "use the CNI's DSR mode with Maglev hashing instead")
 	case ConnectionReset:
 		return fmt.Sprintf(format, "connection reset", d, "use keepalives or timeouts in the clients instead")
 	case Egress:

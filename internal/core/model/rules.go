@@ -56,11 +56,11 @@ func (s *Snapshot) HasEgress(svc *Service) bool {
 func (s *Snapshot) EgressRefusal(svc *Service) string {
 	switch {
 	case svc.Everywhere:
-		return "it does not go with announce-without-endpoints, because the address must be on the node of the Pod"
+		return "it cannot be combined with announce-without-endpoints, because the address must be on the Pod's node"
 	case !svc.Local:
-		return "it needs spec.externalTrafficPolicy: Local, so that the address is on the node of the Pod"
+		return "it requires spec.externalTrafficPolicy: Local, so that the address is on the Pod's node"
 	case svc.BackendKey == "":
-		return "it needs spec.selector, which says whose connections get the address"
+		return "it requires spec.selector to identify the Pods"
 	case len(svc.Assigned) == 0 && !slices.ContainsFunc(s.Pools, func(p Pool) bool { return p.AllowEgress }):
 		return "no IPAddressPool has spec.allowEgress: true"
 	}

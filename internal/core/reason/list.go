@@ -155,19 +155,17 @@ func allocationReasons() []Info {
 	return []Info{
 		{
 			Code: AddressAssigned, Subject: Allocated, Good: true,
-			Meaning: "The Service has all the LoadBalancer IPs that it needs.",
+			Meaning: "The Service has all its IPs.",
 		},
 		{
 			Code: AddressKept, Subject: Allocated, Good: true,
-			Meaning: "The Service keeps its IP, although Herald cannot use the pool now: the pool is invalid, or " +
-				"Herald cannot read any pool.",
-			Fix: "Repair the pool that the message names.",
+			Meaning: "The Service keeps its IP, but the pool is invalid or unreadable.",
+			Fix:     "Fix the pool.",
 		},
 		{
 			Code: SecondFamilyMissing, Subject: Allocated, Good: true,
-			Meaning: "The Service has ipFamilyPolicy PreferDualStack and an IP of one family. No IP of the other " +
-				"family is free.",
-			Fix: "If you want both families, add addresses of the missing family to a pool.",
+			Meaning: "A PreferDualStack Service received only one IP family.",
+			Fix:     "Add addresses of the missing family to a pool.",
 		},
 		{
 			Code: NoPools, Subject: Allocated,
@@ -176,156 +174,139 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: NoEligiblePool, Subject: Allocated,
-			Meaning: "No pool is eligible for this Service. The message gives the reason for each pool.",
-			Fix: "Change what the message says of one pool: its serviceAllocation, or the families of its " +
-				"addresses. For a pool with autoAssign: false, ask with the annotation metallb.io/address-pool.",
+			Meaning: "No pool is eligible for the Service.",
+			Fix: "Change a pool's serviceAllocation or IP families. Request autoAssign: " +
+				"false pools with the metallb.io/address-pool annotation.",
 		},
 		{
 			Code: PoolsExhausted, Subject: Allocated,
 			Meaning: "Every eligible pool is full.",
-			Fix: "Add addresses to one of the pools that the message names, or delete Services that you do not " +
-				"need. The Service that has waited longest is served first.",
+			Fix:     "Add addresses to a pool, or delete unused Services.",
 		},
 		{
 			Code: UnknownPool, Subject: Allocated,
-			Meaning: "The Service requests a pool that does not exist.",
-			Fix:     "Correct the annotation metallb.io/address-pool, or create the pool.",
+			Meaning: "The requested pool does not exist.",
+			Fix:     "Fix the metallb.io/address-pool annotation, or create the pool.",
 		},
 		{
 			Code: PoolNotRestored, Subject: Allocated,
-			Meaning: "The Service was restored from a backup or copied, and the pool of its former IP is missing, " +
-				"invalid or empty.",
-			Fix: "Restore the pool. To get another IP, remove the heraldlb.io/assigned-at annotation from the Service.",
+			Meaning: "A restored or copied Service's pool is missing, invalid or empty.",
+			Fix:     "Restore the pool, or remove the heraldlb.io/assigned-at annotation to get a new IP.",
 		},
 		{
 			Code: PoolNotAllowed, Subject: Allocated,
-			Meaning: "The Service requests a pool whose serviceAllocation does not select it.",
-			Fix:     "Ask for another pool, or change the pool's serviceAllocation.",
+			Meaning: "The requested pool does not select the Service.",
+			Fix:     "Request another pool, or change its serviceAllocation.",
 		},
 		{
 			Code: PoolInvalid, Subject: Allocated,
-			Meaning: "The Service requests a pool that is invalid.",
-			Fix:     "Repair the pool: its condition Valid says what is wrong.",
+			Meaning: "The requested pool is invalid.",
+			Fix:     "Check the pool's Valid condition.",
 		},
 		{
 			Code: AddressNotInPool, Subject: Allocated,
-			Meaning: "The Service requests an IP that is in no eligible pool.",
-			Fix:     "Ask for another address, or add the address to a pool.",
+			Meaning: "No eligible pool contains the requested IP.",
+			Fix:     "Request another IP, or add it to a pool.",
 		},
 		{
 			Code: AddressInUse, Subject: Allocated,
-			Meaning: "The Service requests an IP that another Service has and does not share.",
-			Fix:     "Ask for another address, or let both Services share it with metallb.io/allow-shared-ip.",
+			Meaning: "Another Service uses the requested IP.",
+			Fix:     "Request another IP, or set metallb.io/allow-shared-ip on both Services.",
 		},
 		{
 			Code: AddressReleasing, Subject: Allocated,
-			Meaning: "The controller is releasing the IP, or an IP that counts for the same quota, from another " +
-				"Service.",
-			Fix: "Wait a moment. If the reason stays, the controller cannot update the Service that the message " +
-				"names: see the log of the controller.",
+			Meaning: "Waiting for another Service to release the IP or quota.",
+			Fix:     "If this persists, check the controller's log.",
 		},
 		{
 			Code: LeasePending, Subject: Allocated,
-			Meaning: "The pool is requesting a lease from the DHCP server.",
+			Meaning: "Waiting for a DHCP lease.",
 			Fix:     "Wait a few seconds.",
 		},
 		{
 			Code: LeaseFailed, Subject: Allocated,
-			Meaning: "No DHCP server answers, or it offers an IP that the Service cannot use. Herald retries every " +
-				"10 seconds.",
-			Fix: "Do what the message says. status.dhcp of the pool has the MAC address to look for in the log " +
-				"of the server.",
+			Meaning: "No usable DHCP offer. Herald retries every 10 seconds.",
+			Fix:     "Search the DHCP server's log for the MAC address in the pool's status.dhcp.",
 		},
 		{
 			Code: LeaseNotRenewed, Subject: Allocated, Good: true,
-			Meaning: "The Service has an IP from DHCP, but will lose it, because its lease is not renewed. The " +
-				"message says when, and why.",
-			Fix: "Before the lease ends, see that the DHCP server answers the nodes. status.dhcp of the pool has " +
-				"the MAC address to look for in its log.",
+			Meaning: "DHCP renewal is failing, so the Service will lose its IP.",
+			Fix:     "Search the DHCP server's log for the MAC address in the pool's status.dhcp.",
 		},
 		{
 			Code: SharingRefused, Subject: Allocated,
-			Meaning: "The Service requests a shared IP, but its sharing key, ports or Pods are incompatible. The " +
-				"message names the other Service, and the rule.",
-			Fix: "Change what the message names, in one of the two Services, or let the Service have an address " +
-				"of its own.",
+			Meaning: "Sharing keys, ports or Pods conflict on the requested IP.",
+			Fix:     "Make the Services compatible, or use separate IPs.",
 		},
 		{
 			Code: InvalidRequest, Subject: Allocated,
-			Meaning: "An annotation or spec.loadBalancerIP of the Service is invalid.",
-			Fix:     "Correct the value that the message names.",
+			Meaning: "An annotation or spec.loadBalancerIP is invalid.",
+			Fix:     "Fix the reported value.",
 		},
 		{
 			Code: FamilyMismatch, Subject: Allocated,
-			Meaning: "The Service requests IPs of a family that is not in its spec.ipFamilies.",
-			Fix:     "Ask only for families in spec.ipFamilies. With RequireDualStack, ask for one address of each.",
+			Meaning: "The requested IPs do not match spec.ipFamilies.",
+			Fix:     "Request only families in spec.ipFamilies; with RequireDualStack, one IP of each.",
 		},
 		{
 			Code: DualStackUnavailable, Subject: Allocated,
-			Meaning: "The Service has ipFamilyPolicy RequireDualStack, but the pools cannot allocate an IP of each " +
-				"family.",
-			Fix: "Add addresses of the missing family to a pool, or use PreferDualStack.",
+			Meaning: "The pools cannot satisfy RequireDualStack.",
+			Fix:     "Add addresses of the missing family, or use PreferDualStack.",
 		},
 		{
 			Code: HeadlessService, Subject: Allocated,
-			Meaning: "The Service is headless: it has no ClusterIP to which Herald could send traffic.",
+			Meaning: "The Service is headless.",
 			Fix:     "Remove clusterIP: None.",
 		},
 		{
 			Code: ServiceDeleting, Subject: Allocated,
-			Meaning: "The Service is being deleted and waits for a finalizer. It keeps its IPs until then, but gets " +
-				"no new ones.",
-			Fix: "Wait until the Service is gone, and create it again.",
+			Meaning: "The Service is being deleted and gets no new IPs.",
+			Fix:     "Wait for its finalizers, then recreate the Service.",
 		},
 		{
 			Code: QuotaExceeded, Subject: Allocated,
-			Meaning: "A pool has free IPs, but the quota of the namespace is used up. The message shows the quota.",
-			Fix: "Delete a Service of the namespace that you do not need, or raise the quota in spec.quotas of " +
-				"the pool.",
+			Meaning: "The namespace's quota is exhausted.",
+			Fix:     "Delete unused Services, or raise the pool's spec.quotas.",
 		},
 		{
 			Code: AddressReserved, Subject: Allocated,
-			Meaning: "The Service requests an IP that is reserved for other Services.",
-			Fix:     "Ask for another address, or change the IPReservation that the message names.",
+			Meaning: "The requested IP is reserved for other Services.",
+			Fix:     "Request another IP, or change the IPReservation.",
 		},
 		{
 			Code: AddressOccupied, Subject: Allocated,
-			Meaning: "The Service requests an IP that the cluster itself uses. The message names the node, the API " +
-				"server or the CIDR. Or it requests the IP of a node, and uses a port that the node needs. " +
-				"Or it requests the control-plane VIP, with a reserved port or the port of the API server, " +
-				"with externalTrafficPolicy Local, or while kube-proxy runs in IPVS mode. " +
-				"Or the data plane may block the API port of that VIP, or has done so.",
-			Fix: "Ask for another address, or change the port, policy or setting that the message names.",
+			Meaning: "The cluster itself uses the requested IP or port, " +
+				"or the Service cannot safely share the control-plane VIP.",
+			Fix: "Request another IP, or change the reported port, policy or setting.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,
-			Meaning: "Another load balancer has allocated the IP of the Service, and no pool is eligible for the " +
-				"Service. Herald does not change or announce the IP.",
+			Meaning: "Another load balancer assigned the IP and no pool matches, so Herald ignores it.",
 		},
 		{
 			Code: NeverAnnounced, Subject: Record, Good: true,
-			Meaning: "No node has announced the IP yet, and none does while another host uses it.",
+			Meaning: "The IP has never been announced, and will not be while another host uses it.",
 		},
 		{
 			Code: IPEstablished, Subject: Record, Good: true,
-			Meaning: "A node has announced the IP, or the Service had it before Herald was installed.",
+			Meaning: "The IP has been announced, or predates Herald.",
 		},
 		{
 			Code: ControlPlaneVIP, Subject: Record, Good: true,
-			Meaning: "The IP is the control-plane VIP. The Service shares it, but never owns it.",
+			Meaning: "The Service shares the control-plane VIP.",
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,
-			Meaning: "The Service has a sharing key. The message shows the key and ports with which it got its IP. " +
-				"If you make it incompatible with the other Services on this IP, this Service gets another IP.",
+			Meaning: "Records the sharing key and ports at allocation. " +
+				"An incompatible change moves this Service to another IP.",
 		},
 		{
 			Code: CurrentNode, Subject: Record, Good: true,
-			Meaning: "The node announces the Service. With BGP, other nodes may advertise it too.",
+			Meaning: "The node announces the Service. With BGP, others may too.",
 		},
 		{
 			Code: LastNode, Subject: Record, Good: true,
-			Meaning: "The node was the last one to answer ARP and NDP for the Service, so clients still send to it.",
+			Meaning: "The node was the last to answer ARP and NDP.",
 		},
 	}
 }
@@ -335,68 +316,60 @@ func announcementReasons() []Info {
 	return []Info{
 		{
 			Code: Announcing, Subject: Announced, Good: true,
-			Meaning: "Each IP of the Service is announced. The message names a node that announces it.",
+			Meaning: "Every IP is announced.",
 		},
 		{
 			Code: NoAddress, Subject: Announced,
-			Meaning: "The Service has no LoadBalancer IP yet: its EXTERNAL-IP is pending.",
-			Fix:     "See the condition heraldlb.io/Allocated.",
+			Meaning: "The Service has no IP yet.",
+			Fix:     "Check the heraldlb.io/Allocated condition.",
 		},
 		{
 			Code: NoAdvertisement, Subject: Announced,
-			Meaning: "No L2Advertisement or BGPAdvertisement selects both the Service and the pool of its IP.",
-			Fix: "Let an L2Advertisement or a BGPAdvertisement select them, or create one. Without " +
-				"ipAddressPools it selects all pools.",
+			Meaning: "No advertisement selects both the Service and its pool.",
+			Fix:     "Create an L2Advertisement or BGPAdvertisement that selects the Service and its pool.",
 		},
 		{
 			Code: NoEndpoints, Subject: Announced,
-			Meaning: "The Service has no ready endpoint, or none with a port that its targetPort names.",
-			Fix: "See why the Pods of the Service are not ready, and whether the selector and the targetPort of " +
-				"the Service are correct. If every node serves it without Pods, set the annotation " +
-				"heraldlb.io/announce-without-endpoints to \"true\".",
+			Meaning: "No ready endpoint matches the targetPort.",
+			Fix: "Check Pod readiness and the Service's selector and targetPort. If it needs no Pods, " +
+				"set the heraldlb.io/announce-without-endpoints annotation to \"true\".",
 		},
 		{
 			Code: NoCandidate, Subject: Announced,
-			Meaning: "There are advertisements, but no node is eligible to announce the Service. The message gives " +
-				"the reason for each node.",
-			Fix: "Solve the problem of at least one node.",
+			Meaning: "No node is eligible to announce the Service.",
+			Fix:     "Fix the reported problem on at least one node.",
 		},
 		{
 			Code: NoSpeaker, Subject: Announced,
-			Meaning: "No speaker runs on the nodes that are eligible to announce the Service.",
-			Fix:     "See why the speaker Pods on these nodes are not running.",
+			Meaning: "No eligible node runs a speaker.",
+			Fix:     "Check the speaker Pods on these nodes.",
 		},
 		{
 			Code: NoSession, Subject: Announced,
-			Meaning: "No node that is eligible to announce the Service has an established BGP session.",
-			Fix: "See what is wrong with the sessions: heraldctl bgp sessions, or " +
-				"kubectl get bgpsessions.heraldlb.io -A -o wide.",
+			Meaning: "No eligible node has an established BGP session.",
+			Fix:     "Run heraldctl bgp sessions to see the errors.",
 		},
 		{
 			Code: ProxyNotReady, Subject: Announced,
-			Meaning: "The node does not advertise the Service until it can forward it: it needs Service rules, a " +
-				"healthy kube-proxy and, with externalTrafficPolicy Local, an answer at the health check node port.",
-			Fix: "See whether kube-proxy or its replacement runs on the node, and what its log says.",
+			Meaning: "Routes are held back until the node can forward the Service.",
+			Fix:     "Check kube-proxy or its replacement on the node.",
 		},
 		{
 			Code: AddressConflict, Subject: Announced,
-			Meaning: "Another host on the L2 segment uses the IP. The message shows its MAC address.",
-			Fix: "Find the host with this MAC address, or remove the address from the pool. If it is a node, " +
-				"the message says what to change.",
+			Meaning: "Another host uses the IP.",
+			Fix:     "Find the host by its MAC address, or remove the IP from the pool.",
 		},
 		{
 			Code: ControlPlaneNotServing, Subject: Announced,
-			Meaning: "The Service has an IP from a pool with spec.controlPlane. No speaker reports that its node " +
-				"serves this IP as the control-plane VIP, or a port of the Service leads elsewhere at the VIP.",
-			Fix: "If the message names a port, use another one. Otherwise compare the pool with heraldctl vip " +
-				"status on a control-plane node, and see that speakers run on these nodes.",
+			Meaning: "No speaker reports serving this control-plane VIP, or a Service port conflicts with it.",
+			Fix: "Change any reported port. Otherwise compare the pool with heraldctl vip status, " +
+				"and check that control-plane nodes run speakers.",
 		},
 		{
 			Code: ReversePathFilter, Subject: Announced,
-			Meaning: "The owner answers ARP on an interface without an IPv4 address. Linux drops the requests " +
-				"there, because rp_filter is not 0, and no route leads back to the clients through that interface.",
-			Fix: "On all eligible nodes, set rp_filter to 0 for that interface and for all. Or give the " +
-				"interface any IPv4 address, and rp_filter=2.",
+			Meaning: "rp_filter drops requests on an interface without an IPv4 address.",
+			Fix: "On eligible nodes, set rp_filter=0 for the interface and for \"all\", " +
+				"or add an IPv4 address and set rp_filter=2.",
 		},
 	}
 }
@@ -406,38 +379,32 @@ func healthReasons() []Info {
 	return []Info{
 		{
 			Code: DataPathFailed, Subject: Announced,
-			Meaning: "Clients get no answer through one node, and probes confirm that another node serves the VIP. " +
-				"The message names the cause if the speaker can see it. Also an event about that node.",
-			Fix: "Repair the node: its Service rules, IP forwarding, the firewall, or the Pod network. It gets " +
-				"VIPs again when the probes pass.",
+			Meaning: "Connections fail through one node but succeed through another. Also a Node event.",
+			Fix:     "Check the node's Service rules, IP forwarding, firewall and Pod network.",
 		},
 		{
 			Code: ConnectionsUnanswered, Subject: Announced,
-			Meaning: "The SYNs of clients arrive at a node, and no answer leaves it. Moving the VIP would not help, " +
-				"or would break connections that still work.",
-			Fix: "Check that the Pods accept new connections, that NetworkPolicies and firewalls admit the clients, " +
-				"and that the node can route the replies, for example to the gateway of the L2Advertisement.",
+			Meaning: "Client SYNs go unanswered, and moving the VIP would not help or would break working connections.",
+			Fix:     "Check the Pods, NetworkPolicies, firewalls and the node's return route.",
 		},
 		{
 			Code: NodeHung, Subject: Announced,
-			Meaning: "The kernel of a node answers, but its speaker, kubelet and kube-proxy do not. Also an event " +
-				"about that node.",
-			Fix: "Check the disk and the memory of the node, or reboot it.",
+			Meaning: "The kernel responds, but the speaker, kubelet and kube-proxy do not. Also a Node event.",
+			Fix:     "Check the node's disk and memory, or reboot it.",
 		},
 		{
 			Code: NodeHealthy, Subject: NodeHealth, Good: true,
-			Meaning: "The node no longer fails a health check.",
+			Meaning: "The node passes its health checks again.",
 		},
 		{
 			Code: ForwardingOff, Subject: NodeHealth,
-			Meaning: "The node may get VIPs and runs kube-proxy, but does not forward packets of their IP family.",
-			Fix:     "Set the sysctl that the message names to 1, also in /etc/sysctl.d.",
+			Meaning: "IP forwarding is disabled on an eligible node.",
+			Fix:     "Set the reported sysctl to 1, and persist it in /etc/sysctl.d.",
 		},
 		{
 			Code: KubeProxyDown, Subject: NodeHealth,
-			Meaning: "kube-proxy or its replacement has been down or unhealthy for 10 seconds. Its rules still " +
-				"work, so the node keeps its VIPs and routes, but announces no new ones.",
-			Fix: "Unless it is being upgraded, check its log. If you have removed it, restart the speakers.",
+			Meaning: "The service proxy has been unhealthy for 10 seconds. The node gets no new VIPs or routes.",
+			Fix:     "Check the service proxy's log. If you removed it, restart the speakers.",
 		},
 	}
 }
@@ -451,53 +418,51 @@ func nodeReasons() []Info {
 		},
 		{
 			Code: NodeNotElected, Subject: Node, Good: true,
-			Meaning: "The node could announce the Service, but another node does.",
+			Meaning: "The node is eligible, but another was elected.",
 		},
 		{
 			Code: NodeNotSelected, Subject: Node,
-			Meaning: "No advertisement of the Service selects the node.",
-			Fix:     "Change nodeSelectors of the advertisement.",
+			Meaning: "No matching advertisement selects the node.",
+			Fix:     "Change the advertisement's nodeSelectors.",
 		},
 		{
 			Code: NodeExcluded, Subject: Node,
-			Meaning: "The node has the label node.kubernetes.io/exclude-from-external-load-balancers.",
+			Meaning: "The node has the node.kubernetes.io/exclude-from-external-load-balancers label.",
 			Fix:     "Remove the label, or run Herald with --ignore-exclude-lb.",
 		},
 		{
 			Code: NodeDrained, Subject: Node,
-			Meaning: "heraldctl drain has taken the node out of service, with the annotation heraldlb.io/drain.",
-			Fix:     "When the maintenance is over, run heraldctl drain NODE --undo.",
+			Meaning: "The node has the heraldlb.io/drain annotation.",
+			Fix:     "After maintenance, run heraldctl drain NODE --undo.",
 		},
 		{
 			Code: NodeNetworkUnavailable, Subject: Node,
-			Meaning: "The condition NetworkUnavailable of the node is True.",
-			Fix:     "Repair the network of the node. The CNI plugin then clears the condition.",
+			Meaning: "The node's NetworkUnavailable condition is True.",
+			Fix:     "Check the node's network and CNI plugin.",
 		},
 		{
 			Code: NodeNoEndpoint, Subject: Node,
-			Meaning: "The Service has externalTrafficPolicy Local, and no ready endpoint on the node.",
+			Meaning: "externalTrafficPolicy is Local, and the node has no ready endpoint.",
 		},
 		{
 			Code: NodeNoInterface, Subject: Node,
-			Meaning: "The node has none of the interfaces that may announce the Service, or they are down.",
-			Fix:     "Correct interfaces of the L2Advertisement, or bring the interface up.",
+			Meaning: "The selected interfaces are missing or down.",
+			Fix:     "Fix the L2Advertisement's interfaces, or bring one up.",
 		},
 		{
 			Code: NodeWithdrawn, Subject: Node,
-			Meaning: "The node has withdrawn BGP routes of the Service, because clients fail there. A healthy node " +
-				"advertises them.",
-			Fix: "Repair the node: heraldctl status shows what fails there. The routes return by themselves.",
+			Meaning: "The node withdrew its routes because client connections fail.",
+			Fix:     "Fix the node problem shown by heraldctl status.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,
-			Meaning: "The other speakers receive no heartbeats from a speaker on the node.",
-			Fix: "See whether the speaker Pod on the node runs, and whether a firewall blocks the port of the " +
-				"speakers (7946 by default) between the nodes.",
+			Meaning: "No heartbeats arrive from the node's speaker.",
+			Fix:     "Check the speaker Pod, and open the memberlist port (default 7946) between nodes.",
 		},
 		{
 			Code: NodeNoPeer, Subject: Node,
-			Meaning: "No valid BGPPeer selects the node, or the BGPAdvertisement does not name it.",
-			Fix:     "Change nodeSelectors of the BGPPeer, or peers of the BGPAdvertisement.",
+			Meaning: "No valid, matching BGPPeer selects the node.",
+			Fix:     "Change the BGPPeer's nodeSelectors or the BGPAdvertisement's peers.",
 		},
 	}
 }
@@ -507,31 +472,27 @@ func deadNodeReasons() []Info {
 	return []Info{
 		{
 			Code: NodeRecovered, Subject: DeadNode, Good: true,
-			Meaning: "The node has recovered. Its Pods are ready again, or the kubelet will report whether they are.",
+			Meaning: "The node has recovered.",
 		},
 		{
 			Code: NodeDead, Subject: DeadNode,
-			Meaning: "No speaker receives heartbeats from the node, and the controller cannot reach it, or all " +
-				"its processes hang. Its Pods behind load balancer Services are marked not ready.",
-			Fix: "Repair the node. Its Pods become ready again when it is back.",
+			Meaning: "The node is unreachable or hung. Its LoadBalancer Pods are marked not ready.",
+			Fix:     "Repair the node.",
 		},
 		{
 			Code: TooManyDeadNodes, Subject: DeadNode,
-			Meaning: "The node seems dead, but so do more than a third of the nodes. Its Pods stay ready, because " +
-				"the network may be the cause.",
-			Fix: "Repair the network, or the nodes.",
+			Meaning: "Over a third of the nodes seem dead, so Pods stay ready.",
+			Fix:     "Check the network and the nodes.",
 		},
 		{
 			Code: DeadNodeUnconfirmed, Subject: DeadNode,
-			Meaning: "No speaker receives heartbeats from the node, but the controller cannot confirm the failure, " +
-				"because it reaches fewer than two of the other nodes. The Pods of the node stay ready.",
-			Fix: "See whether a NetworkPolicy or a firewall keeps the controller from the kubelet port of the " +
-				"nodes (10250).",
+			Meaning: "The controller reaches too few other nodes to confirm the failure. Pods stay ready.",
+			Fix:     "Allow the controller to reach the kubelet port (10250).",
 		},
 		{
 			Code: LastReadyPods, Subject: DeadNode,
-			Meaning: "The node is dead, but a Service has no ready Pods on other nodes. The Pods stay ready.",
-			Fix:     "Run more replicas, and spread them over the nodes.",
+			Meaning: "The dead node's Pods stay ready because they are a Service's last endpoints.",
+			Fix:     "Spread more replicas across nodes.",
 		},
 	}
 }
@@ -541,48 +502,44 @@ func rulesReasons() []Info {
 	return []Info{
 		{
 			Code: RulesApplied, Subject: Rules, Good: true,
-			Meaning: "The annotations heraldlb.io/egress and heraldlb.io/reset-connections of the Service are in " +
-				"effect.",
+			Meaning: "The egress and reset-connections annotations are in effect.",
 		},
 		{
 			Code: NeedsNetAdmin, Subject: Rules,
-			Meaning: "The Service needs nftables rules, and the speakers lack the capability NET_ADMIN.",
-			Fix:     "Set speaker.netAdmin: true in the values of the chart.",
+			Meaning: "The speakers lack NET_ADMIN.",
+			Fix:     "Set speaker.netAdmin: true in the chart values.",
 		},
 		{
 			Code: RulesRefused, Subject: Rules,
-			Meaning: "The annotations of the Service are invalid, or not allowed for it.",
-			Fix:     "Change the field or the annotation that the reason RulesRefused names.",
+			Meaning: "The annotations are invalid or not allowed.",
+			Fix:     "Change the field or annotation reported by RulesRefused.",
 		},
 		{
 			Code: RulesFailed, Subject: Rules,
-			Meaning: "The node that owns the VIP cannot program all its rules.",
-			Fix:     "Repair what the message names.",
+			Meaning: "The VIP's owner cannot program its rules.",
+			Fix:     "Fix the reported error.",
 		},
 		{
 			Code: PodNotOnOwner, Subject: Rules,
-			Meaning: "A Pod does not run on the node that owns the VIP, so it cannot use the VIP as its source " +
-				"IP. Its node drops its connections to the outside of the cluster.",
-			Fix: "Run one replica, or keep all of them on one node with podAffinity.",
+			Meaning: "A Pod is not on the VIP's owner, so its egress traffic is dropped.",
+			Fix:     "Run one replica, or co-locate them with podAffinity.",
 		},
 		{
 			Code: NetfilterBypassed, Subject: Rules,
-			Meaning: "An eBPF data plane forwards the node's Service traffic, so egress IPs and connection reset " +
-				"are off. The outbound connections of the Pods are neither translated nor blocked.",
-			Fix: "Remove the annotation, and use the alternative that the message names.",
+			Meaning: "An eBPF data plane disables egress IPs and connection reset. " +
+				"Egress is neither translated nor blocked.",
+			Fix: "Remove the annotation, and use the suggested alternative.",
 		},
 		{
 			Code: DataPlaneUnknown, Subject: Rules,
-			Meaning: "The speaker writes its rules, but has not seen that netfilter handles Service traffic.",
-			Fix: "Check that the speaker reaches the API server through its ClusterIP, and that the kernel has " +
-				"nf_conntrack_netlink. With an eBPF data plane, remove the annotation.",
+			Meaning: "The speaker cannot confirm that netfilter handles Service traffic.",
+			Fix: "Check that the speaker can reach the API server's ClusterIP and the kernel has " +
+				"nf_conntrack_netlink. With eBPF, remove the annotation.",
 		},
 		{
 			Code: EgressPending, Subject: Rules,
-			Meaning: "No node reports that Pods use the egress IP. Until one does, speakers drop the connections " +
-				"of the Pods to the outside of the cluster.",
-			Fix: "See whether the Service has an IP and a Pod, and whether the Pod's node may announce the IP " +
-				"and runs a speaker.",
+			Meaning: "The egress IP is not active yet, so egress traffic is dropped.",
+			Fix:     "Check that the Service has an IP, and a Pod on an eligible node with a speaker.",
 		},
 	}
 }
@@ -596,30 +553,28 @@ func objectReasons() []Info {
 		},
 		{
 			Code: BadAddress, Subject: Object,
-			Meaning: "An entry in addresses is neither a CIDR nor a range.",
-			Fix:     "Write it like 192.0.2.0/24 or 192.0.2.10-192.0.2.20.",
+			Meaning: "An addresses entry is malformed.",
+			Fix:     "Use the form 192.0.2.0/24 or 192.0.2.10-192.0.2.20.",
 		},
 		{
 			Code: PoolOverlap, Subject: Object,
-			Meaning: "The pool overlaps with an older pool. Services keep their IPs, but the pool allocates no new " +
-				"ones.",
-			Fix: "Remove the shared addresses from one of the two pools.",
+			Meaning: "The pool overlaps an older one and allocates no new IPs.",
+			Fix:     "Remove the overlap from either pool.",
 		},
 		{
 			Code: BadSelector, Subject: Object,
 			Meaning: "A label selector is invalid.",
-			Fix:     "Correct the selector that the message names.",
+			Fix:     "Fix the selector.",
 		},
 		{
 			Code: UnknownReference, Subject: Object,
-			Meaning: "The object names another object that does not exist. An advertisement still works for the " +
-				"pools and peers that exist.",
-			Fix: "Create that object, or correct the name.",
+			Meaning: "A referenced object does not exist. An advertisement's other references still apply.",
+			Fix:     "Create the object, or fix the name.",
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,
-			Meaning: "A community is neither n:n nor large:n:n:n, nor a name in a Community object.",
-			Fix:     "Correct it, or define the name in a Community object.",
+			Meaning: "A community is invalid.",
+			Fix:     "Use n:n, large:n:n:n or an alias from a Community object.",
 		},
 		{
 			Code: DuplicateCommunity, Subject: Object,
@@ -628,84 +583,73 @@ func objectReasons() []Info {
 		},
 		{
 			Code: ConflictingLocal, Subject: Object,
-			Meaning: "An older BGPAdvertisement sets another localPref for the same prefix, node and peer.",
-			Fix:     "Set the same localPref in both, or limit the nodes or peers of one of them.",
+			Meaning: "An older BGPAdvertisement sets a different localPref for the same route.",
+			Fix:     "Use the same localPref, or separate their nodes or peers.",
 		},
 		{
 			Code: BadField, Subject: Object,
 			Meaning: "A field has an invalid value.",
-			Fix:     "Correct the value that the message names.",
+			Fix:     "Fix the reported value.",
 		},
 		{
 			Code: NoNodeSelected, Subject: Object,
-			Meaning: "The advertisement selects no node, so it announces nothing.",
-			Fix:     "Correct nodeSelectors, or label a node.",
+			Meaning: "The advertisement selects no node.",
+			Fix:     "Fix nodeSelectors, or label a node.",
 		},
 		{
 			Code: NoInterfaceFound, Subject: Object,
-			Meaning: "No node that the L2Advertisement selects has one of its interfaces up, so it announces nothing.",
-			Fix:     "Correct spec.interfaces, or remove it to let Herald choose the interfaces.",
+			Meaning: "No selected node has a listed interface up.",
+			Fix:     "Fix or remove spec.interfaces.",
 		},
 		{
 			Code: AddressLeased, Subject: Object, Good: true,
-			Meaning: "Another pool has leased an IP of this pool, so the pool overlaps with the range of a DHCP " +
-				"server. This pool skips that IP.",
-			Fix: "Take the addresses of the pool out of the range of the DHCP server, or the other way round.",
+			Meaning: "The pool skips an IP that another pool leased by DHCP.",
+			Fix:     "Separate the pool from the DHCP server's range.",
 		},
 		{
 			Code: GatewayUnused, Subject: Object, Good: true,
-			Meaning: "The L2Advertisement names a gateway, but the speakers lack NET_ADMIN for policy routing, so " +
-				"replies use the routes of the node.",
-			Fix: "Set speaker.netAdmin: true in the values of the chart.",
+			Meaning: "The gateway is ignored because the speakers lack NET_ADMIN.",
+			Fix:     "Set speaker.netAdmin: true in the chart values.",
 		},
 		{
 			Code: NoPrefix, Subject: Object,
-			Meaning: "The pool tracks a dynamic IPv6 prefix, and most nodes do not have one yet. This lasts some " +
-				"seconds after you have created the pool.",
-			Fix: "Let the nodes accept router advertisements: with forwarding, that needs accept_ra=2. Check " +
-				"spec.ipv6Prefix.within.",
+			Meaning: "Most nodes have no matching IPv6 prefix yet.",
+			Fix:     "If this persists, set accept_ra=2 on the nodes and check spec.ipv6Prefix.within.",
 		},
 		{
 			Code: OutsideNodeSubnets, Subject: Object, Good: true,
-			Meaning: "No node has an interface in the subnet of the pool, although the pool is announced with ARP " +
-				"and NDP only, or uses a DHCP server there.",
-			Fix: "If clients have no route to a node, use addresses in the subnet of the nodes, or announce the " +
-				"pool with BGP. With DHCP, correct spec.dhcp.subnet.",
+			Meaning: "No node is on the subnet of this L2-only or DHCP pool.",
+			Fix:     "Use the nodes' subnet, a static route or BGP. With DHCP, fix spec.dhcp.subnet.",
 		},
 		{
 			Code: AddressOutsidePool, Subject: Object,
-			Meaning: "An IP of the IPReservation is in no pool that its namespace may use.",
-			Fix:     "Choose another IP, or change serviceAllocation of the pool.",
+			Meaning: "No pool available to the namespace contains the IP.",
+			Fix:     "Choose another IP, or change the pool's serviceAllocation.",
 		},
 		{
 			Code: ReservedByOther, Subject: Object,
-			Meaning: "Another IPReservation holds an IP that this one requests.",
+			Meaning: "Another IPReservation holds the IP.",
 			Fix:     "Choose another IP, or delete the other IPReservation.",
 		},
 		{
 			Code: UsedByOther, Subject: Object,
-			Meaning: "A Service of another namespace uses an IP that the IPReservation requests.",
-			Fix:     "Choose another IP. A namespace can reserve only IPs that no other namespace uses.",
+			Meaning: "A Service in another namespace uses the IP.",
+			Fix:     "Choose another IP.",
 		},
 		{
 			Code: ReservationShort, Subject: Object,
-			Meaning: "The pool has fewer free IPs than the IPReservation requests. The IPReservation gets more when " +
-				"they become free.",
-			Fix: "Lower the number, or add addresses to the pool.",
+			Meaning: "The pool has too few free IPs.",
+			Fix:     "Reserve fewer IPs, or extend the pool.",
 		},
 		{
 			Code: ReservationQuota, Subject: Object,
-			Meaning: "The namespace may not reserve so many IPs. The message names the limit: a quota of the pool, " +
-				"or the number of Services of type LoadBalancer that a ResourceQuota allows (16 IPs of each family " +
-				"without one).",
-			Fix: "Lower the number, or raise the limit that the message names: spec.quotas of the pool, or " +
-				"services.loadbalancers in a ResourceQuota of the namespace.",
+			Meaning: "The reservation exceeds a pool quota or the namespace's limit (default: 16 IPs per family).",
+			Fix:     "Reserve fewer IPs, or raise the pool's spec.quotas or services.loadbalancers in a ResourceQuota.",
 		},
 		{
 			Code: ReservationPending, Subject: Object, Good: true,
-			Meaning: "Another Service has an IP of the IPReservation, and keeps it. When it releases the IP, the " +
-				"IPReservation gets it.",
-			Fix: "Wait, or delete that Service.",
+			Meaning: "Waiting for another Service to release the IP.",
+			Fix:     "Wait, or delete that Service.",
 		},
 	}
 }

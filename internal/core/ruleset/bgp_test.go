@@ -155,7 +155,7 @@ func TestLimits(t *testing.T) {
 	expect(0)
 	limits.ObserveChains(now, &chain.Ready{TooLong: list(first, second), TimedOut: list(second)})
 	limits.ObserveDrops(now, 1)
-	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were given up", "connectionHandoffRate")
+	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were dropped", "connectionHandoffRate")
 	limits.ObserveChains(now, &chain.Ready{})
 	expect(9*time.Minute, "connectionHandoffTimeout", "connectionHandoffRate")
 	expect(time.Minute)

@@ -112,8 +112,9 @@ func (d *Desired) defaultRouteProblem(e *Egress, interfaces []Interface) string 
 	}
 	for _, iface := range interfaces {
 		if iface.DefaultRoute[model.FamilyOf(e.VIP)] && !slices.Contains(e.Interfaces, iface.Index) {
-			return fmt.Sprintf("the Pods cannot use the default route, because %s is not announced on its "+
-				"interface %s: name a router as the gateway in the L2Advertisement", e.VIP, iface.Name)
+			return fmt.Sprintf("the Pods cannot use the default route, "+
+				"because %s is not announced on its interface %s: set a gateway in the L2Advertisement",
+				e.VIP, iface.Name)
 		}
 	}
 	return ""

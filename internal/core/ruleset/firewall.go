@@ -71,11 +71,11 @@ func (t Traffic) problemFormat() string {
 		return "stale connections are not reset, because a firewall drops the %s tickle ACKs: " +
 			"accept untracked packets from the pools in OUTPUT"
 	case TrafficEgress:
-		return "no %s packet leaves with an egress IP: " +
-			"let the firewall (FORWARD) and the NetworkPolicies accept outbound connections of the Pods"
+		return "no %s packet leaves with an egress IP: let the firewall (FORWARD) and the NetworkPolicies accept " +
+			"outbound connections from the Pods"
 	case TrafficGateway:
-		return "no %s reply reaches the gateway of an L2Advertisement: " +
-			"accept the replies in FORWARD, and let no rule change the bits 0x103f of their mark"
+		return "no %s reply reaches the gateway of an L2Advertisement: accept the replies in FORWARD, " +
+			"and make sure that no rule changes bits 0x103f of their mark"
 	}
 	return "a firewall drops %s packets"
 }

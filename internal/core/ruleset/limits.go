@@ -58,17 +58,18 @@ func (l *Limits) ObserveDrops(now time.Time, packets uint64) {
 // Met returns the limits that are met now, or were met lately.
 func (l *Limits) Met(now time.Time) (met []MetLimit) {
 	if len(l.tooLong) > 0 {
-		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes announce "+
-			"or drain it: select fewer nodes in the BGPAdvertisement", someOf(l.tooLong), chain.MaxLength)
+		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes advertise "+
+			"it or still serve its connections: select fewer nodes in the BGPAdvertisement",
+			someOf(l.tooLong), chain.MaxLength)
 		met = append(met, MetLimit{Limit: LimitChainLength, Problem: problem})
 	}
 	if now.Sub(l.lastTimeout) < limitReportTime {
-		problem := fmt.Sprintf("connections to %s were given up, because they outlasted the node's route "+
-			"for too long: raise speaker.connectionHandoffTimeout", someOf(l.timedOut))
+		problem := fmt.Sprintf("connections to %s were dropped because the handoff timed out: "+
+			"raise speaker.connectionHandoffTimeout", someOf(l.timedOut))
 		met = append(met, MetLimit{Limit: LimitTimeout, Problem: problem})
 	}
 	if now.Sub(l.lastDrop) < limitReportTime {
-		const problem = "packets of draining connections were dropped, because too many were to be forwarded: " +
+		const problem = "connection handoff dropped packets at its rate limit: " +
 			"look for a flood of stray TCP packets, or raise speaker.connectionHandoffRate"
 		met = append(met, MetLimit{Limit: LimitRate, Problem: problem})
 	}

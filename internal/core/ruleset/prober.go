@@ -208,8 +208,8 @@ func (p *Prober) Problem() string {
 		if n.blocked.To.Hop.Interface == TunnelInterface {
 			fix = "open UDP port 7949 (speaker.connectionHandoffPort) between them"
 		}
-		return fmt.Sprintf("connection draining is off between this node and node %s, because forwarded %s packets "+
-			"are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and %s",
+		return fmt.Sprintf("connection handoff is disabled between this node and node %s, because forwarded %s "+
+			"packets are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and %s",
 			name, model.FamilyOf(n.blocked.VIP), fix)
 	}
 	return ""

@@ -210,13 +210,13 @@ func addForward(forwards []Forward, to Hop, vip netip.Addr) []Forward {
 func (d *Desired) addReturnPath(path ReturnPath, pods []netip.Addr, interfaces []Interface) error {
 	to := path.gateway(interfaces)
 	if to.Interface == 0 {
-		return fmt.Errorf("no interface is in the subnet of the gateway %s: "+
-			"correct L2Advertisement %s, or name the interface there", to.Addr, path.Advertisement.Name)
+		return fmt.Errorf("no interface is in the subnet of the gateway %s: fix L2Advertisement %s, "+
+			"or specify the interface there", to.Addr, path.Advertisement.Name)
 	}
 	i := slices.IndexFunc(d.Gateways, func(g Gateway) bool { return g.To == to })
 	if i < 0 {
 		if len(d.Gateways) >= MaxGateways {
-			return fmt.Errorf("the gateway %s of L2Advertisement %s is not used: a node can use %d gateways",
+			return fmt.Errorf("the gateway %s of L2Advertisement %s is not used: a node can use at most %d gateways",
 				to.Addr, path.Advertisement.Name, MaxGateways)
 		}
 		i = len(d.Gateways)

@@ -21,7 +21,7 @@ type Unsupported struct {
 
 // Problem says, for people, what does not work and how to fix that.
 func (u Unsupported) Problem() string {
-	return fmt.Sprintf("%s is off for %s: %s. Restart the speaker when the kernel has that",
+	return fmt.Sprintf("%s is disabled for %s: %s. Restart the speaker after updating the kernel",
 		u.Feature, u.Family, u.Cause)
 }
 

@@ -104,9 +104,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch {
 	case !s.authorized(r.Host, token):
-		http.Error(w, "Open the address that heraldctl ui has printed.", http.StatusForbidden)
+		http.Error(w, "Open the URL printed by heraldctl ui.", http.StatusForbidden)
 	case r.Method != http.MethodGet:
-		http.Error(w, "This page changes nothing.", http.StatusMethodNotAllowed)
+		http.Error(w, "This page is read-only.", http.StatusMethodNotAllowed)
 	case path == "updates":
 		s.serveUpdates(w, r)
 	case path == "explain":

@@ -85,12 +85,12 @@ func TestWhoGetsIn(t *testing.T) {
 			"Service shop/web has no address: NoPools.",
 		},
 		{"a Service that is not there", "GET", s.Path() + "explain?service=<b>", "", 200, "there is no Service"},
-		{"no token", "GET", "/", "", 403, "Open the address"},
-		{"no token for the data", "GET", "/updates", "", 403, "Open the address"},
-		{"part of the token", "GET", s.Path()[:9] + "/", "", 403, "Open the address"},
-		{"a name that leads here (DNS rebinding)", "GET", s.Path(), "evil.example.com:80", 403, "Open the address"},
-		{"no port", "GET", s.Path(), "evil.example.com", 403, "Open the address"},
-		{"a change", "POST", s.Path(), "", 405, "changes nothing"},
+		{"no token", "GET", "/", "", 403, "Open the URL"},
+		{"no token for the data", "GET", "/updates", "", 403, "Open the URL"},
+		{"part of the token", "GET", s.Path()[:9] + "/", "", 403, "Open the URL"},
+		{"a name that leads here (DNS rebinding)", "GET", s.Path(), "evil.example.com:80", 403, "Open the URL"},
+		{"no port", "GET", s.Path(), "evil.example.com", 403, "Open the URL"},
+		{"a change", "POST", s.Path(), "", 405, "read-only"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

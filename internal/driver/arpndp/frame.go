@@ -26,7 +26,7 @@ const (
 	hopLimit   = 255 // RFC 4861 section 7.1: a packet with any other hop limit came through a router
 )
 
-var errFrame = errors.New("no valid packet of ARP for IPv4 over Ethernet, or of IPv6 neighbour discovery")
+var errFrame = errors.New("not a valid ARP or IPv6 neighbour discovery packet")
 
 // parseFrame decodes an Ethernet frame. It makes the checks that RFC 826 and RFC 4861 section 7.1 require of receivers.
 func parseFrame(b []byte) (l2.Packet, error) {

@@ -51,7 +51,7 @@ type answerFunc func(index int, frame []byte) []byte
 func openSocket(protocol int) (*socket, error) {
 	fd, err := newPacketSocket()
 	if err != nil {
-		return nil, fmt.Errorf("open a packet socket (the speaker needs the capability NET_RAW): %w", err)
+		return nil, fmt.Errorf("open a packet socket (the speaker needs the NET_RAW capability): %w", err)
 	}
 	s := &socket{fd: fd, done: make(chan struct{}), protocol: protocol, senders: map[int]int{}}
 	if err := s.prepare(); err != nil {

@@ -202,7 +202,7 @@ func TestProblems(t *testing.T) {
 		desired = append(desired, bfd.Session{Key: key, Settings: settings(50 * ms)})
 	}
 	d.Set(desired)
-	failing(keys["another daemon"], "does another BFD daemon run on this node?")
+	failing(keys["another daemon"], "is another BFD daemon running on this node?")
 	failing(keys["no route"], "network is unreachable")
 	failing(keys["no address"], "network is unreachable")
 	failing(keys["no interface"], "use device prob1: no such device")

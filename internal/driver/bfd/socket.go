@@ -124,7 +124,7 @@ func openPort(ctx context.Context, key portKey, shared bool) (*port, error) {
 	}
 	in, err := listen(ctx, key, key.number, options)
 	if errors.Is(err, unix.EADDRINUSE) {
-		return nil, fmt.Errorf("%w: does another BFD daemon run on this node?", err)
+		return nil, fmt.Errorf("%w: is another BFD daemon running on this node?", err)
 	}
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			msg = nil
-			err = fmt.Errorf("router sent %s that cannot be read", t)
+			err = fmt.Errorf("router sent %s that cannot be parsed", t)
 		}
 	}()
 	if t == bgp.TypeKeepalive {
@@ -37,7 +37,7 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	header := &packet.BGPHeader{Len: uint16(packet.BGP_HEADER_LENGTH + len(body)), Type: uint8(t)}
 	m, err := packet.ParseBGPBody(header, body)
 	if err != nil {
-		return nil, fmt.Errorf("router sent %s that cannot be read: %w", t, err)
+		return nil, fmt.Errorf("router sent %s that cannot be parsed: %w", t, err)
 	}
 	switch body := m.Body.(type) {
 	case *packet.BGPOpen:
@@ -113,7 +113,7 @@ func (e *encoder) encode(buf []byte, m bgp.Message) ([]byte, int, error) {
 	case bgp.Update:
 		return appendMessages(buf, e.updates(m)...)
 	}
-	return buf, 0, fmt.Errorf("no bytes for a message of type %T", m)
+	return buf, 0, fmt.Errorf("cannot encode a message of type %T", m)
 }
 
 func appendMessages(buf []byte, messages ...*packet.BGPMessage) ([]byte, int, error) {

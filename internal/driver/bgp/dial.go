@@ -93,7 +93,7 @@ func configure(fd int, e bgp.Endpoint, address netip.Addr) error {
 	}
 	if e.Password != "" {
 		if err := setMD5(fd, address, string(e.Password)); err != nil {
-			return fmt.Errorf("set the password of TCP-MD5: %w", err)
+			return fmt.Errorf("set the TCP MD5 password: %w", err)
 		}
 	}
 	return nil
@@ -144,8 +144,8 @@ func setMD5(fd int, address netip.Addr, password string) error {
 func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%s refuses connections on port %d: "+
-			"does BGP run there, and is this node allowed to connect?", address, e.Port)
+		return fmt.Errorf("%s refuses connections on port %d: is BGP enabled there, "+
+			"and is this node allowed to connect?", address, e.Port)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && e.Source.IsValid():
 		return fmt.Errorf("this node does not have the sourceAddress %s", e.Source)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
@@ -156,11 +156,11 @@ func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 	case errors.Is(err, syscall.ENETUNREACH):
 		return fmt.Errorf("no route to %s", address)
 	case isTimeout(err) && e.Password != "":
-		return fmt.Errorf("MD5 mismatch suspected: connection to %s port %d times out; "+
-			"the router may also be down, or a firewall in the way", address, e.Port)
+		return fmt.Errorf("MD5 mismatch suspected: connection to %s port %d times out; the router may also be down, "+
+			"or blocked by a firewall", address, e.Port)
 	case isTimeout(err):
-		return fmt.Errorf("connection to %s port %d times out: "+
-			"the router is down, a firewall is in the way, or it wants a password", address, e.Port)
+		return fmt.Errorf("connection to %s port %d times out: the router is down, is blocked by a firewall, "+
+			"or requires a password", address, e.Port)
 	}
 	return fmt.Errorf("connect to %s port %d: %w", address, e.Port, err)
 }

@@ -145,7 +145,7 @@ func (d *Driver) watchPorts(ports []uint16) {
 	}
 	watch, err := watchClosedSockets(ports)
 	if err != nil {
-		d.cfg.Logger.Warn("cannot notice when another program wants a BGP session", "error", err)
+		d.cfg.Logger.Warn("cannot watch for BGP connections from other programs", "error", err)
 		return
 	}
 	d.watch = watch
@@ -169,7 +169,7 @@ func (d *Driver) stopAll() {
 	for _, s := range d.sessions {
 		end := bgp.End{}
 		if !s.key.GracefulRestart {
-			end.Send = bgp.Shutdown("the speaker of this node ends")
+			end.Send = bgp.Shutdown("the speaker is shutting down")
 		}
 		s.stop(end)
 	}

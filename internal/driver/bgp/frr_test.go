@@ -101,7 +101,7 @@ protocol bgp node {
 		text = b.Show("show", "protocols", "all", "node")
 		return strings.Contains(text, "Administrative shutdown")
 	})
-	if !strings.Contains(text, "the speaker of this node ends") {
+	if !strings.Contains(text, "the speaker is shutting down") {
 		t.Errorf("BIRD does not show the sentence:\n%s", text)
 	}
 }

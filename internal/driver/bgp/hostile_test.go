@@ -113,7 +113,7 @@ type hostile struct {
 
 func hostiles() []hostile {
 	return []hostile{
-		{"closes at once", func(*net.TCPConn) {}, "closed it at once"},
+		{"closes at once", func(*net.TCPConn) {}, "closed it immediately"},
 		{
 			"says nothing that is BGP",
 			func(c *net.TCPConn) { _, _ = c.Write(bytes.Repeat([]byte("hello"), 100)); _ = skip(c, 3) },
@@ -126,13 +126,13 @@ func hostiles() []hostile {
 			_, _ = c.Write(b)
 			_ = skip(c, 3)
 		}, "65535 bytes"},
-		{"half an OPEN", func(c *net.TCPConn) { _, _ = c.Write(open(90)[:25]) }, "closed it at once"},
+		{"half an OPEN", func(c *net.TCPConn) { _, _ = c.Write(open(90)[:25]) }, "closed it immediately"},
 		{"a broken OPEN", func(c *net.TCPConn) {
 			b := open(90)
 			b[28] = 200 // length of the parameters
 			_, _ = c.Write(b)
 			_ = skip(c, 3)
-		}, "OPEN that cannot be read"},
+		}, "OPEN that cannot be parsed"},
 		{
 			"an unknown type",
 			func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = c.Write(message(77, nil)); _ = skip(c, 3) },
@@ -143,7 +143,7 @@ func hostiles() []hostile {
 			_, _ = c.Write(open(90))
 			_, _ = c.Write(message(2, []byte{0, 0, 0, 0}))
 			_ = skip(c, 3)
-		}, "UPDATE, which does not belong there"},
+		}, "UPDATE unexpectedly"},
 		{"AS4_PATH before AS_PATH", func(c *net.TCPConn) {
 			_ = shake(c, 90)
 			attributes := []byte{0x40, 1, 1, 0, 0xc0, 17, 6, 2, 1, 0, 0, 0xfc, 0x58, 0x40, 2, 4, 2, 1, 0xfc, 0x58}
@@ -161,11 +161,11 @@ func hostiles() []hostile {
 		{"a notification with a message", func(c *net.TCPConn) {
 			_ = shake(c, 90)
 			_, _ = c.Write(message(3, append([]byte{6, 2, 11}, "maintenance"...)))
-		}, `shut the session down and says: "maintenance"`},
+		}, `shut the session down administratively with the message "maintenance"`},
 		{
 			"says our AS is wrong",
 			func(c *net.TCPConn) { _, _ = c.Write(message(3, []byte{2, 2, 0xfc, 0x01})) },
-			"router says our AS 64512 is wrong, it expects 64513",
+			"router rejected our AS 64512 and expects 64513",
 		},
 		{"random UPDATEs", func(c *net.TCPConn) {
 			_ = shake(c, 90)
@@ -340,7 +340,7 @@ func TestTooManyRoutes(t *testing.T) {
 	d := speak(t)
 	d.Set(desired(sessionAt("bad", at, manyRoutes(t)...)))
 	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
-	const want = "router closed the session: we announce more prefixes than it allows"
+	const want = "router closed the session: its prefix limit was exceeded"
 	if got := stateOf(d, "bad").LastError; got != want {
 		t.Errorf("last error %q, want %q", got, want)
 	}
@@ -357,7 +357,7 @@ func TestSilentRouter(t *testing.T) {
 		d.Set(desired(sessionAt("bad", at)))
 		awaitState(t, d, "bad", established)
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool {
-			return strings.Contains(s.LastError, "router sent nothing for the hold time of 3s")
+			return strings.Contains(s.LastError, "hold timer expired: nothing received from the router for 3s")
 		})
 	})
 	t.Run("dies while it gets routes", func(t *testing.T) {
@@ -370,7 +370,7 @@ func TestSilentRouter(t *testing.T) {
 		d := speak(t)
 		d.Set(desired(sessionAt("bad", at, manyRoutes(t)...)))
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
-		const want = "router sent nothing for the hold time of 3s"
+		const want = "hold timer expired: nothing received from the router for 3s"
 		if got := stateOf(d, "bad").LastError; got != want {
 			t.Errorf("last error %q, want %q", got, want)
 		}
@@ -398,7 +398,7 @@ func TestSilentRouter(t *testing.T) {
 	t.Run("does not read", func(t *testing.T) {
 		t.Parallel()
 		awaitState(t, notReading(t), "bad", func(s bgp.SessionState) bool {
-			return strings.Contains(s.LastError, "router does not take what is sent: it has not read anything for 10s")
+			return strings.Contains(s.LastError, "cannot send to the router: it has not read anything for 10s")
 		})
 	})
 	t.Run("does not read when BFD loses it", func(t *testing.T) {
@@ -408,7 +408,7 @@ func TestSilentRouter(t *testing.T) {
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 })
 		lost := time.Now()
 		d.BFDDown("bad")
-		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD detected that the router is down" })
 		if took := time.Since(lost); took > 6*time.Second {
 			t.Errorf("the session ended after %v: it has waited for the write, which takes 10 s", took)
 		}

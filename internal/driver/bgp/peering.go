@@ -159,7 +159,7 @@ func (p *peering) writeFailed(err error) *bgp.End {
 			p.machine.Receive(msg, time.Now())
 		}
 	}
-	end := bgp.End{Text: "router does not take what is sent: " + err.Error()}
+	end := bgp.End{Text: "cannot send to the router: " + err.Error()}
 	errors.As(err, &end) // if the session was stopped during the write, err is the cause
 	p.machine.Close(nil, end.Text)
 	return p.machine.Ready().End
@@ -220,11 +220,11 @@ func connectionLost(err error, state bgp.State, local netip.Addr) bgp.End {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case closed && state == bgp.OpenSent:
-		text := fmt.Sprintf("router accepted the connection and closed it at once: "+
+		text := fmt.Sprintf("router accepted the connection and closed it immediately: "+
 			"does it have a neighbor with this node's address %s?", local)
 		return bgp.End{Text: text, Uncertain: true}
 	case closed:
-		return bgp.End{Text: "router closed the connection without saying why", Uncertain: true}
+		return bgp.End{Text: "router closed the connection without a NOTIFICATION", Uncertain: true}
 	}
 	return bgp.End{Text: "connection lost: " + err.Error()}
 }

@@ -85,7 +85,7 @@ func (s *session) bfdDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.disconnect != nil {
-		s.disconnect(bgp.End{Send: bgp.BFDDown(), Text: "BFD has lost the router"})
+		s.disconnect(bgp.End{Send: bgp.BFDDown(), Text: "BFD detected that the router is down"})
 	}
 }
 
@@ -110,7 +110,7 @@ func (s *session) followSuspicions(ctx context.Context, holdDown time.Duration) 
 				"the session stays unless that is a privileged BGP daemon", "ip", a.Router.Addr())
 			watchCtx, cancel := context.WithTimeout(ctx, holdDown)
 			if err := watchOpens(watchCtx, a.Router, s.openSent); err != nil {
-				s.log.Warn("cannot notice when another program wants the BGP session", "error", err)
+				s.log.Warn("cannot watch for other programs connecting to this peer", "error", err)
 				<-watchCtx.Done() // one message for each hold-down
 			}
 			cancel()
@@ -229,7 +229,7 @@ func errorText(end bgp.End, persistentCause string) string {
 func (s *session) run(ctx context.Context) {
 	defer close(s.done)
 	if s.problem != "" {
-		s.log.Warn("BGP session is not possible", "error", s.problem)
+		s.log.Warn("cannot establish BGP session", "error", s.problem)
 		<-ctx.Done()
 		return
 	}

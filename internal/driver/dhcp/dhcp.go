@@ -118,7 +118,7 @@ func (c *client) request(ctx context.Context, ip, server netip.Addr, options ...
 	}
 	duration := reply.IPAddressLeaseTime(0)
 	if reply.MessageType() == dhcpv4.MessageTypeNak || duration == 0 {
-		c.refused = fmt.Errorf("the DHCP server %s refuses %s: look into its log", reply.ServerIdentifier(), ip)
+		c.refused = fmt.Errorf("the DHCP server %s refused %s: check its log", reply.ServerIdentifier(), ip)
 		return c.Lease, c.refused
 	}
 	return model.Lease{
@@ -172,8 +172,8 @@ func (c *client) exchange(
 	case err != nil && c.refused != nil:
 		return nil, c.refused
 	case errors.Is(err, nclient4.ErrNoResponse):
-		return nil, fmt.Errorf("no DHCP server answers on %s: "+
-			"see that one runs and has a free address, and that the switch lets the request pass", c.Interface)
+		return nil, fmt.Errorf("no DHCP server answers on %s: check that one is running and has a free address, "+
+			"and that the switch forwards the request", c.Interface)
 	}
 	return reply, err
 }

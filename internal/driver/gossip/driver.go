@@ -55,7 +55,7 @@ type Driver struct {
 func New(cfg Config) (*Driver, error) {
 	if len(cfg.Secret) == 0 {
 		return nil, errors.New(
-			"gossip: refuse to run without a secret: anybody on the network could take over addresses")
+			"gossip: refusing to run without a secret: anyone on the network could take over addresses")
 	}
 	t, err := newTransport(cfg.Bind, cfg.Secret)
 	if err != nil {
@@ -177,7 +177,8 @@ func (d *Driver) receive(payload []byte) {
 	case errors.Is(err, ErrUnknownType):
 		if !d.loggedUnknownType {
 			d.loggedUnknownType = true
-			d.cfg.Logger.Info("ignoring messages of an unknown type: another speaker runs another version of Herald")
+			d.cfg.Logger.Info("ignoring messages of an unknown type: " +
+				"another speaker runs a different version of Herald")
 		}
 	case time.Since(d.lastDecodeWarning) >= decodeWarningInterval:
 		d.lastDecodeWarning = time.Now()

@@ -90,8 +90,8 @@ func (a *APIServer) check(ctx context.Context) controlplane.ProbeResult {
 	}
 	result := probeResult(a.anonymous.get(ctx, a.url))
 	if result.Denied {
-		result.CredentialsProblem = fmt.Sprintf("the API server does not tell whether it is ready: %v. "+
-			"Check the files of --readyz-*-file", err)
+		result.CredentialsProblem = fmt.Sprintf("cannot determine whether the API server is ready: %v. "+
+			"Check the --readyz-*-file flags", err)
 	}
 	return result
 }
@@ -198,7 +198,7 @@ func newAuthenticatedClient(c credentials) (*readyzClient, error) {
 		config.ServerName = apiServerName
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM([]byte(c.ca)) {
-			return nil, errors.New("the file of the CA has no PEM certificate")
+			return nil, errors.New("the CA file contains no PEM certificate")
 		}
 	}
 	return client, nil

@@ -192,7 +192,7 @@ func (d *DataPath) write(syn *health.SYN, segment *tcpip.Segment) error {
 	if conn == nil {
 		opened, err := listen(id)
 		if err != nil {
-			return fmt.Errorf("open a packet socket (the speaker needs the capability NET_RAW): %w", err)
+			return fmt.Errorf("open a packet socket (the speaker needs the NET_RAW capability): %w", err)
 		}
 		conn = &socket{Conn: opened}
 		d.sockets[id] = conn

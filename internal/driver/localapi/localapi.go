@@ -34,7 +34,7 @@ func Serve(
 ) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", socketName)
 	if err != nil {
-		return fmt.Errorf("%w (does speaker vip run twice on the node?)", err)
+		return fmt.Errorf("%w (is speaker vip already running on the node?)", err)
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	var readers sync.WaitGroup
@@ -92,7 +92,7 @@ func Query(ctx context.Context, sessions func() []controlplane.SpeakerSession) (
 		return status, err
 	}
 	if len(status.Nodes) == 0 {
-		return status, errors.New("it is just starting")
+		return status, errors.New("it is still starting")
 	}
 	if sessions != nil {
 		_ = json.NewEncoder(conn).Encode(sessions()) // the next query reports them again

@@ -121,8 +121,8 @@ func ProbeConntrack() error {
 	request := conntrackRequest(getStatistics, unix.NLM_F_ACK, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0})
 	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT) {
-		return errors.New("the kernel does not list its connections, " +
-			"which needs the module nf_conntrack_netlink (CONFIG_NF_CT_NETLINK)")
+		return errors.New("cannot list connections: the kernel needs the nf_conntrack_netlink module " +
+			"(CONFIG_NF_CT_NETLINK)")
 	}
 	return nil // any other failure may pass, and the listing reports it
 }

@@ -158,7 +158,7 @@ func renewExpiryDevice(seconds int) (int, error) {
 func addExpiryDevice() (rtnl.Link, error) {
 	device := &rtnl.Bridge{LinkAttrs: rtnl.LinkAttrs{Name: expiryDevice}}
 	if err := rtnl.LinkAdd(device); err != nil {
-		return nil, fmt.Errorf("create the device %s (it needs the module bridge, CONFIG_BRIDGE): %w",
+		return nil, fmt.Errorf("create the %s device (it needs the bridge module, CONFIG_BRIDGE): %w",
 			expiryDevice, err)
 	}
 	return device, nil

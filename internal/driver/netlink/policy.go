@@ -182,7 +182,7 @@ func setRules(family int, desired []rtnl.Rule) error {
 			continue
 		}
 		if err := rtnl.RuleAdd(&desired[i]); err != nil {
-			errs = append(errs, fmt.Errorf("add a rule of policy routing: %w", err))
+			errs = append(errs, fmt.Errorf("add a policy routing rule: %w", err))
 		}
 	}
 	return errors.Join(errs...)

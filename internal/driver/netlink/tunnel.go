@@ -86,20 +86,20 @@ func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 	if link == nil {
 		link = t.device()
 		if err := rtnl.LinkAdd(link); err != nil {
-			return 0, fmt.Errorf("create the device %s for connection draining between subnets "+
-				"(it needs the module vxlan, CONFIG_VXLAN): %w", ruleset.TunnelName, err)
+			return 0, fmt.Errorf("create the %s device for connection handoff between subnets (it needs the vxlan "+
+				"module, CONFIG_VXLAN): %w", ruleset.TunnelName, err)
 		}
 	}
 	err = bringUp(link)
 	if errors.Is(err, unix.EADDRINUSE) {
-		err = fmt.Errorf("another program has the UDP port %d: change speaker.connectionHandoffPort", t.Local.Port())
+		err = fmt.Errorf("UDP port %d is already in use: change speaker.connectionHandoffPort", t.Local.Port())
 	}
 	if err == nil {
 		index = link.Attrs().Index
 		err = errors.Join(acceptAnySource(link), t.addRoutes(index, desired))
 	}
 	if err != nil {
-		err = fmt.Errorf("set up the device %s for connection draining between subnets: %w", ruleset.TunnelName, err)
+		err = fmt.Errorf("set up the %s device for connection handoff between subnets: %w", ruleset.TunnelName, err)
 	}
 	return index, err
 }

@@ -91,8 +91,8 @@ func explain(err error, kernelNeeds string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, os.ErrPermission):
-		return errors.New("this process may not change nftables: give it the capability NET_ADMIN")
+		return errors.New("not permitted to change nftables: add the NET_ADMIN capability")
 	default:
-		return fmt.Errorf("write the table of nftables (it needs %s): %w", kernelNeeds, err)
+		return fmt.Errorf("write the nftables table (it needs %s): %w", kernelNeeds, err)
 	}
 }

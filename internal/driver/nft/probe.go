@@ -95,7 +95,7 @@ func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
 	if !isMissing(err) {
 		return ErrInconclusive
 	}
-	return fmt.Errorf("the kernel refuses the rules, which need %s", kernelNeeds)
+	return fmt.Errorf("the kernel rejected the rules, which need %s", kernelNeeds)
 }
 
 // isMissing reports whether an error means that the kernel lacks something: an object, a module, or support for a rule.

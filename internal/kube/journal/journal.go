@@ -166,7 +166,7 @@ func (j *Journal) store(ctx context.Context, added []Entry) error {
 			return fmt.Errorf("write to ConfigMap %s: %w", j.name, err)
 		}
 	}
-	return fmt.Errorf("write to ConfigMap %s: it changes all the time", j.name)
+	return fmt.Errorf("write to ConfigMap %s: too many conflicts", j.name)
 }
 
 // fetch reads the ConfigMap unless it is cached. For the holder, it returns ErrLost if the ConfigMap is gone or names
@@ -213,7 +213,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
 		if len(problems) > 0 {
 			// A request for this Service would fail for ever, and nothing is planned before it succeeds.
-			j.log.Warn("continuing without an entry of the journal: no Service can have this name",
+			j.log.Warn("ignoring a journal entry with an invalid Service name",
 				"service", e.Key().String(), "error", problems[0])
 			continue
 		}
@@ -225,7 +225,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 // making it mutable again, so put replaces such a one with a copy.
 func (j *Journal) put(ctx context.Context, obj *corev1.ConfigMap) error {
 	if obj.Immutable != nil && *obj.Immutable {
-		j.log.Warn("the journal is immutable, so no address could be given; replacing it with a mutable copy",
+		j.log.Warn("the journal is immutable, which blocks allocation; replacing it with a mutable copy",
 			"configMap", j.name.String())
 		if err := j.client.Delete(ctx, obj, client.Preconditions{UID: &obj.UID}); err != nil {
 			return err

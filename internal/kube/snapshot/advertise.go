@@ -106,7 +106,7 @@ func (v *validator) gateway(field, text string, family model.Family) netip.Addr 
 	plain := err == nil && !ip.Is4In6() && ip.Zone() == ""
 	unicast := ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()
 	if !plain || !unicast || model.FamilyOf(ip) != family {
-		v.note(reason.BadField, field, text, "it is no %s address of a router: correct it, or leave it out", family)
+		v.note(reason.BadField, field, text, "not a valid %s router address: fix or remove it", family)
 		return netip.Addr{}
 	}
 	return ip
@@ -132,8 +132,8 @@ func (b *builder) bgpAdvertisements(
 		}
 		if other := conflictingLocalPref(s, out, &ad); other != nil {
 			v.fail(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
-				"the older advertisement %q gives the same prefix, to the same peer from the same node, "+
-					"localPref %d: use the same value, or limit nodeSelectors or peers of one of the two",
+				"the older advertisement %q sets localPref %d for the same prefix, node and peer: "+
+					"use the same value, or narrow the nodeSelectors or peers of one of them",
 				other.Name, other.LocalPref)
 			continue
 		}

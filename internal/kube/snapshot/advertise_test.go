@@ -61,7 +61,7 @@ func TestL2Advertisement(t *testing.T) {
 		{"a bad selector", `{nodeSelectors: [{}, {matchExpressions: [{key: a, operator: Near}]}]}`, nil,
 			[]string{
 				`L2Advertisement x: BadSelector: spec.nodeSelectors[1]: ` +
-					`"Near" is not a valid label selector operator: correct the selector`,
+					`"Near" is not a valid label selector operator: fix the selector`,
 			}},
 	}
 	for _, tt := range tests {
@@ -148,9 +148,9 @@ func TestBGPAdvertisement(t *testing.T) {
 			}},
 		{"an unknown community", `{communities: [nothing]}`, nil,
 			[]string{
-				`BGPAdvertisement x: UnknownCommunity: spec.communities[0] "nothing": it is neither n:n, ` +
-					`nor large:n:n:n, nor the name of a valid alias in a Community object: correct it, ` +
-					`or define the alias`,
+				`BGPAdvertisement x: UnknownCommunity: spec.communities[0] "nothing": must be n:n, ` +
+					`large:n:n:n or a valid alias from a Community object: fix it, or define the ` +
+					`alias`,
 			}},
 	}
 	for _, tt := range tests {
@@ -230,10 +230,10 @@ func TestCommunities(t *testing.T) {
 		t.Errorf("communities (-want +got):\n%s", diff)
 	}
 	problems := []string{
-		`Community typo: BadField: spec.communities[0].value "65536:1": it is no community: ` +
-			`write n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295`,
+		`Community typo: BadField: spec.communities[0].value "65536:1": not a valid ` +
+			`community: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295`,
 		`Community younger: DuplicateCommunity: spec.communities[0].name "blackhole": ` +
-			`the name is already defined in Community "c", which counts: rename one of them`,
+			`the name is already defined in Community "c", which takes precedence: rename one of them`,
 	}
 	if diff := cmp.Diff(problems, lines(got.problems)); diff != "" {
 		t.Errorf("problems (-want +got):\n%s", diff)

@@ -78,7 +78,7 @@ func request(obj *corev1.Service) model.Request {
 func requestedIPs(annotation, value, specIP string) (ips []netip.Addr, invalid string) {
 	switch {
 	case value != "" && specIP != "":
-		return nil, fmt.Sprintf("the annotation %s %q and spec.loadBalancerIP %q are both set: remove one of the two",
+		return nil, fmt.Sprintf("the annotation %s %q and spec.loadBalancerIP %q are both set: remove one of them",
 			annotation, value, specIP)
 	case value != "":
 		parsed, err := parseIPList(value)
@@ -104,17 +104,17 @@ func parseIPList(text string) ([]netip.Addr, error) {
 	for _, part := range splitList(text) {
 		ip, err := netip.ParseAddr(part)
 		if err != nil || ip.Zone() != "" {
-			return nil, fmt.Errorf("has %q in it, which is no IP address", part)
+			return nil, fmt.Errorf("contains %q, which is not an IP address", part)
 		}
 		ip = ip.Unmap()
 		if hasFamily(out, model.FamilyOf(ip)) {
-			return nil, fmt.Errorf("has more than one %s address in it: ask for at most one of each family",
+			return nil, fmt.Errorf("contains more than one %s address: request at most one per family",
 				model.FamilyOf(ip))
 		}
 		out = append(out, ip)
 	}
 	if len(out) == 0 {
-		return nil, errors.New("names no address")
+		return nil, errors.New("contains no address")
 	}
 	return out, nil
 }

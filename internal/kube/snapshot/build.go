@@ -193,7 +193,7 @@ func names[T Object](objs []T) []string {
 // unknownName returns the text for a reference to an object that does not exist. It lists some that do.
 func unknownName(kind string, existing []string) string {
 	if len(existing) == 0 {
-		return fmt.Sprintf("there is no %s at all: create it", kind)
+		return fmt.Sprintf("no %s exists: create it", kind)
 	}
 	const maxListed = 10
 	listed := strings.Join(existing[:min(len(existing), maxListed)], ", ")

@@ -33,7 +33,7 @@ func (b *builder) communities(objs []*v1beta1.Community) map[string]community {
 			field := fmt.Sprintf("spec.communities[%d]", i)
 			if other, defined := definedIn[c.Name]; defined {
 				v.fail(reason.DuplicateCommunity, field+".name", c.Name,
-					"the name is already defined in Community %q, which counts: rename one of them", other)
+					"the name is already defined in Community %q, which takes precedence: rename one of them", other)
 				continue
 			}
 			definedIn[c.Name] = obj.Name
@@ -68,7 +68,7 @@ func parseCommunity(text string) (community, error) {
 		}
 	}
 	return community{}, errors.New(
-		"it is no community: write n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295")
+		"not a valid community: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295")
 }
 
 // resolveCommunities sets the sorted communities of an advertisement. Each text is an alias or a literal value.
@@ -78,8 +78,7 @@ func (v *validator) resolveCommunities(ad *model.BGPAdvertisement, texts []strin
 		switch {
 		case err != nil:
 			v.fail(reason.UnknownCommunity, fmt.Sprintf("spec.communities[%d]", i), text,
-				"it is neither n:n, nor large:n:n:n, nor the name of a valid alias in a Community object: "+
-					"correct it, or define the alias")
+				"must be n:n, large:n:n:n or a valid alias from a Community object: fix it, or define the alias")
 		case c.isLarge:
 			ad.LargeCommunities = append(ad.LargeCommunities, c.large)
 		default:

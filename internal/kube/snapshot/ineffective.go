@@ -84,13 +84,12 @@ func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, 
 	selected := v.selectedNodes(nodes, &ad.Scope)
 	if len(selected) > 0 && ad.Interfaces != nil && !facts.mayHaveInterface(selected, ad.Interfaces) {
 		v.note(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
-			"no selected node has one of these interfaces up: "+
-				"correct the names, or leave them out to use all interfaces")
+			"no selected node has one of these interfaces up: fix the names, or omit them to use all interfaces")
 	}
 	hasGateway := ad.Gateways != [2]netip.Addr{}
 	if hasGateway && facts.anySpeaker && !facts.anyNetAdmin {
 		v.note(reason.GatewayUnused, "spec.gateway", "",
-			"replies do not go there until you set speaker.netAdmin: true in the values of the chart")
+			"has no effect until you set speaker.netAdmin: true in the chart values")
 	}
 }
 
@@ -103,7 +102,7 @@ func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []mode
 		}
 	}
 	if len(out) == 0 {
-		v.note(reason.NoNodeSelected, "spec.nodeSelectors", "", "they select no node: correct them, or label a node")
+		v.note(reason.NoNodeSelected, "spec.nodeSelectors", "", "no node matches: fix the selectors, or label a node")
 	}
 	return out
 }

@@ -49,17 +49,17 @@ func TestIneffective(t *testing.T) {
 		},
 	}
 	want := []string{
-		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, " +
-			"or label a node",
+		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: no node matches: fix the " +
+			"selectors, or label a node",
 		`IPAddressPool far: OutsideNodeSubnets: spec.addresses "198.51.100.0-198.51.100.15": ` +
 			`no node has an interface in this subnet, so only clients with a route to a node reach these addresses`,
 		`IPAddressPool typo: OutsideNodeSubnets: spec.dhcp.subnet "192.0.3.0/24": ` +
 			`no node has an interface in this subnet, so the pool gets no new leases`,
 		`L2Advertisement no-interface: NoInterfaceFound: spec.interfaces "lan1": ` +
-			`no selected node has one of these interfaces up: correct the names, ` +
-			`or leave them out to use all interfaces`,
-		"L2Advertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, " +
-			"or label a node",
+			`no selected node has one of these interfaces up: fix the names, or ` +
+			`omit them to use all interfaces`,
+		"L2Advertisement no-node: NoNodeSelected: spec.nodeSelectors: no node matches: fix the " +
+			"selectors, or label a node",
 	}
 	if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

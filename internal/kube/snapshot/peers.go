@@ -124,7 +124,7 @@ func (v *validator) checkPeerAddresses(obj *v1beta2.BGPPeer, p *model.Peer) {
 			field = "spec.fromNode.sourceAddress"
 		}
 		v.fail(reason.BadField, field, obj.Spec.SourceAddress,
-			"it is %s and the address of the router is %s: use one family",
+			"it is %s but the router's address is %s: use the same family",
 			model.FamilyOf(source), model.FamilyOf(router))
 	}
 }
@@ -135,7 +135,7 @@ func (v *validator) defaultGateways(spec *v1beta1.DefaultGateways) model.Gateway
 	linkLocal := netip.MustParsePrefix("fe80::/10")
 	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, linkLocal.Overlaps) {
 		v.fail(reason.BadField, "spec.defaultGateways.interfaces", "",
-			"within allows link-local gateways, which any interface can have: name the uplinks")
+			"within allows link-local gateways, which any interface can have: list the uplinks")
 	}
 	return g
 }
@@ -162,7 +162,7 @@ func (v *validator) subnets(field string, texts []string) []netip.Prefix {
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			v.fail(reason.BadField, field, text, "write a subnet such as 10.0.0.0/16")
+			v.fail(reason.BadField, field, text, "must be a subnet such as 10.0.0.0/16")
 			continue
 		}
 		out = append(out, p)

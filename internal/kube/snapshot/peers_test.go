@@ -65,8 +65,8 @@ func TestPeer(t *testing.T) {
 		{name: "bad address", spec: `myASN: 1, peerASN: 2, peerAddress: router`,
 			problem: `BadField: spec.peerAddress "router": set peerAddress to an IP address, or set interface`},
 		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`,
-			problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and the address of the router is IPv4: ` +
-				`use one family`},
+			problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 but the router's address is IPv4: use ` +
+				`the same family`},
 		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], ` +
 			`interfaces: [eth1]}`, want: func(p *model.Peer) {
 			p.Address = netip.Addr{}
@@ -74,9 +74,9 @@ func TestPeer(t *testing.T) {
 		}},
 		{name: "link-local gateways anywhere", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: ["::/0"]}`,
 			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, ` +
-				`which any interface can have: name the uplinks`},
+				`which any interface can have: list the uplinks`},
 		{name: "bad subnet", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
-			problem: `BadField: spec.defaultGateways.within "rack": write a subnet such as 10.0.0.0/16`},
+			problem: `BadField: spec.defaultGateways.within "rack": must be a subnet such as 10.0.0.0/16`},
 		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]},
 			sourceAddress: {key: b, within: [10.2.0.0/16]},
 			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *model.Peer) {
@@ -92,8 +92,8 @@ func TestPeer(t *testing.T) {
 		}},
 		{name: "two families from the node", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8]}, ` +
 			`fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
-			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 and the address of the router is IPv4: ` +
-				`use one family`},
+			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 but the router's address is IPv4: use ` +
+				`the same family`},
 		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *model.Peer) { p.BFDProfile = "slow" },
 			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, ` +
 				`or use one of fast. ` +
@@ -103,7 +103,7 @@ func TestPeer(t *testing.T) {
 				`name part must consist of alphanumeric characters, '-', '_' or '.', ` +
 				`and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or ` +
 				`'123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]'): ` +
-				`correct the selector`},
+				`fix the selector`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

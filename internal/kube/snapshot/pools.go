@@ -130,8 +130,8 @@ func (v *validator) staticRanges(addresses []string, claimed *rangeClaims) []mod
 		other, overlaps := claimed.claim(r, v.name)
 		if overlaps {
 			v.fail(reason.PoolOverlap, field, text,
-				"it shares addresses with an earlier entry or an older pool: %q has %s-%s; this pool is frozen, "+
-					"Services keep what they have from it: remove the shared addresses from one of the two",
+				"it overlaps an earlier entry or an older pool: %q has %s-%s; this pool is frozen, "+
+					"but Services keep their addresses: remove the overlap",
 				other.pool, other.From, other.To)
 			if other.pool == v.name {
 				continue
@@ -155,7 +155,7 @@ func ParseRange(text string) (model.Range, error) {
 		r = netipx.RangeOfPrefix(p)
 	}
 	if !r.IsValid() || r.From().Is4In6() || r.To().Is4In6() {
-		return model.Range{}, errors.New("it is neither a CIDR nor a range: write " + rangeExamples)
+		return model.Range{}, errors.New("it is neither a CIDR nor a range: use " + rangeExamples)
 	}
 	return model.Range{From: r.From(), To: r.To()}, nil
 }

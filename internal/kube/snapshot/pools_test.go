@@ -20,7 +20,7 @@ type snapshotResult struct {
 
 func TestParseRange(t *testing.T) {
 	t.Parallel()
-	const neither = "it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as " +
+	const neither = "it is neither a CIDR nor a range: use a CIDR such as 192.0.2.0/24 or a range such as " +
 		"192.0.2.10-192.0.2.20"
 	tests := []struct{ in, want, err string }{
 		{in: "192.0.2.0/24", want: "192.0.2.0-192.0.2.255"},
@@ -111,7 +111,7 @@ func TestPools(t *testing.T) {
 		}, []string{"bad 192.0.2.0-192.0.2.255 FROZEN", "good 203.0.113.0-203.0.113.255"},
 			[]string{
 				`IPAddressPool bad: BadAddress: spec.addresses[1] "198.51.100.0/240": ` +
-					`it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as ` +
+					`it is neither a CIDR nor a range: use a CIDR such as 192.0.2.0/24 or a range such as ` +
 					`192.0.2.10-192.0.2.20`,
 			}},
 
@@ -128,9 +128,9 @@ func TestPools(t *testing.T) {
 		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool a: PoolOverlap: spec.addresses[1] "192.0.2.15-192.0.2.20": ` +
-					`it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; ` +
-					`this pool is frozen, Services keep what they have from it: ` +
-					`remove the shared addresses from one of the two`,
+					`it overlaps an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is ` +
+					`frozen, but Services keep their addresses: remove the ` +
+					`overlap`,
 			}},
 
 		{"overlap: the younger pool is at fault, whatever the names", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -141,9 +141,9 @@ func TestPools(t *testing.T) {
 		}, []string{"a-young 192.0.2.10-192.0.2.30 FROZEN", "z-old 192.0.2.0-192.0.2.15"},
 			[]string{
 				`IPAddressPool a-young: PoolOverlap: spec.addresses[0] "192.0.2.10-192.0.2.30": ` +
-					`it shares addresses with an earlier entry or an older pool: "z-old" has 192.0.2.0-192.0.2.15; ` +
-					`this pool is frozen, Services keep what they have from it: ` +
-					`remove the shared addresses from one of the two`,
+					`it overlaps an earlier entry or an older pool: "z-old" has 192.0.2.0-192.0.2.15; this pool is ` +
+					`frozen, but Services keep their addresses: remove the ` +
+					`overlap`,
 			}},
 
 		{"overlap at the same age: the name decides", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -154,9 +154,9 @@ func TestPools(t *testing.T) {
 		}, []string{"a 192.0.2.0-192.0.2.15", "b 192.0.2.0-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool b: PoolOverlap: spec.addresses[0] "192.0.2.0/28": ` +
-					`it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; ` +
-					`this pool is frozen, Services keep what they have from it: ` +
-					`remove the shared addresses from one of the two`,
+					`it overlaps an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is ` +
+					`frozen, but Services keep their addresses: remove the ` +
+					`overlap`,
 			}},
 
 		{"a pool that overlaps claims nothing from a third", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -168,9 +168,9 @@ func TestPools(t *testing.T) {
 		}, []string{"first 192.0.2.0-192.0.2.15", "second 192.0.2.0-192.0.2.31 FROZEN", "third 192.0.2.16-192.0.2.31"},
 			[]string{
 				`IPAddressPool second: PoolOverlap: spec.addresses[0] "192.0.2.0/27": ` +
-					`it shares addresses with an earlier entry or an older pool: "first" has 192.0.2.0-192.0.2.15; ` +
-					`this pool is frozen, Services keep what they have from it: ` +
-					`remove the shared addresses from one of the two`,
+					`it overlaps an earlier entry or an older pool: "first" has 192.0.2.0-192.0.2.15; this pool is ` +
+					`frozen, but Services keep their addresses: remove the ` +
+					`overlap`,
 			}},
 
 		{"a typo in the older pool does not make the younger one valid", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -181,11 +181,11 @@ func TestPools(t *testing.T) {
 		}, []string{"old 192.0.2.0-192.0.2.15 FROZEN", "young 192.0.2.8-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool old: BadAddress: spec.addresses[1] "typo": it is neither a CIDR nor a range: ` +
-					`write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
+					`use a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
 				`IPAddressPool young: PoolOverlap: spec.addresses[0] "192.0.2.8/29": ` +
-					`it shares addresses with an earlier entry or an older pool: "old" has 192.0.2.0-192.0.2.15; ` +
-					`this pool is frozen, Services keep what they have from it: ` +
-					`remove the shared addresses from one of the two`,
+					`it overlaps an earlier entry or an older pool: "old" has 192.0.2.0-192.0.2.15; this pool is ` +
+					`frozen, but Services keep their addresses: remove the ` +
+					`overlap`,
 			}},
 
 		{"a bad selector freezes the pool", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -196,7 +196,7 @@ func TestPools(t *testing.T) {
 		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool a: BadSelector: spec.serviceAllocation.serviceSelectors[0]: values: Invalid value: ` +
-					`null: for 'in', 'notin' operators, values set can't be empty: correct the selector`,
+					`null: for 'in', 'notin' operators, values set can't be empty: fix the selector`,
 			}},
 
 		{"a pool that is being deleted gives nothing new", func(t *testing.T) []*v1beta1.IPAddressPool {

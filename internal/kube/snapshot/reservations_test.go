@@ -58,7 +58,7 @@ func TestReservations(t *testing.T) {
 			Key: key("wrong"), Created: time.Unix(120, 0), Addresses: []netip.Addr{addr("192.0.2.6")},
 			ServiceSelectors: []model.Selector{{}},
 			Invalid: `spec.serviceSelectors[0]: "Near" is not a valid label selector operator: ` +
-				`correct the selector`,
+				`fix the selector`,
 		},
 		{
 			Key: key("number"), Created: time.Unix(180, 0), Pool: "main", IPv4: 2,

@@ -39,7 +39,7 @@ func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, 
 func boolAnnotation(obj *corev1.Service, name string) (enabled bool, problem string) {
 	value, given := obj.Annotations[name]
 	if given && !isBool(value) {
-		return false, fmt.Sprintf(`the annotation %s is %.40q: write "true" or "false"`, name, value)
+		return false, fmt.Sprintf(`the %s annotation is %.40q: use "true" or "false"`, name, value)
 	}
 	return value == "true", ""
 }

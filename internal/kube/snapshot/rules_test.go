@@ -52,10 +52,10 @@ func TestGatewayProblems(t *testing.T) {
 		},
 	}
 	want := []string{
-		"L2Advertisement good: GatewayUnused: spec.gateway: replies do not go there until you set speaker.netAdmin: " +
-			"true in the values of the chart",
-		`L2Advertisement wrong: BadField: spec.gateway "224.0.0.1": it is no IPv4 address of a router: correct it, ` +
-			`or leave it out`,
+		"L2Advertisement good: GatewayUnused: spec.gateway: has no effect until you set speaker.netAdmin: true in " +
+			"the chart values",
+		`L2Advertisement wrong: BadField: spec.gateway "224.0.0.1": not a valid IPv4 router address: fix or remove ` +
+			`it`,
 	}
 	got := build(objs)
 	if diff := cmp.Diff(want, lines(got.problems)); diff != "" || len(got.L2Advertisements) != 2 {

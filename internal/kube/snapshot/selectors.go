@@ -24,7 +24,7 @@ func (v *validator) selectors(field string, in []v1beta1.LabelSelector) []model.
 // selector converts one label selector. A malformed one makes the object invalid.
 func (v *validator) selector(field string, in *v1beta1.LabelSelector) model.Selector {
 	if _, err := in.Selector(); err != nil {
-		v.fail(reason.BadSelector, field, "", "%v: correct the selector", err)
+		v.fail(reason.BadSelector, field, "", "%v: fix the selector", err)
 		return model.Selector{}
 	}
 	var out model.Selector

@@ -128,26 +128,26 @@ func TestService(t *testing.T) {
 		{"an empty annotation is none", annotated("metallb.io/loadBalancerIPs", "", "metallb.io/address-pool", " "),
 			func(*model.Service) {}},
 		{"no address", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,typo"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" has "typo" in it, ` +
-				`which is no IP address`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" contains "typo", ` +
+				`which is not an IP address`
 		}},
 		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," names no address`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," contains no address`
 		}},
 		{"two of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" has more than one ` +
-				`IPv4 address in it: ask for at most one of each family`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" contains more ` +
+				`than one IPv4 address: request at most one per family`
 		}},
 		{"annotation and field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/loadBalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.5"
 		}, func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5" and spec.loadBalancerIP ` +
-				`"192.0.2.5" are both set: remove one of the two`
+				`"192.0.2.5" are both set: remove one of them`
 		}},
 		{"the name that was written", annotated("metallb.universe.tf/loadBalancerIPs", "typo"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" has "typo" in it, ` +
-				`which is no IP address`
+			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" contains "typo", ` +
+				`which is not an IP address`
 			s.Request.Deprecated = []string{"metallb.universe.tf/loadBalancerIPs"}
 		}},
 		{"as kube-vip's cloud provider writes it", func(s *corev1.Service) {
@@ -166,7 +166,7 @@ func TestService(t *testing.T) {
 		}, func(s *model.Service) {
 			s.Request.FromOtherLB = true
 			s.Request.Invalid = `the annotation kube-vip.io/loadbalancerIPs "192.0.2.5" and spec.loadBalancerIP ` +
-				`"192.0.2.6" are both set: remove one of the two`
+				`"192.0.2.6" are both set: remove one of them`
 		}},
 		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"),
 			func(s *model.Service) {
@@ -181,9 +181,9 @@ func TestService(t *testing.T) {
 		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"),
 			func(s *model.Service) {
 				s.Request.FromOtherLB = true
-				s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" has more than one ` +
-					`IPv4 ` +
-					`address in it: ask for at most one of each family`
+				s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" contains more ` +
+					`than one ` +
+					`IPv4 address: request at most one per family`
 			}},
 		{"MetalLB's annotations win", annotated(
 			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6",
@@ -194,7 +194,7 @@ func TestService(t *testing.T) {
 				s.SharingKey = "ours"
 			}},
 		{"a bad field", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "fe80::1%eth0" }, func(s *model.Service) {
-			s.Request.Invalid = `spec.loadBalancerIP "fe80::1%eth0" has "fe80::1%eth0" in it, which is no IP address`
+			s.Request.Invalid = `spec.loadBalancerIP "fe80::1%eth0" contains "fe80::1%eth0", which is not an IP address`
 		}},
 	}
 	for _, tt := range tests {

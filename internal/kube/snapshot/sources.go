@@ -45,18 +45,18 @@ func (v *validator) prefixSource(
 	}
 	if !source.Within.Addr().Is6() || source.Within.Bits() > model.PrefixBits {
 		v.fail(reason.BadAddress, "spec.ipv6Prefix.within", spec.Within,
-			"write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32")
+			"must be an IPv6 prefix of at most 64 bits, such as 2001:db8::/32")
 	}
 	suffixes, err := ParseRange(spec.Suffixes)
 	if err != nil || !netip.MustParsePrefix("::/64").Contains(suffixes.To) || suffixes.From.IsUnspecified() {
 		v.fail(reason.BadAddress, "spec.ipv6Prefix.suffixes", spec.Suffixes,
-			"write a range of the last 64 bits of addresses, such as ::1:1-::1:ff")
+			"must be a range of 64-bit suffixes, such as ::1:1-::1:ff")
 		return source, nil
 	}
 	source.Suffixes = suffixes
 	if !source.Current.IsValid() {
 		v.fail(reason.NoPrefix, "spec.ipv6Prefix", "",
-			"most nodes must have an address with /64 in the same prefix within %s, and they do not yet", source.Within)
+			"waiting for most nodes to have an address in the same /64 prefix within %s", source.Within)
 		return source, nil
 	}
 
@@ -64,7 +64,7 @@ func (v *validator) prefixSource(
 	ranges := []model.Range{current}
 	if other, overlaps := claimed.claim(current, v.name); overlaps {
 		v.fail(reason.PoolOverlap, "spec.ipv6Prefix.suffixes", spec.Suffixes,
-			"pool %q has some of %s: use other suffixes", other.pool, current)
+			"pool %q overlaps %s: use different suffixes", other.pool, current)
 	}
 	if source.Old.IsValid() {
 		old := rangeInPrefix(source.Old, suffixes)
@@ -91,7 +91,7 @@ func (v *validator) dhcpSource(obj *v1beta1.IPAddressPool, leased *rangeClaims) 
 		Clients:   nodeNames(status.Clients),
 	}
 	if spec.Subnet != "" && !source.Subnet.Addr().Is4() {
-		v.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "write an IPv4 subnet such as 192.168.2.0/24")
+		v.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "must be an IPv4 subnet such as 192.168.2.0/24")
 	}
 	var ranges []model.Range
 	for _, l := range status.Leases {
@@ -118,7 +118,7 @@ func (v *validator) excludeLeased(p *model.Pool, leased rangeClaims) {
 			if r.Contains(l.From) {
 				holes = append(holes, l.Range)
 				v.note(reason.AddressLeased, "spec.addresses", l.From.String(),
-					"pool %q has leased this address, so this pool leaves it out", l.pool)
+					"pool %q has leased this address, so this pool excludes it", l.pool)
 			}
 		}
 		remaining = append(remaining, r.Without(holes)...)

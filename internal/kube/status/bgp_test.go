@@ -183,7 +183,7 @@ func TestBGPReports(t *testing.T) {
 // as long as BGP has nothing worse to say.
 func TestBGPSessionTellsOfBFD(t *testing.T) {
 	t.Parallel()
-	const why = "packet with TTL 254, a neighbour sends 255: is there a hop in between?"
+	const why = "packet with TTL 254, expected 255: is the router directly connected?"
 	up := upSince(time.Unix(0, 0))
 	noticed := up
 	down := up

@@ -365,8 +365,8 @@ func TestEventsOncePerChange(t *testing.T) {
 		t.Fatalf("%d events, want 7:\n%v", len(got), got)
 	}
 	for i, prefix := range map[int]string{
-		0: `bad Warning LoadBalancerFailed: Invalid request of "shop/bad": `,
-		1: `bad Warning deprecatedAnnotation: The annotation metallb.universe.tf/loadBalancerIPs is deprecated: ` +
+		0: `bad Warning LoadBalancerFailed: Invalid request for "shop/bad": `,
+		1: `bad Warning deprecatedAnnotation: The metallb.universe.tf/loadBalancerIPs annotation is deprecated: ` +
 			`use metallb.io/loadBalancerIPs`,
 		6: `s4 Warning AllocationFailed: Failed to allocate IP for "shop/s4": `,
 	} {
@@ -445,7 +445,7 @@ func TestInvalidObjects(t *testing.T) {
 	})
 	writes := reconcile(o, opt)
 	const text = `spec.addresses[0] "typo": it is neither a CIDR nor a range: ` +
-		`write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`
+		`use a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`
 	want := []string{`a Normal IPAllocated: Assigned IP ["192.0.2.0"]`, "broken Warning Invalid: " + text}
 	if diff := cmp.Diff(want, events(writes)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)

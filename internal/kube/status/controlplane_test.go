@@ -91,7 +91,7 @@ func TestControlPlaneVIPWaitsForDataPlane(t *testing.T) {
 	t.Parallel()
 	o := askingForVIP()
 	o.ConfigurationStates[0].Status.DataPlane = "Unknown"
-	if assigned, message := reconcileVIP(t, &o); assigned || !strings.Contains(message, "waits for a speaker") {
+	if assigned, message := reconcileVIP(t, &o); assigned || !strings.Contains(message, "is waiting for a speaker") {
 		t.Errorf("with an unknown data plane: %s", message)
 	}
 	o.Pools[0].Spec.ControlPlane.AllowEBPF = true

@@ -17,7 +17,7 @@ import (
 )
 
 // useClass is the advice for a Service that two load balancers write to.
-const useClass = "give one of the two a loadBalancerClass"
+const useClass = "set a loadBalancerClass for one of them"
 
 // Overwritten describes, for people, how another controller has changed what Herald wrote on a Service. The result is
 // empty if nothing was changed.
@@ -28,7 +28,7 @@ func Overwritten(svc *corev1.Service) string {
 	hasIP := len(snapshot.Assigned(svc)) > 0
 	if allocatedByHerald(svc) && hasIP && svc.Annotations[api.AnnotationAllocatedFromPool] == "" {
 		return "another controller removes the annotation " + api.AnnotationAllocatedFromPool +
-			": let that controller keep annotations that it does not know"
+			": configure that controller to preserve unknown annotations"
 	}
 	return ""
 }
@@ -42,7 +42,7 @@ func ingressDrift(svc *corev1.Service) string {
 	ingress := svc.Status.LoadBalancer.Ingress
 	onlyHostnames := len(assigned) == 0 && len(ingress) > 0
 	if onlyHostnames || slices.ContainsFunc(ingress, hasProxyMode) {
-		return "another load balancer writes into its status: " + useClass
+		return "another load balancer writes to its status: " + useClass
 	}
 	record := snapshot.RecordOf(svc)
 	if len(record.IPs) == 0 {
@@ -50,7 +50,7 @@ func ingressDrift(svc *corev1.Service) string {
 	}
 	for _, ip := range assigned {
 		if !record.Covers(ip) {
-			return fmt.Sprintf("another load balancer writes the address %s into its status: %s", ip, useClass)
+			return fmt.Sprintf("another load balancer writes the address %s to its status: %s", ip, useClass)
 		}
 	}
 	return ""
@@ -74,7 +74,7 @@ func Emptied(svc *corev1.Service, d *ipam.Decision) string {
 	lostStatus := len(svc.Status.LoadBalancer.Ingress) == 0 ||
 		meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated) == nil
 	if hadBefore && lostStatus {
-		return "another controller empties its status: if that is a load balancer, " + useClass
+		return "another controller clears its status: if that is a load balancer, " + useClass
 	}
 	return ""
 }

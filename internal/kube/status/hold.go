@@ -83,7 +83,7 @@ func (busy busyIPs) holdBack(c *change) {
 			continue
 		}
 		if why == "" {
-			why = fmt.Sprintf("%s is being taken from %s, and follows", ip, describeService(busy[ip][other]))
+			why = fmt.Sprintf("waiting for %s to be released by %s", ip, describeService(busy[ip][other]))
 		}
 		held = append(held, ip)
 	}
@@ -127,7 +127,7 @@ func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why stri
 // describeService names a Service of busyIPs in a message.
 func describeService(key model.ServiceKey) string {
 	if key == (model.ServiceKey{}) {
-		return "a Service that cannot be read now"
+		return "an unreadable Service"
 	}
 	return "Service " + key.String()
 }

@@ -102,8 +102,7 @@ func TestHold(t *testing.T) {
 			},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [2001:db8::] main False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, ` +
-					`and follows; has 2001:db8::`,
+				`b [2001:db8::] main False AddressReleasing: waiting for 192.0.2.0 to be released by Service shop/a; has 2001:db8::`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -119,7 +118,7 @@ func TestHold(t *testing.T) {
 			},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b []  False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows`,
+				`b []  False AddressReleasing: waiting for 192.0.2.0 to be released by Service shop/a`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -133,7 +132,7 @@ func TestHold(t *testing.T) {
 			open: open("a", "5", "192.0.2.0"),
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b []  False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows`,
+				`b []  False AddressReleasing: waiting for 192.0.2.0 to be released by Service shop/a`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -154,8 +153,7 @@ func TestHold(t *testing.T) {
 			in:   []*corev1.Service{service("b")},
 			open: open("a", "4", "192.0.2.0"),
 			first: []string{
-				`b []  False AddressReleasing: 192.0.2.0 is being taken from a Service that cannot be read now, ` +
-					`and follows`,
+				`b []  False AddressReleasing: waiting for 192.0.2.0 to be released by an unreadable Service`,
 			},
 			later: []string{`b [192.0.2.0] main True AddressAssigned: 192.0.2.0 from pool "main"`},
 		},

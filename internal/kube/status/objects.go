@@ -182,10 +182,8 @@ func ineffectiveFields(obj snapshot.Object) string {
 	switch x := obj.(type) {
 	case *v1beta1.BFDProfile:
 		if x.Spec.EchoMode != nil && *x.Spec.EchoMode {
-			return " echoMode has no effect: routers are asked to send no echo packets, " +
-				"because the node's own forwarding would have to return them, " +
-				"where a firewall rule or a sysctl would take the session down; " +
-				"intervals and detectMultiplier do the job."
+			return " echoMode has no effect: Herald does not support BFD echo. " +
+				"Use the intervals and detectMultiplier instead."
 		}
 	case *v1beta2.BGPPeer:
 		if x.Spec.DisableMP {
@@ -209,7 +207,7 @@ func occupiedRemark(occupied []model.Occupied) string {
 	if len(occupied) > maxListed {
 		parts = append(parts, fmt.Sprintf("%d more", len(occupied)-maxListed))
 	}
-	return " It does not give out these addresses, because others use them: " + strings.Join(parts, ", ") + "."
+	return " These addresses are excluded because they are in use: " + strings.Join(parts, ", ") + "."
 }
 
 // validity returns the reason of the condition Valid of an object. The remark is shown only if the object is valid.

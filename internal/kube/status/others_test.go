@@ -112,7 +112,7 @@ func TestExternalIPs(t *testing.T) {
 	}))
 	for i, want := range []bool{true, false} {
 		if c := meta.FindStatusCondition(o.Services[i].Status.Conditions,
-			api.ConditionAllocated); strings.Contains(c.Message, "externalIPs is no request") != want {
+			api.ConditionAllocated); strings.Contains(c.Message, "announce spec.externalIPs") != want {
 			t.Errorf("%s: %s", o.Services[i].Name, c.Message)
 		}
 	}
@@ -127,10 +127,10 @@ func TestDrift(t *testing.T) {
 		},
 		"another controller": func(s *corev1.Service) { s.Annotations = nil },
 		"another load":       func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
-		"another load balancer writes into": func(s *corev1.Service) {
+		"another load balancer writes to": func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
 		},
-		"another load balancer writes into its": func(s *corev1.Service) {
+		"another load balancer writes to its": func(s *corev1.Service) {
 			proxy := corev1.LoadBalancerIPModeProxy
 			s.Status.LoadBalancer.Ingress[0].IPMode = &proxy
 		},
@@ -138,8 +138,8 @@ func TestDrift(t *testing.T) {
 			meta.FindStatusCondition(s.Status.Conditions, api.ConditionAllocated).Reason = "LeaseNotRenewed"
 			s.Annotations = nil
 		},
-		"another controller empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
-		"another controller empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
+		"another controller clears":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
+		"another controller clears its": func(s *corev1.Service) { s.Status.Conditions = nil },
 	} {
 		o := converged(t, service("a"))
 		change(o.Services[0])

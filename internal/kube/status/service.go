@@ -210,8 +210,8 @@ func ExternalIPs(svc *corev1.Service, assigned []netip.Addr) string {
 			return ""
 		}
 	}
-	return "spec.externalIPs is no request, and Herald does not announce these addresses: " +
-		"to ask for one, use the annotation " + api.AnnotationLoadBalancerIPs
+	return "Herald does not allocate or announce spec.externalIPs: to request an address, " +
+		"use the annotation " + api.AnnotationLoadBalancerIPs
 }
 
 // setPools makes the annotation ip-allocated-from-pool name the pools. The first change also removes the annotation
@@ -280,7 +280,7 @@ func serviceEvents(svc *corev1.Service, d *ipam.Decision, newReason bool) []Even
 	}
 	for _, name := range d.Deprecated {
 		replacement := api.Prefix + strings.TrimPrefix(name, api.PrefixLegacy)
-		text := fmt.Sprintf("The annotation %s is deprecated: use %s", name, replacement)
+		text := fmt.Sprintf("The %s annotation is deprecated: use %s", name, replacement)
 		out = append(out, warning(api.EventDeprecatedAnnotation, text))
 	}
 	for _, m := range snapshot.MisspeltAnnotations(svc.Annotations) {
@@ -296,9 +296,9 @@ func failureEvent(why reason.Reason) (event, prefix string) {
 	case reason.AddressReleasing, reason.LeasePending, reason.ServiceDeleting:
 		return "", ""
 	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
-		return api.EventLoadBalancerFailed, "Invalid request of"
+		return api.EventLoadBalancerFailed, "Invalid request for"
 	case reason.LeaseNotRenewed:
-		return api.EventLeaseNotRenewed, "Failed to renew the lease of"
+		return api.EventLeaseNotRenewed, "Failed to renew the lease for"
 	case reason.SecondFamilyMissing:
 		return api.EventAdditionalAssignFailed, "Failed to allocate an additional IP for"
 	default:

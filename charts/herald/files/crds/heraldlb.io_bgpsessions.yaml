@@ -46,9 +46,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: |-
-          BGPSession shows the BGP session between a node and a router. The node writes
-          it.
+        description: BGPSession reports a node's session with a router.
         properties:
           apiVersion:
             description: |-
@@ -71,9 +69,7 @@ spec:
             description: status is the observed state.
             properties:
               bfdState:
-                description: |-
-                  bfdState is the state of the BFD session with the router; empty without
-                  BFD.
+                description: bfdState is empty without BFD.
                 enum:
                 - ""
                 - AdminDown
@@ -82,34 +78,27 @@ spec:
                 - Up
                 type: string
               gateway:
-                description: |-
-                  gateway is the default gateway that the session is with, as
-                  ADDRESS%INTERFACE, if the BGPPeer has defaultGateways.
+                description: gateway is the peer as ADDRESS%INTERFACE, with defaultGateways.
                 type: string
               lastError:
-                description: |-
-                  lastError says why the session was closed, or why it cannot be
-                  established.
+                description: lastError is why the session closed or failed.
                 type: string
               node:
                 description: node is the name of the node.
                 type: string
               peer:
-                description: peer is the name of the BGPPeer object.
+                description: peer is the BGPPeer's name.
                 type: string
               peerAddress:
-                description: peerAddress is the configured or discovered address of
-                  the router.
+                description: peerAddress is the router's address.
                 type: string
               prefixesSent:
-                description: |-
-                  prefixesSent is the number of prefixes announced to the router. In a cluster
-                  above the limit for ServiceBGPStatus objects, it may be off by a tenth.
+                description: prefixesSent counts advertised prefixes, to within 10%
+                  above speaker.bgpStatusLimit.
                 format: int32
                 type: integer
               since:
-                description: since is the time at which the session came up or went
-                  down.
+                description: since is the last up or down transition.
                 format: date-time
                 type: string
               state:
@@ -123,9 +112,8 @@ spec:
                 - Established
                 type: string
               unsentFamilies:
-                description: |-
-                  unsentFamilies lists the address families that the session should carry but cannot: the
-                  router did not negotiate them, or the node has no next hop for them.
+                description: unsentFamilies lists families that were not negotiated
+                  or lack a next hop.
                 items:
                   enum:
                   - IPv4
@@ -135,18 +123,15 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               waiting:
-                description: |-
-                  waiting lists the Services whose routes the node delays until kube-proxy has programmed them,
-                  as namespace/name, sorted.
+                description: waiting lists Services whose routes await kube-proxy.
                 items:
                   type: string
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
               withdrawn:
-                description: |-
-                  withdrawn lists the Services whose routes the node has withdrawn, as namespace/name, sorted. Their
-                  clients fail on this node, and healthy nodes advertise these routes.
+                description: withdrawn lists Services withdrawn because client connections
+                  fail here.
                 items:
                   type: string
                 maxItems: 1000

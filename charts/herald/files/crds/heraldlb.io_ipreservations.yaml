@@ -49,9 +49,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: |-
-          IPReservation reserves addresses for Services of its own namespace, before
-          the Services exist and after they are deleted.
+        description: IPReservation holds addresses for Services in its namespace,
+          whether or not they exist.
         properties:
           apiVersion:
             description: |-
@@ -74,55 +73,44 @@ spec:
             description: spec is the desired state.
             properties:
               addresses:
-                description: |-
-                  addresses are the addresses to reserve, each one address such as
-                  192.0.2.10 or 2001:db8::10. They must be in pools that the namespace may
-                  use.
+                description: addresses lists individual IPs from pools available to
+                  the namespace.
                 items:
                   maxLength: 45
                   type: string
                   x-kubernetes-validations:
-                  - messageExpression: '''addresses: "'' + self + ''" is no address:
-                      write each one as 192.0.2.10 or 2001:db8::10, without a prefix
-                      length'''
+                  - messageExpression: '''addresses: "'' + self + ''" is not an IP
+                      address: use the form 192.0.2.10 or 2001:db8::10, without a
+                      prefix length'''
                     rule: isIP(self)
                 maxItems: 256
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
               ipv4:
-                description: ipv4 is the number of IPv4 addresses to reserve from
-                  the pool.
+                description: ipv4 is the number of IPv4 addresses.
                 format: int32
                 maximum: 256
                 minimum: 0
                 type: integer
               ipv6:
-                description: ipv6 is the number of IPv6 addresses to reserve from
-                  the pool.
+                description: ipv6 is the number of IPv6 addresses.
                 format: int32
                 maximum: 256
                 minimum: 0
                 type: integer
               pool:
-                description: |-
-                  pool is the IPAddressPool from which Herald chooses addresses. The status
-                  shows the chosen addresses. They do not change later.
+                description: pool is the IPAddressPool to reserve from.
                 maxLength: 253
                 minLength: 1
                 type: string
               serviceSelectors:
-                description: |-
-                  serviceSelectors select further Services by their labels. If services and
-                  serviceSelectors are empty, all Services of the namespace may use the
-                  addresses.
+                description: serviceSelectors adds Services by label. If both are
+                  empty, the whole namespace is eligible.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -131,7 +119,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -162,8 +150,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -188,9 +176,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               services:
-                description: |-
-                  services are the names of the Services that may use the addresses. The
-                  Services need not exist yet.
+                description: services names the eligible Services.
                 items:
                   maxLength: 63
                   type: string
@@ -199,27 +185,25 @@ spec:
                 x-kubernetes-list-type: set
             type: object
             x-kubernetes-validations:
-            - message: 'give either addresses, or pool together with ipv4, ipv6 or
-                both: the number of addresses of each family'
+            - message: 'specify either addresses, or pool together with ipv4, ipv6
+                or both: the number of addresses of each family'
               rule: has(self.addresses) != (has(self.ipv4) || has(self.ipv6))
             - fieldPath: .pool
-              message: 'pool goes together with ipv4, ipv6 or both: the number of
-                addresses of each family that are taken from it'
+              message: 'pool must be set together with ipv4, ipv6 or both: the number
+                of addresses of each family to reserve'
               rule: has(self.pool) == (has(self.ipv4) || has(self.ipv6))
-            - message: 'ipv4 and ipv6 are both 0: ask for at least one address'
+            - message: 'ipv4 and ipv6 are both 0: request at least one address'
               rule: '!(has(self.ipv4) || has(self.ipv6)) || (has(self.ipv4) ? self.ipv4
                 : 0) + (has(self.ipv6) ? self.ipv6 : 0) > 0'
           status:
             description: status is the observed state.
             properties:
               addressList:
-                description: addressList is an abbreviated list of the reserved IPs,
-                  for kubectl get.
+                description: addressList is a summary for kubectl get.
                 type: string
               addresses:
-                description: |-
-                  addresses are the reserved addresses. If you remove this list, Herald may
-                  choose other addresses.
+                description: addresses lists the reserved IPs. Clearing it may change
+                  them.
                 items:
                   description: ReservedAddress is an address that a reservation holds.
                   properties:
@@ -228,30 +212,25 @@ spec:
                       maxLength: 45
                       type: string
                     lastUsedBy:
-                      description: |-
-                        lastUsedBy are the names of the Services that had the address last. They
-                        get it again when you create them again.
+                      description: lastUsedBy lists Services that regain the address
+                        if recreated.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: atomic
                     pool:
-                      description: |-
-                        pool is the IPAddressPool of the address. It is empty if no valid pool
-                        has the address.
+                      description: pool is empty if no valid pool contains the address.
                       type: string
                     state:
-                      description: |-
-                        state is Free, InUse (by a Service of the reservation) or Waiting
-                        (another Service still has it).
+                      description: state is Free, InUse or Waiting (for another Service
+                        to release it).
                       enum:
                       - Free
                       - InUse
                       - Waiting
                       type: string
                     usedBy:
-                      description: usedBy are the Services that have the address,
-                        as namespace/name.
+                      description: usedBy lists Services as namespace/name.
                       items:
                         type: string
                       type: array
@@ -264,9 +243,7 @@ spec:
                 - address
                 x-kubernetes-list-type: map
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says whether the reservation
-                  has all its addresses.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -326,10 +303,10 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               held:
-                description: held is the number of IPs as "reserved/requested".
+                description: held is "reserved/requested".
                 type: string
               inUse:
-                description: inUse is the number of addresses that Services use.
+                description: inUse counts addresses in use.
                 format: int32
                 type: integer
             type: object

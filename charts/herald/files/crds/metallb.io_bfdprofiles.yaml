@@ -42,8 +42,7 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: BFDProfile is a set of BFD settings (RFC 5880) that BGPPeer objects
-          name.
+        description: BFDProfile holds BFD settings (RFC 5880) for BGPPeers.
         properties:
           apiVersion:
             description: |-
@@ -67,26 +66,20 @@ spec:
             properties:
               detectMultiplier:
                 default: 3
-                description: |-
-                  detectMultiplier is the number of lost packets after which the session is
-                  down.
+                description: detectMultiplier is how many lost packets end the session.
                 format: int32
                 maximum: 255
                 minimum: 2
                 type: integer
               echoInterval:
                 default: 50
-                description: |-
-                  echoInterval has no effect: Herald does not support BFD echo. It exists
-                  for compatibility with MetalLB.
+                description: 'echoInterval is ignored: BFD echo is unsupported.'
                 format: int32
                 maximum: 60000
                 minimum: 10
                 type: integer
               echoMode:
-                description: |-
-                  echoMode has no effect: Herald does not support BFD echo. It exists for
-                  compatibility with MetalLB.
+                description: 'echoMode is ignored: BFD echo is unsupported.'
                 type: boolean
               minimumTtl:
                 default: 254
@@ -96,22 +89,19 @@ spec:
                 minimum: 1
                 type: integer
               passiveMode:
-                description: passiveMode waits for the first packet of the router.
+                description: passiveMode waits for the router to send first.
                 type: boolean
               receiveInterval:
                 default: 300
-                description: |-
-                  receiveInterval is the shortest time between two packets from the router,
-                  in milliseconds.
+                description: receiveInterval is the minimum receive interval in milliseconds.
                 format: int32
                 maximum: 60000
                 minimum: 10
                 type: integer
               transmitInterval:
                 default: 300
-                description: |-
-                  transmitInterval is the shortest time between two packets to the router,
-                  in milliseconds.
+                description: transmitInterval is the minimum transmit interval in
+                  milliseconds.
                 format: int32
                 maximum: 60000
                 minimum: 10
@@ -121,9 +111,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -43,8 +43,7 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: BGPAdvertisement announces the LoadBalancer IPs of pools with
-          BGP.
+        description: BGPAdvertisement advertises LoadBalancer IPs over BGP.
         properties:
           apiVersion:
             description: |-
@@ -68,43 +67,36 @@ spec:
             properties:
               aggregationLength:
                 default: 32
-                description: |-
-                  aggregationLength is the length of the IPv4 prefixes announced: 32
-                  announces each address, 24 one prefix for up to 256 addresses.
+                description: aggregationLength is the advertised IPv4 prefix length.
                 format: int32
                 maximum: 32
                 minimum: 1
                 type: integer
               aggregationLengthV6:
                 default: 128
-                description: aggregationLengthV6 is the length of the IPv6 prefixes
-                  announced.
+                description: aggregationLengthV6 is the advertised IPv6 prefix length.
                 format: int32
                 maximum: 128
                 minimum: 1
                 type: integer
               asPathPrepend:
-                description: |-
-                  asPathPrepend is how often the nodes repeat their AS number in the AS
-                  path, towards peers of another AS. Routers prefer the shorter path. If
-                  several advertisements give a route, the highest value counts.
+                description: asPathPrepend is how often to repeat the local ASN for
+                  eBGP peers. Among advertisements, the highest wins.
                 format: int32
                 maximum: 32
                 minimum: 0
                 type: integer
               communities:
-                description: |-
-                  communities are added to the announcement: standard communities
-                  (64512:100), large communities (large:64512:1:2), or names of aliases
-                  from a Community object.
+                description: communities are standard (64512:100), large (large:64512:1:2)
+                  or Community aliases.
                 items:
                   maxLength: 253
                   minLength: 1
                   type: string
                   x-kubernetes-validations:
-                  - messageExpression: '''communities: "'' + self + ''" is no community:
-                      write n:n with numbers up to 65535, large:n:n:n with numbers
-                      up to 4294967295, or the name of an alias'''
+                  - messageExpression: '''communities: "'' + self + ''" is not a valid
+                      community: use n:n with numbers up to 65535, large:n:n:n with
+                      numbers up to 4294967295, or the name of an alias'''
                     rule: '!self.matches(''^(large:)?[0-9:]+$'') || (self.matches(''^[0-9]{1,9}:[0-9]{1,9}$'')
                       && self.split('':'').all(n, int(n) <= 65535)) || (self.matches(''^large(:[0-9]{1,10}){3}$'')
                       && self.substring(6).split('':'').all(n, int(n) <= 4294967295))'
@@ -115,11 +107,8 @@ spec:
                 description: ipAddressPoolSelectors select pools by their labels.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -128,7 +117,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -159,8 +148,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -185,10 +174,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPools:
-                description: |-
-                  ipAddressPools are the names of the pools. Pools that
-                  ipAddressPoolSelectors selects are added. If both are empty, the
-                  advertisement is for all pools.
+                description: ipAddressPools names pools, in addition to ipAddressPoolSelectors.
+                  If both are empty, all pools match.
                 items:
                   maxLength: 253
                   type: string
@@ -197,33 +184,26 @@ spec:
                 x-kubernetes-list-type: atomic
               localPref:
                 description: |-
-                  localPref is the LOCAL_PREF attribute, sent to peers of the same AS
-                  only. Absent: 100. If several advertisements with serviceSelectors
-                  select a Service, the highest value counts.
+                  localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements with serviceSelectors, the
+                  highest wins.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               med:
-                description: |-
-                  med is the MULTI_EXIT_DISC attribute. Of routes from the same AS, routers
-                  prefer the one with the lower value. 0 sends none, which routers take for
-                  0. If several advertisements give a route, the highest value counts.
+                description: med is MULTI_EXIT_DISC; 0 omits it. Among advertisements,
+                  the highest wins.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               nodeSelectors:
-                description: |-
-                  nodeSelectors select the nodes that announce. A node must match at least
-                  one selector. If empty, all nodes announce.
+                description: nodeSelectors selects nodes matching any selector. Empty
+                  means all.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -232,7 +212,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -263,8 +243,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -289,32 +269,25 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               peers:
-                description: |-
-                  peers are the names of the BGPPeer objects to announce to. If empty,
-                  nodes announce to all peers.
+                description: peers names BGPPeers. Empty means all.
                 items:
                   maxLength: 253
                   type: string
                   x-kubernetes-validations:
-                  - messageExpression: '''peers: "'' + self + ''" cannot be the name
-                      of a BGPPeer: write the metadata.name of one (lower case letters,
-                      digits, - and .)'''
+                  - messageExpression: '''peers: "'' + self + ''" is not a valid BGPPeer
+                      name: use its metadata.name (lower case letters, digits, - and
+                      .)'''
                     rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
               serviceSelectors:
-                description: |-
-                  serviceSelectors select Services by their labels. A Service must match at
-                  least one selector. If empty, the advertisement is for all Services. Do
-                  not use them together with aggregation.
+                description: serviceSelectors selects Services matching any selector.
+                  Empty means all. Incompatible with aggregation.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -323,7 +296,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -354,8 +327,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -381,9 +354,8 @@ spec:
                 x-kubernetes-list-type: atomic
               weighted:
                 description: |-
-                  weighted: endpoints adds a link bandwidth community in proportion to the
-                  ready endpoints of the node. With externalTrafficPolicy Local, routers
-                  then spread the traffic evenly over the Pods, not over the nodes.
+                  weighted set to endpoints adds a link bandwidth community proportional to the node's ready endpoints, for
+                  externalTrafficPolicy Local.
                 enum:
                 - ""
                 - endpoints
@@ -394,8 +366,9 @@ spec:
               messageExpression: '''aggregationLength '' + ''0123456789''.substring(self.aggregationLength
                 / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength
                 < 10 ? 0 : 1)) + ''0123456789''.substring(self.aggregationLength %
-                10, self.aggregationLength % 10 + 1) + '' announces addresses of Services
-                that serviceSelectors does not select: use 32, or remove serviceSelectors'''
+                10, self.aggregationLength % 10 + 1) + '' advertises addresses of
+                Services that serviceSelectors does not select: use 32, or remove
+                serviceSelectors'''
               rule: '!has(self.serviceSelectors) || size(self.serviceSelectors) ==
                 0 || !has(self.aggregationLength) || self.aggregationLength == 32'
             - fieldPath: .aggregationLengthV6
@@ -404,7 +377,7 @@ spec:
                 < 100 ? 0 : 1)) + ''0123456789''.substring(self.aggregationLengthV6
                 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6
                 < 10 ? 0 : 1)) + ''0123456789''.substring(self.aggregationLengthV6
-                % 10, self.aggregationLengthV6 % 10 + 1) + '' announces addresses
+                % 10, self.aggregationLengthV6 % 10 + 1) + '' advertises addresses
                 of Services that serviceSelectors does not select: use 128, or remove
                 serviceSelectors'''
               rule: '!has(self.serviceSelectors) || size(self.serviceSelectors) ==
@@ -414,9 +387,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -45,11 +45,8 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: |-
-          BGPPeer is a router to which nodes have a BGP session.
-
-          It is stored as v1beta2. This version has the same fields, so an object
-          read and written back as v1beta1 loses nothing.
+        description: BGPPeer is a router that nodes peer with. It is stored as v1beta2,
+          which has the same fields.
         properties:
           apiVersion:
             description: |-
@@ -72,32 +69,27 @@ spec:
             description: spec is the desired state.
             properties:
               bfdProfile:
-                description: |-
-                  bfdProfile is the name of the BFDProfile for this router. If empty, BFD
-                  is off.
+                description: bfdProfile names a BFDProfile. Empty disables BFD.
                 maxLength: 253
                 type: string
               connectTime:
-                description: |-
-                  connectTime is the longest time between two attempts to connect: 1s to
-                  65535s, in whole seconds.
+                description: 'connectTime is the maximum retry interval: 1s to 65535s,
+                  in whole seconds.'
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''connectTime "'' + self + ''" is no possible
-                    time: write whole seconds from 1s to 65535s, such as 10s'''
+                - messageExpression: '''connectTime "'' + self + ''" is invalid: use
+                    whole seconds from 1s to 65535s, such as 10s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
               defaultGateways:
-                description: |-
-                  defaultGateways gives each node a session with each of its default
-                  gateways. A session goes on when its default route disappears.
+                description: defaultGateways peers with each default gateway. Sessions
+                  outlive the default route.
                 properties:
                   interfaces:
-                    description: |-
-                      interfaces are the uplinks. Default routes on other interfaces do not
-                      count. If empty, all interfaces count. Link-local gateways need the list.
+                    description: interfaces lists the uplinks. Empty means all. Required
+                      for link-local gateways.
                     items:
                       maxLength: 15
                       minLength: 1
@@ -106,15 +98,14 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   within:
-                    description: |-
-                      within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
-                      Link-local gateways are within fe80::/64.
+                    description: within lists allowed CIDRs of one family; fe80::/64
+                      for link-local gateways.
                     items:
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - messageExpression: '''within: "'' + self + ''" is no subnet:
-                          write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                      - messageExpression: '''within: "'' + self + ''" is not a CIDR:
+                          use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                         rule: isCIDR(self)
                     maxItems: 64
                     minItems: 1
@@ -134,58 +125,51 @@ spec:
                 type: boolean
               dualStackAddressFamily:
                 default: false
-                description: |-
-                  dualStackAddressFamily announces IPv4 and IPv6 routes on the session. By
-                  default, a session has only routes of the family of peerAddress.
+                description: dualStackAddressFamily advertises both IP families, not
+                  only peerAddress's.
                 type: boolean
               dynamicASN:
-                description: |-
-                  dynamicASN accepts the AS number of the router if it is the same as myASN
-                  (internal) or if it is different (external).
+                description: dynamicASN accepts myASN (internal) or any other ASN
+                  (external).
                 enum:
                 - internal
                 - external
                 type: string
               ebgpMultiHop:
-                description: |-
-                  ebgpMultiHop allows an eBGP session with a router that is not directly
+                description: ebgpMultiHop allows an eBGP peer that is not directly
                   connected.
                 type: boolean
               enableGracefulRestart:
                 default: false
-                description: |-
-                  enableGracefulRestart asks the router to keep the routes while the
-                  speaker restarts (RFC 4724). You cannot change it later.
+                description: enableGracefulRestart keeps routes during speaker restarts
+                  (RFC 4724). Immutable.
                 type: boolean
                 x-kubernetes-validations:
                 - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
                     from true to false, since'' : ''enableGracefulRestart cannot change
-                    from false to true, since'') + '' it is agreed when a session
-                    opens: delete the BGPPeer and create it again'''
+                    from false to true, since'') + '' it is negotiated when the session
+                    opens: delete and recreate the BGPPeer'''
                   rule: self == oldSelf
               fromNode:
-                description: fromNode takes values from labels or annotations of each
-                  node.
+                description: fromNode reads settings from node labels or annotations.
                 properties:
                   myASN:
-                    description: myASN is the AS number of the node.
+                    description: myASN is the local ASN.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest AS number that a node may
-                          give.
+                        description: max is the highest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest AS number that a node may give.
+                        description: min is the lowest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -197,27 +181,25 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .max
-                      message: 'max is less than min: exchange them'
+                      message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerASN:
-                    description: peerASN is the AS number of the router.
+                    description: peerASN is the router's ASN.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest AS number that a node may
-                          give.
+                        description: max is the highest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest AS number that a node may give.
+                        description: min is the lowest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -229,27 +211,25 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .max
-                      message: 'max is less than min: exchange them'
+                      message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerAddress:
                     description: peerAddress is the address of the router.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first. Labels cannot hold IPv6 addresses.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence. IPv6 requires an annotation.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists the CIDRs that the address must
-                          be in, all of one family.
+                        description: within lists allowed CIDRs of one family.
                         items:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no subnet:
-                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                          - messageExpression: '''within: "'' + self + ''" is not
+                              a CIDR: use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
                         minItems: 1
@@ -265,24 +245,22 @@ spec:
                     - within
                     type: object
                   sourceAddress:
-                    description: sourceAddress is the local address of the session.
+                    description: sourceAddress is the local IP.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first. Labels cannot hold IPv6 addresses.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence. IPv6 requires an annotation.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists the CIDRs that the address must
-                          be in, all of one family.
+                        description: within lists allowed CIDRs of one family.
                         items:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no subnet:
-                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                          - messageExpression: '''within: "'' + self + ''" is not
+                              a CIDR: use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
                         minItems: 1
@@ -299,60 +277,49 @@ spec:
                     type: object
                 type: object
               holdTime:
-                description: |-
-                  holdTime is the time after which the session is closed if no message arrives from the router:
-                  0s (never) or at least 3s, in whole seconds. The default is 90s.
+                description: holdTime is 0s (disabled) or at least 3s, in whole seconds.
+                  Defaults to 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''holdTime "'' + self + ''" is no possible hold
-                    time: write 0s (never), or 3s to 65535s, such as 90s'''
+                - messageExpression: '''holdTime "'' + self + ''" is invalid: use
+                    0s (never), or 3s to 65535s, such as 90s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && (duration(self) == duration('0s') || (duration(self) >= duration('3s')
                     && duration(self) < duration('65536s')))
               interface:
-                description: |-
-                  interface is the network interface of the node that connects it to the
-                  router (unnumbered BGP). The node finds the IPv6 link-local address of
-                  the router.
+                description: interface is the node's interface for unnumbered BGP.
                 maxLength: 64
                 type: string
               keepaliveTime:
-                description: |-
-                  keepaliveTime is the time between two keepalive messages, at most
-                  holdTime. The default is a third of holdTime.
+                description: keepaliveTime is at most holdTime. Defaults to a third
+                  of it.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''keepaliveTime "'' + self + ''" is no duration:
-                    write one such as 30s'''
+                - messageExpression: '''keepaliveTime "'' + self + ''" is not a duration:
+                    use a value such as 30s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
               localASN:
-                description: |-
-                  localASN replaces myASN towards this router. myASN then does not appear
-                  in the AS path.
+                description: localASN replaces myASN, including in the AS path.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the AS number of the nodes. Set either myASN
-                  or fromNode.myASN.
+                description: myASN is the local ASN. Required unless fromNode.myASN
+                  is set.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
                 type: integer
               nodeSelectors:
-                description: |-
-                  nodeSelectors select the nodes that connect to the router. A node must
-                  match at least one selector. If empty, all nodes connect.
+                description: nodeSelectors selects nodes matching any selector. Empty
+                  means all.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -361,7 +328,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -392,8 +359,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -418,137 +385,129 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               password:
-                description: |-
-                  password protects the session with TCP MD5 (RFC 2385). Do not set both
-                  password and passwordSecret.
+                description: password is the TCP MD5 password. Incompatible with passwordSecret.
                 maxLength: 1024
                 type: string
               passwordSecret:
-                description: |-
-                  passwordSecret names a Secret of type kubernetes.io/basic-auth in the
-                  namespace of Herald. Its key "password" holds the password.
+                description: passwordSecret names a kubernetes.io/basic-auth Secret
+                  with a "password" key.
                 properties:
                   name:
                     description: name is the name of the Secret.
                     maxLength: 253
                     type: string
                   namespace:
-                    description: |-
-                      namespace is the namespace of the Secret. It must be the namespace of
-                      Herald.
+                    description: namespace must be Herald's namespace.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: |-
-                  peerASN is the AS number of the router. Set one of peerASN, dynamicASN
-                  and fromNode.peerASN.
+                description: 'peerASN is the router''s ASN. Alternatives: dynamicASN,
+                  fromNode.peerASN.'
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
-                description: |-
-                  peerAddress is the address of the router. Set one of peerAddress,
-                  interface, defaultGateways and fromNode.peerAddress.
+                description: 'peerAddress is the router''s IP. Alternatives: interface,
+                  defaultGateways, fromNode.peerAddress.'
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''peerAddress "'' + self + ''" is no IP address:
-                    write one such as 192.0.2.1 or 2001:db8::1, without a prefix length;
-                    for a link-local address use interface'''
+                - messageExpression: '''peerAddress "'' + self + ''" is not an IP
+                    address: use a value such as 192.0.2.1 or 2001:db8::1, without
+                    a prefix length; for a link-local address use interface'''
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
-                description: peerPort is the TCP port of the router.
+                description: peerPort is the router's TCP port.
                 format: int32
                 maximum: 16384
                 minimum: 1
                 type: integer
               routerID:
-                description: |-
-                  routerID identifies the node, and is written as an IPv4 address. The
-                  default is the first IPv4 address of the node or, if it has none, a
-                  number derived from its name.
+                description: routerID is an IPv4 address. Defaults to the node's first,
+                  or a hash of its name.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''routerID "'' + self + ''" is no IPv4 address:
-                    write one such as 192.0.2.1, or remove routerID'''
+                - messageExpression: '''routerID "'' + self + ''" is not an IPv4 address:
+                    use a value such as 192.0.2.1, or remove routerID'''
                   rule: size(self) == 0 || (isIP(self) && ip(self).family() == 4)
               sourceAddress:
-                description: sourceAddress is the local address of the session.
+                description: sourceAddress is the local IP.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''sourceAddress "'' + self + ''" is no IP address:
-                    write one such as 192.0.2.1 or 2001:db8::1'''
+                - messageExpression: '''sourceAddress "'' + self + ''" is not an IP
+                    address: use a value such as 192.0.2.1 or 2001:db8::1'''
                   rule: size(self) == 0 || isIP(self)
               vrf:
-                description: vrf is the VRF device of the session.
+                description: vrf is the VRF device.
                 maxLength: 64
                 type: string
             type: object
             x-kubernetes-validations:
             - fieldPath: .myASN
-              message: set myASN to the AS number of the nodes, or set fromNode.myASN
+              message: set myASN to the local ASN, or set fromNode.myASN
               reason: FieldValueRequired
               rule: has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))
             - fieldPath: .fromNode.myASN
-              message: 'fromNode.myASN excludes myASN and localASN: remove them'
+              message: 'fromNode.myASN cannot be combined with myASN and localASN:
+                remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN)
                 || (has(self.localASN) && self.localASN != 0))'
             - fieldPath: .fromNode.peerASN
-              message: 'fromNode.peerASN excludes peerASN and dynamicASN: remove them'
+              message: 'fromNode.peerASN cannot be combined with peerASN and dynamicASN:
+                remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN)
                 && self.peerASN != 0) || has(self.dynamicASN))'
             - fieldPath: .fromNode.sourceAddress
-              message: 'fromNode.sourceAddress excludes sourceAddress: remove one
-                of them'
+              message: 'fromNode.sourceAddress cannot be combined with sourceAddress:
+                remove one of them'
               rule: '!(has(self.fromNode) && has(self.fromNode.sourceAddress)) ||
                 !(has(self.sourceAddress) && size(self.sourceAddress) > 0)'
             - fieldPath: .fromNode.peerAddress
-              message: 'fromNode.peerAddress excludes peerAddress, interface and defaultGateways:
-                remove them'
+              message: 'fromNode.peerAddress cannot be combined with peerAddress,
+                interface and defaultGateways: remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress)
                 && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface)
                 > 0) || has(self.defaultGateways))'
             - fieldPath: .defaultGateways
-              message: 'defaultGateways excludes peerAddress, interface and vrf: remove
-                them'
+              message: 'defaultGateways cannot be combined with peerAddress, interface
+                and vrf: remove them'
               rule: '!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress)
                 > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf)
                 && size(self.vrf) > 0))'
             - message: 'neither peerASN nor dynamicASN is set: set peerASN to the
-                AS number of the router, or dynamicASN to internal or external'
+                router''s ASN, or dynamicASN to internal or external'
               rule: (has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN)
                 || (has(self.fromNode) && has(self.fromNode.peerASN))
             - fieldPath: .dynamicASN
               messageExpression: '''dynamicASN '' + self.dynamicASN + '' and peerASN
-                exclude each other: remove one of them'''
+                are mutually exclusive: remove one of them'''
               rule: '!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)'
             - message: 'neither peerAddress nor interface is set: set peerAddress
-                to the address of the router, or interface to the network interface
-                behind which it is, or defaultGateways, or fromNode.peerAddress'
+                to the router''s IP, or use interface, defaultGateways or fromNode.peerAddress'
               rule: (has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface)
                 && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode)
                 && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
-                '' + self.peerAddress + '' exclude each other: remove one of them'''
+                '' + self.peerAddress + '' are mutually exclusive: remove one of them'''
               rule: '!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface)
                 && size(self.interface) > 0)'
             - fieldPath: .passwordSecret
               messageExpression: '''passwordSecret '' + self.passwordSecret.name +
-                '' and password exclude each other: remove password'''
+                '' and password are mutually exclusive: remove password'''
               rule: '!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret)
                 && has(self.passwordSecret.name) && size(self.passwordSecret.name)
                 > 0)'
             - fieldPath: .ebgpMultiHop
-              message: 'ebgpMultiHop true is for a peer of another AS, but peerASN
-                is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop,
-                or correct peerASN'
+              message: 'ebgpMultiHop true requires an eBGP peer, but peerASN is the
+                same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or
+                change peerASN'
               rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
                 && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
                 && self.dynamicASN == ''internal''))'
@@ -564,9 +523,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -659,12 +616,7 @@ spec:
     name: v1beta2
     schema:
       openAPIV3Schema:
-        description: |-
-          BGPPeer is a router to which nodes have a BGP session.
-
-          Its fields are those of v1beta1: there is no conversion webhook, so the API
-          server only changes the version's name, and both versions must be able to
-          hold the same object.
+        description: BGPPeer is a router that nodes peer with.
         properties:
           apiVersion:
             description: |-
@@ -687,32 +639,27 @@ spec:
             description: spec is the desired state.
             properties:
               bfdProfile:
-                description: |-
-                  bfdProfile is the name of the BFDProfile for this router. If empty, BFD
-                  is off.
+                description: bfdProfile names a BFDProfile. Empty disables BFD.
                 maxLength: 253
                 type: string
               connectTime:
-                description: |-
-                  connectTime is the longest time between two attempts to connect: 1s to
-                  65535s, in whole seconds.
+                description: 'connectTime is the maximum retry interval: 1s to 65535s,
+                  in whole seconds.'
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''connectTime "'' + self + ''" is no possible
-                    time: write whole seconds from 1s to 65535s, such as 10s'''
+                - messageExpression: '''connectTime "'' + self + ''" is invalid: use
+                    whole seconds from 1s to 65535s, such as 10s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
               defaultGateways:
-                description: |-
-                  defaultGateways gives each node a session with each of its default
-                  gateways. A session goes on when its default route disappears.
+                description: defaultGateways peers with each default gateway. Sessions
+                  outlive the default route.
                 properties:
                   interfaces:
-                    description: |-
-                      interfaces are the uplinks. Default routes on other interfaces do not
-                      count. If empty, all interfaces count. Link-local gateways need the list.
+                    description: interfaces lists the uplinks. Empty means all. Required
+                      for link-local gateways.
                     items:
                       maxLength: 15
                       minLength: 1
@@ -721,15 +668,14 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   within:
-                    description: |-
-                      within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
-                      Link-local gateways are within fe80::/64.
+                    description: within lists allowed CIDRs of one family; fe80::/64
+                      for link-local gateways.
                     items:
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - messageExpression: '''within: "'' + self + ''" is no subnet:
-                          write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                      - messageExpression: '''within: "'' + self + ''" is not a CIDR:
+                          use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                         rule: isCIDR(self)
                     maxItems: 64
                     minItems: 1
@@ -749,58 +695,51 @@ spec:
                 type: boolean
               dualStackAddressFamily:
                 default: false
-                description: |-
-                  dualStackAddressFamily announces IPv4 and IPv6 routes on the session. By
-                  default, a session has only routes of the family of peerAddress.
+                description: dualStackAddressFamily advertises both IP families, not
+                  only peerAddress's.
                 type: boolean
               dynamicASN:
-                description: |-
-                  dynamicASN accepts the AS number of the router if it is the same as myASN
-                  (internal) or if it is different (external).
+                description: dynamicASN accepts myASN (internal) or any other ASN
+                  (external).
                 enum:
                 - internal
                 - external
                 type: string
               ebgpMultiHop:
-                description: |-
-                  ebgpMultiHop allows an eBGP session with a router that is not directly
+                description: ebgpMultiHop allows an eBGP peer that is not directly
                   connected.
                 type: boolean
               enableGracefulRestart:
                 default: false
-                description: |-
-                  enableGracefulRestart asks the router to keep the routes while the
-                  speaker restarts (RFC 4724). You cannot change it later.
+                description: enableGracefulRestart keeps routes during speaker restarts
+                  (RFC 4724). Immutable.
                 type: boolean
                 x-kubernetes-validations:
                 - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
                     from true to false, since'' : ''enableGracefulRestart cannot change
-                    from false to true, since'') + '' it is agreed when a session
-                    opens: delete the BGPPeer and create it again'''
+                    from false to true, since'') + '' it is negotiated when the session
+                    opens: delete and recreate the BGPPeer'''
                   rule: self == oldSelf
               fromNode:
-                description: fromNode takes values from labels or annotations of each
-                  node.
+                description: fromNode reads settings from node labels or annotations.
                 properties:
                   myASN:
-                    description: myASN is the AS number of the node.
+                    description: myASN is the local ASN.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest AS number that a node may
-                          give.
+                        description: max is the highest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest AS number that a node may give.
+                        description: min is the lowest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -812,27 +751,25 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .max
-                      message: 'max is less than min: exchange them'
+                      message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerASN:
-                    description: peerASN is the AS number of the router.
+                    description: peerASN is the router's ASN.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest AS number that a node may
-                          give.
+                        description: max is the highest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest AS number that a node may give.
+                        description: min is the lowest allowed ASN.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -844,27 +781,25 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .max
-                      message: 'max is less than min: exchange them'
+                      message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerAddress:
                     description: peerAddress is the address of the router.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first. Labels cannot hold IPv6 addresses.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence. IPv6 requires an annotation.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists the CIDRs that the address must
-                          be in, all of one family.
+                        description: within lists allowed CIDRs of one family.
                         items:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no subnet:
-                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                          - messageExpression: '''within: "'' + self + ''" is not
+                              a CIDR: use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
                         minItems: 1
@@ -880,24 +815,22 @@ spec:
                     - within
                     type: object
                   sourceAddress:
-                    description: sourceAddress is the local address of the session.
+                    description: sourceAddress is the local IP.
                     properties:
                       key:
-                        description: |-
-                          key names the label. If it begins with heraldlb.io/, an annotation of
-                          this name counts first. Labels cannot hold IPv6 addresses.
+                        description: key names a label, or a heraldlb.io/ annotation,
+                          which takes precedence. IPv6 requires an annotation.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists the CIDRs that the address must
-                          be in, all of one family.
+                        description: within lists allowed CIDRs of one family.
                         items:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no subnet:
-                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                          - messageExpression: '''within: "'' + self + ''" is not
+                              a CIDR: use a value such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
                         minItems: 1
@@ -914,60 +847,49 @@ spec:
                     type: object
                 type: object
               holdTime:
-                description: |-
-                  holdTime is the time after which the session is closed if no message arrives from the router:
-                  0s (never) or at least 3s, in whole seconds. The default is 90s.
+                description: holdTime is 0s (disabled) or at least 3s, in whole seconds.
+                  Defaults to 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''holdTime "'' + self + ''" is no possible hold
-                    time: write 0s (never), or 3s to 65535s, such as 90s'''
+                - messageExpression: '''holdTime "'' + self + ''" is invalid: use
+                    0s (never), or 3s to 65535s, such as 90s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && (duration(self) == duration('0s') || (duration(self) >= duration('3s')
                     && duration(self) < duration('65536s')))
               interface:
-                description: |-
-                  interface is the network interface of the node that connects it to the
-                  router (unnumbered BGP). The node finds the IPv6 link-local address of
-                  the router.
+                description: interface is the node's interface for unnumbered BGP.
                 maxLength: 64
                 type: string
               keepaliveTime:
-                description: |-
-                  keepaliveTime is the time between two keepalive messages, at most
-                  holdTime. The default is a third of holdTime.
+                description: keepaliveTime is at most holdTime. Defaults to a third
+                  of it.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''keepaliveTime "'' + self + ''" is no duration:
-                    write one such as 30s'''
+                - messageExpression: '''keepaliveTime "'' + self + ''" is not a duration:
+                    use a value such as 30s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
               localASN:
-                description: |-
-                  localASN replaces myASN towards this router. myASN then does not appear
-                  in the AS path.
+                description: localASN replaces myASN, including in the AS path.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the AS number of the nodes. Set either myASN
-                  or fromNode.myASN.
+                description: myASN is the local ASN. Required unless fromNode.myASN
+                  is set.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
                 type: integer
               nodeSelectors:
-                description: |-
-                  nodeSelectors select the nodes that connect to the router. A node must
-                  match at least one selector. If empty, all nodes connect.
+                description: nodeSelectors selects nodes matching any selector. Empty
+                  means all.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -976,7 +898,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -1007,8 +929,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -1033,137 +955,129 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               password:
-                description: |-
-                  password protects the session with TCP MD5 (RFC 2385). Do not set both
-                  password and passwordSecret.
+                description: password is the TCP MD5 password. Incompatible with passwordSecret.
                 maxLength: 1024
                 type: string
               passwordSecret:
-                description: |-
-                  passwordSecret names a Secret of type kubernetes.io/basic-auth in the
-                  namespace of Herald. Its key "password" holds the password.
+                description: passwordSecret names a kubernetes.io/basic-auth Secret
+                  with a "password" key.
                 properties:
                   name:
                     description: name is the name of the Secret.
                     maxLength: 253
                     type: string
                   namespace:
-                    description: |-
-                      namespace is the namespace of the Secret. It must be the namespace of
-                      Herald.
+                    description: namespace must be Herald's namespace.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: |-
-                  peerASN is the AS number of the router. Set one of peerASN, dynamicASN
-                  and fromNode.peerASN.
+                description: 'peerASN is the router''s ASN. Alternatives: dynamicASN,
+                  fromNode.peerASN.'
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
-                description: |-
-                  peerAddress is the address of the router. Set one of peerAddress,
-                  interface, defaultGateways and fromNode.peerAddress.
+                description: 'peerAddress is the router''s IP. Alternatives: interface,
+                  defaultGateways, fromNode.peerAddress.'
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''peerAddress "'' + self + ''" is no IP address:
-                    write one such as 192.0.2.1 or 2001:db8::1, without a prefix length;
-                    for a link-local address use interface'''
+                - messageExpression: '''peerAddress "'' + self + ''" is not an IP
+                    address: use a value such as 192.0.2.1 or 2001:db8::1, without
+                    a prefix length; for a link-local address use interface'''
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
-                description: peerPort is the TCP port of the router.
+                description: peerPort is the router's TCP port.
                 format: int32
                 maximum: 16384
                 minimum: 1
                 type: integer
               routerID:
-                description: |-
-                  routerID identifies the node, and is written as an IPv4 address. The
-                  default is the first IPv4 address of the node or, if it has none, a
-                  number derived from its name.
+                description: routerID is an IPv4 address. Defaults to the node's first,
+                  or a hash of its name.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''routerID "'' + self + ''" is no IPv4 address:
-                    write one such as 192.0.2.1, or remove routerID'''
+                - messageExpression: '''routerID "'' + self + ''" is not an IPv4 address:
+                    use a value such as 192.0.2.1, or remove routerID'''
                   rule: size(self) == 0 || (isIP(self) && ip(self).family() == 4)
               sourceAddress:
-                description: sourceAddress is the local address of the session.
+                description: sourceAddress is the local IP.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''sourceAddress "'' + self + ''" is no IP address:
-                    write one such as 192.0.2.1 or 2001:db8::1'''
+                - messageExpression: '''sourceAddress "'' + self + ''" is not an IP
+                    address: use a value such as 192.0.2.1 or 2001:db8::1'''
                   rule: size(self) == 0 || isIP(self)
               vrf:
-                description: vrf is the VRF device of the session.
+                description: vrf is the VRF device.
                 maxLength: 64
                 type: string
             type: object
             x-kubernetes-validations:
             - fieldPath: .myASN
-              message: set myASN to the AS number of the nodes, or set fromNode.myASN
+              message: set myASN to the local ASN, or set fromNode.myASN
               reason: FieldValueRequired
               rule: has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))
             - fieldPath: .fromNode.myASN
-              message: 'fromNode.myASN excludes myASN and localASN: remove them'
+              message: 'fromNode.myASN cannot be combined with myASN and localASN:
+                remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN)
                 || (has(self.localASN) && self.localASN != 0))'
             - fieldPath: .fromNode.peerASN
-              message: 'fromNode.peerASN excludes peerASN and dynamicASN: remove them'
+              message: 'fromNode.peerASN cannot be combined with peerASN and dynamicASN:
+                remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN)
                 && self.peerASN != 0) || has(self.dynamicASN))'
             - fieldPath: .fromNode.sourceAddress
-              message: 'fromNode.sourceAddress excludes sourceAddress: remove one
-                of them'
+              message: 'fromNode.sourceAddress cannot be combined with sourceAddress:
+                remove one of them'
               rule: '!(has(self.fromNode) && has(self.fromNode.sourceAddress)) ||
                 !(has(self.sourceAddress) && size(self.sourceAddress) > 0)'
             - fieldPath: .fromNode.peerAddress
-              message: 'fromNode.peerAddress excludes peerAddress, interface and defaultGateways:
-                remove them'
+              message: 'fromNode.peerAddress cannot be combined with peerAddress,
+                interface and defaultGateways: remove them'
               rule: '!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress)
                 && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface)
                 > 0) || has(self.defaultGateways))'
             - fieldPath: .defaultGateways
-              message: 'defaultGateways excludes peerAddress, interface and vrf: remove
-                them'
+              message: 'defaultGateways cannot be combined with peerAddress, interface
+                and vrf: remove them'
               rule: '!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress)
                 > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf)
                 && size(self.vrf) > 0))'
             - message: 'neither peerASN nor dynamicASN is set: set peerASN to the
-                AS number of the router, or dynamicASN to internal or external'
+                router''s ASN, or dynamicASN to internal or external'
               rule: (has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN)
                 || (has(self.fromNode) && has(self.fromNode.peerASN))
             - fieldPath: .dynamicASN
               messageExpression: '''dynamicASN '' + self.dynamicASN + '' and peerASN
-                exclude each other: remove one of them'''
+                are mutually exclusive: remove one of them'''
               rule: '!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)'
             - message: 'neither peerAddress nor interface is set: set peerAddress
-                to the address of the router, or interface to the network interface
-                behind which it is, or defaultGateways, or fromNode.peerAddress'
+                to the router''s IP, or use interface, defaultGateways or fromNode.peerAddress'
               rule: (has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface)
                 && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode)
                 && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
-                '' + self.peerAddress + '' exclude each other: remove one of them'''
+                '' + self.peerAddress + '' are mutually exclusive: remove one of them'''
               rule: '!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface)
                 && size(self.interface) > 0)'
             - fieldPath: .passwordSecret
               messageExpression: '''passwordSecret '' + self.passwordSecret.name +
-                '' and password exclude each other: remove password'''
+                '' and password are mutually exclusive: remove password'''
               rule: '!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret)
                 && has(self.passwordSecret.name) && size(self.passwordSecret.name)
                 > 0)'
             - fieldPath: .ebgpMultiHop
-              message: 'ebgpMultiHop true is for a peer of another AS, but peerASN
-                is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop,
-                or correct peerASN'
+              message: 'ebgpMultiHop true requires an eBGP peer, but peerASN is the
+                same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or
+                change peerASN'
               rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
                 && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
                 && self.dynamicASN == ''internal''))'
@@ -1179,9 +1093,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

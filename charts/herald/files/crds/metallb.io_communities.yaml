@@ -33,9 +33,7 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: |-
-          Community gives names to BGP communities, for use in BGPAdvertisement
-          objects.
+        description: Community defines aliases for BGP communities.
         properties:
           apiVersion:
             description: |-
@@ -58,41 +56,34 @@ spec:
             description: spec is the desired state.
             properties:
               communities:
-                description: |-
-                  communities are the aliases. Each name may exist only once in all
-                  Community objects.
+                description: communities lists aliases, unique across all Community
+                  objects.
                 items:
-                  description: |-
-                    CommunityAlias is a name for one community.
-
-                    Neither field is required by the schema, but by a rule: a required field
-                    would make an alias without it, stored before, impossible to change.
+                  description: CommunityAlias names one community.
                   properties:
                     name:
-                      description: name is the name that a BGPAdvertisement can use.
+                      description: name is the alias.
                       maxLength: 128
                       type: string
                     value:
-                      description: |-
-                        value is a standard community (64512:100) or a large community
-                        (large:64512:1:2).
+                      description: value is standard (64512:100) or large (large:64512:1:2).
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - messageExpression: '''value "'' + self + ''" is no community:
-                          write n:n with numbers up to 65535, or large:n:n:n with
-                          numbers up to 4294967295'''
+                      - messageExpression: '''value "'' + self + ''" is not a valid
+                          community: use n:n with numbers up to 65535, or large:n:n:n
+                          with numbers up to 4294967295'''
                         rule: (self.matches('^[0-9]{1,9}:[0-9]{1,9}$') && self.split(':').all(n,
                           int(n) <= 65535)) || (self.matches('^large(:[0-9]{1,10}){3}$')
                           && self.substring(6).split(':').all(n, int(n) <= 4294967295))
                   type: object
                   x-kubernetes-validations:
                   - fieldPath: .name
-                    message: 'name is missing: give the community the name that a
-                      BGPAdvertisement writes'
+                    message: 'name is missing: set the alias that BGPAdvertisements
+                      will use'
                     rule: has(self.name) && size(self.name) > 0
                   - fieldPath: .value
-                    message: 'value is missing: write n:n with numbers up to 65535,
+                    message: 'value is missing: use n:n with numbers up to 65535,
                       or large:n:n:n with numbers up to 4294967295'
                     rule: has(self.value)
                 maxItems: 200
@@ -101,8 +92,7 @@ spec:
                 x-kubernetes-validations:
                 - messageExpression: 'self.map(a, has(a.name) && !self.exists_one(b,
                     has(b.name) && a.name == b.name), ''communities: the name "''
-                    + a.name + ''" is there more than once: remove one of them, or
-                    give it another name'')[0]'
+                    + a.name + ''" is duplicated: remove or rename one entry'')[0]'
                   rule: self.all(a, !has(a.name) || self.exists_one(b, has(b.name)
                     && a.name == b.name))
             type: object
@@ -110,9 +100,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -45,9 +45,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ConfigurationState reports whether one component (the controller, or the speaker of a node) could
-          apply the whole configuration. The labels metallb.io/component-type and metallb.io/node-name
-          identify the component.
+          ConfigurationState reports the state of the controller or a speaker, identified by the
+          metallb.io/component-type and metallb.io/node-name labels.
         properties:
           apiVersion:
             description: |-
@@ -70,15 +69,13 @@ spec:
             description: status is the state that the component reports.
             properties:
               bgpStatusLimit:
-                description: |-
-                  bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects, because the number
-                  of nodes times the number of BGP Services exceeds this limit.
+                description: bgpStatusLimit is set when exceeded, which disables ServiceBGPStatus
+                  objects.
                 format: int32
                 type: integer
               checksBlocked:
-                description: |-
-                  checksBlocked lists the nodes whose speakers run, while neither kube-proxy (TCP port 10256) nor
-                  the kubelet (10250) responds to this speaker, sorted. It would not notice if they hung.
+                description: 'checksBlocked lists nodes where a hang would go undetected:
+                  TCP ports 10256 and 10250 do not respond.'
                 items:
                   type: string
                 type: array
@@ -146,35 +143,29 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controlPlane:
-                description: controlPlane is set if this node is a candidate for the
-                  control-plane VIP.
+                description: controlPlane is set on control-plane VIP candidates.
                 properties:
                   addresses:
-                    description: addresses lists the control-plane VIPs. Only a pool
-                      with spec.controlPlane allocates them.
+                    description: addresses lists the control-plane VIPs.
                     items:
                       type: string
                     maxItems: 2
                     type: array
                     x-kubernetes-list-type: atomic
                   apiPort:
-                    description: apiPort is the TCP port of the VIPs that leads to
-                      the API server.
+                    description: apiPort is the API server port.
                     format: int32
                     type: integer
                   apiPortBlocked:
-                    description: |-
-                      apiPortBlocked means that a Service shares a VIP, and that this node gets no answer at apiPort of
-                      that VIP, although the VIP answers ping and the owner's API server responds at the owner's own IP.
+                    description: apiPortBlocked means apiPort is unreachable on a
+                      shared VIP although the API server is up.
                     type: boolean
                   apiServer:
-                    description: |-
-                      apiServer is the result of probing /readyz on the API server of this node: Ready, Responding
-                      (any status but 200), NotResponding (timeout) or NotListening.
+                    description: 'apiServer is the /readyz result: Ready, Responding
+                      (not 200), NotResponding or NotListening.'
                     type: string
                   firstNodePort:
-                    description: firstNodePort begins the range of ports of the VIPs
-                      that lead to the NodePorts of this node.
+                    description: firstNodePort starts the VIP's NodePort range.
                     format: int32
                     type: integer
                   lastNodePort:
@@ -182,17 +173,14 @@ spec:
                     format: int32
                     type: integer
                   problem:
-                    description: problem says what is wrong on this node, and how
-                      to fix it.
+                    description: problem describes any error.
                     type: string
                   serving:
-                    description: serving means that this node answers ARP and NDP
-                      for the VIPs, or advertises them with BGP.
+                    description: serving means this node announces the VIPs.
                     type: boolean
                   unreachable:
-                    description: |-
-                      unreachable lists the host names of the other control-plane nodes from which this one no
-                      longer receives heartbeats.
+                    description: unreachable lists control-plane hosts whose heartbeats
+                      are missing.
                     items:
                       type: string
                     type: array
@@ -202,52 +190,42 @@ spec:
                 type: object
               dataPlane:
                 description: |-
-                  dataPlane is what forwards this node's Service traffic: kube-proxy, Netfilter (an unidentified
-                  proxy that uses netfilter or IPVS), Cilium, eBPF (any other eBPF data plane) or Unknown. With
-                  Cilium and eBPF, connection draining, connection reset and egress IPs are off.
+                  dataPlane is kube-proxy, Netfilter (another proxy), Cilium, eBPF or Unknown. Cilium and eBPF disable
+                  connection handoff, connection reset and egress IPs.
                 type: string
               drained:
-                description: |-
-                  drained means that this speaker has seen the annotation heraldlb.io/drain on its node, and has
-                  given up the VIPs and routes of all Services. The node may still serve connections.
+                description: drained means the node has released its VIPs and routes.
+                  Connections may remain.
                 type: boolean
               errorSummary:
-                description: errorSummary lists the invalid objects and their errors;
-                  empty if Valid.
+                description: errorSummary lists invalid objects and their errors.
                 type: string
               failover:
-                description: failover says how long the backups of this node wait
-                  before they take over its L2 VIPs.
+                description: failover reports L2 failover timing.
                 properties:
                   bonds:
-                    description: bonds lists the bonds below the interfaces on which
-                      this speaker can answer, sorted by name.
+                    description: bonds lists bonds under the L2 interfaces.
                     items:
                       description: BondStatus describes a bond of a node.
                       properties:
                         balancesLoad:
-                          description: |-
-                            balancesLoad is true if several members carry traffic at the same time. As a backup, this node
-                            then waits for recoveryTime before it takes over from any node.
+                          description: balancesLoad means several members are active,
+                            so this node waits recoveryTime before any takeover.
                           type: boolean
                         mode:
-                          description: mode is the mode of the bond, as the kernel
-                            names it, such as active-backup.
+                          description: mode is the bonding mode.
                           type: string
                         name:
-                          description: name is the name of the bond's interface.
+                          description: name is the interface name.
                           type: string
                         recoveryTime:
-                          description: recoveryTime is added to the dead interval,
-                            so that the bond can replace a failed member.
+                          description: recoveryTime is added to the dead interval.
                           type: string
                         settings:
-                          description: settings is the bond's mode and timers, for
-                            people.
+                          description: settings summarizes the mode and timers.
                           type: string
                         warning:
-                          description: warning says for which failure the bond is
-                            too slow to wait for, and what to change.
+                          description: warning explains a bond that recovers too slowly.
                           type: string
                       required:
                       - name
@@ -257,52 +235,43 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   deadInterval:
-                    description: deadInterval is how long a node on a plain NIC may
-                      be silent (--failover-after).
+                    description: deadInterval is the value of --failover-after.
                     type: string
                 required:
                 - deadInterval
                 type: object
               health:
-                description: |-
-                  health is what the health checks have found wrong on this node. It is absent if they have
-                  found nothing, or are turned off.
+                description: health reports failing health checks.
                 properties:
                   conntrackFull:
-                    description: |-
-                      conntrackFull means that the node's conntrack table has reached net.netfilter.nf_conntrack_max,
-                      so the kernel drops new connections. It is only reported together with failedVIPs.
+                    description: conntrackFull means nf_conntrack_max was reached.
+                      Only set with failedVIPs.
                     type: boolean
                   failedVIPCount:
-                    description: failedVIPCount is the number of such VIPs, including
-                      those that do not fit in the list.
+                    description: failedVIPCount is the total, even if failedVIPs is
+                      truncated.
                     format: int32
                     type: integer
                   failedVIPs:
-                    description: |-
-                      failedVIPs lists the VIPs whose clients fail on this node. Those that it still announces come
-                      first.
+                    description: failedVIPs lists VIPs with failing connections, announced
+                      ones first.
                     items:
                       description: FailedVIP is a VIP whose clients get no answer
                         through one node.
                       properties:
                         announced:
-                          description: |-
-                            announced means that this node still announces the VIP. Otherwise it has handed the VIP over,
-                            or has withdrawn its route.
+                          description: announced means this node still announces the
+                            VIP.
                           type: boolean
                         passesThrough:
-                          description: |-
-                            passesThrough is another node, through which probes pass while they fail through this one. So
-                            the fault is on this node. If it is absent, no node is known to do better.
+                          description: passesThrough is a node where probes succeed,
+                            if any.
                           type: string
                         service:
-                          description: service is the Service that has the port, as
-                            namespace/name.
+                          description: service is namespace/name.
                           type: string
                         target:
-                          description: target is the VIP and a port on which clients
-                            fail, such as 192.0.2.1:80 or [2001:db8::1]:80.
+                          description: target is the failing IP:port.
                           type: string
                       required:
                       - service
@@ -312,39 +281,33 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   forwardingOff:
-                    description: |-
-                      forwardingOff lists the sysctls that are 0 and must be 1, because this node may have to
-                      forward the traffic of a VIP to a Pod, sorted. It is only reported where kube-proxy runs.
+                    description: forwardingOff lists forwarding sysctls that must
+                      be set to 1.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   kubeProxy:
-                    description: |-
-                      kubeProxy is Hung if the node's kube-proxy does not respond or says that it is unhealthy, and
-                      Down if it has ended. It is set after ten seconds, also for a replacement that serves port 10256.
+                    description: kubeProxy is Hung (unhealthy) or Down (exited), after
+                      ten seconds.
                     type: string
                 type: object
               hung:
-                description: |-
-                  hung lists the nodes whose kernels still answer this speaker, while their speakers, kubelets
-                  and kube-proxies do not, sorted.
+                description: hung lists nodes where only the kernel responds.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               interfaces:
-                description: |-
-                  interfaces lists the network interfaces on which this speaker can answer ARP and NDP, sorted.
-                  An empty list means none; an absent list means unknown.
+                description: interfaces lists usable L2 interfaces. Empty means none;
+                  absent means unknown.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               ipvs:
-                description: |-
-                  ipvs means that the node has the interface kube-ipvs0, which kube-proxy creates in IPVS mode.
-                  While any node has it, no further Service gets the control-plane VIP.
+                description: ipvs means kube-ipvs0 exists, so no new Service can share
+                  the control-plane VIP.
                 type: boolean
               leases:
                 additionalProperties:
@@ -353,37 +316,31 @@ spec:
                       pending.
                     properties:
                       address:
-                        description: address is the leased address; empty while there
-                          is none.
+                        description: address is empty until granted.
                         type: string
                       mac:
-                        description: |-
-                          mac is the generated MAC address that identifies the Service to the server. Use it for a
-                          static lease.
+                        description: mac is the generated MAC address, for static
+                          leases.
                         type: string
                       problem:
-                        description: problem says why the last request has failed.
+                        description: problem is the last error.
                         type: string
                       server:
-                        description: server is the IP of the DHCP server that granted
-                          the lease.
+                        description: server is the DHCP server's IP.
                         type: string
                       service:
-                        description: service is the namespace and the name of the
-                          Service.
+                        description: service is namespace/name.
                         type: string
                       since:
-                        description: since is the time of the last successful request
-                          or renewal.
+                        description: since is the last grant or renewal.
                         format: date-time
                         type: string
                       unconfirmed:
-                        description: |-
-                          unconfirmed is another address that one node reports for this lease. It is not used unless a second
-                          node confirms it.
+                        description: unconfirmed is an address awaiting a second node's
+                          confirmation.
                         type: string
                       until:
-                        description: until is the time at which the lease expires.
+                        description: until is the expiry time.
                         format: date-time
                         type: string
                     required:
@@ -391,63 +348,50 @@ spec:
                     - service
                     type: object
                   type: array
-                description: leases holds the DHCP leases that this speaker has requested,
-                  by pool name.
+                description: leases holds DHCP leases by pool.
                 type: object
               port:
-                description: port is the memberlist port of this speaker.
+                description: port is the memberlist port.
                 format: int32
                 type: integer
               preferredPrefixes:
-                description: |-
-                  preferredPrefixes lists the IPv6 prefixes among subnets whose preferred lifetime has not
-                  expired, sorted. It is only reported while a pool has spec.ipv6Prefix.
+                description: preferredPrefixes lists non-deprecated IPv6 prefixes,
+                  if a pool uses ipv6Prefix.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               proxyingFor:
-                description: |-
-                  proxyingFor lists the nodes for which this speaker does proxy ARP/NDP, sorted. Their speakers
-                  are unavailable, so this one answers for their VIPs with their MAC addresses.
+                description: proxyingFor lists nodes for which this speaker proxies
+                  ARP and NDP.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               result:
-                description: result is Valid, Invalid (some object is not used) or
-                  Unknown.
+                description: result is Valid, Invalid or Unknown.
                 enum:
                 - Valid
                 - Invalid
                 - Unknown
                 type: string
               rules:
-                description: rules is set if this speaker may program nftables and
-                  routing rules (speaker.netAdmin).
+                description: rules is set with speaker.netAdmin.
                 properties:
                   connections:
-                    description: |-
-                      connections is the number of TCP connections that this node still drains: to VIPs that have
-                      moved to another node, or that it no longer announces with BGP. It may be ten seconds old.
+                    description: connections counts TCP connections remaining after
+                      a handoff. It lags up to ten seconds.
                     format: int32
                     type: integer
-                  handoffBlocked:
-                    description: |-
-                      handoffBlocked means that the packets of connection draining do not pass between this node and another one.
-                      firewall says how to fix that.
-                    type: boolean
                   egress:
-                    description: |-
-                      egress lists the Services whose Pods on this node use their egress IP, also in UDP flows that
-                      began earlier.
+                    description: egress lists Services whose local Pods use their
+                      egress IP.
                     items:
                       description: EgressStatus is a Service whose Pods on one node
                         use its LoadBalancer IP as their source IP.
                       properties:
                         problem:
-                          description: problem says which connections of the Pods
-                            are dropped, and how to fix that.
+                          description: problem describes dropped connections.
                           type: string
                         service:
                           description: service is the Service, as namespace/name.
@@ -458,33 +402,30 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   firewall:
-                    description: |-
-                      firewall says how other software on this node defeats the rules, and how to fix that: it drops
-                      their packets, or removes the rules again and again.
+                    description: firewall describes interference from other software.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  handoffBlocked:
+                    description: handoffBlocked means handoff packets are dropped;
+                      see firewall.
+                    type: boolean
                   idle:
-                    description: idle means that this node owns no VIP, announces
-                      none with BGP, and drains no connections.
+                    description: idle means no VIPs, routes or connections remain.
                     type: boolean
                   limits:
-                    description: |-
-                      limits lists the limits of connection draining that this node has met, now or within the last
-                      ten minutes.
+                    description: limits lists handoff limits reached in the last ten
+                      minutes.
                     items:
-                      description: HandoffLimit is a limit of connection draining
-                        that a node has met.
+                      description: HandoffLimit is a connection handoff limit that
+                        a node has reached.
                       properties:
                         limit:
-                          description: |-
-                            limit is ChainLength (too many nodes announce a VIP), Timeout (connections have outlasted the
-                            drain timeout) or Rate (too many packets were to be forwarded).
+                          description: limit is ChainLength, Timeout or Rate.
                           type: string
                         problem:
-                          description: problem says what happens to the connections,
-                            and how to fix that.
+                          description: problem describes the impact and fix.
                           type: string
                       required:
                       - limit
@@ -493,24 +434,19 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   longestChain:
-                    description: |-
-                      longestChain is the highest number of nodes, with this one, that pass the connections of one
-                      BGP VIP on to each other. It is absent if this node is in no such chain.
+                    description: longestChain counts the nodes in this node's longest
+                      BGP handoff chain.
                     format: int32
                     type: integer
                   problem:
-                    description: problem says which rules do not work, and how to
-                      fix that.
+                    description: problem describes failing rules.
                     type: string
                   tunnel:
-                    description: |-
-                      tunnel means that this node has a VXLAN tunnel for connection draining, because it shares no
-                      subnet with some node of its chains.
+                    description: tunnel means connection handoff uses VXLAN.
                     type: boolean
                   unsupported:
-                    description: |-
-                      unsupported lists the features that the node's kernel lacks, once for each IP family that the
-                      node uses. The speaker tries them when it starts, and leaves their rules out.
+                    description: unsupported lists features the kernel lacked at startup,
+                      per IP family.
                     items:
                       description: UnsupportedFeature is a feature that the kernel
                         of a node lacks.
@@ -520,8 +456,8 @@ spec:
                             PolicyRouting or Egress.
                           type: string
                         problem:
-                          description: problem names the IP family, and the kernel
-                            version or modules that the feature needs.
+                          description: problem names the required kernel version or
+                            modules.
                           type: string
                       required:
                       - feature
@@ -531,42 +467,37 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               secondarySubnets:
-                description: |-
-                  secondarySubnets lists the subnets whose interface does not have the default route, while
-                  another interface does. Replies to remote clients are routed asymmetrically there.
+                description: secondarySubnets lists subnets off the default route's
+                  interface.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               strictRPFSubnets:
-                description: |-
-                  strictRPFSubnets lists the secondarySubnets whose interface has strict reverse path filtering
-                  (rp_filter=1), and so drops requests that arrive through a router.
+                description: strictRPFSubnets lists secondarySubnets where rp_filter=1
+                  drops routed requests.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               subnets:
-                description: subnets lists the subnets of these interfaces in CIDR
-                  notation, sorted.
+                description: subnets lists these interfaces' CIDRs.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               unmonitoredInterfaces:
                 description: |-
-                  unmonitoredInterfaces lists the interfaces on which this speaker announces VIPs, while no other
-                  node has ever answered its liveness probes there, sorted. The VIPs would stay if such an
-                  interface lost its VLAN, which may have happened already.
+                  unmonitoredInterfaces lists interfaces whose probes were never answered. Their VIPs would not fail over on
+                  VLAN loss.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               unreachable:
                 description: |-
-                  unreachable lists the nodes from whose speakers this speaker receives no heartbeats, sorted.
-                  They are down, or the memberlist port (--ml-bindport, TCP and UDP) is blocked. In a large
-                  cluster, each speaker monitors 16 nodes.
+                  unreachable lists monitored nodes whose heartbeats are missing: they are down, or the memberlist port is
+                  blocked.
                 items:
                   type: string
                 type: array

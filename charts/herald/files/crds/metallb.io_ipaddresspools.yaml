@@ -63,7 +63,7 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: IPAddressPool is a set of IP addresses for Services of type LoadBalancer.
+        description: IPAddressPool provides IPs for LoadBalancer Services.
         properties:
           apiVersion:
             description: |-
@@ -87,10 +87,8 @@ spec:
             properties:
               addresses:
                 description: |-
-                  addresses are the ranges of the pool, each a CIDR (192.0.2.0/24; host
-                  bits are allowed and ignored) or a first and a last address
-                  (192.0.2.10-192.0.2.20). IPv4 and IPv6 may be mixed. Ranges may not
-                  overlap, neither in this pool nor with another one.
+                  addresses lists IPv4 or IPv6 CIDRs (192.0.2.0/24) or ranges (192.0.2.10-192.0.2.20). They must not overlap,
+                  even across pools.
                 items:
                   maxLength: 90
                   type: string
@@ -109,39 +107,32 @@ spec:
                 - messageExpression: '[[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[0].trim().contains('':'') ? self[i].split(''-'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[0].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 0u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16])), b >= 64 ? 0u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]), n[2]])[0])[0])].map(s, [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[1].trim().contains('':'') ? self[i].split(''-'', 2)[1].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[1].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[1].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 18446744073709551615u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16] - 1u)), b >= 64 ? 18446744073709551615u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16] - 1u), n[2]])[0])[0])].map(e, [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(s) && ![s[i]].all(f, [e[i]].all(l, !(f[0] < l[0] || (f[0] == l[0] && f[1] <= l[1])) || s.exists_one(y, y[2] == f[2] && (f[0] < y[0] || (f[0] == y[0] && f[1] <= y[1])) && (y[0] < l[0] || (y[0] == l[0] && y[1] <= l[1]))))))[0]].map(i, ''addresses: "'' + self[i] + ''" overlaps with "'' + self[[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(j, j < size(s) && j != i && s[j][2] == s[i][2] && (s[i][0] < s[j][0] || (s[i][0] == s[j][0] && s[i][1] <= s[j][1])) && (s[j][0] < e[i][0] || (s[j][0] == e[i][0] && s[j][1] <= e[i][1])))[0]] + ''": remove one of them, or change them so that no address is in both'')[0])[0])[0]'
                   rule: 'size(self) > 150 || !self.all(a, (a.contains(''-'') ? size(a.split(''-'', 3)) == 2 && a.split(''-'', 3).all(p, isIP(p.trim())) : isCIDR(a.trim()))) || [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[0].trim().contains('':'') ? self[i].split(''-'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[0].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 0u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16])), b >= 64 ? 0u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]), n[2]])[0])[0])].map(s, [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[1].trim().contains('':'') ? self[i].split(''-'', 2)[1].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[1].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[1].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 18446744073709551615u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16] - 1u)), b >= 64 ? 18446744073709551615u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16] - 1u), n[2]])[0])[0])].map(e, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].all(i, i >= size(s) || [s[i]].all(f, [e[i]].all(l, !(f[0] < l[0] || (f[0] == l[0] && f[1] <= l[1])) || s.exists_one(y, y[2] == f[2] && (f[0] < y[0] || (f[0] == y[0] && f[1] <= y[1])) && (y[0] < l[0] || (y[0] == l[0] && y[1] <= l[1])))))))[0])[0]'
               allowEgress:
-                description: |-
-                  allowEgress lets the Pods of a Service use its LoadBalancer IP from this pool as their source
-                  IP (SNAT), if the Service has the annotation heraldlb.io/egress: "true".
+                description: allowEgress permits the heraldlb.io/egress annotation
+                  (SNAT to the LoadBalancer IP).
                 type: boolean
               autoAssign:
                 default: true
-                description: autoAssign allows Services to get an IP from this pool
-                  without requesting the pool.
+                description: autoAssign serves Services that do not request this pool.
                 type: boolean
               avoidBuggyIPs:
                 default: false
-                description: |-
-                  avoidBuggyIPs leaves out IPv4 addresses that end in .0 or .255, which
-                  some old network equipment drops.
+                description: avoidBuggyIPs skips IPv4 addresses ending in .0 or .255.
                 type: boolean
               controlPlane:
                 description: |-
-                  controlPlane says that the addresses are the control-plane VIPs, and lets Services with
-                  externalTrafficPolicy Cluster use their other ports. A Service must request the IP or the pool,
-                  whatever autoAssign says. "speaker vip" announces these IPs, and no advertisement applies to them.
+                  controlPlane marks the addresses as control-plane VIPs. Services with externalTrafficPolicy Cluster can share
+                  them on explicit request. Advertisements do not apply.
                 properties:
                   allowEBPF:
                     description: |-
-                      allowEBPF lets Services get the VIP even if the data plane uses eBPF, or is not known yet. By default,
-                      Cilium drops traffic to all other ports of a LoadBalancer IP, including the API port. Set Cilium's
-                      defaultLBServiceIPAM Helm value to none before you set this field.
+                      allowEBPF allows sharing with an eBPF or unknown data plane. First set Cilium's defaultLBServiceIPAM Helm
+                      value to none, or it blocks the API port.
                     type: boolean
                   reservedPorts:
                     default:
                     - 6443
-                    description: |-
-                      reservedPorts are the TCP ports that the control plane uses at the VIP. No Service with one of
-                      them gets the VIP, because kube-proxy would send the connections of the nodes to its Pods.
+                    description: reservedPorts lists control-plane TCP ports that
+                      Services cannot use.
                     items:
                       format: int32
                       maximum: 65535
@@ -153,63 +144,55 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
               dhcp:
-                description: |-
-                  dhcp makes the pool lease an IPv4 address for each Service from a DHCP server, instead of
-                  using addresses.
+                description: dhcp leases IPv4 addresses instead of using addresses.
                 properties:
                   maxLeases:
                     default: 32
-                    description: |-
-                      maxLeases is the maximum number of leases that the pool requests, so that addresses are left
-                      for other hosts.
+                    description: maxLeases limits the number of leases.
                     format: int32
                     maximum: 250
                     minimum: 1
                     type: integer
                   subnet:
-                    description: |-
-                      subnet is the subnet of the nodes in which Herald leases addresses, such as 192.168.2.0/24. If it is
-                      empty, Herald sends its requests on the interface of the default route.
+                    description: subnet is the node CIDR to lease from. Defaults to
+                      the default route's interface.
                     maxLength: 18
                     type: string
                     x-kubernetes-validations:
-                    - message: write an IPv4 subnet such as 192.168.2.0/24
+                    - message: must be an IPv4 subnet such as 192.168.2.0/24
                       rule: isCIDR(self) && cidr(self).ip().family() == 4
                 type: object
               ipv6Prefix:
-                description: |-
-                  ipv6Prefix makes the pool track a dynamic IPv6 prefix, instead of using addresses. A Service
-                  keeps its suffix when the prefix changes.
+                description: ipv6Prefix tracks a dynamic prefix instead of addresses.
+                  Services keep their suffixes.
                 properties:
                   keepOldFor:
                     default: 2h
-                    description: |-
-                      keepOldFor limits how long Services keep their old addresses after the prefix
-                      has changed. They lose them sooner if the nodes do.
+                    description: keepOldFor limits how long old addresses outlive
+                      a prefix change.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration such as 30m or 2h
+                    - message: must be a duration such as 30m or 2h
                       rule: self.matches('^([0-9]{1,5}[hms])+$')
                   suffixes:
-                    description: |-
-                      suffixes are the last 64 bits of the addresses, as a range (::1:1-::1:ff)
-                      or a prefix (::1:0/120).
+                    description: suffixes are the last 64 bits, as a range (::1:1-::1:ff)
+                      or prefix (::1:0/120).
                     maxLength: 90
                     type: string
                     x-kubernetes-validations:
-                    - message: 'suffixes are the last 64 bits of addresses: write
-                        a range such as ::1:1-::1:ff'
+                    - message: 'suffixes are the last 64 bits of addresses: use a
+                        range such as ::1:1-::1:ff'
                       rule: self.startsWith('::')
                   within:
                     default: 2000::/3
-                    description: |-
-                      within is the range that a prefix must be in to be used. Set it to the allocation of your ISP
-                      if the nodes have several prefixes.
+                    description: within restricts the prefix, for example to your
+                      ISP's allocation.
                     maxLength: 45
                     type: string
                     x-kubernetes-validations:
-                    - message: write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32
+                    - message: must be an IPv6 prefix of at most 64 bits, such as
+                        2001:db8::/32
                       rule: isCIDR(self) && cidr(self).ip().family() == 6 && cidr(self).prefixLength()
                         <= 64
                 required:
@@ -217,41 +200,29 @@ spec:
                 type: object
               quotas:
                 description: |-
-                  quotas limit the number of addresses that each namespace can have from
-                  this pool, including reserved addresses. The most specific quota counts:
-                  first one that names the namespace, then one that selects its labels,
-                  then one for all namespaces. Of two equally specific quotas, the lower
-                  one counts. If you lower a quota, Services keep their addresses.
+                  quotas limits used and reserved IPs per namespace. Name matches override selectors, which override catch-all
+                  quotas; ties use the lower limit. Existing IPs are kept.
                 items:
                   description: |-
                     NamespaceQuota is how many addresses of a pool a namespace may hold. Without
                     namespaces and namespaceSelectors it is for every namespace, each on its own.
                   properties:
                     ipv4:
-                      description: |-
-                        ipv4 is the maximum number of IPv4 addresses of the pool that a namespace may hold;
-                        without it, this quota does not limit them.
+                      description: ipv4 is the IPv4 limit, if any.
                       format: int32
                       minimum: 0
                       type: integer
                     ipv6:
-                      description: |-
-                        ipv6 is the maximum number of IPv6 addresses of the pool that a namespace may hold;
-                        without it, this quota does not limit them.
+                      description: ipv6 is the IPv6 limit, if any.
                       format: int32
                       minimum: 0
                       type: integer
                     namespaceSelectors:
-                      description: |-
-                        namespaceSelectors select namespaces by their labels, in addition to
-                        those in namespaces.
+                      description: namespaceSelectors adds namespaces by label.
                       items:
                         description: |-
-                          LabelSelector selects objects by their labels: all of matchLabels and all of
-                          matchExpressions must hold. An empty selector selects everything.
-
-                          It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                          on a selector has no upper limit, and the API server refuses the rule.
+                          LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                          everything.
                         properties:
                           matchExpressions:
                             description: matchExpressions holds requirements on single
@@ -261,8 +232,7 @@ spec:
                                 on one label.
                               properties:
                                 key:
-                                  description: key is the label the requirement is
-                                    about.
+                                  description: key is the label key.
                                   maxLength: 317
                                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                                   type: string
@@ -294,8 +264,8 @@ spec:
                               - fieldPath: .values
                                 messageExpression: '''values is empty, but operator
                                   '' + self.operator + '' of key '' + self.key + ''
-                                  compares with values: name at least one, or use
-                                  Exists or DoesNotExist'''
+                                  requires values: list at least one, or use Exists
+                                  or DoesNotExist'''
                                 rule: '!(self.operator in [''In'', ''NotIn'']) ||
                                   (has(self.values) && size(self.values) > 0)'
                               - fieldPath: .values
@@ -329,29 +299,22 @@ spec:
                       x-kubernetes-list-type: atomic
                   type: object
                   x-kubernetes-validations:
-                  - message: 'a quota needs ipv4, ipv6 or both: the most addresses
-                      of that family that a namespace may hold'
+                  - message: 'a quota needs ipv4, ipv6 or both: the maximum number
+                      of addresses per namespace'
                     rule: has(self.ipv4) || has(self.ipv6)
                 maxItems: 128
                 type: array
                 x-kubernetes-list-type: atomic
               serviceAllocation:
-                description: |-
-                  serviceAllocation reserves the pool for some Services. These Services get
-                  addresses from this pool first. If the selectors and names match no
-                  Service, no Service gets an address.
+                description: serviceAllocation restricts the pool to matching Services,
+                  which prefer it.
                 properties:
                   namespaceSelectors:
-                    description: |-
-                      namespaceSelectors select namespaces by their labels, in addition to
-                      those in namespaces.
+                    description: namespaceSelectors adds namespaces by label.
                     items:
                       description: |-
-                        LabelSelector selects objects by their labels: all of matchLabels and all of
-                        matchExpressions must hold. An empty selector selects everything.
-
-                        It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                        on a selector has no upper limit, and the API server refuses the rule.
+                        LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                        everything.
                       properties:
                         matchExpressions:
                           description: matchExpressions holds requirements on single
@@ -361,7 +324,7 @@ spec:
                               one label.
                             properties:
                               key:
-                                description: key is the label the requirement is about.
+                                description: key is the label key.
                                 maxLength: 317
                                 pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                                 type: string
@@ -393,7 +356,7 @@ spec:
                             - fieldPath: .values
                               messageExpression: '''values is empty, but operator
                                 '' + self.operator + '' of key '' + self.key + ''
-                                compares with values: name at least one, or use Exists
+                                requires values: list at least one, or use Exists
                                 or DoesNotExist'''
                               rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                                 && size(self.values) > 0)'
@@ -427,22 +390,16 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   priority:
-                    description: |-
-                      priority orders the pools that are eligible for a Service: the lowest number is tried first.
-                      0 means last.
+                    description: priority orders eligible pools, lowest first. 0 means
+                      last.
                     minimum: 0
                     type: integer
                   serviceSelectors:
-                    description: |-
-                      serviceSelectors select Services by their labels; one of them must
-                      match.
+                    description: serviceSelectors selects Services matching any selector.
                     items:
                       description: |-
-                        LabelSelector selects objects by their labels: all of matchLabels and all of
-                        matchExpressions must hold. An empty selector selects everything.
-
-                        It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                        on a selector has no upper limit, and the API server refuses the rule.
+                        LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                        everything.
                       properties:
                         matchExpressions:
                           description: matchExpressions holds requirements on single
@@ -452,7 +409,7 @@ spec:
                               one label.
                             properties:
                               key:
-                                description: key is the label the requirement is about.
+                                description: key is the label key.
                                 maxLength: 317
                                 pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                                 type: string
@@ -484,7 +441,7 @@ spec:
                             - fieldPath: .values
                               messageExpression: '''values is empty, but operator
                                 '' + self.operator + '' of key '' + self.key + ''
-                                compares with values: name at least one, or use Exists
+                                requires values: list at least one, or use Exists
                                 or DoesNotExist'''
                               rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                                 && size(self.values) > 0)'
@@ -513,11 +470,8 @@ spec:
               sharing:
                 default: Cluster
                 description: |-
-                  sharing says which Services can share an address of this pool, if they
-                  have the same sharing key (annotation metallb.io/allow-shared-ip): those
-                  of the whole cluster (Cluster), or of one namespace (Namespace). Anybody
-                  who can guess the key can use it. If you change this to Namespace,
-                  Services that share an address already keep it.
+                  sharing scopes metallb.io/allow-shared-ip keys to the Cluster or a Namespace. Anyone in scope who guesses a
+                  key can use it. Existing sharing is kept.
                 enum:
                 - Cluster
                 - Namespace
@@ -533,27 +487,24 @@ spec:
             description: status is the observed state.
             properties:
               assignedIPv4:
-                description: assignedIPv4 is the number of IPv4 addresses in use.
+                description: assignedIPv4 counts used IPv4 addresses.
                 format: int64
                 type: integer
               assignedIPv6:
-                description: assignedIPv6 is the number of IPv6 addresses in use.
+                description: assignedIPv6 counts used IPv6 addresses.
                 format: int64
                 type: integer
               availableIPv4:
-                description: availableIPv4 is the number of IPv4 addresses still free.
+                description: availableIPv4 counts free IPv4 addresses.
                 format: int64
                 type: integer
               availableIPv6:
-                description: availableIPv6 is the number of IPv6 addresses still free.
+                description: availableIPv6 counts free IPv6 addresses.
                 format: int64
                 type: integer
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  pool. If a pool becomes invalid, Services keep their addresses, and the
-                  pool allocates no new ones. A pool with spec.controlPlane may also have
-                  the APIPortBlocked condition.
+                description: conditions contains Valid and, with spec.controlPlane,
+                  possibly APIPortBlocked.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -616,51 +567,44 @@ spec:
                 description: dhcp lists the leases of the pool.
                 properties:
                   clients:
-                    description: clients are the nodes whose speakers request the
-                      leases, three at most. Two must agree on a lease.
+                    description: clients lists up to three requesting nodes. Two must
+                      agree.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   leases:
-                    description: leases lists the leases that Services use or wait
-                      for.
+                    description: leases lists granted and pending leases.
                     items:
                       description: Lease is the DHCP lease of one Service, granted
                         or pending.
                       properties:
                         address:
-                          description: address is the leased address; empty while
-                            there is none.
+                          description: address is empty until granted.
                           type: string
                         mac:
-                          description: |-
-                            mac is the generated MAC address that identifies the Service to the server. Use it for a
-                            static lease.
+                          description: mac is the generated MAC address, for static
+                            leases.
                           type: string
                         problem:
-                          description: problem says why the last request has failed.
+                          description: problem is the last error.
                           type: string
                         server:
-                          description: server is the IP of the DHCP server that granted
-                            the lease.
+                          description: server is the DHCP server's IP.
                           type: string
                         service:
-                          description: service is the namespace and the name of the
-                            Service.
+                          description: service is namespace/name.
                           type: string
                         since:
-                          description: since is the time of the last successful request
-                            or renewal.
+                          description: since is the last grant or renewal.
                           format: date-time
                           type: string
                         unconfirmed:
-                          description: |-
-                            unconfirmed is another address that one node reports for this lease. It is not used unless a second
-                            node confirms it.
+                          description: unconfirmed is an address awaiting a second
+                            node's confirmation.
                           type: string
                         until:
-                          description: until is the time at which the lease expires.
+                          description: until is the expiry time.
                           format: date-time
                           type: string
                       required:
@@ -671,49 +615,38 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               ipv6Prefix:
-                description: ipv6Prefix shows the prefix that the pool currently uses.
+                description: ipv6Prefix reports the tracked prefix.
                 properties:
                   current:
-                    description: current is the prefix in which all Services have
-                      an address.
+                    description: current is the active prefix.
                     type: string
                   old:
-                    description: old is the previous prefix, as long as Services keep
-                      their IPs in it.
+                    description: old is the previous prefix, while in use.
                     type: string
                   oldUntil:
-                    description: oldUntil is the latest time at which Services lose
-                      their IPs in the previous prefix.
+                    description: oldUntil is when it expires at the latest.
                     format: date-time
                     type: string
                   unused:
-                    description: unused are other prefixes that the nodes have.
+                    description: unused lists the nodes' other prefixes.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
               reservedIPv4:
-                description: |-
-                  reservedIPv4 is the number of unused IPv4 addresses that are reserved by
-                  IPReservations. They do not count as available.
+                description: reservedIPv4 counts reserved, unused IPv4 addresses.
                 format: int64
                 type: integer
               reservedIPv6:
-                description: |-
-                  reservedIPv6 is the number of unused IPv6 addresses that are reserved by IPReservations. They
-                  do not count as available.
+                description: reservedIPv6 counts reserved, unused IPv6 addresses.
                 format: int64
                 type: integer
               usedIPv4:
-                description: |-
-                  usedIPv4 is "assigned/total" for IPv4. It is empty if the pool has no
-                  IPv4 addresses.
+                description: usedIPv4 is "assigned/total".
                 type: string
               usedIPv6:
-                description: |-
-                  usedIPv6 is "assigned/total" for IPv6. It is empty if the pool has no
-                  IPv6 addresses.
+                description: usedIPv6 is "assigned/total".
                 type: string
             type: object
         required:

@@ -43,8 +43,7 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: L2Advertisement announces the LoadBalancer IPs of pools with
-          ARP and NDP.
+        description: L2Advertisement announces LoadBalancer IPs with ARP and NDP.
         properties:
           apiVersion:
             description: |-
@@ -67,23 +66,18 @@ spec:
             description: spec is the desired state.
             properties:
               gateway:
-                description: |-
-                  gateway is the next hop for replies from IPv4 LoadBalancer IPs, instead of the default route
-                  of the node (policy routing). Set it if the IPs are in a secondary subnet. It needs the chart
-                  value speaker.netAdmin.
+                description: gateway is the next hop for IPv4 replies, overriding
+                  the default route. Requires speaker.netAdmin.
                 format: ipv4
                 type: string
               gatewayV6:
-                description: |-
-                  gatewayV6 is the next hop for replies from IPv6 LoadBalancer IPs; see gateway. It may be
-                  link-local.
+                description: gatewayV6 is gateway for IPv6. It may be link-local.
                 format: ipv6
                 type: string
               interfaces:
                 description: |-
-                  interfaces are the network interfaces to answer on. A node needs at least one of these
-                  interfaces, and the interface must be up. If empty, a node answers on the interfaces whose
-                  subnet contains the IP, or on all interfaces if there is no such subnet.
+                  interfaces lists interfaces to answer on; at least one must be up. Defaults to those on the IP's subnet, or
+                  else all.
                 items:
                   maxLength: 253
                   type: string
@@ -94,11 +88,8 @@ spec:
                 description: ipAddressPoolSelectors select pools by their labels.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -107,7 +98,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -138,8 +129,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -164,10 +155,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPools:
-                description: |-
-                  ipAddressPools are the names of the pools. Pools that
-                  ipAddressPoolSelectors selects are added. If both are empty, the
-                  advertisement is for all pools.
+                description: ipAddressPools names pools, in addition to ipAddressPoolSelectors.
+                  If both are empty, all pools match.
                 items:
                   maxLength: 253
                   type: string
@@ -175,16 +164,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               nodeSelectors:
-                description: |-
-                  nodeSelectors select the nodes that may answer. A node must match at
-                  least one selector. If empty, all nodes may answer.
+                description: nodeSelectors selects nodes matching any selector. Empty
+                  means all.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -193,7 +178,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -224,8 +209,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -250,9 +235,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               preferredNodeSelectors:
-                description: |-
-                  preferredNodeSelectors select the nodes that should answer if possible.
-                  The node with the highest sum of weights answers.
+                description: preferredNodeSelectors prefers the node with the highest
+                  total weight.
                 items:
                   description: PreferredNodeSelector gives a weight to the nodes that
                     it selects.
@@ -268,7 +252,7 @@ spec:
                               one label.
                             properties:
                               key:
-                                description: key is the label the requirement is about.
+                                description: key is the label key.
                                 maxLength: 317
                                 pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                                 type: string
@@ -300,7 +284,7 @@ spec:
                             - fieldPath: .values
                               messageExpression: '''values is empty, but operator
                                 '' + self.operator + '' of key '' + self.key + ''
-                                compares with values: name at least one, or use Exists
+                                requires values: list at least one, or use Exists
                                 or DoesNotExist'''
                               rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                                 && size(self.values) > 0)'
@@ -323,8 +307,7 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     weight:
-                      description: weight is the weight of the nodes that preference
-                        selects.
+                      description: weight is added to matching nodes.
                       format: int32
                       maximum: 100
                       minimum: 1
@@ -337,16 +320,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               serviceSelectors:
-                description: |-
-                  serviceSelectors select Services by their labels. A Service must match at
-                  least one selector. If empty, the advertisement is for all Services.
+                description: serviceSelectors selects Services matching any selector.
+                  Empty means all.
                 items:
                   description: |-
-                    LabelSelector selects objects by their labels: all of matchLabels and all of
-                    matchExpressions must hold. An empty selector selects everything.
-
-                    It is metav1.LabelSelector with bounds: without them the cost of a CEL rule
-                    on a selector has no upper limit, and the API server refuses the rule.
+                    LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
+                    everything.
                   properties:
                     matchExpressions:
                       description: matchExpressions holds requirements on single labels.
@@ -355,7 +334,7 @@ spec:
                           label.
                         properties:
                           key:
-                            description: key is the label the requirement is about.
+                            description: key is the label key.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
@@ -386,8 +365,8 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .values
                           messageExpression: '''values is empty, but operator '' +
-                            self.operator + '' of key '' + self.key + '' compares
-                            with values: name at least one, or use Exists or DoesNotExist'''
+                            self.operator + '' of key '' + self.key + '' requires
+                            values: list at least one, or use Exists or DoesNotExist'''
                           rule: '!(self.operator in [''In'', ''NotIn'']) || (has(self.values)
                             && size(self.values) > 0)'
                         - fieldPath: .values
@@ -416,9 +395,7 @@ spec:
             description: status is the observed state.
             properties:
               conditions:
-                description: |-
-                  conditions holds the condition Valid, which says what is wrong with the
-                  object.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

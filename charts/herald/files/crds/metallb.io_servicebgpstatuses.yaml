@@ -34,10 +34,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ServiceBGPStatus shows the routers to which a node announces a Service with
-          BGP. The speaker of the node writes it, as long as nodes times Services with
-          BGP are at most speaker.bgpStatusLimit of the chart. Herald itself does not
-          read it. It has no status subresource, like ServiceL2Status.
+          ServiceBGPStatus reports the peers that a node advertises a Service to. It is informational, and not written
+          above speaker.bgpStatusLimit.
         properties:
           apiVersion:
             description: |-
@@ -63,16 +61,13 @@ spec:
             description: status is the observed state.
             properties:
               message:
-                description: message names the addresses of the Service that no session
-                  carries.
+                description: message lists IPs that no session carries.
                 type: string
               node:
                 description: node is the node that announces.
                 type: string
               peers:
-                description: |-
-                  peers are the names of the BGPPeer objects, sorted. Whether the router
-                  has the route depends on the session; see BGPSession.
+                description: peers names BGPPeers. See BGPSession for their state.
                 items:
                   type: string
                 type: array

@@ -32,11 +32,8 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: |-
-          ServiceL2Status shows the node that announces a Service with ARP and NDP, or
-          that should announce it and cannot. The speaker of the node writes it.
-
-          It has no status subresource, so that one request creates the whole object.
+        description: ServiceL2Status reports which node announces a Service in L2
+          mode, or why it cannot.
         properties:
           apiVersion:
             description: |-
@@ -62,17 +59,15 @@ spec:
             description: status is the observed state.
             properties:
               conflictingNodes:
-                description: |-
-                  conflictingNodes are the other nodes of the cluster that answer for the IP
-                  that message is about.
+                description: conflictingNodes lists other nodes answering for the
+                  IP.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               conflicts:
-                description: |-
-                  conflicts lists the IPs of the Service that the node does not announce because another host
-                  uses them.
+                description: conflicts lists IPs withheld because another host uses
+                  them.
                 items:
                   description: AddressConflict is an IP that another host on the L2
                     segment uses.
@@ -82,7 +77,7 @@ spec:
                       maxLength: 45
                       type: string
                     mac:
-                      description: mac is the MAC address of the other host.
+                      description: mac is the other host's MAC address.
                       type: string
                   required:
                   - address
@@ -92,9 +87,8 @@ spec:
                 - address
                 x-kubernetes-list-type: map
               interfaces:
-                description: |-
-                  interfaces are the network interfaces the node answers on. Without any, the
-                  node does not announce the Service, and reason says why.
+                description: interfaces lists the announcing interfaces. If empty,
+                  see reason.
                 items:
                   description: InterfaceInfo is a network interface of a node.
                   properties:
@@ -108,11 +102,10 @@ spec:
                 description: message explains reason.
                 type: string
               node:
-                description: node is the node that answers ARP and NDP for the Service.
+                description: node is the announcing node.
                 type: string
               reason:
-                description: reason is AddressConflict or ReversePathFilter, or empty
-                  if all is well.
+                description: reason is AddressConflict, ReversePathFilter or empty.
                 type: string
               serviceName:
                 description: serviceName is the name of the Service.

@@ -95,17 +95,17 @@ func (e Event) String() string {
 		return "BFD session is up"
 	case Released:
 		if e.Diagnostic == AdministrativelyDown {
-			return "BFD session is held down by this node"
+			return "BFD session is administratively down on this node"
 		}
-		return "BFD session is held down by the router"
+		return "BFD session is administratively down on the router"
 	}
 	switch {
 	case e.Diagnostic == DetectionExpired:
-		return "no BFD packet came from the router for the detection time"
+		return "no BFD packets received from the router within the detection time"
 	case e.Remote == DetectionExpired:
 		return "router receives no BFD packets from this node"
 	}
-	return fmt.Sprintf("router says that its BFD session is down (diagnostic %d)", e.Remote)
+	return fmt.Sprintf("router reports that its BFD session is down (diagnostic %d)", e.Remote)
 }
 
 // Outgoing is a packet to send for the session with this Key.

@@ -113,7 +113,7 @@ func TestDropped(t *testing.T) {
 			in.Packet.State = Down
 		}},
 		{name: "TTL of a hop", change: func(_ *pair, in *Arrival) { in.TTL = 254 },
-			drop: "packet with TTL 254, a neighbour sends 255: is there a hop in between?"},
+			drop: "packet with TTL 254, expected 255: is the router directly connected?"},
 		{name: "on the multihop port", unknown: true, change: func(_ *pair, in *Arrival) { in.Multihop = true }},
 		{name: "by another device", unknown: true, change: func(_ *pair, in *Arrival) { in.Device = "vrf-red" }},
 		{name: "multihop, one hop", multihop: true, change: func(*pair, *Arrival) {}},
@@ -181,7 +181,7 @@ func TestAdminDown(t *testing.T) {
 	for i, want := range []struct {
 		state State
 		event string
-	}{{AdminDown, "BFD session is held down by this node"}, {Down, "BFD session is held down by the router"}} {
+	}{{AdminDown, "BFD session is administratively down on this node"}, {Down, "BFD session is administratively down on the router"}} {
 		if s := p.status(i); s.State != want.state {
 			t.Errorf("side %d is %v", i, s.State)
 		}

@@ -161,7 +161,7 @@ func (s *session) checkTTL(in *Arrival) string {
 	case s.key.Multihop && in.TTL < s.settings.MinimumTTL:
 		return fmt.Sprintf("packet with TTL %d, at least %d (minimumTtl) is required", in.TTL, s.settings.MinimumTTL)
 	case !s.key.Multihop && in.TTL < 255: // RFC 5881 section 5
-		return fmt.Sprintf("packet with TTL %d, a neighbour sends 255: is there a hop in between?", in.TTL)
+		return fmt.Sprintf("packet with TTL %d, expected 255: is the router directly connected?", in.TTL)
 	}
 	return ""
 }

@@ -121,7 +121,7 @@ func TestDetection(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 	if e := p.events[1]; len(e) != 1 || e[0].Kind != Failed ||
-		e[0].String() != "no BFD packet came from the router for the detection time" {
+		e[0].String() != "no BFD packets received from the router within the detection time" {
 		t.Errorf("events %+v", p.events[1])
 	}
 	// Side 0 is told at once, without a discriminator that may be wrong by now.

@@ -60,7 +60,7 @@ func mayAssign(s *model.Snapshot, p *model.Pool, ip netip.Addr, svc *model.Servi
 func rejectReservations(reservations []model.Reservation, pool string) {
 	for i := range reservations {
 		if r := &reservations[i]; r.Pool == pool {
-			r.Invalid = fmt.Sprintf("pool %q gets its addresses by DHCP: reserve them at the server", pool)
+			r.Invalid = fmt.Sprintf("pool %q gets its addresses by DHCP: reserve them on the DHCP server", pool)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func explainLease(s *model.Snapshot, d *ipam.Decision) {
 		d.Reason = failure
 	}
 	if _, lease := findPending(s, d.PendingLease); lease.Unconfirmed.IsValid() {
-		d.Reason.Text += "; one node has got a lease, which the speaker of a second node must confirm"
+		d.Reason.Text += "; one node has obtained a lease, waiting for a second node to confirm it"
 	}
 	for _, ip := range d.Addresses {
 		d.Reason.Text += "; has " + ip.String()
@@ -102,7 +102,7 @@ func explainRenewal(s *model.Snapshot, d *ipam.Decision) {
 		return
 	}
 	end := lease.Until.UTC().Format(time.RFC3339)
-	d.Reason.Text += fmt.Sprintf("; its lease ends at %s, and is not renewed: %s", end, lease.Problem)
+	d.Reason.Text += fmt.Sprintf("; its lease expires at %s and is not being renewed: %s", end, lease.Problem)
 	if d.Reason.Good() { // LeaseNotRenewed is Good too, and must not turn a False condition into a True one
 		d.Reason.Code = reason.LeaseNotRenewed
 	}
@@ -123,12 +123,14 @@ func leaseFailure(s *model.Snapshot, pending *ipam.PendingLease) (_ reason.Reaso
 	switch {
 	case len(pool.DHCP.Clients) == 0 && lease.MAC != "":
 		return reason.New(reason.LeaseFailed,
-			"no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.subnet", pool.Name), true
+			"no speaker can request a lease for pool %q: none is running, or no node is in spec.dhcp.subnet",
+			pool.Name), true
 	case lease.Problem != "":
-		return reason.New(reason.LeaseFailed, "pool %q gets no lease: %s", pool.Name, lease.Problem), true
+		return reason.New(reason.LeaseFailed, "pool %q cannot obtain a lease: %s", pool.Name, lease.Problem), true
 	case occupied:
 		return reason.New(reason.LeaseFailed,
-			"the leased address %s belongs to %s: take it out of the range of the server", lease.Address, user.By), true
+			"the leased address %s belongs to %s: exclude it from the DHCP server's range",
+			lease.Address, user.By), true
 	case lease.Address.IsValid():
 		return reason.New(reason.LeaseFailed,
 			"other Services use %s, the lease of this name: share it with them, or use another name",

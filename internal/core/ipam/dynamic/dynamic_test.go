@@ -347,7 +347,7 @@ func TestLifeOfALease(t *testing.T) {
 	w.answer("a", "", "no server")
 	w.has("a", "192.168.2.51")
 	if w.decision("a").Reason.Code != reason.LeaseNotRenewed ||
-		!strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
+		!strings.Contains(w.decision("a").Reason.Text, "is not being renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
@@ -428,7 +428,7 @@ func TestRefusalReason(t *testing.T) {
 	for a, want := range map[string]string{
 		"192.168.2.11":  "node n1",
 		"192.168.2.130": "plain",
-		"192.168.2.51":  "tell clients apart",
+		"192.168.2.51":  "distinguish clients",
 		"10.0.0.1":      "spec.dhcp.subnet",
 		"192.168.2.50":  "",
 		"192.168.2.52":  "",
@@ -489,10 +489,10 @@ func TestWrongReports(t *testing.T) {
 	w.converge()
 	for a, why := range map[string]string{
 		"192.168.2.12": "node n2",
-		"192.168.2.50": "ns/a has it",
-		"127.0.0.1":    "no host",
-		"0.0.0.1":      "no host",
-		"fd00::1":      "no host",
+		"192.168.2.50": "ns/a already uses it",
+		"127.0.0.1":    "not a valid IPv4 host",
+		"0.0.0.1":      "not a valid IPv4 host",
+		"fd00::1":      "not a valid IPv4 host",
 	} {
 		w.answer("b", a, "")
 		w.has("b", string(reason.LeaseFailed))
@@ -594,7 +594,7 @@ func TestLeaseOfAWrongRequest(t *testing.T) {
 	if w.decision("a").Reason.Code != reason.UnknownPool {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
-	w.says("a", "is not renewed: no server")
+	w.says("a", "is not being renewed: no server")
 }
 
 func TestNodesTakeTurns(t *testing.T) {

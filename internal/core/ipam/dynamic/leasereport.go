@@ -14,9 +14,9 @@ import (
 
 // Problems of a lease that no speaker reports by itself.
 const (
-	problemOverdue = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
-		"run in its subnet, and that the clocks of the nodes are right"
-	problemOneRenewal = "only one node reports a renewal: see that the speaker of a second node runs in its subnet"
+	problemOverdue = "no speaker received a reply in time: check that the DHCP server and a speaker are running in " +
+		"its subnet, and that the node clocks are synchronized"
+	problemOneRenewal = "only one node reports a renewal: check that a second speaker is running in its subnet"
 	problemDisagree   = "the nodes get different addresses: if they are in several subnets, set spec.dhcp.subnet"
 )
 

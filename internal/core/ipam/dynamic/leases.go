@@ -123,17 +123,18 @@ func Hostname(key model.ServiceKey) string {
 // It returns "" if the pool can.
 func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip netip.Addr) string {
 	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.As4()[0] == 0 { // 0.0.0.0/8 is "this network" (RFC 1122)
-		return "no host of an IPv4 subnet can have it"
+		return "it is not a valid IPv4 host address"
 	}
 	if node, ok := find(s.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, ip) }); ok {
-		return fmt.Sprintf("it is the address of node %s: take it out of the range of the server", node.Name)
+		return fmt.Sprintf("it is the address of node %s: exclude it from the DHCP server's range", node.Name)
 	}
 	if other, ok := find(s.Pools, func(p model.Pool) bool { return p.Name != pool.Name && p.Contains(ip) }); ok {
-		return fmt.Sprintf("it is in pool %q: take it out of the range of the server", other.Name)
+		return fmt.Sprintf("it is in pool %q: exclude it from the DHCP server's range", other.Name)
 	}
 	sameIP := func(l model.Lease) bool { return l.Address == ip && l.MAC != lease.MAC }
 	if other, ok := find(pool.DHCP.Leases, sameIP); ok && other.MAC != "" {
-		return fmt.Sprintf("Service %s has it: the server must tell clients apart by their identifier", other.Service)
+		return fmt.Sprintf("Service %s already uses it: the server must distinguish clients by client identifier",
+			other.Service)
 	}
 	if subnet := pool.DHCP.Subnet; subnet.IsValid() && !subnet.Contains(ip) && ip != lease.Address {
 		return "it is not in spec.dhcp.subnet"

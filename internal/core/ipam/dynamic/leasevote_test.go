@@ -59,7 +59,7 @@ func TestOneReportChangesNoLease(t *testing.T) {
 				w.report(0, "a", leasedIP, "")
 				w.report(0, "b", ip, "")
 				w.has("b", string(reason.LeasePending))
-				w.says("b", "a second node must confirm")
+				w.says("b", "a second node to confirm")
 			}
 			for _, until := range []time.Duration{time.Second, 1e5 * time.Hour} {
 				w.report(0, "a", leasedIP, "").Until = w.now.Add(until)

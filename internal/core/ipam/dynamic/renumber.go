@@ -109,7 +109,7 @@ func (n renumbering) keepOldIPs(d *ipam.Decision, svc *model.Service) {
 		}
 		if slices.Contains(d.Addresses, n.current(ip, svc)) {
 			d.Addresses = append(d.Addresses, ip)
-			d.Reason.Text += fmt.Sprintf("; %s stays while the old prefix lasts", ip)
+			d.Reason.Text += fmt.Sprintf("; %s is kept until the old prefix expires", ip)
 		}
 	}
 }

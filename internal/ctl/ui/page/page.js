@@ -71,8 +71,8 @@ function recordEvents(services) {
     const from = old?.nodes.filter((n) => !s.nodes.includes(n)) ?? [];
     const to = s.nodes.filter((n) => !old?.nodes.includes(n));
     s.moved = old?.moved;
-    if (old && !old.problem && s.problem) record(`Clients do not reach ${s.name} any more`);
-    if (old?.problem && !s.problem) record(`Clients reach ${s.name} again`);
+    if (old && !old.problem && s.problem) record(`${s.name} became unreachable`);
+    if (old?.problem && !s.problem) record(`${s.name} is reachable again`);
     if (from.length && to.length) {
       s.moved = { from, at: Date.now() };
       moved.push(`${s.ips.join(", ")} has moved from ${from.join(", ")} to ${to.join(", ")}`);
@@ -90,17 +90,17 @@ function recordEvents(services) {
 function headline(p, all) {
   const { good, total } = p.status.services;
   const others = p.status.problems.filter((x) => !aboutService(x)).length;
-  let text = total === 1 ? "Clients reach the Service" : `Clients reach all ${count(total, "Service")}`;
+  let text = total === 1 ? "The Service is reachable" : `All ${count(total, "Service")} are reachable`;
   if (total === 0) text = "There is no Service of type LoadBalancer yet";
-  const unreachable = total === 1 ? "the Service" : `${total - good} of ${count(total, "Service")}`;
-  if (good < total) text = `Clients do not reach ${unreachable}`;
+  const unreachable = total === 1 ? "The Service" : `${total - good} of ${count(total, "Service")}`;
+  if (good < total) text = `${unreachable} ${total - good === 1 ? "is" : "are"} unreachable`;
   else if (others) text += `, but there ${others === 1 ? "is" : "are"} ${count(others, "problem")}`;
   document.title = `${good < total || others ? "✕ " : ""}${text} – Herald`;
   const h1 = document.getElementById("headline");
   h1.textContent = text;
   h1.className = good < total ? "bad" : "";
   document.getElementById("find").hidden = all.size <= maxRows && !search.value;
-  live(p.readError ? `This may be old: ${p.readError}` : "live", p.readError);
+  live(p.readError ? `Possibly stale: ${p.readError}` : "live", p.readError);
 }
 
 function live(text, bad) {
@@ -338,4 +338,4 @@ source.onmessage = (event) => {
   overview = JSON.parse(event.data);
   render();
 };
-source.onerror = () => live("This is old: heraldctl ui does not run any more", true);
+source.onerror = () => live("Stale: heraldctl ui is no longer running", true);
