@@ -104,8 +104,9 @@ const (
 	// LabelPeer names the BGPPeer of a BGPSession.
 	LabelPeer = GroupHerald + "/peer"
 
-	// LabelChartValueHash is set on a pool that a chart value asks for. It is a hash of the value that the controller
-	// has last written into the pool.
+	// LabelChartValue names the chart value, such as ipAddressPools, that lists an object.
+	LabelChartValue = GroupHerald + "/chart-value"
+	// LabelChartValueHash is a hash of the chart value, or list entry, that the controller last applied to an object.
 	LabelChartValueHash = GroupHerald + "/chart-value-hash"
 )
 

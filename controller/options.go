@@ -32,6 +32,8 @@ type Options struct {
 	DefaultPool []string
 	// DHCPPool makes the controller create the pool "dhcp", which leases its IPs from a DHCP server.
 	DHCPPool bool
+	// ChartObjects is a JSON object with the chart values that list configuration objects, such as ipAddressPools.
+	ChartObjects string
 
 	// Ports are for metrics, health checks and profiles.
 	Ports kube.Ports

@@ -45,6 +45,10 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := o.validate(); err != nil {
 		return err
 	}
+	fromChart, err := o.chartObjects()
+	if err != nil {
+		return err
+	}
 	broadcaster := newBroadcaster()
 	defer broadcaster.Shutdown()
 	mgr, objects, err := newManager(cfg, o, broadcaster, log)
@@ -62,7 +66,8 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		metrics: telemetry.NewControllerMetrics(objects.Stale),
 	}
 	allocation := r.newAllocationReconciler(resign)
-	for _, reconciler := range append(r.newOtherReconcilers(), allocation) {
+	chart := r.newChartObjectReconciler(fromChart)
+	for _, reconciler := range append(r.newOtherReconcilers(), chart, allocation) {
 		if err := reconciler.SetupWithManager(mgr); err != nil {
 			return fmt.Errorf("set up %T: %w", reconciler, err)
 		}
@@ -70,6 +75,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	err = kube.AddServers(ctx, mgr, cfg, o.Ports, kube.Endpoints{
 		ReadyChecks: map[string]healthz.Checker{
 			"cache": objects.SyncedChecker(readinessKinds()),
+			"chart": chart.checkAccepted,
 			"plan":  allocation.checkApplied,
 		},
 		Pages: telemetry.Pages(r.metrics.Registry, &allocation.page),
@@ -139,6 +145,17 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 		guard:   &guard{definitions: kube.NewDefinitions(r.mgr.GetAPIReader())},
 		memory:  &memory{window: r.opts.RememberAddresses, store: allocations},
 		resign:  resign,
+	}
+}
+
+func (r *replica) newChartObjectReconciler(wanted chartObjects) *chartObjectReconciler {
+	return &chartObjectReconciler{
+		client:    r.mgr.GetClient(),
+		cache:     r.cache,
+		wanted:    wanted,
+		shortcuts: r.opts.chartPools(),
+		log:       r.log.With(telemetry.KeyComponent, "chartobjects"),
+		unchecked: wanted.all(),
 	}
 }
 

@@ -52,6 +52,8 @@ func command() *cobra.Command {
 		`create a "default" pool with these ranges, and its L2Advertisement`)
 	f.BoolVar(&o.DHCPPool, "dhcp-pool", false,
 		`create a "dhcp" pool of leased IPs, and its L2Advertisement`)
+	f.StringVar(&o.ChartObjects, "chart-objects", "",
+		"configuration objects to manage: the ipAddressPools, bgpPeers and related chart values, as JSON")
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	cmd.AddCommand(uninstall())
 	return cmd
