@@ -53,7 +53,7 @@ metadata:
     app.kubernetes.io/component: speaker
 data:
   # Without this file a speaker uses the default patterns, so "none" is an empty list here and not an absent file.
-  excludel2.yaml: |
+  excludel2.yaml: |-
     announcedInterfacesToExclude:
       - ^docker.*
       - ^cbr.*
@@ -401,6 +401,7 @@ metadata:
 spec:
   updateStrategy:
     type: RollingUpdate
+  revisionHistoryLimit: 10
   selector:
     matchLabels:
       app.kubernetes.io/name: herald
@@ -409,9 +410,9 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: herald
-        app.kubernetes.io/instance: herald
         app.kubernetes.io/component: speaker
+        app.kubernetes.io/instance: herald
+        app.kubernetes.io/name: herald
       annotations:
         # The patterns are read at start: new ones restart the speakers, one after the other.
         checksum/excludel2: 5d60d48bfb8f72479d55a34e464c701734a7cbea2a6776c8476402d6affd1bd5
@@ -422,6 +423,8 @@ spec:
       # The node's resolver: announcing must not depend on the cluster's DNS.
       dnsPolicy: Default
       terminationGracePeriodSeconds: 30
+      securityContext:
+        {}
       nodeSelector:
         kubernetes.io/os: linux
       priorityClassName: "system-node-critical"
@@ -446,18 +449,22 @@ spec:
             - name: METALLB_NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: METALLB_POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             - name: METALLB_NODE_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: spec.nodeName
             - name: METALLB_ML_BIND_ADDR
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
             - name: METALLB_ML_LABELS
               value: "app.kubernetes.io/name=herald,app.kubernetes.io/instance=herald,app.kubernetes.io/component=speaker"
@@ -473,8 +480,10 @@ spec:
           ports:
             - name: monitoring
               containerPort: 9120
+              protocol: TCP
             - name: health
               containerPort: 17472
+              protocol: TCP
             - name: memberlist-tcp
               containerPort: 7946
               protocol: TCP
@@ -485,6 +494,7 @@ spec:
             httpGet:
               path: /healthz
               port: health
+              scheme: HTTP
             failureThreshold: 3
             initialDelaySeconds: 10
             periodSeconds: 10
@@ -494,8 +504,8 @@ spec:
             httpGet:
               path: /readyz
               port: health
+              scheme: HTTP
             failureThreshold: 3
-            initialDelaySeconds: 0
             periodSeconds: 2
             successThreshold: 1
             timeoutSeconds: 1
@@ -554,6 +564,7 @@ spec:
   replicas: 2
   strategy:
     type: RollingUpdate
+  revisionHistoryLimit: 10
   selector:
     matchLabels:
       app.kubernetes.io/name: herald
@@ -562,9 +573,9 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: herald
-        app.kubernetes.io/instance: herald
         app.kubernetes.io/component: controller
+        app.kubernetes.io/instance: herald
+        app.kubernetes.io/name: herald
     spec:
       serviceAccountName: herald-controller
       terminationGracePeriodSeconds: 30
@@ -576,6 +587,7 @@ spec:
           type: RuntimeDefault
       nodeSelector:
         kubernetes.io/os: linux
+      priorityClassName: "system-cluster-critical"
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -601,6 +613,7 @@ spec:
             - name: METALLB_NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: METALLB_ML_SECRET_NAME
               value: herald-memberlist
@@ -614,12 +627,15 @@ spec:
           ports:
             - name: monitoring
               containerPort: 9120
+              protocol: TCP
             - name: health
               containerPort: 17472
+              protocol: TCP
           livenessProbe:
             httpGet:
               path: /healthz
               port: health
+              scheme: HTTP
             failureThreshold: 3
             initialDelaySeconds: 10
             periodSeconds: 10
@@ -629,8 +645,8 @@ spec:
             httpGet:
               path: /readyz
               port: health
+              scheme: HTTP
             failureThreshold: 3
-            initialDelaySeconds: 0
             periodSeconds: 2
             successThreshold: 1
             timeoutSeconds: 1
@@ -638,6 +654,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
+              cpu: 50m
               memory: 64Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -657,9 +674,13 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
+        scope: "*"
         operations: [UPDATE]
         resources: [pods/status]
   matchConditions:
@@ -667,7 +688,7 @@ spec:
       expression: >-
         request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-controller')
   validations:
-    - message: Herald may change only the condition Ready of a Pod
+    - message: Herald may change only the Ready condition of a Pod
       expression: >-
         object.status.?conditions.orValue([]).filter(c, c.type != 'Ready') ==
         oldObject.status.?conditions.orValue([]).filter(c, c.type != 'Ready')
@@ -694,12 +715,16 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: ["", coordination.k8s.io, rbac.authorization.k8s.io, metallb.io]
         apiVersions: ["*"]
+        scope: "*"
         operations: [CREATE, UPDATE]
         resources: [services/status, secrets, configmaps, events, leases, roles, configurationstates, configurationstates/status,
-          ipaddresspools, l2advertisements]
+          ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
   matchConditions:
     - name: controller
       expression: >-
@@ -721,34 +746,34 @@ spec:
       expression: "variables.new.metadata.?finalizers.orValue([]) == (oldObject == null ? [] : variables.old.metadata.?finalizers.orValue([]))"
     - message: Herald may not change the labels of a Service
       expression: variables.resource != 'services' || variables.new.metadata.?labels == variables.old.metadata.?labels
-    - message: Herald may change only its own annotations of a Service
+    - message: Herald may change only its own annotations on a Service
       # Very many annotations make the loop too costly. That must not keep the controller from taking an address away.
       expression: >-
         variables.resource != 'services' || variables.annotations[0] == variables.annotations[1] || variables.annotations.all(side, side.all(key,
           key in ['metallb.io/ip-allocated-from-pool', 'metallb.universe.tf/ip-allocated-from-pool', 'heraldlb.io/assigned-at'] ||
           variables.annotations[0][?key] == variables.annotations[1][?key]))
-    - message: Herald may change only its own conditions of a Service
+    - message: Herald may change only its own conditions on a Service
       expression: >-
         variables.resource != 'services' ||
         variables.new.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/')) ==
         variables.old.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/'))
-    - message: Herald may give addresses only to Services of type LoadBalancer and of its class
+    - message: Herald may assign IPs only to LoadBalancer Services of its class
       expression: >-
         variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||
         variables.old.spec.type == 'LoadBalancer' && variables.old.spec.?loadBalancerClass.orValue('') == ""
-    - message: Herald may create only the Secret with the key of the speakers
+    - message: Herald may create only the Secret with the memberlist key
       expression: >-
         variables.resource != 'secrets' ||
         object.metadata.name == 'herald-memberlist' && variables.new.type == 'Opaque' && variables.annotations[1].size() == 0
-    - message: Of the configmaps, Herald's controller may write only herald-allocations
+    - message: Herald's controller may write only herald-allocations in configmaps
       expression: variables.resource != 'configmaps' || object.metadata.name == 'herald-allocations'
-    - message: Of the configurationstates, Herald's controller may write only controller
+    - message: Herald's controller may write only controller in configurationstates
       expression: variables.resource != 'configurationstates' || object.metadata.name == 'controller'
-    - message: Of the leases, Herald's controller may write only herald-controller
+    - message: Herald's controller may write only herald-controller in leases
       expression: variables.resource != 'leases' || object.metadata.name == 'herald-controller'
-    - message: Herald's controller may not speak for a node
+    - message: Herald's controller may not write the status of a node
       expression: variables.resource != 'configurationstates' || !('metallb.io/node-name' in variables.new.metadata.?labels.orValue({}))
-    - message: Herald may let the speakers only read certain Secrets
+    - message: Herald may only grant the speakers read access to named Secrets
       expression: >-
         variables.resource != 'roles' || variables.new.?rules.orValue(null) == null || variables.new.rules.all(r,
           r.resources == ['secrets'] && r.verbs == ['get'] && r.?resourceNames.orValue([]).size() > 0)
@@ -770,9 +795,13 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups: [metallb.io, heraldlb.io]
         apiVersions: ["*"]
+        scope: "*"
         operations: [CREATE, UPDATE, DELETE]
         resources:
           - servicel2statuses
@@ -793,18 +822,18 @@ spec:
     - name: reports
       expression: "[dyn(oldObject), dyn(object)].filter(o, o != null)"
   validations:
-    - message: A speaker needs the token of its Pod, which names its node
+    - message: A speaker must use a Pod-bound token, which identifies its node
       expression: variables.node != ''
-    - messageExpression: "'The speaker of node ' + variables.node + ' may write only the reports of this node'"
+    - messageExpression: "'The speaker on node ' + variables.node + ' may write only the status objects of that node'"
       expression: >-
         variables.reports.all(o, request.resource.resource == 'configurationstates' ?
           o.metadata.name == 'speaker-' + variables.node && o.metadata.?labels[?'metallb.io/node-name'].orValue(variables.node) == variables.node :
           o.metadata.?labels[?'metallb.io/node'].orValue('') == variables.node && o.?status.?node.orValue('') in ['', variables.node])
-    - message: The name of a BGPSession must begin with that of its node
+    - message: The name of a BGPSession must start with the node name
       expression: >-
         request.resource.resource != 'bgpsessions' || variables.node.size() > 200 ||
         variables.reports.all(o, o.metadata.name.startsWith(variables.node + '.'))
-    - message: A report may have no finalizer
+    - message: A status object may not have finalizers
       expression: request.operation != 'CREATE' || dyn(object).metadata.?finalizers.orValue([]).size() == 0
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -83,13 +83,19 @@ func (r *release) do(t *testing.T, verb string, args ...string) string {
 	return out
 }
 
-// rollOut starts a controller with the flags that its Deployment has now.
-func (r *release) rollOut(t *testing.T) *replica {
+// startDeployed starts a controller with the flags that its Deployment has now.
+func (r *release) startDeployed(t *testing.T) *replica {
 	t.Helper()
 	deployment, err := r.kube.AppsV1().Deployments(herald).Get(t.Context(), "herald-controller", metav1.GetOptions{})
 	r.must(t, err)
 	r.args = arguments(deployment.Spec.Template.Spec.Containers[0])
-	controller := r.start(t)
+	return r.start(t)
+}
+
+// rollOut is like startDeployed, and waits until the controller is ready.
+func (r *release) rollOut(t *testing.T) *replica {
+	t.Helper()
+	controller := r.startDeployed(t)
 	controller.ready(t)
 	return controller
 }
@@ -218,7 +224,7 @@ func (r *release) installsAgain(t *testing.T) {
 func (r *release) keepsPoolWithoutValue(t *testing.T) {
 	t.Helper()
 	notes := r.do(t, "upgrade", chartDir, "--set=dhcp=true")
-	r.must(t, matches(notes, `the pool "default" is still there`))
+	r.must(t, matches(notes, `The "default" pool still exists`))
 	r.poolHas(t, "192.0.2.0/27")
 }
 
@@ -227,5 +233,5 @@ func (r *release) refusesForeignPool(t *testing.T) {
 	t.Helper()
 	r.patch(t, pools, herald, "default", `{"metadata": {"labels": null}}`)
 	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, "--set=addresses=192.0.2.0/26")
-	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default is defined in the chart values, but already exists"))
+	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default already exists"))
 }

@@ -52,7 +52,7 @@ func TestPodReadinessPolicy(t *testing.T) {
 		`{"status":{"resize":"Infeasible"}}`: "may change only the " +
 			"conditions in the status",
 		`{"status":{"conditions":[{"type":"Initialized","status":"False"}]}}`: "may change only the " +
-			"condition Ready",
+			"Ready condition",
 	}
 	for change, why := range refused {
 		// the policy counts a moment after it was made

@@ -72,7 +72,7 @@ func TestTokenOfNode(t *testing.T) {
 		states  = metallb + "configurationstates"
 		answers = metallb + "servicel2statuses"
 		session = "/apis/heraldlb.io/v1alpha1/namespaces/metallb-system/bgpsessions"
-		others  = "may write only the reports of this node"
+		others  = "may write only the status objects of that node"
 	)
 	state := func(name, node string) string {
 		return fmt.Sprintf(
@@ -107,15 +107,15 @@ func TestTokenOfNode(t *testing.T) {
 		attempt{http.MethodPost, states, state("speaker-c", "a"), others},
 		attempt{http.MethodPost, answers, answer("b", "b", ""), others},
 		attempt{http.MethodPost, answers, answer("a", "b", ""), others},
-		attempt{http.MethodPost, answers, answer("a", "a", `, "finalizers": ["example.com/stay"]`), "no finalizer"},
-		attempt{http.MethodPost, session, peering("b.tor"), "must begin with that of its node"},
+		attempt{http.MethodPost, answers, answer("a", "a", `, "finalizers": ["example.com/stay"]`), "have finalizers"},
+		attempt{http.MethodPost, session, peering("b.tor"), "must start with the node name"},
 		attempt{http.MethodPatch, states + "/speaker-a/status", accuses, ""},
 		attempt{http.MethodDelete, states + "/speaker-a", "", ""},
 		attempt{http.MethodPost, answers, answer("a", "a", ""), ""},
 		attempt{http.MethodPost, session, peering("a.tor"), ""},
 	)
 	c.attempts(t, c.tokenOf(t, "herald-speaker"),
-		attempt{http.MethodPost, answers, answer("a", "a", ""), "needs the token of its Pod"})
+		attempt{http.MethodPost, answers, answer("a", "a", ""), "must use a Pod-bound token"})
 }
 
 // TestControllerToken: with each right to write, the token of the controller can do only what the controller does. All
@@ -197,10 +197,10 @@ func TestControllerToken(t *testing.T) {
 			"only controller"},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1" + own + "configurationstates",
 			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "controller", ` +
-				`"labels": {"metallb.io/node-name": "a"}}}`, "speak for a node"},
+				`"labels": {"metallb.io/node-name": "a"}}}`, "status of a node"},
 		attempt{http.MethodPatch, "/apis/rbac.authorization.k8s.io/v1" + own + "roles/herald-speaker-passwords",
 			`{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]}`,
-			"only read certain Secrets"},
+			"read access to named Secrets"},
 		attempt{http.MethodPost, "/api/v1/namespaces/default/events",
 			`{"metadata": {"name": "x"}, "involvedObject": {"namespace": "default"}, "source": ` +
 				`{"component": "kubelet"}}`, "only its own events"},
@@ -252,7 +252,7 @@ func TestTwoInstallations(t *testing.T) {
 			http.MethodPost,
 			"/apis/metallb.io/v1beta1/namespaces/green/ipaddresspools",
 			pool,
-			"Herald does not read this",
+			"Herald ignores this",
 		},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1/namespaces/blue/ipaddresspools", pool, ""},
 	)

@@ -151,8 +151,8 @@ spec: {addresses: [192.168.2.240/28]}`)
 		}
 		return matches(
 			err.Error(),
-			`Warning: .*Herald does not read this IPAddressPool, because it is in the namespace default: `+
-				`create it in the namespace metallb-system`,
+			`Warning: .*Herald ignores this IPAddressPool because it is in namespace default; `+
+				`create it in namespace metallb-system`,
 		)
 	})
 }

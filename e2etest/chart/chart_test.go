@@ -87,6 +87,9 @@ func TestController(t *testing.T) {
 	if pod.HostNetwork || pod.HostPID || pod.HostIPC {
 		t.Error("the controller shares a namespace with the host")
 	}
+	if pod.PriorityClassName != "system-cluster-critical" || pod.Containers[0].Resources.Requests.Cpu().IsZero() {
+		t.Errorf("priority class %q, requests %v", pod.PriorityClassName, pod.Containers[0].Resources.Requests)
+	}
 	wantPod := &corev1.PodSecurityContext{
 		RunAsNonRoot: new(true), RunAsUser: new(int64(65532)), RunAsGroup: new(int64(65532)),
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
@@ -291,7 +294,7 @@ func TestEveryPodHasNetworkPolicy(t *testing.T) {
 // Argo CD renders the chart before and after its CRDs exist. Both must give the same objects.
 func TestSameWithAndWithoutCRDs(t *testing.T) {
 	t.Parallel()
-	const values = "--set=addresses=192.0.2.0/28,dhcp=true"
+	const values = "--set=addresses=192.0.2.0/28,dhcp=true,l2Advertisements[0].name=all"
 	before := render(t, values)
 	after := render(t, values, "--api-versions=metallb.io/v1beta1/IPAddressPool,metallb.io/v1beta1/L2Advertisement")
 	if diff := cmp.Diff(before, after); diff != "" {

@@ -68,8 +68,14 @@ func render(t *testing.T, args ...string) objects {
 
 func renderAs(t *testing.T, release, namespace string, args ...string) objects {
 	t.Helper()
-	args = append([]string{"template", release, chart, "--namespace", namespace}, args...)
-	out, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), args...)
+	return template(t, "helm", append([]string{release, chart, "--namespace", namespace}, args...)...)
+}
+
+// template runs helm template. program is "helm" or "helm3".
+func template(t *testing.T, program string, args ...string) objects {
+	t.Helper()
+	args = append([]string{"template"}, args...)
+	out, msg, err := command(t, binaryPath(t, program, "bin/"+program), args...)
 	if err != nil {
 		t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, msg)
 	}

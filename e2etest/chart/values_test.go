@@ -30,15 +30,21 @@ func TestSchemaRejects(t *testing.T) {
 		{"controller.replicas=0", "/controller/replicas"},
 		{"controller.livenessProbe.failures=1", "additional properties 'failures' not allowed"},
 		{"controller.resources.limit.cpu=1", "additional properties 'limit' not allowed"},
-		{"speaker.memberlist.enabled=false", "/speaker/memberlist/enabled"},
+		{"speaker.image.digest=abc", "/speaker/image/digest"},
+		{"enabled=false", "condition: herald.enabled"},
+		{"ipAddressPools[0].name=a,ipAddressPools[0].addresses={fd00::/120}", "'addresses' not allowed"},
+		{"bgpPeers[0].name=a,bgpPeers[0].spec.myAsn=1", "BGPPeer a: unknown field spec.myAsn"},
+		{"bgpPeers[0].name=a,bgpPeers[0].spec.password=x", "use spec.passwordSecret"},
+		{"bfdProfiles[0].name=a,bfdProfiles[1].name=a", "BFDProfile a is already defined"},
+		{"addresses=fd00::/120,l2Advertisements[0].name=default", "already defined by addresses"},
 		{"speaker.memberlist.mlBindPort=70000", "/speaker/memberlist/mlBindPort"},
 		{"speaker.memberlist.mlSecretKeyPath=etc", "/speaker/memberlist/mlSecretKeyPath"},
 		{"speaker.excludeInterfaces.patterns={^(}", "/speaker/excludeInterfaces/patterns/0"},
 		{"speaker.updateStrategy.type=Recreate", "/speaker/updateStrategy/type"},
 		{"speaker.tolerations[0].effect=NoWay", "/speaker/tolerations/0/effect"},
-		{"addresses=192.168.2.130-140", `addresses has "192.168.2.130-140": want a range`},
-		{"addresses=192.168.2.300/32", `addresses has "192.168.2.300/32": want a range`},
-		{"addresses={fd00::/120,192.168.2.130}", `addresses has "192.168.2.130": want a range`},
+		{"addresses=192.168.2.130-140", `addresses: "192.168.2.130-140" must be a range`},
+		{"addresses=192.168.2.300/32", `addresses: "192.168.2.300/32" must be a range`},
+		{"addresses={fd00::/120,192.168.2.130}", `addresses: "192.168.2.130" must be a range`},
 		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
 		{"speaker.failoverAfter=100ms", "from 250ms to 10s"},
 		{"speaker.failoverAfter=30s", "from 250ms to 10s"},
@@ -77,7 +83,7 @@ controller:
   resources: {limits: {cpu: 100m, memory: 100Mi}}
   nodeSelector: {role: infra}
   tolerations: [{key: infra, operator: Exists, effect: NoSchedule}]
-  priorityClassName: system-cluster-critical
+  priorityClassName: infra
   affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}}
   podAnnotations: {note: x}
   labels: {team: net}
@@ -114,7 +120,7 @@ func TestMetalLBValues(t *testing.T) {
 		"resources":              controller.Containers[0].Resources.Limits.Memory().String() == "100Mi",
 		"node selector":          controller.NodeSelector["role"] == "infra",
 		"controller tolerations": len(controller.Tolerations) == 1 && controller.Tolerations[0].Key == "infra",
-		"priority":               controller.PriorityClassName == "system-cluster-critical",
+		"priority":               controller.PriorityClassName == "infra",
 		"priority of speakers":   speaker.PriorityClassName == "own-class",
 		"own affinity replaces":  controller.Affinity.NodeAffinity != nil && controller.Affinity.PodAntiAffinity == nil,
 		"annotation":             deployment.Spec.Template.Annotations["note"] == "x",
@@ -151,6 +157,7 @@ func TestReusedValues(t *testing.T) {
 		"controller.startupProbe", "speaker.startupProbe", "controller.extraContainers", "speaker.extraContainers",
 		"controller.topologySpreadConstraints",
 		"controller.runtimeClassName", "speaker.runtimeClassName",
+		"global", "enabled", "commonLabels", "extraObjects", "fallbackImages", "speaker.extraArgs", "speaker.extraEnv",
 	} {
 		gone = append(gone, name+"=null")
 	}
@@ -161,54 +168,6 @@ func TestReusedValues(t *testing.T) {
 		t.Errorf("Pods (-with the new values +without):\n%s", diff)
 	}
 	render(t, "--set", set+",prometheus.podMonitor.enabled=true,prometheus.secure=true,prometheus.serviceAccount=prom")
-}
-
-// Published values files for MetalLB's chart have values like these. They ask for what is so anyway.
-const metallbOnlyValues = `
-controller: {enabled: true, webhookMode: enabled}
-crds: {enabled: true, validationFailurePolicy: Fail}
-frrk8s: {enabled: false, external: false}
-frr-k8s: {}
-rbac: {create: true}
-tls: {minVersion: ""}
-prometheus: {rbacPrometheus: true, rbacProxy: {repository: example.com/proxy, tag: v1}}
-speaker:
-  enabled: true
-  frr: {enabled: false, image: {tag: 10.5.3}, metricsPort: 9121}
-  reloader: {resources: {}}
-  frrMetrics: {resources: {}}
-  securityContext: {}
-  ignoreExcludeLB: true
-`
-
-func TestMetalLBOnlyValues(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "values.yaml")
-	if err := os.WriteFile(file, []byte(metallbOnlyValues), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, speaker := pods(t, render(t, "--values", file)); !hasArg(speaker, "--ignore-exclude-lb") {
-		t.Error("speaker.ignoreExcludeLB has no effect")
-	}
-	for _, tc := range []struct{ set, want string }{
-		{"controller.enabled=false", "no Service gets an IP"},
-		{"speaker.enabled=false", "no node announces a VIP"},
-		{"speaker.frr.enabled=true", "announces routes itself, without FRR"},
-		{"frrk8s.enabled=true", "announces routes itself, without frr-k8s"},
-		{"frrk8s.external=true", "announces routes itself, without frr-k8s"},
-		{"speaker.securityContext.runAsUser=1000", "needs raw sockets and nothing else"},
-		{"tls.minVersion=VersionTLS12", "tls.minVersion: it cannot be set"},
-		{"prometheus.secureMetricsPort=9443", "set prometheus.secure=true and prometheus.metricsPort=9443"},
-		{"speaker.image.repository=quay.io/metallb/speaker", "this is an image of MetalLB"},
-	} {
-		t.Run(tc.set, func(t *testing.T) {
-			t.Parallel()
-			_, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), "template", "rel", chart, "--set", tc.set)
-			if err == nil || !strings.Contains(msg, tc.want) {
-				t.Errorf("error %v, want a message with %q:\n%s", err, tc.want, msg)
-			}
-		})
-	}
 }
 
 func TestOwnValues(t *testing.T) {
@@ -299,6 +258,15 @@ func TestOwnValues(t *testing.T) {
 				return slices.ContainsFunc(find[*rbacv1.RoleBinding](o),
 					func(b *rbacv1.RoleBinding) bool { return b.Subjects[0].Name == "prom" })
 			}},
+		{"extra flags", "controller.extraArgs={--a},speaker.extraArgs={--b}", func(t *testing.T, o objects) bool {
+			c, s := pods(t, o)
+			return hasArg(c, "--a") && hasArg(s, "--b")
+		}},
+		{"extra variables", "controller.extraEnv[0].name=A,controller.extraEnv[0].value=a," +
+			"speaker.extraEnv[0].name=B,speaker.extraEnv[0].value=b", func(t *testing.T, o objects) bool {
+			c, s := pods(t, o)
+			return env(c, "A") == "a" && env(s, "B") == "b"
+		}},
 		{"full name", "fullnameOverride=lb",
 			func(t *testing.T, o objects) bool { return one[*appsv1.DaemonSet](t, o).Name == "lb-speaker" }},
 		{"probe ports", "controller.healthProbePort=1,speaker.healthProbePort=2", func(t *testing.T, o objects) bool {

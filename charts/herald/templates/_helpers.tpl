@@ -24,10 +24,44 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "herald.labels" -}}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | include "herald.labelValue" }}
 {{ include "herald.selectorLabels" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "herald.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- with include "herald.userLabels" .Values.commonLabels }}
+{{ . }}
+{{- end }}
+{{- end }}
+
+{{/* labelsWith takes a list of the root and additional labels. It merges them, because a duplicate key is invalid YAML. */}}
+{{- define "herald.labelsWith" -}}
+{{- merge dict (last . | default dict) (include "herald.labels" (first .) | fromYaml) | toYaml }}
+{{- end }}
+
+{{/* labelValue turns a version into a quoted label value. Flux appends "+" and a revision to charts from Git. */}}
+{{- define "herald.labelValue" -}}
+{{- replace "+" "_" . | trunc 63 | trimAll "-_." | quote }}
+{{- end }}
+
+{{/* userLabels takes labels, and omits those that the chart sets itself. */}}
+{{- define "herald.userLabels" -}}
+{{- with omit (default dict .) "helm.sh/chart" "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "app.kubernetes.io/version" "app.kubernetes.io/managed-by" }}
+{{- toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* podLabels takes a dict of root, name (of the component) and optional labels. */}}
+{{- define "herald.podLabels" -}}
+{{- $selector := include "herald.selectorLabels" .root | fromYaml }}
+{{- $common := include "herald.userLabels" .root.Values.commonLabels | fromYaml }}
+{{- merge (dict "app.kubernetes.io/component" .name) $selector (default dict .labels) $common | toYaml }}
+{{- end }}
+
+{{/* matchDefaults spells out what the API server adds to an admission policy, so that GitOps tools see no drift. */}}
+{{- define "herald.matchDefaults" -}}
+matchPolicy: Equivalent
+namespaceSelector: {}
+objectSelector: {}
 {{- end }}
 
 {{/* How speakers find each other: the selector of the speaker Pods in flag syntax. */}}
@@ -54,12 +88,69 @@ app.kubernetes.io/name={{ include "herald.name" . }},app.kubernetes.io/instance=
 {{- join "," .Values.addresses | nospace }}
 {{- end }}
 
-{{/* image takes a dict of image and root. */}}
+{{/*
+isMetalLBImage is non-empty if the image values were written for MetalLB: they name its repository, or pin one of its
+versions. Like the next three helpers, it takes a dict of root and name (of the component).
+*/}}
+{{- define "herald.isMetalLBImage" -}}
+{{- $image := (get .root.Values .name).image }}
+{{- $fallback := dig .name "repository" "" (default dict .root.Values.fallbackImages) }}
+{{- $metallbTag := and (regexMatch `^v0\.1[1-6]\.` (toString $image.tag)) (semverCompare "<0.11.0-0" .root.Chart.Version) }}
+{{- if or (eq $image.repository (print "quay.io/metallb/" .name)) (and $metallbTag (eq $image.repository $fallback)) }}true{{ end }}
+{{- end }}
+
+{{- define "herald.imageReference" -}}
+{{- $image := (get .root.Values .name).image }}
+{{- if include "herald.isMetalLBImage" . }}
+{{- $image = get .root.Values.fallbackImages .name }}
+{{- end }}
+{{- $repository := $image.repository }}
+{{- with (.root.Values.global).imageRegistry }}
+{{- $path := regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "" }}
+{{- $repository = print (trimSuffix "/" .) "/" $path }}
+{{- end }}
+{{- $repository }}:{{ $image.tag | default .root.Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
 {{- define "herald.image" -}}
-image: {{ printf "%s:%s" .image.repository (.image.tag | default .root.Chart.AppVersion) | quote }}
-{{- with .image.pullPolicy }}
+image: {{ include "herald.imageReference" . | quote }}
+{{- with (get .root.Values .name).image.pullPolicy }}
 imagePullPolicy: {{ . }}
 {{- end }}
+{{- end }}
+
+{{/* metricsSecret names the Secret with the metrics certificate. Before 0.16, MetalLB had this value under prometheus. */}}
+{{- define "herald.metricsSecret" -}}
+{{- $key := print .name "MetricsTLSSecret" }}
+{{- get (default dict .root.Values.tls) $key | default (get .root.Values.prometheus $key) | default "" }}
+{{- end }}
+
+{{/* healthPort takes the values of a component. livenessProbe.port is MetalLB's name for it. */}}
+{{- define "herald.healthPort" -}}
+{{- (.livenessProbe).port | default .healthProbePort }}
+{{- end }}
+
+{{/* quantity converts a quantity to a number. It is empty for an unusual suffix. */}}
+{{- define "herald.quantity" -}}
+{{- $number := regexFind `^[0-9.]+` (toString .) }}
+{{- $factors := dict "m" 0.001 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 }}
+{{- with get $factors (trimPrefix $number (toString .)) }}{{ mulf $number . }}{{ end }}
+{{- end }}
+
+{{/*
+resources caps each request at its limit. Helm merges the default requests into values that only set low limits, and the
+API server would reject the result.
+*/}}
+{{- define "herald.resources" -}}
+{{- $resources := deepCopy . }}
+{{- range $name, $request := .requests }}
+{{- $limit := get (default dict $.limits) $name }}
+{{- $maximum := include "herald.quantity" $limit | float64 }}
+{{- if and $maximum (gt (include "herald.quantity" $request | float64) $maximum) }}
+{{- $_ := set $resources.requests $name $limit }}
+{{- end }}
+{{- end }}
+{{- toYaml $resources }}
 {{- end }}
 
 {{/* podAnnotations takes a dict of component (values) and root. */}}
@@ -75,26 +166,21 @@ imagePullPolicy: {{ . }}
 
 {{/* probes takes the values of a component. */}}
 {{- define "herald.probes" -}}
-{{- if (.startupProbe).enabled }}
-startupProbe:
+{{- range $name, $path := dict "startupProbe" "/healthz" "livenessProbe" "/healthz" "readinessProbe" "/readyz" }}
+{{- $probe := get $ $name | default dict }}
+{{- if $probe.enabled }}
+{{ $name }}:
   httpGet:
-    path: /healthz
+    path: {{ $path }}
     port: health
-  {{- omit .startupProbe "enabled" | toYaml | nindent 2 }}
+    scheme: HTTP
+  {{- /* The API server drops zeros, which would show up as drift. */}}
+  {{- range $field, $value := omit $probe "enabled" "port" }}
+  {{- if $value }}
+  {{ $field }}: {{ int $value }}
+  {{- end }}
+  {{- end }}
 {{- end }}
-{{- if .livenessProbe.enabled }}
-livenessProbe:
-  httpGet:
-    path: /healthz
-    port: health
-  {{- omit .livenessProbe "enabled" | toYaml | nindent 2 }}
-{{- end }}
-{{- if .readinessProbe.enabled }}
-readinessProbe:
-  httpGet:
-    path: /readyz
-    port: health
-  {{- omit .readinessProbe "enabled" | toYaml | nindent 2 }}
 {{- end }}
 {{- end }}
 

@@ -4,7 +4,7 @@ directory crds/: Helm never upgrades those, and an old CRD drops new fields sile
 and advertisement of the cluster, in place when the release is uninstalled.
 */}}
 {{- if .Values.crds.enabled }}
-{{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
+{{- range $path, $_ := .Files.Glob "files/crds/*.io_*.yaml" }}
 {{ $.Files.Get $path | replace "\nmetadata:\n  annotations:\n" "\nmetadata:\n  annotations:\n    helm.sh/resource-policy: keep\n" }}
 {{- end }}
 {{- end }}

@@ -7,10 +7,7 @@ metadata:
   name: {{ include "herald.fullname" $ }}-dashboard
   namespace: {{ .namespace | default $.Release.Namespace }}
   labels:
-    {{- include "herald.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "herald.labelsWith" (list $ .labels) | nindent 4 }}
   {{- with .annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -1,38 +1,53 @@
 {{- /*
-Values that only MetalLB's chart has. Those that ask for what is so anyway are accepted, so that its users can keep their file.
-The others are refused here, and not by the schema, because a template can say why.
+MetalLB values that would be harmful to ignore. They are rejected here because the schema cannot give advice.
+_warnings.tpl lists the values that are ignored.
 */}}
 {{- $v := .Values }}
-{{- $refused := list }}
+{{- $errors := list }}
+{{- range list "configInline" "existingConfigMap" }}
+{{- if get $v . }}
+{{- $errors = append $errors (print . ": the ConfigMap format is not supported. Move its contents to the ipAddressPools, l2Advertisements, bgpAdvertisements and bgpPeers values") }}
+{{- end }}
+{{- end }}
 {{- if not (dig "enabled" true $v.controller) }}
-{{- $refused = append $refused "controller.enabled=false: without a controller, no Service gets an IP" }}
+{{- $errors = append $errors "controller.enabled=false: without the controller, no Service gets an IP. Remove the value" }}
+{{- end }}
+{{- if eq (toString $v.controller.webhookMode) "onlywebhook" }}
+{{- $errors = append $errors "controller.webhookMode=onlywebhook: Herald has no webhook, and its controller always allocates IPs. Remove the value" }}
 {{- end }}
 {{- if not (dig "enabled" true $v.speaker) }}
-{{- $refused = append $refused "speaker.enabled=false: without speakers, no node announces a VIP" }}
+{{- $errors = append $errors "speaker.enabled=false: without speakers, no node announces a VIP. Remove the value. To only allocate IPs, create pools without advertisements" }}
 {{- end }}
-{{- if dig "frr" "enabled" false $v.speaker }}
-{{- $refused = append $refused "speaker.frr.enabled=true: the speaker announces routes itself, without FRR. Set it to false" }}
+{{- if not (dig "memberlist" "enabled" true $v.speaker) }}
+{{- $errors = append $errors (printf "speaker.memberlist.enabled=false: speakers must reach each other to elect VIP owners. Allow TCP and UDP port %v between the nodes, then remove the value" $v.speaker.memberlist.mlBindPort) }}
 {{- end }}
-{{- if or (dig "enabled" false ($v.frrk8s | default dict)) (dig "external" false ($v.frrk8s | default dict)) }}
-{{- $refused = append $refused "frrk8s: the speaker announces routes itself, without frr-k8s. Set frrk8s.enabled and frrk8s.external to false" }}
+{{- if and $v.speaker.wanConfig (not $v.speaker.failoverAfter) }}
+{{- $errors = append $errors "speaker.wanConfig: the default timers assume a LAN. Set speaker.failoverAfter instead, for example to 3s" }}
 {{- end }}
-{{- with $v.speaker.securityContext }}
-{{- $refused = append $refused "speaker.securityContext: it is fixed, because the speaker needs raw sockets and nothing else. Remove the value" }}
+{{- if ($v.frrk8s).external }}
+{{- $errors = append $errors "frrk8s.external=true: Herald opens its own BGP sessions and cannot share those of FRR-K8s. Make sure that FRR-K8s does not peer with the same routers, then remove the value" }}
+{{- end }}
+{{- range list "runAsNonRoot" "runAsUser" }}
+{{- if get ($v.speaker.securityContext | default dict) . }}
+{{- $errors = append $errors (printf "speaker.securityContext.%s: the speaker must run as user 0 to open raw sockets. Remove the value" .) }}
+{{- end }}
 {{- end }}
 {{- range list "cipherSuites" "curvePreferences" "minVersion" }}
-{{- if get ($v.tls | default dict) . }}
-{{- $refused = append $refused (printf "tls.%s: it cannot be set. Remove the value" .) }}
+{{- $setting := get ($v.tls | default dict) . }}
+{{- if and $setting (ne $setting "VersionTLS12") }}
+{{- $errors = append $errors (printf "tls.%s: not configurable. With prometheus.secure=true, Herald uses TLS 1.2 or later with Go's defaults. Remove the value if that is acceptable" .) }}
 {{- end }}
 {{- end }}
 {{- with $v.prometheus.secureMetricsPort }}
-{{- $refused = append $refused (printf "prometheus.secureMetricsPort=%v: there is only one port for metrics. Remove the value, and set prometheus.secure=true and prometheus.metricsPort=%v" . .) }}
+{{- $errors = append $errors (printf "prometheus.secureMetricsPort: Herald has a single metrics port. Remove the value, and set prometheus.secure=true and prometheus.metricsPort=%v" .) }}
 {{- end }}
 {{- range list "controller" "speaker" }}
 {{- $repository := (get $v .).image.repository }}
-{{- if regexMatch "(^|/)metallb/(controller|speaker)$" $repository }}
-{{- $refused = append $refused (printf "%s.image.repository=%s: this is an image of MetalLB. Name an image of Herald" . $repository) }}
+{{- /* A cluster that uses a mirror may not be able to pull the default images. */}}
+{{- if and (regexMatch "(^|/)metallb[/-](controller|speaker)$" $repository) (ne $repository (print "quay.io/metallb/" .)) }}
+{{- $errors = append $errors (printf "%s.image.repository: %s is a MetalLB image. Mirror Herald's image and use that, or remove the value" . $repository) }}
 {{- end }}
 {{- end }}
-{{- if $refused }}
-{{- fail (printf "\n\nHerald does not have these values of MetalLB's chart:\n  %s\n" (join "\n  " $refused)) }}
+{{- if $errors }}
+{{- fail (printf "\n\nUnsupported MetalLB values:\n  %s\n" (join "\n  " $errors)) }}
 {{- end }}

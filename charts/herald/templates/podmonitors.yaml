@@ -8,11 +8,8 @@ metadata:
   name: {{ include "herald.fullname" $ }}-{{ $component }}
   namespace: {{ $.Release.Namespace }}
   labels:
-    {{- include "herald.labels" $ | nindent 4 }}
+    {{- include "herald.labelsWith" (list $ $m.additionalLabels) | nindent 4 }}
     app.kubernetes.io/component: {{ $component }}
-    {{- with $m.additionalLabels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
   {{- with $m.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
@@ -26,7 +23,7 @@ spec:
       {{- include "herald.selectorLabels" $ | nindent 6 }}
       app.kubernetes.io/component: {{ $component }}
   podMetricsEndpoints:
-    - {{- include "herald.metricsEndpoint" (dict "root" $ "monitor" $m "tls" dict) | nindent 6 }}
+    - {{- include "herald.metricsEndpoint" (dict "root" $ "monitor" $m "tls" $m.tlsConfig) | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- if and .Values.prometheus.secure (or $m.enabled (.Values.prometheus.serviceMonitor).enabled) }}

@@ -7,10 +7,7 @@ metadata:
   name: {{ include "herald.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "herald.labels" . | nindent 4 }}
-    {{- with $r.additionalLabels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "herald.labelsWith" (list $ $r.additionalLabels) | nindent 4 }}
   {{- with $r.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -23,6 +23,7 @@ spec:
     - name: monitoring
       port: {{ $.Values.prometheus.metricsPort }}
       targetPort: monitoring
+      protocol: TCP
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -30,11 +31,8 @@ metadata:
   name: {{ include "herald.fullname" $ }}-{{ $component }}
   namespace: {{ $.Release.Namespace }}
   labels:
-    {{- include "herald.labels" $ | nindent 4 }}
+    {{- include "herald.labelsWith" (list $ $own.additionalLabels) | nindent 4 }}
     app.kubernetes.io/component: {{ $component }}
-    {{- with $own.additionalLabels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
   {{- with $own.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -79,8 +79,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "herald.selectorLabels" . | nindent 8 }}
-        app.kubernetes.io/component: uninstall
+        {{- include "herald.podLabels" (dict "root" . "name" "uninstall") | nindent 8 }}
     spec:
       restartPolicy: OnFailure
       serviceAccountName: {{ $account }}
@@ -100,7 +99,7 @@ spec:
       {{- end }}
       containers:
         - name: uninstall
-          {{- include "herald.image" (dict "image" $c.image "root" .) | nindent 10 }}
+          {{- include "herald.image" (dict "root" . "name" "controller") | nindent 10 }}
           args:
             - uninstall
             - --namespace={{ .Release.Namespace }}
@@ -109,7 +108,7 @@ spec:
             {{- end }}
           {{- with $c.resources }}
           resources:
-            {{- toYaml . | nindent 12 }}
+            {{- include "herald.resources" . | nindent 12 }}
           {{- end }}
           securityContext:
             allowPrivilegeEscalation: false

@@ -10,17 +10,19 @@ metadata:
 spec:
   failurePolicy: Ignore
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       - apiGroups: [metallb.io]
         apiVersions: ["*"]
+        scope: "*"
         operations: [CREATE, UPDATE]
         resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
   validations:
     - expression: >-
         object.metadata.namespace in {{ prepend .Values.otherInstallations .Release.Namespace | toJson }}
       messageExpression: >-
-        'Herald does not read this ' + object.kind + ', because it is in the namespace ' + object.metadata.namespace +
-        ': create it in the namespace {{ .Release.Namespace }}'
+        'Herald ignores this ' + object.kind + ' because it is in namespace ' + object.metadata.namespace +
+        '; create it in namespace {{ .Release.Namespace }}'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

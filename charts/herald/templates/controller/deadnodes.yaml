@@ -11,9 +11,11 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
+        scope: "*"
         operations: [UPDATE]
         resources: [pods/status]
   matchConditions:
@@ -21,7 +23,7 @@ spec:
       expression: >-
         {{ include "herald.isAccount" (list . (include "herald.controllerServiceAccount" .)) }}
   validations:
-    - message: Herald may change only the condition Ready of a Pod
+    - message: Herald may change only the Ready condition of a Pod
       expression: >-
         object.status.?conditions.orValue([]).filter(c, c.type != 'Ready') ==
         oldObject.status.?conditions.orValue([]).filter(c, c.type != 'Ready')

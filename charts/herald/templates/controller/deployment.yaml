@@ -1,4 +1,5 @@
 {{- $c := .Values.controller }}
+{{- $metricsSecret := include "herald.metricsSecret" (dict "root" . "name" "controller") }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -7,10 +8,17 @@ metadata:
   labels:
     {{- include "herald.labels" . | nindent 4 }}
     app.kubernetes.io/component: controller
+  {{- /* Helm shows no notes for subcharts or with helm template. */}}
+  {{- with include "herald.valueWarnings" . }}
+  annotations:
+    heraldlb.io/chart-warnings: |
+      {{- . | nindent 6 }}
+  {{- end }}
 spec:
   replicas: {{ $c.replicas }}
   strategy:
     {{- toYaml $c.strategy | nindent 4 }}
+  revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 $c }}
   selector:
     matchLabels:
       {{- include "herald.selectorLabels" . | nindent 6 }}
@@ -18,11 +26,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "herald.selectorLabels" . | nindent 8 }}
-        app.kubernetes.io/component: controller
-        {{- with $c.labels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "herald.podLabels" (dict "root" . "name" "controller" "labels" $c.labels) | nindent 8 }}
       {{- with include "herald.podAnnotations" (dict "component" $c "root" .) }}
       annotations:
         {{- . | nindent 8 }}
@@ -73,11 +77,11 @@ spec:
       {{- end }}
       containers:
         - name: controller
-          {{- include "herald.image" (dict "image" $c.image "root" .) | nindent 10 }}
+          {{- include "herald.image" (dict "root" . "name" "controller") | nindent 10 }}
           args:
             - --log-level={{ $c.logLevel }}
-            {{- include "herald.metricsArgs" (dict "root" . "secret" (.Values.tls).controllerMetricsTLSSecret) | nindent 12 }}
-            - --health-probe-port={{ $c.healthProbePort }}
+            {{- include "herald.metricsArgs" (dict "root" . "secret" $metricsSecret) | nindent 12 }}
+            - --health-probe-port={{ include "herald.healthPort" $c }}
             {{- if .Values.rbac.create }}
             - --speaker-secrets-role={{ include "herald.fullname" . }}-speaker-passwords
             {{- end }}
@@ -93,40 +97,53 @@ spec:
             {{- if .Values.dhcp }}
             - --dhcp-pool
             {{- end }}
+            {{- with include "herald.objects" . | fromJson }}
+            - |-
+              {{- print "--chart-objects=" (toPrettyJson .) | nindent 14 }}
+            {{- end }}
             {{- with .Values.loadBalancerClass }}
             - --lb-class={{ . }}
             {{- end }}
             {{- if .Values.speaker.ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
+            {{- with $c.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           env:
             - name: METALLB_NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "herald.memberlistSecret" . }}
             {{- if dig "limits" "memory" "" (default dict $c.resources) }}
             {{- include "herald.memoryLimit" . | nindent 12 }}
             {{- end }}
+            {{- with $c.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - name: monitoring
               containerPort: {{ .Values.prometheus.metricsPort }}
+              protocol: TCP
             - name: health
-              containerPort: {{ $c.healthProbePort }}
+              containerPort: {{ include "herald.healthPort" $c }}
+              protocol: TCP
           {{- with include "herald.probes" $c | trim }}
           {{- . | nindent 10 }}
           {{- end }}
           {{- with $c.resources }}
           resources:
-            {{- toYaml . | nindent 12 }}
+            {{- include "herald.resources" . | nindent 12 }}
           {{- end }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          {{- if (.Values.tls).controllerMetricsTLSSecret }}
+          {{- if $metricsSecret }}
           volumeMounts:
             - name: metrics-certificate
               mountPath: /etc/herald-metrics
@@ -135,9 +152,10 @@ spec:
         {{- with $c.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with (.Values.tls).controllerMetricsTLSSecret }}
+      {{- with $metricsSecret }}
       volumes:
         - name: metrics-certificate
           secret:
             secretName: {{ . }}
+            defaultMode: 0644
       {{- end }}

@@ -93,6 +93,21 @@ rules:
     verbs: [create, patch]
   {{- end }}
   {{- end }}
+  {{- range $value, $entries := include "herald.objects" . | fromJson }}
+  {{- if $entries }}
+  - apiGroups: [metallb.io]
+    resources: [{{ lower $value }}]
+    resourceNames:
+      {{- range $entries }}
+      - {{ quote .name }}
+      {{- end }}
+    verbs: [create, patch]
+  {{- end }}
+  - apiGroups: [metallb.io]
+    # prune.yaml limits this to objects that were created from the values.
+    resources: [{{ lower $value }}]
+    verbs: [delete]
+  {{- end }}
   - apiGroups: [metallb.io]
     resources:
       - ipaddresspools/status

@@ -8,6 +8,6 @@ metadata:
     app.kubernetes.io/component: speaker
 data:
   # Without this file a speaker uses the default patterns, so "none" is an empty list here and not an absent file.
-  excludel2.yaml: |
+  excludel2.yaml: |-
     announcedInterfacesToExclude:
       {{- ternary .Values.speaker.excludeInterfaces.patterns list .Values.speaker.excludeInterfaces.enabled | toYaml | nindent 6 }}

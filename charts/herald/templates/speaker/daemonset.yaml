@@ -1,4 +1,5 @@
 {{- $s := .Values.speaker }}
+{{- $metricsSecret := include "herald.metricsSecret" (dict "root" . "name" "speaker") }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -10,6 +11,7 @@ metadata:
 spec:
   updateStrategy:
     {{- toYaml $s.updateStrategy | nindent 4 }}
+  revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 $s }}
   selector:
     matchLabels:
       {{- include "herald.selectorLabels" . | nindent 6 }}
@@ -17,11 +19,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "herald.selectorLabels" . | nindent 8 }}
-        app.kubernetes.io/component: speaker
-        {{- with $s.labels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "herald.podLabels" (dict "root" . "name" "speaker" "labels" $s.labels) | nindent 8 }}
       annotations:
         # The patterns are read at start: new ones restart the speakers, one after the other.
         checksum/excludel2: {{ toJson $s.excludeInterfaces | sha256sum }}
@@ -39,6 +37,8 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      securityContext:
+        {{- $s.securityContext | default dict | toYaml | nindent 8 }}
       {{- with $s.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}
@@ -69,11 +69,11 @@ spec:
       {{- end }}
       containers:
         - name: speaker
-          {{- include "herald.image" (dict "image" $s.image "root" .) | nindent 10 }}
+          {{- include "herald.image" (dict "root" . "name" "speaker") | nindent 10 }}
           args:
             - --log-level={{ $s.logLevel }}
-            {{- include "herald.metricsArgs" (dict "root" . "secret" (.Values.tls).speakerMetricsTLSSecret) | nindent 12 }}
-            - --health-probe-port={{ $s.healthProbePort }}
+            {{- include "herald.metricsArgs" (dict "root" . "secret" $metricsSecret) | nindent 12 }}
+            - --health-probe-port={{ include "herald.healthPort" $s }}
             - --ml-bindport={{ $s.memberlist.mlBindPort }}
             {{- with .Values.loadBalancerClass }}
             - --lb-class={{ . }}
@@ -83,7 +83,7 @@ spec:
             {{- end }}
             {{- with $s.failoverAfter }}
             {{- if not (regexMatch `^((2[5-9]\d|[3-9]\d\d|[1-9]\d{3})ms|(0\.(2[5-9]|[3-9])\d*|[1-9](\.\d+)?|10)s)$` .) }}
-            {{- fail (printf "speaker.failoverAfter is %s: want a time from 250ms to 10s, such as 500ms or 1.5s" .) }}
+            {{- fail (printf "speaker.failoverAfter: %s is out of range; use a duration from 250ms to 10s, such as 500ms or 1.5s" .) }}
             {{- end }}
             - --failover-after={{ . }}
             {{- end }}
@@ -98,6 +98,10 @@ spec:
             {{- end }}
             {{- with $s.l2Refresh }}
             - --l2-refresh={{ . }}
+            {{- else }}
+            {{- with $s.gratuitousARPInterval }}
+            - --l2-refresh={{ int . }}s
+            {{- end }}
             {{- end }}
             {{- with $s.l2ProxyTimeout }}
             - --l2-proxy-timeout={{ . }}
@@ -146,18 +150,24 @@ spec:
             - --saved-plan-max-age={{ . }}
             {{- end }}
             - --excludel2-config=/etc/herald/excludel2.yaml
+            {{- with $s.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           env:
             - name: METALLB_NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: METALLB_POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             - name: METALLB_NODE_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: spec.nodeName
             - name: METALLB_ML_BIND_ADDR
               {{- with $s.memberlist.mlBindAddrOverride }}
@@ -165,6 +175,7 @@ spec:
               {{- else }}
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
               {{- end }}
             - name: METALLB_ML_LABELS
@@ -174,11 +185,16 @@ spec:
             {{- if dig "limits" "memory" "" (default dict $s.resources) }}
             {{- include "herald.memoryLimit" . | nindent 12 }}
             {{- end }}
+            {{- with $s.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - name: monitoring
               containerPort: {{ .Values.prometheus.metricsPort }}
+              protocol: TCP
             - name: health
-              containerPort: {{ $s.healthProbePort }}
+              containerPort: {{ include "herald.healthPort" $s }}
+              protocol: TCP
             - name: memberlist-tcp
               containerPort: {{ $s.memberlist.mlBindPort }}
               protocol: TCP
@@ -190,7 +206,7 @@ spec:
           {{- end }}
           {{- with $s.resources }}
           resources:
-            {{- toYaml . | nindent 12 }}
+            {{- include "herald.resources" . | nindent 12 }}
           {{- end }}
           securityContext:
             # User 0, because a capability granted to another user of a container is not effective without file
@@ -211,7 +227,7 @@ spec:
             - name: excludel2
               mountPath: /etc/herald
               readOnly: true
-            {{- if (.Values.tls).speakerMetricsTLSSecret }}
+            {{- if $metricsSecret }}
             - name: metrics-certificate
               mountPath: /etc/herald-metrics
               readOnly: true
@@ -231,7 +247,7 @@ spec:
           configMap:
             name: {{ include "herald.fullname" . }}-excludel2
             defaultMode: 0444
-        {{- with (.Values.tls).speakerMetricsTLSSecret }}
+        {{- with $metricsSecret }}
         - name: metrics-certificate
           secret:
             secretName: {{ . }}

@@ -11,9 +11,11 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    {{- include "herald.matchDefaults" . | nindent 4 }}
     resourceRules:
       - apiGroups: [metallb.io, heraldlb.io]
         apiVersions: ["*"]
+        scope: "*"
         operations: [CREATE, UPDATE, DELETE]
         resources:
           {{- range list "servicel2statuses" "servicebgpstatuses" "configurationstates" "bgpsessions" }}
@@ -30,18 +32,18 @@ spec:
     - name: reports
       expression: "[dyn(oldObject), dyn(object)].filter(o, o != null)"
   validations:
-    - message: A speaker needs the token of its Pod, which names its node
+    - message: A speaker must use a Pod-bound token, which identifies its node
       expression: variables.node != ''
-    - messageExpression: "'The speaker of node ' + variables.node + ' may write only the reports of this node'"
+    - messageExpression: "'The speaker on node ' + variables.node + ' may write only the status objects of that node'"
       expression: >-
         variables.reports.all(o, request.resource.resource == 'configurationstates' ?
           o.metadata.name == 'speaker-' + variables.node && o.metadata.?labels[?'metallb.io/node-name'].orValue(variables.node) == variables.node :
           o.metadata.?labels[?'metallb.io/node'].orValue('') == variables.node && o.?status.?node.orValue('') in ['', variables.node])
-    - message: The name of a BGPSession must begin with that of its node
+    - message: The name of a BGPSession must start with the node name
       expression: >-
         request.resource.resource != 'bgpsessions' || variables.node.size() > 200 ||
         variables.reports.all(o, o.metadata.name.startsWith(variables.node + '.'))
-    - message: A report may have no finalizer
+    - message: A status object may not have finalizers
       expression: request.operation != 'CREATE' || dyn(object).metadata.?finalizers.orValue([]).size() == 0
 ---
 apiVersion: admissionregistration.k8s.io/v1

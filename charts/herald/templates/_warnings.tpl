@@ -1,0 +1,61 @@
+{{/* ignoredValues lists MetalLB values that are safe to ignore, by reason. metallb.yaml rejects the unsafe ones. */}}
+{{- define "herald.ignoredValues" -}}
+the speaker has built-in BGP and BFD, and does not run FRR:
+  [speaker.frr, speaker.frrMetrics, speaker.reloader, speaker.initContainers, speaker.bgpDebounceTimeout]
+Herald does not install FRR-K8s or read FRRConfigurations:
+  [frrk8s, frr-k8s]
+Herald has no webhook:
+  [controller.webhookMode, controller.tlsMinVersion, controller.tlsCipherSuites, crds.validationFailurePolicy]
+prometheus.secure protects the metrics without a proxy:
+  [prometheus.rbacProxy]
+Kubernetes no longer has PodSecurityPolicies:
+  [psp]
+the containers run the entrypoints of their images:
+  [controller.command, speaker.command]
+speaker.failoverAfter replaces it:
+  [speaker.wanConfig]
+MetalLB's chart ignores this too:
+  [configInLine, fullNameOverride, prometheus.podMonitor.additionalMonitors, prometheus.prometheusRule.additionalMonitors]
+{{- end }}
+
+{{/* valueWarnings returns one warning per line. */}}
+{{- define "herald.valueWarnings" -}}
+{{- $warnings := list }}
+{{- range $reason, $paths := include "herald.ignoredValues" . | fromYaml }}
+{{- $found := list }}
+{{- range $path := $paths }}
+{{- $value := $.Values }}
+{{- range splitList "." $path }}
+{{- $value = get ($value | default dict) . }}
+{{- end }}
+{{- if $value }}
+{{- $found = append $found $path }}
+{{- end }}
+{{- end }}
+{{- if $found }}
+{{- $warnings = append $warnings (printf "Ignoring %s: %s." (join ", " $found) $reason) }}
+{{- end }}
+{{- end }}
+
+{{- range $name := list "controller" "speaker" }}
+{{- $values := get $.Values $name }}
+{{- $component := dict "root" $ "name" $name }}
+{{- if include "herald.isMetalLBImage" $component }}
+{{- $warnings = append $warnings (printf "Ignoring %s.image: it refers to MetalLB. Using %s." $name (include "herald.imageReference" $component)) }}
+{{- end }}
+{{- $port := include "herald.healthPort" $values }}
+{{- if ne $port (($values.readinessProbe).port | default $port | toString) }}
+{{- $warnings = append $warnings (printf "Ignoring %s.readinessProbe.port: all probes use port %s." $name $port) }}
+{{- end }}
+{{- if and (include "herald.metricsSecret" $component) (not $.Values.prometheus.secure) }}
+{{- $warnings = append $warnings (printf "Ignoring %sMetricsTLSSecret: metrics use plain HTTP unless prometheus.secure is true." $name) }}
+{{- end }}
+{{- if and $values.resources (ne (toYaml $values.resources) (include "herald.resources" $values.resources)) }}
+{{- $warnings = append $warnings (printf "%s.resources: a request exceeded its limit and was lowered to match. Set both." $name) }}
+{{- end }}
+{{- end }}
+{{- if ((.Values.speaker.resources).limits).cpu }}
+{{- $warnings = append $warnings "speaker.resources.limits.cpu: throttling can delay heartbeats and BFD packets. Consider removing the limit." }}
+{{- end }}
+{{- join "\n" $warnings }}
+{{- end }}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+const (
+	firstValues = `
+ipAddressPools: [{name: lan, labels: {zone: a}, spec: {addresses: [192.0.2.1-192.0.2.9, "fd00::/120"]}}]
+l2Advertisements: [{name: all}]
+bgpAdvertisements: [{name: zone, spec: {ipAddressPoolSelectors: [{matchLabels: {zone: a}}], communities: [local]}}]
+bgpPeers: [{name: tor, spec: {myASN: 4200000000, peerASN: 64600, peerAddress: 192.168.2.200, bfdProfile: fast}}]
+bfdProfiles: [{name: fast, spec: {receiveInterval: 100}}]
+communities: [{name: known, spec: {communities: [{name: local, value: "65535:65282"}]}}]
+# Optional parts of the chart, for the drift check.
+commonLabels: {team: net}
+networkpolicies: {enabled: true, defaultDeny: true}
+prometheus: {secure: true, serviceAccount: prometheus, grafanaDashboard: {enabled: true}}
+speaker: {netAdmin: true, startupProbe: {enabled: true, initialDelaySeconds: 0}}`
+
+	// secondValues renames the pool, removes a field, empties a list, and omits the other lists.
+	secondValues = `
+ipAddressPools: [{name: office, spec: {addresses: [192.0.2.0/28]}}]
+bgpPeers: [{name: tor, spec: {myASN: 4200000000, peerASN: 64601, peerAddress: 192.168.2.200}}]
+bfdProfiles: []`
+
+	invalidValues = `
+ipAddressPools: [{name: typo, spec: {addresses: [192.0.2.0/33]}}, {name: manual, spec: {addresses: [10.0.0.0/24]}}]`
+
+	peerFields = "{.spec.myASN}/{.spec.peerASN}/{.spec.bfdProfile}"
+)
+
+var bfdProfiles = pools.GroupVersion().WithResource("bfdprofiles")
+
+// TestHelmValues follows the objects in the chart values from a cluster without CRDs to the uninstallation.
+func TestHelmValues(t *testing.T) {
+	t.Parallel()
+	for _, program := range []string{"helm3", "helm"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			r := newRelease(t, binaryPath(t, program, "bin/"+program))
+			r.keepAddresses(t)
+			r.do(t, "install", chartDir, valuesFlag(t, firstValues))
+			r.hasNoDrift(t, r.do(t, "template", chartDir, "--no-hooks", valuesFlag(t, firstValues)))
+			r.createsObjects(t)
+			r.updatesAndPrunes(t)
+			r.restoresObjects(t)
+			r.stallsOnInvalidObjects(t)
+			r.do(t, "uninstall", "--no-hooks")
+			r.lists(t, pools, "lan manual")
+		})
+	}
+}
+
+func valuesFlag(t *testing.T, values string) string {
+	t.Helper()
+	return "--values=" + writeFile(t, t.TempDir(), "values.yaml", values)
+}
+
+// lists waits until exactly these objects exist.
+func (r *release) lists(t *testing.T, resource schema.GroupVersionResource, want string) {
+	t.Helper()
+	eventually(t, "list "+resource.Resource, func(ctx context.Context) error {
+		list, err := r.objects.Resource(resource).Namespace(herald).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		var names []string
+		for _, item := range list.Items {
+			names = append(names, item.GetName())
+		}
+		if got := strings.Join(names, " "); got != want {
+			return fmt.Errorf("want %q, got %q", want, got)
+		}
+		return nil
+	})
+}
+
+func (r *release) createsObjects(t *testing.T) {
+	t.Helper()
+	defer r.rollOut(t).stop(t)
+	r.service(t, "web")
+	r.has(t, "web", "192.0.2.1")
+	r.prints(t, pools, herald, "lan", "{.metadata.labels.zone}", "^a$")
+	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64600/fast$")
+	r.lists(t, bfdProfiles, "fast")
+	r.lists(t, pools.GroupVersion().WithResource("bgpadvertisements"), "zone")
+	r.lists(t, pools.GroupVersion().WithResource("communities"), "known")
+	r.lists(t, l2Advertisements, "all")
+	r.drop(t, l2Advertisements, herald, "all")
+	r.lists(t, l2Advertisements, "all")
+
+	r.pool(t, "manual", "198.51.100.0/28")
+	const path = "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools/manual"
+	r.attempts(t, r.tokenOf(t, "herald-controller"),
+		attempt{http.MethodPatch, path, `{}`, "cannot patch"},
+		attempt{http.MethodDelete, path, "", "may delete only"})
+}
+
+func (r *release) updatesAndPrunes(t *testing.T) {
+	t.Helper()
+	r.do(t, "upgrade", chartDir, valuesFlag(t, secondValues))
+	defer r.rollOut(t).stop(t)
+	r.lists(t, pools, "manual office")
+	r.lists(t, bfdProfiles, "")
+	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64601/$")
+	r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^office$")
+	r.lists(t, l2Advertisements, "all")
+}
+
+func (r *release) restoresObjects(t *testing.T) {
+	t.Helper()
+	r.do(t, "rollback", "1")
+	defer r.rollOut(t).stop(t)
+	r.lists(t, pools, "lan manual")
+	r.lists(t, bfdProfiles, "fast")
+	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64600/fast$")
+}
+
+// stallsOnInvalidObjects applies the output of helm template, as Argo CD does, so the chart cannot see the unmanaged
+// pool. The controller reports both mistakes, does not become ready, and changes nothing even as the leader.
+func (r *release) stallsOnInvalidObjects(t *testing.T) {
+	t.Helper()
+	values := valuesFlag(t, invalidValues)
+	const unmanaged = "IPAddressPool manual already exists"
+	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, values)
+	r.must(t, matches(fmt.Sprint(err), unmanaged))
+
+	r.apply(t, r.do(t, "template", chartDir, "--no-hooks", "--set=crds.enabled=false", values))
+	controller := r.startDeployed(t)
+	defer controller.stop(t)
+	eventually(t, "the controller reports the values", func(ctx context.Context) error {
+		_, err := get(ctx, controller.live, "/readyz")
+		return errors.Join(matches(fmt.Sprint(err), "chart failed"),
+			matches(tail(controller.log, 100), "not ready.*IPAddressPool typo.*spec.addresses", unmanaged))
+	})
+	r.prints(t, pools, herald, "manual", "{.spec.addresses[*]}", "^198.51.100.0/28$")
+	r.lists(t, pools, "lan manual")
+}
+
+// serverDefaults are the only fields that the API server may add to a rendered object. None is part of an atomic
+// value, so whoever applies the manifest does not own them.
+var serverDefaults = []string{
+	"conversion", "creationTimestamp", "dnsPolicy", "imagePullPolicy", "progressDeadlineSeconds", "restartPolicy",
+	"rollingUpdate", "schedulerName", "serviceAccount", "terminationMessagePath", "terminationMessagePolicy",
+}
+
+// hasNoDrift compares each rendered object with what the API server stores.
+func (r *release) hasNoDrift(t *testing.T, manifest string) {
+	t.Helper()
+	for _, rendered := range documents(t, manifest) {
+		stored, err := r.objects.Resource(resourceOf(rendered)).Namespace(rendered.GetNamespace()).
+			Get(t.Context(), rendered.GetName(), metav1.GetOptions{})
+		r.must(t, err)
+		if diff := cmp.Diff(content(t, rendered), content(t, stored), cmp.FilterPath(isDefault, cmp.Ignore())); diff != "" {
+			t.Errorf("%s %s (-rendered +stored):\n%s", rendered.GetKind(), rendered.GetName(), diff)
+		}
+	}
+}
+
+// content returns an object without metadata and status. The round trip gives all numbers the same type.
+func content(t *testing.T, object *unstructured.Unstructured) map[string]any {
+	t.Helper()
+	text, err := object.MarshalJSON()
+	if err != nil {
+		t.Fatal(err)
+	}
+	fields := documents(t, string(text))[0].Object
+	delete(fields, "metadata")
+	delete(fields, "status")
+	return fields
+}
+
+// isDefault reports whether a field was not rendered, and is either stored as null or listed in serverDefaults.
+func isDefault(path cmp.Path) bool {
+	field, ok := path.Last().(cmp.MapIndex)
+	if !ok {
+		return false
+	}
+	rendered, stored := field.Values()
+	return !rendered.IsValid() && (stored.IsNil() || slices.Contains(serverDefaults, field.Key().String()))
+}
