@@ -87,7 +87,7 @@ func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
 	}
 }
 
-// addKernelRules adds what needs NET_ADMIN: connection draining, connection reset, gateways and egress IPs.
+// addKernelRules adds what needs NET_ADMIN: connection handoff, connection reset, gateways and egress IPs.
 func (h *featureHost) addKernelRules() {
 	o := h.opts
 	rulesChanged := latest.NewSignal()

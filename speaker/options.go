@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Defaults of connection draining.
+// Defaults of connection handoff.
 const (
 	// DefaultDrainRate is in packets per second: 1.2 Gbit/s at 1,500 bytes, and more where the NIC merges them (GRO).
 	DefaultDrainRate = 100_000
@@ -72,10 +72,10 @@ type Options struct {
 	L2AnswerPing bool
 
 	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
-	// it, the options of connection draining and ClusterNetworks are ignored.
+	// it, the options of connection handoff and ClusterNetworks are ignored.
 	NetAdmin bool
 	// ConnectionHandoffTimeout is how long a node keeps serving established connections to a VIP that it no longer
-	// announces; 0: no connection draining.
+	// announces; 0: no connection handoff.
 	ConnectionHandoffTimeout time.Duration
 	// ConnectionHandoffRate is the most packets per second that a node forwards to others for that.
 	ConnectionHandoffRate uint32
@@ -210,7 +210,7 @@ func (o *Options) drainTimeout() time.Duration {
 	return o.ConnectionHandoffTimeout
 }
 
-// tunnelAddr returns this node's end of the tunnel for connection draining. The options must be valid.
+// tunnelAddr returns this node's end of the tunnel for connection handoff. The options must be valid.
 func (o *Options) tunnelAddr() netip.AddrPort {
 	return netip.AddrPortFrom(o.bind().Addr(), o.ConnectionHandoffPort)
 }

@@ -57,7 +57,7 @@ func chainNames(prefix string) []string {
 	}
 }
 
-// chains returns the measurements of connection draining with BGP: within one subnet for directPrefix, and between
+// chains returns the measurements of connection handoff with BGP: within one subnet for directPrefix, and between
 // subnets for tunnelPrefix.
 func chains(prefix string) func(context.Context, *cluster) ([]Result, error) {
 	return func(ctx context.Context, c *cluster) ([]Result, error) {

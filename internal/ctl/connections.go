@@ -107,7 +107,7 @@ func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model
 	return c
 }
 
-// ruleWarnings returns a sentence for each limit of connection draining that some of the nodes have met, and for each
+// ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have met, and for each
 // problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
 func (d connectionDraining) ruleWarnings(nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
@@ -154,7 +154,7 @@ func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
 	})
 }
 
-// whyChainTooLong says which VIPs of a node have too many nodes for connection draining, or returns "". The node must
+// whyChainTooLong says which VIPs of a node have too many nodes for connection handoff, or returns "". The node must
 // report its rules.
 func (d connectionDraining) whyChainTooLong(node model.NodeName) string {
 	for _, l := range d.view.speakerState(string(node)).Rules.Limits {
@@ -211,7 +211,7 @@ func hasTCPPort(svc *model.Service) bool { return slices.ContainsFunc(svc.Ports,
 
 func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
 
-// whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection draining, or may do so.
+// whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection handoff, or may do so.
 func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string {
 	dataPlane := d.view.dataPlane(node)
 	if why := dataPlane.Prevents(model.ConnectionHandoff); why != "" {
@@ -244,7 +244,7 @@ func (d connectionDraining) checkCountsConnections(node string) error {
 	return nil
 }
 
-// resetWarning returns a warning if a node's data plane prevents connection draining, or if its speaker is known to run
+// resetWarning returns a warning if a node's data plane prevents connection handoff, or if its speaker is known to run
 // without speaker.netAdmin.
 func (d connectionDraining) resetWarning(node string) string {
 	if why := d.whyDataPlaneCannotDrain(model.NodeName(node)); why != "" {

@@ -53,7 +53,7 @@ func (d Drain) Started() bool {
 }
 
 // Check returns an error if draining the node would leave a Service unannounced. With wait, it also returns one if
-// connection draining does not work on the nodes involved.
+// connection handoff does not work on the nodes involved.
 func (d Drain) Check(wait bool) error {
 	node := string(d.node)
 	if !d.view.hasNode(node) {
@@ -241,7 +241,7 @@ func (s *Status) checkDrainedNodes(v *View) {
 	}
 }
 
-// Warning warns that draining the node resets connections for lack of connection draining, or returns "".
+// Warning warns that draining the node resets connections for lack of connection handoff, or returns "".
 func (d Drain) Warning() string {
 	if len(d.l2Handovers()) == 0 && len(d.bgpHandovers()) == 0 {
 		return ""

@@ -20,10 +20,10 @@ func (s *Status) checkKernels(v *View) {
 	})
 }
 
-// checkHandoffLimits warns of the limits of connection draining that the nodes have met.
+// checkHandoffLimits warns of the limits of connection handoff that the nodes have met.
 func (s *Status) checkHandoffLimits(v *View) { s.warnOfRules(v, limitProblems) }
 
-// limitProblems describes the limits of connection draining that a node has met.
+// limitProblems describes the limits of connection handoff that a node has met.
 func limitProblems(rules *v1beta1.RulesStatus) (problems []string) {
 	for _, l := range rules.Limits {
 		problems = append(problems, l.Problem)

@@ -279,7 +279,7 @@ func mostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []mod
 	return out
 }
 
-// MoveWarning warns that some moves reset connections for lack of connection draining, or returns "".
+// MoveWarning warns that some moves reset connections for lack of connection handoff, or returns "".
 func (l L2) MoveWarning(moves ...Move) string {
 	for _, m := range moves {
 		// It is the new owner that forwards the connections.

@@ -47,11 +47,11 @@ type Config struct {
 	// Lease is how long the rules work after they were last written; see LeaseFor.
 	Lease time.Duration
 	// DrainTimeout is how long the node drains the connections of a VIP that it no longer announces. With 0, BGP has no
-	// connection draining, and Announceable is not called.
+	// connection handoff, and Announceable is not called.
 	DrainTimeout time.Duration
-	// ForwardRate is the most packets per second that connection draining forwards.
+	// ForwardRate is the most packets per second that connection handoff forwards.
 	ForwardRate uint32
-	// Tunnel keeps the device for connection draining between subnets.
+	// Tunnel keeps the device for connection handoff between subnets.
 	Tunnel netlink.Tunnel
 	// Announceable is called when chain.Ready.Announceable has changed. It must not modify the map.
 	Announceable func(vips map[netip.Addr]bool)

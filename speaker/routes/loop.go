@@ -143,7 +143,7 @@ func (r *Routes) reconcile() time.Duration {
 	return nextDue
 }
 
-// dueAnnouncements returns those of the plan that need not wait for connection draining, and the time until that
+// dueAnnouncements returns those of the plan that need not wait for connection handoff, and the time until that
 // changes, or 0.
 func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 	if !r.cfg.ConnectionHandoff {

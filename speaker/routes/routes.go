@@ -11,7 +11,7 @@
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits for connection draining (core/bgp.DrainGate). Routes has a goroutine of its own, so it never waits
+// A new route waits for connection handoff (core/bgp.DrainGate). Routes has a goroutine of its own, so it never waits
 // for ARP, NDP or the API server, and these never wait for it.
 package routes
 
@@ -97,7 +97,7 @@ type Routes struct {
 	// Only the goroutine of loop uses these.
 	peers        *peers
 	drainGate    bgp.DrainGate
-	announceable map[netip.Addr]bool   // the VIPs for which connection draining is ready
+	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
 	started      bool                  // the sessions have got a desired state
 	failedVIPs   map[netip.Addr]bool   // the argument of SetWithdrawn
 	plan         plan                  // the newest plan; its snapshot is nil before the first
@@ -173,7 +173,7 @@ func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 // SetWithdrawn takes the VIPs whose routes to leave to healthy nodes. It does not block.
 func (r *Routes) SetWithdrawn(vips map[netip.Addr]bool) { r.withdrawals.Put(vips) }
 
-// SetAnnounceable takes the VIPs for which connection draining is ready on this node. It does not block.
+// SetAnnounceable takes the VIPs for which connection handoff is ready on this node. It does not block.
 func (r *Routes) SetAnnounceable(vips map[netip.Addr]bool) { r.announceables.Put(vips) }
 
 // EstablishedPeers receives the routers with which this node has a session, whenever a session has changed. It has one

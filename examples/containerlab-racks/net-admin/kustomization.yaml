@@ -1,4 +1,4 @@
-# Herald with what the chart value speaker.netAdmin adds. Connection draining needs it.
+# Herald with what the chart value speaker.netAdmin adds. Connection handoff needs it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -9,11 +9,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 )
 
-// DrainGateLimit is the longest time that a route waits for connection draining. It exceeds the time that a speaker
+// DrainGateLimit is the longest time that a route waits for connection handoff. It exceeds the time that a speaker
 // usually waits for the others at its start.
 const DrainGateLimit = 5 * time.Second
 
-// DrainGate holds back the route to a VIP until this node takes part in its connection draining. A new route makes
+// DrainGate holds back the route to a VIP until this node takes part in its connection handoff. A new route makes
 // routers hash anew. Without its rules, the node would reset the connections that it gets from the other nodes.
 //
 // A route that has passed is never held back again. The zero value is ready to use.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package chain decides which nodes take part in the connection draining of the VIPs that BGP announces
+// Package chain decides which nodes take part in the connection handoff of the VIPs that BGP announces
 // (docs/protocol.md, section 6.14).
 //
 // A router picks the node for a packet by a hash over the nodes that announce its VIP (ECMP). When that group changes,
@@ -29,7 +29,7 @@ import (
 )
 
 // MaxLength is the most members that a chain can have. A packet passes half of them on average, so a VIP with more has
-// no connection draining.
+// no connection handoff.
 const MaxLength = 32
 
 // Config configures a Tracker. All fields are required.
@@ -52,7 +52,7 @@ type VIP struct {
 	Announced bool
 }
 
-// Membership is what a speaker publishes about connection draining with BGP. The zero value says nothing: the speaker
+// Membership is what a speaker publishes about connection handoff with BGP. The zero value says nothing: the speaker
 // has just started, or cannot write its rules.
 type Membership struct {
 	// Forwarding means that the node's kernel has the rules for VIPs.

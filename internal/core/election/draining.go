@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// The election has two tasks in connection draining (section 6.10): it keeps the previous owners in the claim, and it
+// The election has two tasks in connection handoff (section 6.10): it keeps the previous owners in the claim, and it
 // accepts an offer only when this node is ready to forward to the owner. Package ruleset decides who forwards to whom.
 
 // Assignments tells package ruleset which VIPs this node is involved in.
@@ -71,7 +71,7 @@ type drainer struct {
 	waiting []*group
 }
 
-// groupDraining is the part of a group that concerns connection draining.
+// groupDraining is the part of a group that concerns connection handoff.
 type groupDraining struct {
 	involvement involvement
 	incoming    incomingHandover

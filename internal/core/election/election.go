@@ -117,7 +117,7 @@ type Ready struct {
 	Responder *l2.Desired
 	// Assignments is the input for the nftables rules, or nil if it is unchanged.
 	Assignments *Assignments
-	// Network is the input for the connection draining of BGP, or nil if it is unchanged.
+	// Network is the input for the connection handoff of BGP, or nil if it is unchanged.
 	Network *Network
 	// Probes are the liveness probes to send, and the replies to link probes.
 	Probes []l2.Packet

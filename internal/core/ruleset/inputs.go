@@ -28,7 +28,7 @@ type Inputs struct {
 
 	// The remaining fields describe the node itself. NewInputs leaves them empty.
 
-	// Draining means that connection draining is enabled.
+	// Draining means that connection handoff is enabled.
 	Draining bool
 	// Unreachable are the nodes that forwarded packets skip: see Prober.
 	Unreachable []model.NodeName

@@ -13,7 +13,7 @@ import (
 // limitReportTime is how long a limit is reported after it was last met.
 const limitReportTime = 10 * time.Minute
 
-// Limit is a limit of connection draining.
+// Limit is a limit of connection handoff.
 type Limit string
 
 // The limits, as a ConfigurationState names them.

@@ -31,7 +31,7 @@ const (
 	restIntervals = 20
 )
 
-// Probe tests the path on which connection draining forwards packets. It resembles such a packet: an untracked TCP ACK
+// Probe tests the path on which connection handoff forwards packets. It resembles such a packet: an untracked TCP ACK
 // for a VIP, from an IP that is not the node's. The kernel of the other node echoes it in the same form.
 type Probe struct {
 	ID  uint16

@@ -20,7 +20,7 @@ type Roles struct {
 
 // Role is what this node does for one VIP.
 //
-// For connection draining, the nodes that may have connections to a VIP form a chain. Each node serves the connections
+// For connection handoff, the nodes that may have connections to a VIP form a chain. Each node serves the connections
 // that it knows. A packet of any other one goes to the head of the chain, and from there from node to node:
 //
 //	client --> any node --> head --> next --> ... --> last node

@@ -8,7 +8,7 @@
 //
 // The rules serve four features:
 //
-//   - Connection draining: a node forwards the packets of connections that it does not know to the other nodes that
+//   - Connection handoff: a node forwards the packets of connections that it does not know to the other nodes that
 //     may have them: see Role.
 //   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
 //   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT). Other nodes

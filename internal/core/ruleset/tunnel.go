@@ -18,7 +18,7 @@ const (
 	TunnelInterface = -1
 )
 
-// Tunnel is a VXLAN device (RFC 7348) that carries the packets of connection draining between nodes in different
+// Tunnel is a VXLAN device (RFC 7348) that carries the packets of connection handoff between nodes in different
 // subnets. Without it, the router between them would hash each packet again.
 type Tunnel struct {
 	// Peers are the speaker IPs of the nodes at its other ends, sorted.
@@ -28,7 +28,7 @@ type Tunnel struct {
 	// VIPs are the only destinations of the packets that may come out of it.
 	VIPs []netip.Addr
 	// Filtered says for each model.Family whether the node gets the rules that enforce Senders and VIPs. A kernel that
-	// lacks connection draining in a family might refuse them, and all others with them.
+	// lacks connection handoff in a family might refuse them, and all others with them.
 	Filtered [2]bool
 }
 

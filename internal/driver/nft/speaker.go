@@ -29,7 +29,7 @@ const speakerTableName = "herald-speaker"
 type Settings struct {
 	// Lease is how long the rules work after they were written.
 	Lease time.Duration
-	// ForwardRate is the most packets per second that connection draining forwards in each IP family: not 0.
+	// ForwardRate is the most packets per second that connection handoff forwards in each IP family: not 0.
 	ForwardRate uint32
 	// TunnelPort is the UDP port of the ruleset.Tunnel, and TunnelIndex is the kernel's index of its device. That is 0
 	// if there is no device: packets for the tunnel are dropped then.

@@ -27,7 +27,7 @@
 //	idleclient.go    clients that send no requests, one for each side of a partition
 //	health.go        hung nodes, broken data paths, and the checks that find them
 //	otherlb.go       another load balancer on the nodes, as during a migration
-//	draining.go      the nftables rules for connection draining
+//	draining.go      the nftables rules for connection handoff
 //	fingerprint.go   a hash of a whole run, to verify a refactoring
 package sim
 
