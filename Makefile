@@ -105,15 +105,21 @@ build: ## 2m | 5s | the binaries of cmd/ into bin/
 	@# kubectl finds its plugins by these names: kubectl herald.
 	@ln -sf heraldctl bin/kubectl-herald && ln -sf heraldctl bin/kubectl_complete-herald
 
+# PLATFORMS=linux/amd64,darwin/arm64 builds only these. PLAIN_HTTP=1 allows a registry without TLS.
+IMAGES_TOOL = bin/images-tool --version "$(VERSION)" --registry "$(REGISTRY)"$(if $(PLATFORMS), --arch "$(PLATFORMS)")$(if $(filter 1,$(PLAIN_HTTP)), --plain-http)
+
 # The images are tagged with VERSION, so bin/heraldctl installs the images that were built from the same clone.
 .PHONY: images
-images: bin/images-tool ## 4m | 20s | images of controller and speaker: pushed to REGISTRY, or without it as bin/images-ARCH.tar
-	bin/images-tool --version $(VERSION) $(if $(REGISTRY),--registry $(REGISTRY)) $(IMAGES_ARGS)
+images: bin/images-tool ## 6m | 30s | controller and speaker images: pushed to REGISTRY, or saved as bin/images-ARCH.tar; PLATFORMS=linux/amd64 builds just one
+	$(IMAGES_TOOL) $(IMAGES_ARGS)
 
 RELEASE_DIR ?= bin/release
-.PHONY: release
-release: bin/images-tool bin/helm ## 8m | 1m | VERSION=v0.1.0 REGISTRY=...: pushes images and chart, and writes all other files of a release into bin/release
-	tools/release.sh "$(VERSION)" "$(REGISTRY)" "$(RELEASE_DIR)"
+.PHONY: release release-docs
+release: $(if $(filter 1,$(ALLOW_VULNERABLE_GO)),,vuln-go) bin/images-tool bin/helm ## 12m | 1m | VERSION=v1.2.3 REGISTRY=...: pushes the images and the chart, writes the other files to bin/release, then runs release-docs unless UPDATE_DOCS=0
+	$(IMAGES_TOOL) --out "$(RELEASE_DIR)" release
+	$(if $(filter 0,$(UPDATE_DOCS)),,$(IMAGES_TOOL) docs)
+release-docs: bin/images-tool ## 1m | 2s | VERSION=v1.2.3: updates the version in the documentation, the chart, the manifests and the changelog
+	$(IMAGES_TOOL) docs
 
 ##@ Single levels of tests, fast to slow (docs/testing.md says what each level is)
 
@@ -156,6 +162,11 @@ FIRST_SEED ?= 1001
 .PHONY: sim
 sim: ## 130m | 125m | simulate histories of clusters: SEEDS short ones and a tenth as many long ones, from FIRST_SEED on; a failure names its seed
 	go test ./internal/testing/sim -run '^Test(Long)?Histories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
+
+FUZZTIME ?= 1m
+.PHONY: fuzz
+fuzz: ## 15m | 10m | run each fuzz test for FUZZTIME
+	@tools/fuzz.sh $(FUZZTIME)
 
 .PHONY: bench
 bench: root deps bin/bench kubeadm-programs bin/keepalived bin/firewalls ## 155m | 145m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
@@ -203,6 +214,10 @@ VULNDB ?= https://vuln.go.dev
 .PHONY: vuln
 vuln: bin/govulncheck ## 3m | 1m | govulncheck: known vulnerabilities that the binaries can reach; VULNDB=module needs only a Go module proxy
 	@tools/vuln.sh $(VULNDB)
+
+.PHONY: vuln-go
+vuln-go: bin/govulncheck
+	@tools/vuln.sh $(VULNDB) go
 
 .PHONY: site site-preview
 site: tools/site/node_modules ## 2m | 1m | the documentation as a website with search, in bin/site; a dead link fails it

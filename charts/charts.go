@@ -59,7 +59,11 @@ func (b Build) Published() (reference, version string, ok bool) {
 	if !releaseTag.MatchString(b.Tag()) || cloneSuffix.MatchString(b.Tag()) {
 		return "", "", false
 	}
-	return "oci://" + b.registry() + "/charts/herald", strings.TrimPrefix(b.Tag(), "v"), true
+	path := "/charts/herald"
+	if strings.HasPrefix(b.registry(), "docker.io/") {
+		path = "/herald" // Docker Hub has no nested repositories
+	}
+	return "oci://" + b.registry() + path, strings.TrimPrefix(b.Tag(), "v"), true
 }
 
 // Extract writes the chart into dir, which must be empty or not exist. The build's images become the chart's defaults

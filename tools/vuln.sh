@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
-# Runs govulncheck over the binaries of cmd/, as the Go on the PATH builds them. It fails on every vulnerability that their
-# code can reach, except for those that SECURITY.md explains.
-# usage: tools/vuln.sh DATABASE      a URL, or "module" for the newest version of the Go module golang.org/x/vulndb
+# Runs govulncheck on cmd/, as the Go on the PATH builds it. Fails on every reachable vulnerability that the VEX document
+# does not rule out.
+# usage: tools/vuln.sh DATABASE [go]
+#   DATABASE   a URL, or "module" for the newest version of the golang.org/x/vulndb module
+#   go         only look up the Go version, and fail on any vulnerability in its standard library. This analyses no code.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -9,6 +11,20 @@ db=$1
 if [[ $db == module ]]; then
 	dir=$(go -C tools/govulncheck mod download -json golang.org/x/vulndb@latest | awk -F'"' '$2 == "Dir" {print $4}')
 	db=file://$dir/data/osv
+fi
+
+# "go1.26.8 X:experiment" becomes 1.26.8, and go1.27rc1 becomes 1.27.0-rc.1.
+go_version=$(go env GOVERSION | sed -E 's/^go([0-9.]+(rc[0-9]+)?).*/\1/; s/rc/.0-rc./')
+go_flaws=$(bin/govulncheck -db "$db" -mode query -format json "stdlib@v$go_version" | awk -F'"' '$2 == "id" {print $4}') || {
+	echo "Cannot look up Go $go_version in $db. With only a Go module proxy, set VULNDB=module." >&2
+	[[ ${2-} != go ]] || echo "To release without this check, set ALLOW_VULNERABLE_GO=1." >&2
+	exit 1
+}
+if [[ ${2-} == go ]]; then
+	[[ -n $go_flaws ]] || exit 0
+	echo "The standard library of Go $go_version has known vulnerabilities: $(xargs <<<"$go_flaws")" >&2
+	echo "Install the latest patch release from https://go.dev/dl/, or set ALLOW_VULNERABLE_GO=1 to release anyway." >&2
+	exit 1
 fi
 
 status=0
@@ -22,10 +38,13 @@ found=$(awk '$1 == "Vulnerability" {print $3}' <<<"$report")
 status=0
 echo
 for id in $found; do
-	if grep -q "^### $id " SECURITY.md; then
-		echo "ok    $id: SECURITY.md explains why it does not affect Herald"
+	if grep -q "\"name\": \"$id\"" .vex/herald.openvex.json; then
+		echo "ok    $id: does not affect Herald; see .vex/herald.openvex.json"
+	elif grep -qx "$id" <<<"$go_flaws"; then
+		echo "FAIL  $id: in the standard library of Go $go_version; update Go" >&2
+		status=1
 	else
-		echo "FAIL  $id" >&2
+		echo "FAIL  $id: in a dependency; update it" >&2
 		status=1
 	fi
 done

@@ -5,6 +5,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net/http/httptest"
@@ -12,12 +13,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strings"
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -27,28 +27,23 @@ import (
 // the programs in them, without anything else of this machine.
 func TestImages(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(registry.New(registry.WithReferrersSupport(true)))
+	server := httptest.NewServer(newRegistry(true))
 	t.Cleanup(server.Close)
-	host := strings.TrimPrefix(server.URL, "http://")
+	platforms, err := parsePlatforms(cmp.Or(os.Getenv("PLATFORMS"), allPlatforms))
+	must(t, err)
 	o := options{
-		source:   "../..",
-		archs:    []string{"amd64", "arm64"},
-		out:      t.TempDir(),
-		version:  "v0.0.0-test",
-		tag:      "test",
-		registry: host + "/herald",
+		source:    "../..",
+		platforms: slices.DeleteFunc(platforms, func(p platform) bool { return !p.isLinux() }),
+		version:   "v0.0.0-test",
+		registry:  server.Listener.Addr().String() + "/herald",
 	}
-	if err := run(t.Context(), o); err != nil {
-		t.Fatal(err)
-	}
+	must(t, makeImages(t.Context(), o))
+	programs := []string{"controller", "speaker"}
 	first := map[string]v1.Hash{}
 	for _, program := range programs {
 		first[program] = check(t, o, program)
 	}
-	o.out = t.TempDir()
-	if err := run(t.Context(), o); err != nil {
-		t.Fatal(err)
-	}
+	must(t, makeImages(t.Context(), o))
 	for _, program := range programs {
 		if again := head(t, o, program).Digest; again != first[program] {
 			t.Errorf("%s: built twice, it is %s and %s", program, first[program], again)
@@ -58,7 +53,7 @@ func TestImages(t *testing.T) {
 
 func reference(t *testing.T, o options, program string) name.Reference {
 	t.Helper()
-	ref, err := name.ParseReference(o.registry + "/" + program + ":" + o.tag)
+	ref, err := name.ParseReference(o.imageName(program))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +74,8 @@ func check(t *testing.T, o options, program string) v1.Hash {
 	t.Helper()
 	ref := reference(t, o, program)
 	digest := head(t, o, program).Digest
-	for _, arch := range o.archs {
+	for _, p := range o.platforms {
+		arch := p.arch
 		img, err := remote.Image(ref, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 		if err != nil {
 			t.Fatalf("%s for %s: %v", program, arch, err)
@@ -92,7 +88,7 @@ func check(t *testing.T, o options, program string) v1.Hash {
 			cfg.Config.Labels["org.opencontainers.image.version"] != o.version {
 			t.Errorf("%s for %s: it is for %s, with %+v", program, arch, cfg.Architecture, cfg.Config)
 		}
-		if arch == "amd64" {
+		if arch == runtime.GOARCH {
 			runs(t, img, cfg.Config.Entrypoint[0])
 		}
 	}
@@ -137,6 +133,13 @@ func runs(t *testing.T, img v1.Image, program string) {
 		}
 		if err := os.WriteFile(path, data, os.FileMode(h.Mode)); err != nil {
 			t.Fatal(err)
+		}
+	}
+	licenses, err := os.ReadFile(filepath.Join(dir, "licenses/THIRD_PARTY_LICENSES"))
+	must(t, err)
+	for _, want := range []string{"= golang.org/x/sys@", "/third_party/forked/golang/LICENSE", "/NOTICE", "Apache License"} {
+		if !bytes.Contains(licenses, []byte(want)) {
+			t.Errorf("%s: the third-party licences lack %q", program, want)
 		}
 	}
 	if err := os.Chmod(dir, 0o755); err != nil {

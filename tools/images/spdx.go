@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"debug/buildinfo"
 	"encoding/json"
 	"fmt"
@@ -51,14 +52,14 @@ type relationship struct {
 
 // moduleList lists the Go modules that a program was built from, as SPDX 2.3
 // (https://spdx.github.io/spdx-spec/v2.3).
-func moduleList(path, program, version string, c commit) ([]byte, error) {
-	info, err := buildinfo.ReadFile(path)
+func moduleList(b binary, version string, c commit) ([]byte, error) {
+	info, err := buildinfo.Read(bytes.NewReader(b.data))
 	if err != nil {
 		return nil, err
 	}
 	doc := document{
-		SPDXID: "SPDXRef-DOCUMENT", Version: "SPDX-2.3", DataLicense: "CC0-1.0", Name: "herald-" + program,
-		Namespace: fmt.Sprintf("https://github.com/heraldlb/herald/spdx/%s/%s", program, c.hash),
+		SPDXID: "SPDXRef-DOCUMENT", Version: "SPDX-2.3", DataLicense: "CC0-1.0", Name: "herald-" + b.program,
+		Namespace: fmt.Sprintf("https://github.com/heraldlb/herald/spdx/%s/%s", b.program, c.hash),
 		Creation:  creation{Created: c.at.Format(time.RFC3339), Creators: []string{"Organization: Herald"}},
 	}
 	add := func(id, module, version string) {

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The Mozilla Public License, which memberlist uses, requires saying where to get the source.
+const licensesHeader = `This program contains unmodified code from the Go modules below. To get the source of a module,
+run "go mod download MODULE@VERSION", or follow the links at https://pkg.go.dev/MODULE@VERSION.
+
+It also contains the Go runtime and standard library (https://go.dev). Their copyright notice,
+licence and patent grant are the same as those of golang.org/x/sys, below.
+
+The container images also contain Mozilla's root certificates (https://hg.mozilla.org/projects/nss),
+under the Mozilla Public License 2.0 (https://mozilla.org/MPL/2.0/).
+`
+
+var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|patents)([.-].*)?$`)
+
+// thirdPartyLicenses concatenates the licences and notices of all packages that are linked into a program.
+func thirdPartyLicenses(ctx context.Context, o options, program string, p platform) (string, error) {
+	const format = "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
+	packages, err := o.output(ctx, p.goEnv(), "go", "list", "-deps", "-f", format, "./cmd/"+program)
+	if err != nil {
+		return "", err
+	}
+	paths := map[string]string{} // by heading
+	for line := range strings.Lines(packages) {
+		fields := strings.Split(strings.TrimSpace(line), "\t")
+		module, moduleDir, packageDir := fields[0], fields[1], fields[2]
+		found, err := findLicenses(moduleDir, packageDir)
+		if err != nil {
+			return "", err
+		}
+		for _, name := range found {
+			paths[path.Join(module, strings.TrimPrefix(name, moduleDir))] = name
+		}
+	}
+	var b strings.Builder
+	b.WriteString(licensesHeader)
+	for _, heading := range slices.Sorted(maps.Keys(paths)) {
+		text, err := os.ReadFile(paths[heading])
+		if err != nil {
+			return "", err
+		}
+		fmt.Fprintf(&b, "\n======== %s\n\n%s", heading, text)
+	}
+	return b.String(), nil
+}
+
+// findLicenses searches a package's directory and its parents, because code that a module has copied from elsewhere
+// keeps its own licence.
+func findLicenses(moduleDir, packageDir string) ([]string, error) {
+	var found []string
+	for dir := packageDir; len(dir) >= len(moduleDir); dir = filepath.Dir(dir) {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if licenseFile.MatchString(e.Name()) && !e.IsDir() && filepath.Ext(e.Name()) != ".go" {
+				found = append(found, filepath.Join(dir, e.Name()))
+			}
+		}
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%s has no licence file, so it cannot be distributed", packageDir)
+	}
+	return found, nil
+}
