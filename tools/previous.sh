@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# A tag or a commit. After a release, write its tag here.
+# A tag or a commit. The release workflow updates it.
 previous=42cbff181b6be9bfcb473a8bcd5334684751fdff
 
 if ! git cat-file -e "$previous^{commit}" 2>/dev/null; then

@@ -1,11 +1,28 @@
-# A tag like v0.1.0 makes a release. "make release" does the same with any registry, without the signatures.
+# Publishes a release for a tag such as v1.2.3, or a pre-release for v1.2.3-rc.1. See "How to release" in CONTRIBUTING.md.
 name: release
 on:
   push: {tags: ["v*"]}
 permissions:
   contents: read
+defaults:
+  run: {shell: bash} # with pipefail
+env:
+  PRERELEASE: ${{ contains(github.ref_name, '-') }}
 jobs:
+  # Kustomize and GitOps tools can install from the tag, so the tagged files must already name its images.
+  version:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with: {persist-credentials: false}
+      - if: env.PRERELEASE == 'false'
+        run: |
+          grep -Fx "appVersion: $GITHUB_REF_NAME" charts/herald/Chart.yaml && exit
+          echo "::error::Chart.yaml names another version. Run make release-docs VERSION=$GITHUB_REF_NAME, commit, and tag that commit."
+          exit 1
   test:
+    needs: version
     uses: ./.github/workflows/test.yaml
   vuln:
     uses: ./.github/workflows/vuln.yaml
@@ -15,32 +32,70 @@ jobs:
     timeout-minutes: 60
     permissions:
       contents: write # the release
-      packages: write # images, chart and their signatures
-      id-token: write # the identity that cosign signs with
-    defaults:
-      run: {shell: bash} # with pipefail
-    env:
-      REGISTRY: ghcr.io/${{ github.repository_owner }}
+      packages: write # the images, the chart and their signatures
+      id-token: write # the signing identity
+      attestations: write # provenance
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with: {persist-credentials: false}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         # The newest patch release, because the standard library is part of the binaries. go.mod names the oldest.
-        with: {go-version: 1.26.x, check-latest: true, cache: false}
+        with: {go-version: 1.26.x, check-latest: true, cache: true}
       - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         env:
           GH_TOKEN: ${{ github.token }}
-      - run: make release VERSION="$GITHUB_REF_NAME" REGISTRY="$REGISTRY" 2>&1 | tee "$RUNNER_TEMP/release.log"
+      - run: make release VERSION="$GITHUB_REF_NAME" REGISTRY="ghcr.io/$GITHUB_REPOSITORY_OWNER" UPDATE_DOCS=0
       - name: Sign the images, the chart and the checksums
-        # By the digests that were pushed: a tag could have changed since.
+        working-directory: bin/release
         run: |
-          digest() { grep -m1 "^$1" "$RUNNER_TEMP/release.log" | grep -Eo 'sha256:[0-9a-f]{64}'; }
-          controller=$REGISTRY/controller@$(digest "pushed $REGISTRY/controller:")
-          speaker=$REGISTRY/speaker@$(digest "pushed $REGISTRY/speaker:")
-          chart=$REGISTRY/charts/herald@$(digest "Digest: ")
-          cosign sign --yes "$controller" "$speaker" "$chart"
-          cosign sign-blob --yes --bundle bin/release/checksums.txt.sigstore.json bin/release/checksums.txt
-      - run: gh release create "$GITHUB_REF_NAME" bin/release/* --notes-file bin/release/notes.md
+          xargs cosign sign --yes <digests.txt
+          cosign sign-blob --yes --bundle checksums.txt.sigstore.json checksums.txt
+      - name: List the subjects of the provenance
+        working-directory: bin/release
+        run: sed -E 's/(.*):.*@sha256:(.*)/\2  \1/' digests.txt | cat - checksums.txt >../subjects.txt
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with: {subject-checksums: bin/subjects.txt}
+      - run: gh release create "$GITHUB_REF_NAME" bin/release/* --verify-tag --notes-file bin/release/notes.md --prerelease="$PRERELEASE"
         env:
           GH_TOKEN: ${{ github.token }}
+  docs:
+    needs: release
+    if: ${{ !contains(github.ref_name, '-') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write # the commit
+      actions: write # a push by a workflow does not trigger the site workflow
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
+        with: {go-version: 1.26.x}
+      - name: Point the documentation and the upgrade test at this release
+        run: |
+          make release-docs VERSION="$GITHUB_REF_NAME" REGISTRY="ghcr.io/$GITHUB_REPOSITORY_OWNER"
+          sed -i "s/^previous=.*/previous=$GITHUB_REF_NAME/" tools/previous.sh
+          git config user.name 'github-actions[bot]'
+          git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
+          git commit --all --message "docs: refer to $GITHUB_REF_NAME"
+          git pull --rebase origin main
+          git push origin HEAD:main
+          gh workflow run site.yaml --ref main
+        env:
+          GH_TOKEN: ${{ github.token }}
+  # On a fresh runner that never logs in. GitHub makes new packages private.
+  anonymous-pull:
+    needs: release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions: {}
+    steps:
+      - run: |
+          trap 'echo "::error::Users cannot install this release. Check that the repository and its three packages are public, then re-run this job."' ERR
+          registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}
+          docker run --rm "$registry/controller:$GITHUB_REF_NAME" --help
+          docker run --rm "$registry/speaker:$GITHUB_REF_NAME" --help
+          helm pull "oci://$registry/charts/herald" --version "${GITHUB_REF_NAME#v}"
+          curl -fsSL "https://github.com/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME/heraldctl-linux-amd64.tar.gz" | tar -xz
+          ./heraldctl --help

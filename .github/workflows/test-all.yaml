@@ -9,4 +9,4 @@ permissions:
 jobs:
   test-all:
     uses: ./.github/workflows/test.yaml
-    with: {all: true}
+    with: {command: make test-all}
