@@ -13,16 +13,16 @@ if [[ $db == module ]]; then
 	db=file://$dir/data/osv
 fi
 
-# "go1.26.8 X:experiment" becomes 1.26.8, and go1.27rc1 becomes 1.27.0-rc.1.
-go_version=$(go env GOVERSION | sed -E 's/^go([0-9.]+(rc[0-9]+)?).*/\1/; s/rc/.0-rc./')
-go_flaws=$(bin/govulncheck -db "$db" -mode query -format json "stdlib@v$go_version" | awk -F'"' '$2 == "id" {print $4}') || {
-	echo "Cannot look up Go $go_version in $db. With only a Go module proxy, set VULNDB=module." >&2
-	[[ ${2-} != go ]] || echo "To release without this check, set ALLOW_VULNERABLE_GO=1." >&2
-	exit 1
-}
 if [[ ${2-} == go ]]; then
-	[[ -n $go_flaws ]] || exit 0
-	echo "The standard library of Go $go_version has known vulnerabilities: $(xargs <<<"$go_flaws")" >&2
+	# "go1.26.8 X:experiment" becomes 1.26.8, and go1.27rc1 becomes 1.27.0-rc.1.
+	version=$(go env GOVERSION | sed -E 's/^go([0-9.]+(rc[0-9]+)?).*/\1/; s/rc/.0-rc./')
+	if ! answer=$(bin/govulncheck -db "$db" -mode query -format json "stdlib@v$version"); then
+		echo "Cannot look up Go $version. Set VULNDB=module to use the Go module proxy, or ALLOW_VULNERABLE_GO=1 to skip this check." >&2
+		exit 1
+	fi
+	# The entries are not printed: if any one applies, govulncheck also returns some that are already fixed.
+	grep -q '"osv":' <<<"$answer" || exit 0
+	echo "The standard library of Go $version has known vulnerabilities; make vuln shows which ones Herald can reach." >&2
 	echo "Install the latest patch release from https://go.dev/dl/, or set ALLOW_VULNERABLE_GO=1 to release anyway." >&2
 	exit 1
 fi
@@ -35,13 +35,14 @@ echo "$report"
 
 found=$(awk '$1 == "Vulnerability" {print $3}' <<<"$report")
 [[ -n $found ]] || exit $status
+in_modules=$(awk '$1 == "Vulnerability" {id = $3} $1 == "Module:" {print id}' <<<"$report")
 status=0
 echo
 for id in $found; do
 	if grep -q "\"name\": \"$id\"" .vex/herald.openvex.json; then
 		echo "ok    $id: does not affect Herald; see .vex/herald.openvex.json"
-	elif grep -qx "$id" <<<"$go_flaws"; then
-		echo "FAIL  $id: in the standard library of Go $go_version; update Go" >&2
+	elif ! grep -qx "$id" <<<"$in_modules"; then
+		echo "FAIL  $id: in the standard library of $(go env GOVERSION); update Go" >&2
 		status=1
 	else
 		echo "FAIL  $id: in a dependency; update it" >&2
