@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	// ipvsInterface is where kube-proxy adds the IPs of all Services in IPVS mode.
+	ipvsInterface = "kube-ipvs0"
 	// probesPerBatch gives 8 ARP requests per second. Dynamic ARP Inspection disables a port at 15 by default.
 	probesPerBatch = 4
 	// maxReportedAddresses keeps a report within the 4 KiB of a container's termination message.
@@ -34,11 +36,11 @@ func Preflight(ctx context.Context, apiServer string, probes []netip.Addr) (pref
 	if err != nil {
 		return report, err
 	}
-	hasIPVS := slices.ContainsFunc(nics, func(nic net.Interface) bool { return nic.Name == "kube-ipvs0" })
+	hasIPVS := slices.ContainsFunc(nics, func(nic net.Interface) bool { return nic.Name == ipvsInterface })
 	usesIPVS := node.ProxyMode == "ipvs" || (node.ProxyMode == "" && hasIPVS)
 	probeNIC := ""
 	for _, nic := range nics {
-		for _, address := range subnetAddresses(nic) {
+		for _, address := range addressesOf(nic) {
 			report.Addresses = append(report.Addresses, address)
 			if usesIPVS && address.Addr().Is4() && !hasStrictARP(nic.Name) {
 				report.NeedsStrictARP = true
@@ -57,15 +59,15 @@ func hasStrictARP(nic string) bool {
 	return netlink.ReadSysctls([]string{nic}).Interfaces[nic].StrictARP
 }
 
-// subnetAddresses returns the addresses through which an Ethernet NIC is attached to a subnet.
-func subnetAddresses(nic net.Interface) (addresses []netip.Prefix) {
-	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 {
+// addressesOf returns the global addresses of an Ethernet NIC, including a VIP that Talos or kube-vip has added.
+func addressesOf(nic net.Interface) (addresses []netip.Prefix) {
+	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 || nic.Name == ipvsInterface {
 		return nil
 	}
 	all, _ := nic.Addrs() // none, if the NIC was just removed
 	for _, a := range all {
 		address, _ := netip.ParsePrefix(a.String())
-		if address.Addr().IsGlobalUnicast() && !address.IsSingleIP() {
+		if address.Addr().IsGlobalUnicast() {
 			addresses = append(addresses, address)
 		}
 	}

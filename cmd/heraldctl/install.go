@@ -181,11 +181,14 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 		return nil, err
 	}
 	namespace := cmp.Or(d.source.heraldNamespace, d.source.namespace, "metallb-system")
-	// Empty flags override $HELM_KUBECONTEXT, so that Helm uses the cluster that was checked.
-	target := []string{
-		"--namespace=" + namespace, "--kubeconfig=" + d.source.kubeconfig, "--kube-context=" + d.source.context,
+	helm := install.Helm{
+		Release:    d.release,
+		Namespace:  namespace,
+		Kubeconfig: d.source.kubeconfig,
+		Context:    d.source.context,
+		Values:     d.valueFlags(cmd),
+		Stdin:      cmd.InOrStdin(),
 	}
-	helm := install.Helm{Release: d.release, Target: target, Values: d.valueFlags(cmd), Stdin: cmd.InOrStdin()}
 	return &install.Installer{
 		Cluster:           install.Cluster{Client: api, Namespace: namespace, Timeout: d.timeout},
 		Helm:              helm,

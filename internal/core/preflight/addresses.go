@@ -30,7 +30,9 @@ func (r Reports) Subnet(ips model.Range) Result {
 	nodeCount := map[string]int{}
 	for _, n := range r {
 		for _, address := range n.Addresses {
-			nodeCount[address.Masked().String()]++
+			if !address.IsSingleIP() {
+				nodeCount[address.Masked().String()]++
+			}
 		}
 	}
 	subnets := slices.Sorted(maps.Keys(nodeCount))
@@ -73,6 +75,6 @@ func (r Reports) Free(ips model.Range, probes []netip.Addr, replies map[netip.Ad
 	return Result{
 		Severity: Failure,
 		Message:  "already in use: " + List(used),
-		Fix:      "Choose unused IPs outside your DHCP server's range.",
+		Fix:      "Choose unused IPs outside your DHCP server's range. To use a node's own IP on purpose, add --force.",
 	}
 }

@@ -65,7 +65,7 @@ func (r Reports) DataPlane() Result {
 	if nodes := r.nodesWhere(func(n Report) bool { return !n.ServicesWork }); len(nodes) > 0 {
 		return Result{
 			Severity: Warning,
-			Message:  "ClusterIPs do not work on " + List(nodes),
+			Message:  "no working service proxy on " + List(nodes),
 			Fix:      "Herald does not forward traffic itself. Check kube-proxy, or the CNI that replaces it.",
 		}
 	}

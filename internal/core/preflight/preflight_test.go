@@ -31,7 +31,7 @@ func TestChecks(t *testing.T) {
 	printer := map[netip.Addr]string{pool.To: "02:00:00:00:00:01"}
 	for want, got := range map[string]preflight.Result{
 		"ok: kube-proxy in nftables mode":           healthy.DataPlane(),
-		"warning: do not work on b":                 broken.DataPlane(),
+		"warning: service proxy on b":               broken.DataPlane(),
 		"ok: not needed":                            healthy.StrictARP(true),
 		"warning: without strictARP on b":           broken.StrictARP(false),
 		"failed: without strictARP on b":            broken.StrictARP(true),

@@ -53,6 +53,13 @@ func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
 	return inv, nil
 }
 
+// forget drops the release's own speakers, which are not another load balancer.
+func (inv *inventory) forget(speaker *appsv1.DaemonSet) {
+	inv.daemonSets.Items = slices.DeleteFunc(inv.daemonSets.Items, func(set appsv1.DaemonSet) bool {
+		return set.Namespace == speaker.Namespace && set.Name == speaker.Name
+	})
+}
+
 // checkKubernetes checks the API server's gitVersion.
 func checkKubernetes(gitVersion string) error {
 	parsed, err := version.ParseGeneric(gitVersion)
@@ -93,7 +100,9 @@ func (inv *inventory) running() (other otherLoadBalancer, found bool) {
 		containers = append(containers, set.Spec.Template.Spec.Containers...)
 	}
 	for _, pod := range inv.systemPods.Items {
-		containers = append(containers, pod.Spec.Containers...)
+		if _, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; static {
+			containers = append(containers, pod.Spec.Containers...)
+		}
 	}
 	for _, container := range containers {
 		if other, found = identify(container); found {
@@ -179,8 +188,15 @@ func (inv *inventory) assigned() map[netip.Addr]bool {
 
 // checkNodes checks that some node may announce VIPs. kubeadm and Talos exclude control-plane nodes.
 func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
+	isDown := func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
+	}
+	var down []string
 	eligible := 0
 	for _, node := range inv.nodes.Items {
+		if slices.ContainsFunc(node.Status.Conditions, isDown) {
+			down = append(down, node.Name)
+		}
 		if _, excluded := node.Labels[api.LabelExcludeNode]; !excluded || ignoreLabel {
 			eligible++
 		}
@@ -192,7 +208,36 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 			Fix:      "Remove the label, or add --set speaker.ignoreExcludeLB=true.",
 		}
 	}
+	if len(down) > 0 {
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  "not Ready: " + preflight.List(down),
+			Fix:      "A node that is down can stall the rollout. Repair or delete it first.",
+		}
+	}
 	return preflight.Pass("%d of %d may announce VIPs", eligible, len(inv.nodes.Items))
+}
+
+// checkRenumbering fails if the new values drop an IP that a Service is using.
+func (inv *inventory) checkRenumbering(before, after []poolRange) preflight.Result {
+	isDropped := func(ip netip.Addr) bool {
+		contains := func(r poolRange) bool { return r.Contains(ip) }
+		return slices.ContainsFunc(before, contains) && !slices.ContainsFunc(after, contains)
+	}
+	var names []string
+	for _, svc := range inv.services.Items {
+		if slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isDropped) {
+			names = append(names, svc.Namespace+"/"+svc.Name)
+		}
+	}
+	if len(names) == 0 {
+		return preflight.Pass("all remain in a pool")
+	}
+	return preflight.Result{
+		Severity: preflight.Failure,
+		Message:  "the new values drop the IPs of " + preflight.List(names),
+		Fix:      "Lists replace the old ones, so include the old ranges. To renumber the Services, use --force.",
+	}
 }
 
 // checkRestart checks that established connections survive a restart of the running speakers.

@@ -48,7 +48,7 @@ func TestChecks(t *testing.T) {
 	t.Parallel()
 	const (
 		service = "{metadata: {namespace: a, name: web}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}"
-		kubeVIP = "{spec: {containers: [{image: kube-vip, env: [{name: svc_enable, value: '%t'}]}]}}"
+		kubeVIP = "{metadata: {annotations: {kubernetes.io/config.mirror: x}}, spec: {containers: [{image: kube-vip, env: [{name: svc_enable, value: '%t'}]}]}}"
 		k3s     = `{metadata: {annotations: {k3s.io/node-args: '["server"%s]'}}}`
 	)
 	metalLB := inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{env: [{name: METALLB_NODE_NAME}]}]}}}}")
@@ -56,6 +56,7 @@ func TestChecks(t *testing.T) {
 	w := defaultWorkloads(t)
 	herald := &inventory{}
 	herald.daemonSets.Items = append(herald.daemonSets.Items, w.speaker)
+	ranges, _ := parseRanges([]string{"192.0.2.0/28", "192.0.2.16/28"}, true)
 	tag := charts.Build{}.Tag()
 	for i, tc := range []struct {
 		want string
@@ -67,12 +68,16 @@ func TestChecks(t *testing.T) {
 		{"failed: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", true)},
 		{"warning: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", false)},
 		{"ok: none", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, false)).checkOthers("", true)},
-		{"failed: ServiceLB", inventoryOf(t, "pod", "{spec: {containers: [{image: rancher/klipper-lb}]}}").checkOthers("", true)},
+		{"failed: ServiceLB", inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}}").checkOthers("", true)},
 		{"warning: ServiceLB", inventoryOf(t, "node", fmt.Sprintf(k3s, "")).checkOthers("", true)},
 		{"ok: none", inventoryOf(t, "node", fmt.Sprintf(k3s, `,"--disable","servicelb"`)).checkOthers("", true)},
 		{"warning: a/web", inventoryOf(t, "service", service).checkOthers("", true)},
 		{"ok: none", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
 		{"ok: none", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
+		{"failed: a/web", inventoryOf(t, "service", service).checkRenumbering(ranges, ranges[1:])},
+		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(ranges, ranges[:1])},
+		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(nil, ranges[1:])},
+		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
 		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},

@@ -19,8 +19,8 @@ import (
 type Helm struct {
 	// Release is the name of the release.
 	Release string
-	// Target has the flags that select the cluster and the namespace.
-	Target []string
+	// Namespace, Kubeconfig and Context locate the release. The last two may be empty.
+	Namespace, Kubeconfig, Context string
 	// Chart is the directory of the chart.
 	Chart string
 	// Values has the user's --values and --set flags.
@@ -44,6 +44,13 @@ type installed struct {
 	Chart        string     `json:"chart"`
 	AppVersion   string     `json:"appVersion"`
 	Dependencies []struct{} `json:"dependencies"`
+	Status       string     `json:"status"`
+	Revision     int        `json:"revision"`
+}
+
+// mayReinstall reports whether the release is what a failed installation or uninstall --keep-history left behind.
+func (i installed) mayReinstall() bool {
+	return i.Status == "uninstalled" || (i.Status == "failed" && i.Revision == 1)
 }
 
 // run returns Helm's standard output. Once started, Helm is shielded from Ctrl-C: it needs only seconds, and an
@@ -52,7 +59,9 @@ func (h *Helm) run(ctx context.Context, stdin io.Reader, args ...string) ([]byte
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), "helm", slices.Concat(args, h.Target)...)
+	// An empty flag overrides $HELM_KUBECONTEXT, so that Helm uses the cluster that was checked.
+	target := []string{"--namespace=" + h.Namespace, "--kubeconfig=" + h.Kubeconfig, "--kube-context=" + h.Context}
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), "helm", slices.Concat(args, target)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Stdin = stdin
 	out, err := cmd.Output()
@@ -65,24 +74,34 @@ func (h *Helm) run(ctx context.Context, stdin io.Reader, args ...string) ([]byte
 	return out, err
 }
 
-// installedVersion returns Herald's version in the release, or "" if the release does not exist. It fails for a release
+// find returns the installed release, or the zero value if there is none. It fails for a release
 // of another chart, such as one that has Herald as a subchart: an upgrade would delete everything else in it.
-func (h *Helm) installedVersion(ctx context.Context) (string, error) {
+func (h *Helm) find(ctx context.Context) (installed, error) {
 	out, err := h.run(ctx, nil, "get", "metadata", h.Release, "--output=json")
 	if err != nil && strings.Contains(err.Error(), "release: not found") {
-		return "", nil
+		return installed{}, nil
 	}
 	if err != nil {
-		return "", err
+		return installed{}, err
 	}
 	var found installed
 	if err := json.Unmarshal(out, &found); err != nil {
-		return "", fmt.Errorf("helm get metadata: %w", err)
+		return installed{}, fmt.Errorf("helm get metadata: %w", err)
 	}
 	if found.Chart != "herald" || len(found.Dependencies) > 0 {
-		return "", fmt.Errorf("release %s was not installed from Herald's own chart; manage it with Helm", h.Release)
+		return installed{}, fmt.Errorf("release %s is not from Herald's own chart; manage it with Helm", h.Release)
 	}
-	return found.AppVersion, nil
+	return found, nil
+}
+
+// installedRanges returns the ranges in the values of the installed release.
+func (h *Helm) installedRanges(ctx context.Context) ([]poolRange, error) {
+	values, err := h.run(ctx, nil, "get", "values", h.Release, "--output=json")
+	if err != nil {
+		return nil, err
+	}
+	ranges, _, _ := parsePools(values) // invalid values must not block the upgrade that corrects them
+	return ranges, nil
 }
 
 // plan renders the release against the cluster without changing anything. An upgrade keeps the user's earlier values,
@@ -107,4 +126,21 @@ func (h *Helm) apply(ctx context.Context, planned *release) error {
 	values := bytes.NewReader(planned.Values)
 	_, err := h.run(ctx, values, "upgrade", "--install", h.Release, h.Chart, "--reset-values", "--values=-")
 	return err
+}
+
+// printed returns a Helm command for the user to run on the release.
+func (h *Helm) printed(verb string) string {
+	return fmt.Sprintf("helm %s %s --namespace %s%s", verb, h.Release, h.Namespace, h.clusterFlags("--kube-context"))
+}
+
+// clusterFlags returns the flags that select the cluster, quoted for a shell. Helm and kubectl name one differently.
+func (h *Helm) clusterFlags(contextFlag string) (flags string) {
+	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	if h.Kubeconfig != "" {
+		flags += " --kubeconfig " + quote(h.Kubeconfig)
+	}
+	if h.Context != "" {
+		flags += " " + contextFlag + " " + quote(h.Context)
+	}
+	return flags
 }

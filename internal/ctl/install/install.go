@@ -48,9 +48,15 @@ type Plan struct {
 	release   *release
 	workloads *workloads
 	inventory *inventory
-	// newRanges are the ranges in the values that no pool has yet.
-	newRanges   []poolRange
-	createsPool bool
+	// ranges are those in the values, and oldRanges those in the values of the installed release.
+	ranges, oldRanges []poolRange
+	createsPool       bool
+}
+
+// newRanges returns the ranges in the values that no pool has yet.
+func (p *Plan) newRanges() []poolRange {
+	exists := func(r poolRange) bool { return p.inventory.hasRange(r.From, r.To) }
+	return slices.DeleteFunc(slices.Clone(p.ranges), exists)
 }
 
 // Plan renders the release and runs the checks that only read from the cluster.
@@ -76,12 +82,17 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.workloads, err = parseWorkloads([]byte(p.release.Manifest)); err != nil {
 		return nil, err
 	}
-	if p.newRanges, p.createsPool, err = parsePools(p.release.Values); err != nil {
+	if p.ranges, p.createsPool, err = parsePools(p.release.Values); err != nil {
 		return nil, err
 	}
-	p.newRanges = slices.DeleteFunc(p.newRanges, func(r poolRange) bool { return p.inventory.hasRange(r.From, r.To) })
+	if upgrade {
+		if p.oldRanges, err = in.Helm.installedRanges(ctx); err != nil {
+			return nil, err
+		}
+	}
+	p.inventory.forget(&p.workloads.speaker)
 	in.checkCluster(p, from)
-	return p, nil
+	return p, in.stopOnFailure()
 }
 
 func (in *Installer) checkCluster(p *Plan, installedVersion string) {
@@ -96,21 +107,24 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	if p.upgrade {
 		in.report("Version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
 		in.report("BGP", p.inventory.checkRestart())
-	} else {
+		in.report("Assigned IPs", p.inventory.checkRenumbering(p.oldRanges, p.ranges))
+	}
+	if firstPool := p.createsPool && len(p.inventory.pools.Items) == 0; firstPool || !p.upgrade {
 		in.report("Other load balancers", p.inventory.checkOthers(p.workloads.class(), p.createsPool))
 	}
 }
 
 // requireRelease checks whether the release exists, and returns its version if it does.
 func (in *Installer) requireRelease(ctx context.Context, exists bool) (string, error) {
-	version, err := in.Helm.installedVersion(ctx)
+	found, err := in.Helm.find(ctx)
+	version := found.AppVersion
 	switch {
 	case err != nil:
 		return "", err
 	case exists && version == "":
 		return "", fmt.Errorf("namespace %s has no Helm release named %s; check --herald-namespace and --release",
 			in.Namespace, in.Helm.Release)
-	case !exists && version != "":
+	case !exists && version != "" && !found.mayReinstall():
 		return "", fmt.Errorf("namespace %s already has Herald %s; use heraldctl upgrade", in.Namespace, version)
 	}
 	return version, nil
@@ -123,11 +137,12 @@ func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
 		return err
 	}
 	if !p.upgrade {
-		fmt.Fprintf(w, "kubectl create namespace %s\n", in.Namespace)
-		fmt.Fprintf(w, "kubectl label namespace %s %s=privileged\n", in.Namespace, labelPodSecurity)
+		kubectl := "kubectl" + in.Helm.clusterFlags("--context")
+		fmt.Fprintf(w, "%s create namespace %s &&\n", kubectl, in.Namespace)
+		fmt.Fprintf(w, "  %s label namespace %s %s=privileged\n", kubectl, in.Namespace, labelPodSecurity)
 	}
-	fmt.Fprintf(w, "helm upgrade --install %s %s \\\n", in.Helm.Release, in.chartArguments(p.workloads))
-	_, err = fmt.Fprintf(w, "  --namespace %s --reset-values --wait --values - <<'EOF'\n%sEOF\n", in.Namespace, values)
+	fmt.Fprintf(w, "%s %s \\\n", in.Helm.printed("upgrade --install"), in.chartArguments(p.workloads))
+	_, err = fmt.Fprintf(w, "  --reset-values --wait --values - <<'EOF'\n%sEOF\n", values)
 	return err
 }
 
@@ -149,9 +164,6 @@ func (in *Installer) chartArguments(w *workloads) string {
 // Apply runs the remaining checks in temporary Pods, applies the release, and waits for the rollout. It creates the
 // namespace, and leaves it in place if a check fails.
 func (in *Installer) Apply(ctx context.Context, p *Plan) error {
-	if err := in.stopOnFailure(); err != nil {
-		return err
-	}
 	if err := in.createNamespace(ctx); err != nil {
 		return err
 	}
@@ -171,7 +183,7 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 	}
 	err := in.awaitRollout(ctx, p.workloads)
 	if errors.Is(err, errTimeout) && p.upgrade {
-		return fmt.Errorf("%w\nTo undo the upgrade: helm rollback %s -n %s", err, in.Helm.Release, in.Namespace)
+		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
 	}
 	return err
 }
@@ -197,13 +209,14 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	reports, err := in.tryImages(ctx, p.workloads)
 	if err != nil {
 		in.report("Images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		fmt.Fprintln(in.Out, "  The data plane and the IPs were not checked.")
 		return
 	}
 	in.report("Images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
 	in.report("Data plane", reports.DataPlane())
 	usesARP := func(r poolRange) bool { return r.l2 && r.From.Is4() }
-	in.report("strictARP", reports.StrictARP(slices.ContainsFunc(p.newRanges, usesARP)))
-	for _, r := range p.newRanges {
+	in.report("strictARP", reports.StrictARP(slices.ContainsFunc(p.newRanges(), usesARP)))
+	for _, r := range p.newRanges() {
 		if r.l2 {
 			in.report("Subnet", reports.Subnet(r.Range))
 		}
@@ -255,7 +268,7 @@ func (in *Installer) Uninstall(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	if dryRun {
-		fmt.Fprintf(in.Out, "helm uninstall %s --namespace %s --wait\n", in.Helm.Release, in.Namespace)
+		fmt.Fprintln(in.Out, in.Helm.printed("uninstall --wait"))
 		return nil
 	}
 	fmt.Fprintf(in.Out, "This removes Herald %s from namespace %s. The Services that it announces become unreachable.\n",

@@ -206,6 +206,7 @@ func (c *Cluster) temporaryPod(ctx context.Context, like *corev1.PodSpec, args .
 			Name:                     "check",
 			Image:                    component.Image,
 			ImagePullPolicy:          component.ImagePullPolicy,
+			Resources:                component.Resources,
 			Args:                     args,
 			SecurityContext:          component.SecurityContext,
 			TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
