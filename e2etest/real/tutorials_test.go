@@ -34,7 +34,7 @@ func TestTutorialKind(t *testing.T) {
 		PATH=$PWD/bin/kubernetes:$PATH
 		unset KUBECONFIG
 		kind() { [[ $1 != create ]] || set -- "$@" --image "$KIND_IMAGE"; command kind "$@"; }`)
-	tutorial{T: t, shells: map[string]*shell{"cp": sh}}.follow("kind")
+	tutorial{T: t, shells: map[string]*shell{"cp": sh}}.follow("tutorials/kind")
 }
 
 // TestTutorials runs each of the other tutorials in a new lab without Herald.
@@ -46,22 +46,7 @@ func TestTutorials(t *testing.T) {
 		"control-plane": {Kubeadm: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o.Name = "tutorial"
-			o.NoInstall = true
-			o.StateDir = t.TempDir()
-			o.Progress = t.Output()
-			l, err := lab.Up(t.Context(), o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() {
-				if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-					t.Error(err)
-				}
-			})
-			// Every lab has this namespace, but the reader's cluster does not.
-			inspector{T: t, Lab: l}.run("cp", "kubectl", "delete", "namespace", "metallb-system")
-			tutorial{T: t, lab: l, shells: map[string]*shell{}}.follow(name)
+			newTutorial(t, o).follow("tutorials/" + name)
 		})
 	}
 }
@@ -74,8 +59,30 @@ type tutorial struct {
 	shells map[string]*shell // by host
 }
 
+// newTutorial starts a lab without Herald, which ends with the test.
+func newTutorial(t *testing.T, o lab.Options) tutorial {
+	t.Helper()
+	o.Name = "tutorial"
+	o.NoInstall = true
+	o.StateDir = t.TempDir()
+	o.Progress = t.Output()
+	l, err := lab.Up(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	// Every lab has this namespace, but the reader's cluster does not.
+	inspector{T: t, Lab: l}.run("cp", "kubectl", "delete", "namespace", "metallb-system")
+	return tutorial{T: t, lab: l, shells: map[string]*shell{}}
+}
+
+// follow runs the page docs/NAME.md.
 func (u tutorial) follow(name string) {
-	page, err := markdown.Read("../..", "docs/tutorials/"+name+".md")
+	page, err := markdown.Read("../..", "docs/"+name+".md")
 	if err != nil {
 		u.Fatal(err)
 	}

@@ -26,7 +26,7 @@ run docker cp connections.sh clab-herald-racks-client:/
 run docker exec --detach clab-herald-racks-client sh -c 'bash /connections.sh >/connections.log'
 again 1 '^40 connections are open' docker exec clab-herald-racks-client cat /connections.log
 
-say "A node is drained, and put back: its routers hash anew each time"
+say "A node is drained and restored: its routers rehash each time"
 run kubectl annotate node herald-worker heraldlb.io/drain=true
 again 1 via docker exec clab-herald-racks-tor1a ip route show 198.51.100.0
 run kubectl annotate node herald-worker heraldlb.io/drain-
@@ -45,7 +45,7 @@ say "Rack 2 becomes a standby: its AS path is longer, so the spine uses only rac
 run kubectl label node herald-control-plane example.com/site=standby
 again 2 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
 
-say "No connection has broken in any of that. Rack 1 now forwards those of rack 2"
+say "No connection was dropped. Rack 1 now forwards rack 2's connections"
 run docker exec clab-herald-racks-client touch /stop
 again 1 '^40 connections have survived' docker exec clab-herald-racks-client cat /connections.log
 

@@ -10,7 +10,7 @@ deploy_lab
 
 install_herald
 
-say "BGP: each node has a session with each router, and BFD watches it"
+say "BGP: each node has a session with each router, and BFD monitors it"
 run kubectl apply --filename - <herald.yaml
 again 6 'Established.*Up' kubectl get --namespace metallb-system bgpsessions.heraldlb.io
 run kubectl rollout status --timeout 3m daemonset/web

@@ -19,7 +19,7 @@ run docker run --detach --name herald-client --network kind --cap-add NET_ADMIN 
 
 install_herald
 
-say "Layer 2: a Service gets an address of the Docker network, and a node answers for it"
+say "Layer 2: a Service gets an IP from the Docker network, and a node announces it"
 # Docker uses another network if 172.18.0.0/16 is taken.
 subnets=$(docker network inspect kind --format '{{range .IPAM.Config}}{{.Subnet}} {{end}}')
 network=$(grep -o '[0-9]*\.[0-9]*\.[0-9]*\.' <<<"$subnets" | cut -d. -f1,2)
@@ -30,7 +30,7 @@ address=$(kubectl get service web --output 'jsonpath={.status.loadBalancer.ingre
 again docker exec herald-client arping -c 1 -I eth0 "$address"
 again docker exec herald-client curl --silent --show-error --max-time 1 "http://$address/"
 
-say "BGP: a router beside the nodes, and the client behind it"
+say "BGP: a router next to the nodes, and the client behind it"
 run docker create --name herald-router --network kind --privileged --sysctl net.ipv4.ip_forward=1 frrouting/frr:v8.4.1
 run docker cp frr/. herald-router:/etc/frr
 run docker start herald-router
@@ -42,13 +42,13 @@ run kubectl get --namespace metallb-system bgpsessions.heraldlb.io
 run docker exec herald-router vtysh -c 'show bgp ipv4 unicast'
 
 node=$(kubectl get --namespace metallb-system servicel2statuses.metallb.io --output 'jsonpath={.items[0].status.node}')
-say "$node answers for $address. It stops, and another node answers"
+say "$node announces $address. When it stops, another node takes over"
 mac=$(docker inspect "$node" --format '{{.NetworkSettings.Networks.kind.MacAddress}}')
 run docker kill "$node"
-# The network of a container outlives its processes for a moment. So long, the address stays there.
+# The network of a container outlives its processes for a moment. The IP stays there until it is gone.
 again 0 "$(tr a-f A-F <<<"$mac")" docker exec herald-client arping -c 1 -I eth0 "$address"
 again docker exec herald-client curl --silent --show-error --max-time 1 "http://$address/"
 
 if [[ ${KEEP-} ]]; then
-	say "The cluster stays. To remove it: docker rm -fv herald-client herald-router; kind delete cluster --name herald"
+	say "The cluster is still running. To remove it: docker rm -fv herald-client herald-router; kind delete cluster --name herald"
 fi
