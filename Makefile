@@ -12,7 +12,7 @@ export CGO_ENABLED := 0
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 # Image names must be in lower case, unlike the names of GitHub accounts.
 override REGISTRY := $(patsubst %/,%,$(shell echo '$(REGISTRY)' | tr '[:upper:]' '[:lower:]'))
-MODULES := . e2etest e2etest/kube e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
+MODULES := . e2etest e2etest/kine e2etest/kube e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
 # The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
@@ -24,7 +24,7 @@ test-all test-everyday bench: DEBIAN_PACKAGES += python3
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
 # It decompresses the kernel for QEMU.
-test-all test-kernels: DEBIAN_PACKAGES += xz-utils
+test-all test-kernels test-arm64: DEBIAN_PACKAGES += xz-utils
 
 # Which Kubernetes the lab and the tests use: a directory with its programs, a version such as 1.31.4 (needs micromamba), or "source".
 # Empty: ready-made programs if micromamba is installed, and "source" otherwise.
@@ -92,8 +92,9 @@ test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 29m | 25m |
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs ## 130m | 85m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
-	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels
+test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 130m | 85m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
+	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels $(ARM64_LEVELS)
+	@$(MAKE) test-k3s KUBERNETES=$(KUBERNETES)
 	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
 
 ##@ Build
@@ -144,6 +145,10 @@ CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-
 test-noalpha: ## 8m | 4m | level 6: the core scenarios, with a speaker that is built without the alpha features (root)
 	@trap '$(MAKE) build' EXIT; $(MAKE) test-e2e TAGS=noalpha RUN='$(CORE_SCENARIOS)'
 
+.PHONY: test-k3s
+test-k3s: root deps bin/gotestsum lab-programs bin/kine ## 10m | 5m | level 6: the core scenarios on a cluster configured like k3s: kine, iptables, no anonymous requests (root); RUN=NAME picks scenarios
+	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
+
 .PHONY: test-images
 test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a registry on loopback, pulled and run (root)
 	@tools/test.sh images
@@ -155,6 +160,11 @@ test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | leve
 .PHONY: test-kernels
 test-kernels: root deps bin/gotestsum kernel-programs ## 16m | 10m | level 9: bonds, VLANs, VRFs and IPVS on Debian's kernel in QEMU (root); RUN=NAME picks scenarios, KERNEL=PACKAGE or FILE.deb another kernel
 	@tools/test.sh kernels
+
+ARM64_LEVELS := arm64-unit arm64-drivers arm64-failover
+.PHONY: test-arm64
+test-arm64: deps bin/gotestsum arm64-programs ## 14m | 6m | levels 1 to 4 and one failover for arm64, in QEMU
+	@tools/test.sh $(ARM64_LEVELS)
 
 # make test goes through the first 700.
 SEEDS ?= 600000
@@ -266,7 +276,7 @@ driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3) bin/helm bin/gotestsum build
 
 .PHONY: real-programs
-real-programs: kind-programs bin/containerlab bin/previous
+real-programs: kind-programs bin/containerlab bin/previous bin/talosctl
 
 # The guests of QEMU run the programs of this machine, so it must be one of their kind.
 .PHONY: kernel-programs
@@ -279,6 +289,14 @@ bin/qemu: tools/qemu.sh tools/unpack.sh
 
 bin/kernel: bin/qemu FORCE
 	@tools/kernel.sh $(KERNEL)
+
+.PHONY: arm64-programs
+arm64-programs: bin/arm64
+	GOARCH=arm64 go build -trimpath -ldflags "-s -w" -o bin/arm64/bin/ ./cmd/speaker
+
+bin/arm64: tools/arm64/unpack.sh tools/unpack.sh
+	tools/arm64/unpack.sh $@
+	@touch $@
 
 bin/kubernetes: FORCE
 	@MAKE='$(MAKE)' tools/kubernetes.sh $(KUBERNETES)
@@ -356,6 +374,17 @@ bin/etcd: e2etest/kube/go.mod e2etest/kube/go.sum
 	@echo "building $@"
 	go build -C e2etest/kube -ldflags "-s -w" -o ../../$@ go.etcd.io/etcd/server/v3
 	@touch $@
+
+bin/kine: $(wildcard e2etest/kine/*)
+	go build -C e2etest/kine -trimpath -ldflags "-s -w" -o ../../$@ .
+	@touch $@
+
+# It validates the patches in docs/how-to/talos.md. Without micromamba, that test is skipped.
+bin/talosctl:
+	@if command -v micromamba >/dev/null; then \
+		micromamba create --yes --quiet --prefix $(CURDIR)/bin/talos --channel conda-forge --override-channels talosctl=1.12.6; \
+		ln -sf talos/bin/talosctl $@; \
+	fi
 
 # After bin/kube, with which it shares most packages.
 bin/kubeadm: e2etest/kube/kubeadm/main.go bin/kube

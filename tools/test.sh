@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios everyday page images real kernels (docs/testing.md)
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday page images real kernels
+#                                          arm64-unit arm64-drivers arm64-failover (docs/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios or everyday events with these names
@@ -22,9 +23,15 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | everyday | real | kernels) format=testname ;; esac
+	case $name in scenarios | k3s | everyday | real | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
 		-count 1 -vet off -timeout 60m "$@")
+}
+
+# run_arm64 user|system LEVEL DIR go-test-arguments... is run for arm64, in that mode of QEMU.
+# With -trimpath, it shares the build cache with the images.
+run_arm64() {
+	GOARCH=arm64 run "$2" "$3" -trimpath -short -exec "'$PWD/tools/arm64/exec.sh' $1" "${@:4}"
 }
 
 # leave LEVEL WHY notes a level that cannot run here. In CI that is a failure.
@@ -48,6 +55,8 @@ coarse_timers() {
 drivers='/internal/driver/\|/internal/testing/netns\|/speaker/routes\|/speaker/vip'
 # These simulate whole clusters in one goroutine, where no race can be. The tests of speaker/... run the same state machines with real goroutines.
 simulations='/internal/testing/sim$\|/internal/core/controlplane$'
+# The simulations are too slow in QEMU. The other two check the source tree, not the binaries.
+not_on_arm64="$simulations"'\|/internal$\|/internal/docgen$'
 
 # shellcheck disable=SC2046 # one word per package
 level() {
@@ -55,7 +64,7 @@ level() {
 	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
 	esac
 	case $1 in
-	api | lab | scenarios) coarse_timers ;;
+	api | lab | scenarios | k3s) coarse_timers ;;
 	esac
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
@@ -70,6 +79,10 @@ level() {
 		has_scenario e2etest/scenarios || return
 		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
 		;;
+	k3s)
+		has_scenario e2etest/scenarios || return
+		run k3s e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario -k3s
+		;;
 	everyday)
 		[[ ${VALUES:-} =~ ^(default|netAdmin)?$ ]] || { echo "VALUES must be default or netAdmin" >&2; return 1; }
 		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./everyday -lab
@@ -79,6 +92,9 @@ level() {
 		has_scenario e2etest/kernels/scenarios || return
 		run kernels e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./kernels -kernel "$PWD/bin/kernel" ${GUESTS:+-guests "$GUESTS"}
 		;;
+	arm64-unit) run_arm64 user "$1" . $(go list ./... | grep -v "$drivers\|/speaker/datapath$\|$not_on_arm64") ;;
+	arm64-drivers) run_arm64 system "$1" . $(go list ./... | grep "$drivers\|/speaker/datapath$" | grep -v "$not_on_arm64") ;;
+	arm64-failover) run_arm64 system "$1" e2etest -run '^TestARM64$' ./kernels -arm64 ;;
 	page | real) run "$1" e2etest "./$1" ;;
 	images) run images tools/images ./... ;;
 	*)
@@ -116,10 +132,11 @@ echo "== summary"
 # The JSON of all levels once more through gotestsum: what was skipped, what has failed, and the totals, in one place.
 "$gotestsum" --format none --raw-command -- cat "${results[@]}" || true
 cat "$logs/left-out" 2>/dev/null || true
-if [[ $* == *scenarios* ]]; then
-	grep -o '\(VOID RUN\|REPLACED LAB\): [^\]*' "$logs/scenarios.json" | sort || true
-	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/scenarios.json" || true)"
-fi
+for l in scenarios k3s; do
+	[[ $* == *$l* ]] || continue
+	grep -o '\(VOID RUN\|REPLACED LAB\): [^\]*' "$logs/$l.json" | sort || true
+	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/$l.json" || true)"
+done
 echo "time: $((SECONDS / 60)) min $((SECONDS % 60)) s: ${times#, }"
 if [[ $failed ]]; then
 	echo "failed levels:$failed" >&2

@@ -22,6 +22,7 @@ import (
 
 var (
 	kernel = flag.String("kernel", "", "the directory of the kernel, which tools/kernel.sh has made")
+	arm64  = flag.Bool("arm64", false, "this process runs in a guest of make test-arm64")
 	guests = flag.Int("guests", min(runtime.NumCPU(), 4), "how many guests run at the same time")
 )
 
@@ -90,6 +91,27 @@ func TestScenarios(t *testing.T) {
 		})
 	}
 	running.Wait()
+}
+
+// TestARM64 runs one failover. Unlike TestScenarios, it boots no guest: tools/arm64/exec.sh has started it in one.
+func TestARM64(t *testing.T) {
+	if !*arm64 {
+		t.Skip("NOT TESTED: make test-arm64 runs this in QEMU")
+	}
+	root := realPath(t, "../../bin/arm64")
+	if err := preload(filepath.Join(root, "bin", "speaker")); err != nil {
+		t.Fatal(err)
+	}
+	o := scenario.Options{
+		Root:         root,
+		Artefacts:    t.TempDir(),
+		Trace:        t.Output(),
+		ControlPlane: remoteControlPlane{}, // allows a rack; this scenario has no cluster, so it is never called
+	}
+	sc := scenario.Scenario{Name: "plain-nic", File: realPath(t, "scenarios/plain-nic.txtar")}
+	if result := o.Run(t.Context(), &scenario.SharedLab{}, sc); result.Failed || result.Skipped {
+		t.Error(result.Log)
+	}
 }
 
 func realPath(t *testing.T, path string) string {

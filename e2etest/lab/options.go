@@ -26,6 +26,9 @@ type Options struct {
 	// Kubeadm makes all nodes a control plane, with the real kubeadm. Herald serves its VIP, which is .9 on the LAN.
 	// Such a lab cannot be reset.
 	Kubeadm bool
+	// K3s configures the cluster like k3s: the datastore is kine with SQLite, the API server denies anonymous requests,
+	// and ProxyMode defaults to iptables. It does not run k3s itself.
+	K3s bool
 	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default
 	// bin/kubernetes.
 	Kubernetes string
@@ -139,6 +142,9 @@ func (o Options) WithDefaults() Options {
 		}
 	}
 	set(&o.Name, defaultName)
+	if o.K3s {
+		set(&o.ProxyMode, "iptables")
+	}
 	set(&o.ProxyMode, "nftables")
 	set(&o.Families, "ipv4")
 	set(&o.Namespace, defaultNamespace)
@@ -180,10 +186,10 @@ func (o Options) Ranges(v4, v6 string) []netip.Prefix {
 // Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each
 // other: see Reset.
 type Cluster struct {
-	Nodes                                                          int
-	Kubernetes, ProxyMode, Families, MonitorGrace                  string
-	Subnet, Subnet6                                                netip.Prefix
-	ControlPlaneNode, NoCNIInterface, SecondSubnet, Audit, Kubeadm bool
+	Nodes                                                               int
+	Kubernetes, ProxyMode, Families, MonitorGrace                       string
+	Subnet, Subnet6                                                     netip.Prefix
+	ControlPlaneNode, NoCNIInterface, SecondSubnet, Audit, Kubeadm, K3s bool
 }
 
 // Cluster returns the part of the options that Reset cannot change.
@@ -202,6 +208,7 @@ func (o Options) Cluster() Cluster {
 		SecondSubnet:     o.SecondSubnet,
 		Audit:            o.Audit,
 		Kubeadm:          o.Kubeadm,
+		K3s:              o.K3s,
 	}
 }
 
@@ -226,6 +233,7 @@ func (o Options) validate() error {
 	tunesControlPlane := o.Audit || o.MonitorGrace != ""
 	check(!o.Kubeadm || !tunesControlPlane,
 		"kubeadm: its control plane has neither an audit log nor another grace period")
+	check(!o.Kubeadm || !o.K3s, "kubeadm and k3s are mutually exclusive")
 	errs = append(errs, o.overlaps()...)
 	for name, path := range o.Images {
 		check(name != "" && path != "", "image %q=%q: want NAME=PATH", name, path)

@@ -233,6 +233,9 @@ func (o *Options) checkFiles() error {
 	if o.Kubeadm {
 		need(filepath.Join(o.Kubernetes, "kubeadm"), "make kubeadm-programs")
 	}
+	if o.K3s {
+		need(filepath.Join(o.Root, "bin", "kine"), "make bin/kine")
+	}
 	need(filepath.Join(o.Root, "bin", "containerd"), "make bin/containerd")
 	if len(o.Routers) > 0 {
 		need(filepath.Join(o.Root, "bin", "routers"), "make bin/routers")

@@ -33,6 +33,8 @@ type Options struct {
 	Artefacts string
 	// All is the condition [all]: also run the scenarios that only make test-all runs.
 	All bool
+	// K3s is the condition [k3s]: every lab is configured like k3s.
+	K3s bool
 	// Break stops at the end of every scenario, BreakOnFailure when one fails, until the operator goes on.
 	Break, BreakOnFailure bool
 	// Trace receives every command as it runs.
@@ -130,12 +132,14 @@ func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, di
 	return s.result.Result, s.longestStall
 }
 
-// condition evaluates the prefixes [all] and [previous] of a line. The latter is true if there is a release to upgrade
-// from. A clone without history has none, and no installation can change that, so this is no error in CI either.
+// condition evaluates the prefixes [all], [k3s] and [previous] of a line. The last is true if there is a release to
+// upgrade from. A clone without history has none, and no installation can change that, so even CI accepts it.
 func (o Options) condition(name string) (bool, error) {
 	switch name {
 	case "all":
 		return o.All, nil
+	case "k3s":
+		return o.K3s, nil
 	case previousRelease:
 		_, err := os.Stat(previousDir(o.Root))
 		return err == nil, nil

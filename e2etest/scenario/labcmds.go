@@ -180,6 +180,7 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil || s.lab != nil {
 		return "", cmp.Or(err, errors.New("a scenario has one lab"))
 	}
+	w.K3s = s.opts.K3s
 	for i, r := range w.Routers {
 		w.Routers[i].Config = s.script.ReadFile(r.Config)
 	}

@@ -22,6 +22,7 @@ var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
+	k3s           = flag.Bool("k3s", false, "configure every lab like k3s, as make test-k3s does")
 	maxLabs       = flag.Int("labs", min(labsPerCPU*runtime.NumCPU(), 6), "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false,
 		"print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
@@ -42,7 +43,7 @@ func TestScenarios(t *testing.T) {
 	if artefacts == "" {
 		artefacts = filepath.Join(os.TempDir(), "herald-scenarios")
 	}
-	o := Options{Root: root, Artefacts: artefacts, All: *all, Break: *breakFlag, BreakOnFailure: *breakFailure}
+	o := Options{Root: root, Artefacts: artefacts, All: *all, K3s: *k3s, Break: *breakFlag, BreakOnFailure: *breakFailure}
 	scenarios, err := Load(filepath.Join(root, "e2etest", "scenarios"))
 	if err != nil {
 		t.Fatal(err)

@@ -266,6 +266,9 @@ func (s *session) finish() {
 	if s.opts.ControlPlane != nil {
 		again = "make test-kernels RUN=" + s.name
 	}
+	if s.opts.K3s {
+		again = "make test-k3s RUN=" + s.name
+	}
 	if s.opts.All {
 		again += " ALL=1"
 	}

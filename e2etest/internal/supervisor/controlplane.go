@@ -53,8 +53,7 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	s.progress("starting etcd and kube-apiserver")
 	ns := wire.Path(s.plan.cp.name)
 	creds := s.creds
-	etcdFlags := controlplane.EtcdFlags(s.private)
-	etcd, err := s.startComponent("etcd", ns, append([]string{s.program("etcd")}, etcdFlags...)...)
+	etcd, err := s.startDatastore(ns)
 	if err != nil {
 		return err
 	}
@@ -100,6 +99,15 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	return err
 }
 
+// startDatastore starts etcd, or kine in its place, in the network namespace ns.
+func (s *Supervisor) startDatastore(ns string) (*component, error) {
+	if s.opts.K3s {
+		return s.startComponent("kine", ns, s.program("kine"), filepath.Join(s.private, "state.db"))
+	}
+	flags := controlplane.EtcdFlags(s.private)
+	return s.startComponent("etcd", ns, append([]string{s.program("etcd")}, flags...)...)
+}
+
 // auditPolicy records who asked for what and when, of the ServiceAccounts of one namespace.
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
@@ -122,5 +130,8 @@ func (s *Supervisor) auditFlags() ([]string, error) {
 
 func (s *Supervisor) apiServerFlags() []string {
 	flags := s.creds.APIServerFlags(s.private, s.plan.cp.ips[0].Addr(), join(s.plan.services))
+	if s.opts.K3s {
+		flags = append(flags, "--anonymous-auth=false")
+	}
 	return append([]string{s.program("kube-apiserver")}, flags...)
 }

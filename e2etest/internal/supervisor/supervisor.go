@@ -269,7 +269,7 @@ func (s *Supervisor) publish() error {
 		}
 	}
 	link(s.opts.Kubernetes, append(lab.Programs(), "kubeadm")...)
-	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "podhelper")
+	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "kine", "podhelper")
 	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh",
 		"radvd", "dnsmasq", "kea-dhcp4")
 	return errors.Join(errs...)
