@@ -7,22 +7,25 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
 
-var errContextFlag = errors.New("--context does not go with migrate: kubectl config use-context")
+var errContextFlag = errors.New("migrate does not support --context: run kubectl config use-context instead")
 
-const migrateLong = `Replaces MetalLB with Herald. Services keep their LoadBalancer IPs. With L2, clients notice
-nothing; with BGP, a gap of up to a second.
+const migrateLong = `Replaces MetalLB with Herald. Services keep their LoadBalancer IPs. In L2 mode, they stay
+reachable. In BGP mode, expect a short outage while the sessions move to Herald.
 
-The command prints what it has found and what it is going to do, and then runs kubectl and helm step by step.
-If it is interrupted, run it again: it resumes. --back rolls back to MetalLB. When all is well, --finish deletes
-what is left of MetalLB.
+The command runs preflight checks, prints its plan, and then runs kubectl and helm step by step. If it is
+interrupted, run it again to resume. --back rolls back to MetalLB. Once everything works, --finish deletes what
+is left of MetalLB.
 
-Run it in a clone of Herald's repository. What follows -- goes to helm, for example the images and your values.`
+Herald's chart is built in. Arguments after -- are passed to helm, for example your values file.`
 
 // migration holds the flags of heraldctl migrate and of its subcommand.
 type migration struct {
@@ -30,6 +33,7 @@ type migration struct {
 	options migrate.Options
 	back    bool
 	dryRun  bool
+	force   bool
 	yes     bool
 }
 
@@ -40,20 +44,22 @@ func migrateCommand(s *source) *cobra.Command {
 		Short: "Replace MetalLB with Herald",
 		Long:  migrateLong,
 		Args:  cobra.ArbitraryArgs,
-		Example: `  heraldctl migrate --dry-run -- -f values.yaml     print the commands, and run none
+		Example: `  heraldctl migrate --dry-run -- -f values.yaml     print the commands without running them
   heraldctl migrate -- -f values.yaml
   heraldctl migrate --back -- -f values.yaml
   heraldctl migrate --finish -- -f values.yaml`,
 		RunE: m.fromMetalLB,
 	}
 	f := cmd.Flags()
-	f.StringVar(&m.options.Chart, "chart", "charts/herald", "directory of Herald's chart")
+	f.StringVar(&m.options.Chart, "chart", "",
+		"directory, archive or OCI reference of Herald's chart (default: the built-in chart)")
+	f.BoolVar(&m.force, "force", false, "migrate even if preflight checks fail")
 	f.StringVar(&m.options.Saved, "saved", "metallb-definitions.yaml",
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.options.Finish, "finish", false, "also delete what is left of MetalLB")
 	f.BoolVar(&m.back, "back", false, "roll back to MetalLB")
-	cmd.PersistentFlags().BoolVar(&m.dryRun, "dry-run", false, "print the commands, and run none")
-	cmd.PersistentFlags().BoolVarP(&m.yes, "yes", "y", false, "do not ask")
+	cmd.PersistentFlags().BoolVar(&m.dryRun, "dry-run", false, "print the commands without running them")
+	cmd.PersistentFlags().BoolVarP(&m.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.AddCommand(migrateFromCommand(m))
 	return cmd
 }
@@ -64,17 +70,20 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	case cmd.Flags().Changed("context"):
 		return errContextFlag
 	case len(helmArgs) > 0 && cmd.ArgsLenAtDash() != 0:
-		return fmt.Errorf("%q: write -- in front of arguments for helm", helmArgs[0])
+		return fmt.Errorf("%q: put -- before the arguments for helm", helmArgs[0])
 	case m.back && m.options.Finish:
-		return errors.New("--back or --finish, not both")
+		return errors.New("--back and --finish are mutually exclusive")
 	}
 	sh := shell{Command: cmd, kubeconfig: m.source.kubeconfig}
+	if err := migrate.CheckTools(sh.output); err != nil {
+		return err
+	}
 	found, err := migrate.Find(sh.kubectl)
 	if err != nil {
 		return err
 	}
 	if m.back && found.Deleting {
-		return errors.New("cannot go back: MetalLB is partly deleted. Run the command with --finish to delete the rest")
+		return errors.New("cannot roll back: MetalLB is partly deleted. Use --finish to delete the rest")
 	}
 	o := m.options
 	o.HelmArgs = helmArgs
@@ -84,9 +93,91 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 		return fmt.Errorf("%s is missing: run the command where the migration began, or name the file with --saved",
 			o.Saved)
 	}
-	steps := migrate.Remaining(migrate.Steps(found, o), m.back)
+	o.KubeVersion, err = migrate.KubeVersion(sh.kubectl)
+	if err != nil {
+		return err
+	}
 	fmt.Fprintln(cmd.OutOrStdout(), shellComment(found.String()))
-	return sh.runSteps(steps, m.dryRun, m.yes)
+	if o.Chart == "" {
+		return m.runWithBuiltInChart(sh, found, o)
+	}
+	return m.run(sh, found, o)
+}
+
+// runWithBuiltInChart extracts the chart into a temporary directory. A successful dry run keeps the directory, because
+// the commands that it prints refer to it.
+func (m *migration) runWithBuiltInChart(sh shell, found migrate.Found, o migrate.Options) error {
+	dir, err := os.MkdirTemp("", "herald-chart-")
+	if err != nil {
+		return fmt.Errorf("extract the chart: %w", err)
+	}
+	o.Chart = dir
+	err = thisBuild().Extract(dir)
+	if err == nil {
+		err = m.run(sh, found, o)
+	}
+	if err != nil || !m.dryRun {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	fmt.Fprintf(sh.OutOrStdout(), "\n# The chart was extracted to %s. Delete it when you are done.\n", dir)
+	return nil
+}
+
+// run runs the remaining steps. The preflight checks come first, until Herald is installed. They never block a
+// rollback.
+func (m *migration) run(sh shell, found migrate.Found, o migrate.Options) error {
+	if !m.back && found.Herald.Name == "" {
+		fmt.Fprintln(sh.OutOrStdout(), "# Running preflight checks.")
+		err := m.preflight(sh, found, o)
+		if err != nil && !m.force {
+			return fmt.Errorf("preflight checks failed, and nothing was changed:\n%w", err)
+		}
+		if err != nil {
+			fmt.Fprintf(sh.ErrOrStderr(), "heraldctl: warning: ignoring failed preflight checks:\n%v\n", err)
+		}
+	}
+	return sh.runSteps(migrate.Remaining(migrate.Steps(found, o), m.back), m.dryRun, m.yes)
+}
+
+// preflight returns the problems that would make the migration fail, or break a Service.
+func (m *migration) preflight(sh shell, found migrate.Found, o migrate.Options) error {
+	api, err := m.source.connect()
+	if err != nil {
+		return err
+	}
+	cluster, err := ctl.Read(sh.Context(), api, ctl.ReadOptions{
+		Namespace:       found.Namespace,
+		LBClass:         &found.LBClass,
+		IgnoreExcludeLB: &found.IgnoreExcludeLB,
+		Now:             time.Now(),
+	})
+	if err != nil {
+		return err
+	}
+	checks := migrate.Preflight{Found: found, Options: o, Shell: sh.output, Kubectl: sh.kubectl}
+	manifest, err := checks.Render()
+	if err != nil {
+		return err
+	}
+	problems := errors.Join(ctl.NewView(cluster).CheckTakeover(), checks.Check(manifest))
+	if m.dryRun || (problems != nil && !m.force) {
+		return problems
+	}
+	return errors.Join(problems, m.checkImages(sh, found.Namespace, manifest))
+}
+
+// checkImages is the only check that creates objects, and the only slow one.
+func (m *migration) checkImages(sh shell, namespace string, manifest []byte) error {
+	cfg, err := m.source.restConfig()
+	if err != nil {
+		return err
+	}
+	api, err := install.NewClient(cfg)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(sh.OutOrStdout(), "# Pulling Herald's images in temporary Pods.")
+	return install.CheckImages(sh.Context(), api, namespace, manifest)
 }
 
 const migrateFromLong = `Takes over from kube-vip and its cloud provider, from Cilium's LB-IPAM and L2 announcements,

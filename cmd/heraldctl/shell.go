@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -40,9 +41,22 @@ func (s shell) kubectl(args ...string) ([]byte, error) {
 	return out, nil
 }
 
+// output is a migrate.Shell.
+func (s shell) output(line string, stdin []byte) ([]byte, error) {
+	var stderr strings.Builder
+	c := s.command("sh", "-c", line)
+	c.Stdin = bytes.NewReader(stdin)
+	c.Stderr = &stderr
+	out, err := c.Output()
+	if err != nil && stderr.Len() > 0 {
+		return nil, errors.New(strings.TrimSpace(stderr.String()))
+	}
+	return out, err
+}
+
 // confirm asks the user whether to continue. Ctrl-C means no.
 func (s shell) confirm() bool {
-	fmt.Fprint(s.OutOrStdout(), "\nGo on? (y/N) ")
+	fmt.Fprint(s.OutOrStdout(), "\nContinue? (y/N) ")
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(s.InOrStdin()).ReadString('\n')
@@ -80,7 +94,7 @@ func (s shell) runSteps(steps []migrate.Step, dryRun, yes bool) error {
 		fmt.Fprintf(out, "\n# %d. %s.\n", i+1, step.Title)
 		for _, line := range step.Do {
 			if err := s.runLine(line); err != nil {
-				return fmt.Errorf("step %d has failed: %w. Run the command again to go on%s",
+				return fmt.Errorf("step %d failed: %w. Run the command again to resume%s",
 					i+1, err, s.rollbackHint())
 			}
 		}
@@ -106,7 +120,7 @@ func (s shell) rollbackHint() string {
 	if s.Flags().Lookup("back") == nil {
 		return ""
 	}
-	return ", or with --back to go back"
+	return ", or with --back to roll back"
 }
 
 // shellComment puts "# " in front of each line of a text.

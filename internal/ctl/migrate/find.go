@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	k8slabels "k8s.io/apimachinery/pkg/labels"
 )
 
 // Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
@@ -57,6 +58,8 @@ type Found struct {
 // Workload is a Deployment or a DaemonSet. The zero value means that there is none.
 type Workload struct {
 	Namespace, Name string
+	// Selector is a label selector for its Pods.
+	Selector string
 	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date.
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
@@ -188,6 +191,7 @@ func workloadOf(o *object) Workload {
 	w := Workload{
 		Namespace: o.Metadata.Namespace,
 		Name:      o.Metadata.Name,
+		Selector:  k8slabels.Set(o.Spec.Template.Labels).String(),
 		Ready:     allReady && upToDate,
 		Stopped:   selectsNoNode || scaledToZero,
 	}
@@ -359,7 +363,7 @@ func isPartOfFRR(o *object) bool {
 // a Secret that MetalLB creates at run time.
 func isUnlabelledMetalLBObject(name string) bool {
 	switch name {
-	case "memberlist", "metallb-memberlist", "metallb-excludel2",
+	case "memberlist", "metallb-memberlist", "metallb-excludel2", "frr-startup",
 		"metallb-webhook-cert", "metallb-webhook-service", "metallb-webhook-configuration":
 		return true
 	}
@@ -388,10 +392,6 @@ func (f Found) String() string {
 	if len(f.Placement) > 0 {
 		fmt.Fprintf(&b, "\nThe nodes of MetalLB's speakers are not copied. To use the same ones, set these values: %s.",
 			strings.Join(f.Placement, ", "))
-	}
-	if len(f.AddressPools) > 0 {
-		fmt.Fprintf(&b, "\nHerald DOES NOT READ the old kind AddressPool, so Services lose the IPs of: %s. "+
-			"Replace each with an IPAddressPool and an advertisement first.", strings.Join(f.AddressPools, ", "))
 	}
 	if f.Herald.exists() {
 		b.WriteString("\nHerald is installed.")

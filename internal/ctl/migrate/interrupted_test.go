@@ -27,11 +27,11 @@ func TestInterrupted(t *testing.T) {
 		},
 		"some definitions are replaced, but not that of pools": {
 			migrate.Found{Controller: stopped, Speaker: running},
-			"Replace the definitions", "Undo: Replace the definitions",
+			"Replace the CRDs", "Undo: Replace the CRDs",
 		},
 		"the definition of pools is replaced, or Helm has left a release without speakers": {
 			migrate.Found{Controller: stopped, Speaker: running, OwnDefinitions: true},
-			"Replace the definitions", "Undo: Start Herald",
+			"Replace the CRDs", "Undo: Start Herald",
 		},
 		"the speakers of MetalLB are starting again": {
 			migrate.Found{Controller: stopped, Speaker: running, OwnDefinitions: true, Herald: beside},

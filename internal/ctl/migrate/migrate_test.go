@@ -43,9 +43,10 @@ func TestSteps(t *testing.T) {
 				t.Fatal(err)
 			}
 			o := migrate.Options{
-				Chart:    "charts/herald",
-				Saved:    "saved.yaml",
-				HelmArgs: []string{"-f", "my values.yaml"},
+				Chart:       "herald.tgz",
+				KubeVersion: "v1.34.3",
+				Saved:       "saved.yaml",
+				HelmArgs:    []string{"-f", "my values.yaml"},
 			}
 			forwards := migrate.Remaining(migrate.Steps(found, o), false)
 			back := migrate.Remaining(migrate.Steps(found, o), true)

@@ -14,6 +14,8 @@
 //	ports         -                 restarts on the usual ports, one node after the other
 //	finish        is deleted
 //
+// Preflight looks for anything that would make a step fail, before the first one runs.
+//
 // The state of the cluster determines which steps are done. So an interrupted migration resumes where it was, and can
 // be rolled back from anywhere before the last step. Every command is idempotent, so a step that may have been
 // interrupted runs again, in either direction. One exception: while a speaker of Herald is not ready, a rollback may
@@ -30,8 +32,10 @@ import (
 
 // Options are the user's choices for a migration from MetalLB.
 type Options struct {
-	// Chart is the directory of Herald's chart.
+	// Chart is Herald's chart in any form that Helm accepts: a directory, an archive or an OCI reference.
 	Chart string
+	// KubeVersion is the version of the API server, which helm template does not look up.
+	KubeVersion string
 	// HelmArgs are added to each helm upgrade, for example --set controller.image.repository=...
 	HelmArgs []string
 	// Saved is the file to which MetalLB's CustomResourceDefinitions are saved. HasSaved is true if it exists.
@@ -50,6 +54,8 @@ type Step struct {
 	Begun bool
 	// Do and Undo are command lines for a POSIX shell.
 	Do, Undo []string
+	// Rehearse lists the kubectl commands of Do that the preflight checks run with --dry-run=server.
+	Rehearse []string
 }
 
 const (
@@ -117,7 +123,7 @@ func saveDefinitions(f Found, o Options) Step {
 	// With these two fields, kubectl replace would refuse the file later.
 	const dropIdentity = `grep -v '^    \(resourceVersion\|uid\):'`
 	return Step{
-		Title: "Ask Helm whether it can install Herald, and save MetalLB's definitions, to be able to go back",
+		Title: "Validate the chart, and save MetalLB's CRDs for a rollback",
 		Done:  o.HasSaved || f.OwnDefinitions,
 		Do: []string{
 			helmUpgrade(f, o, sideBySideValues()) + " --dry-run=client >/dev/null",
@@ -136,12 +142,14 @@ func stopController(f Found, o Options) Step {
 		f.kubectl("rollout status deployment/%s --timeout=5m", name),
 	}
 	// The controller serves the webhook. With the failure policy Fail, nobody could change a pool while it is stopped.
+	stop := append(setFailurePolicy(f, "Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", name))
 	return Step{
-		Title: "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
-		Done:  f.Controller.Stopped,
-		Begun: o.HasSaved,
-		Do:    append(setFailurePolicy(f, "Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", name)),
-		Undo:  append(start, setFailurePolicy(f, "Ignore", "Fail")...),
+		Title:    "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
+		Done:     f.Controller.Stopped,
+		Begun:    o.HasSaved,
+		Do:       stop,
+		Rehearse: stop,
+		Undo:     append(start, setFailurePolicy(f, "Ignore", "Fail")...),
 	}
 }
 
@@ -155,18 +163,28 @@ func setFailurePolicy(f Found, from, to string) (commands []string) {
 }
 
 func replaceDefinitions(f Found, o Options) Step {
-	crds := quote(o.Chart + "/files/crds")
+	crds := quote(o.Saved + ".herald")
+	// With any other field manager, Helm 4 would report a conflict in the first upgrade that changes a CRD.
+	const asHelm = " --field-manager=helm"
 	return Step{
-		Title: "Replace the definitions. Pools, peers and advertisements stay as they are",
+		Title: "Replace the CRDs. Pools, peers and advertisements stay as they are",
 		// kubectl may have been interrupted between two definitions. Once Herald is installed, all are replaced.
 		Done:  f.OwnDefinitions && f.Herald.exists(),
 		Begun: f.OwnDefinitions || (o.HasSaved && f.Controller.Stopped),
 		Do: []string{
-			"kubectl create -k " + crds + " 2>&1 | grep -v AlreadyExists || true",
-			"kubectl replace -k " + crds,
+			renderDefinitions(f, o) + " > " + crds,
+			"kubectl create -f " + crds + asHelm + " 2>&1 | grep -v AlreadyExists || true",
+			"kubectl replace -f " + crds + asHelm,
+			"rm " + crds,
 		},
 		Undo: []string{"kubectl replace -f " + quote(o.Saved)},
 	}
+}
+
+// renderDefinitions returns the command that prints Herald's CRDs.
+func renderDefinitions(f Found, o Options) string {
+	const onlyCRDs = "--set crds.enabled=true --show-only templates/crds.yaml"
+	return helmCommand("template --kube-version "+quote(o.KubeVersion), f, o, onlyCRDs)
 }
 
 func startSideBySide(f Found, o Options) Step {
@@ -178,7 +196,7 @@ func startSideBySide(f Found, o Options) Step {
 			"secret/herald-memberlist lease/herald-controller configmap/herald-allocations"),
 	}
 	return Step{
-		Title: "Start Herald beside MetalLB's speakers, on ports of its own",
+		Title: "Start Herald alongside MetalLB's speakers, on different ports",
 		Done:  f.Herald.Ready || (f.Herald.exists() && f.Herald.Port != sideBySidePort),
 		Begun: f.Herald.exists() || f.OwnDefinitions,
 		Do:    installHerald(f, o, sideBySideValues()),
@@ -189,13 +207,17 @@ func startSideBySide(f Found, o Options) Step {
 // reconnectFRR returns the command that makes FRR reconnect at once to the routers that have refused it while Herald
 // had the session. By itself, FRR would wait for up to a minute.
 func reconnectFRR(f Found) []string {
-	if !f.FRR.exists() {
+	frr := f.FRR
+	if f.BGP == "frr" { // FRR is a sidecar of the speakers
+		frr = f.Speaker
+	}
+	if !frr.exists() {
 		return nil
 	}
 	const clearCollisions = `vtysh -c "show bgp summary failed" | grep -i collision | ` +
 		`while read r x; do vtysh -c "clear bgp $r"; done`
-	pods := kubectlIn(f.FRR.Namespace, "get pods -l app.kubernetes.io/component=frr-k8s -o name")
-	exec := kubectlIn(f.FRR.Namespace, "exec $p -c frr -- sh -c '%s'", clearCollisions)
+	pods := kubectlIn(frr.Namespace, "get pods -l %s -o name", quote(frr.Selector))
+	exec := kubectlIn(frr.Namespace, "exec $p -c frr -- sh -c '%s'", clearCollisions)
 	return []string{fmt.Sprintf("for p in $(%s); do %s; done", pods, exec)}
 }
 
@@ -222,7 +244,9 @@ func stopSpeakers(f Found) Step {
 		afterwards = deleteFRRConfigurations(f)
 	}
 	for _, w := range daemonSets {
-		s.Do = append(s.Do, selectStoppedLabel(w, `"true"`))
+		stop := selectStoppedLabel(w, `"true"`)
+		s.Do = append(s.Do, stop)
+		s.Rehearse = append(s.Rehearse, stop)
 		s.Undo = append(s.Undo, selectStoppedLabel(w, "null"))
 	}
 	// After the next step, Herald would mistake a session of MetalLB for one of the CNI, and stay away for minutes.
@@ -230,6 +254,7 @@ func stopSpeakers(f Found) Step {
 		s.Do = append(s.Do, waitUntilStopped(w)...)
 	}
 	s.Do = append(s.Do, afterwards...)
+	s.Rehearse = append(s.Rehearse, afterwards...)
 	for _, w := range daemonSets {
 		s.Undo = append(s.Undo, kubectlIn(w.Namespace, "rollout status daemonset/%s --timeout=5m", w.Name))
 	}
@@ -267,7 +292,7 @@ func restartOnUsualPorts(f Found, o Options) Step {
 	// MetalLB's FRR does not start while Herald uses BFD. So this step is undone even if only the takeover is done.
 	blocksFRR := f.Speaker.Stopped && f.BGP != "native"
 	return Step{
-		Title: "Restart Herald on the usual ports, one node after the other",
+		Title: "Restart Herald on the default ports, one node at a time",
 		Done:  f.Herald.Ready && onUsualPorts,
 		Begun: f.Herald.exists() && (onUsualPorts || blocksFRR),
 		Do:    installHerald(f, o, ""),
@@ -287,9 +312,12 @@ func installHerald(f Found, o Options, values string) []string {
 // helmUpgrade returns the helm command that installs Herald. The argument values comes last, so it overrides the user's
 // arguments. It may be empty.
 func helmUpgrade(f Found, o Options, values string) string {
-	args := []string{
-		"helm upgrade --install herald", quote(o.Chart), "-n", f.Namespace, "--take-ownership --reset-values",
-	}
+	return helmCommand("upgrade --install --take-ownership --reset-values", f, o, values)
+}
+
+// helmCommand returns a helm command line for Herald's release, with the settings of MetalLB and the user's arguments.
+func helmCommand(subcommand string, f Found, o Options, values string) string {
+	args := []string{"helm", subcommand, "herald", quote(o.Chart), "-n", f.Namespace}
 	if f.LBClass != "" {
 		args = append(args, "--set", quote("loadBalancerClass="+f.LBClass))
 	}
@@ -310,7 +338,7 @@ func helmUpgrade(f Found, o Options, values string) string {
 
 func deleteMetalLB(f Found) Step {
 	s := Step{
-		Title: "Delete what is left of MetalLB. There is no way back from here",
+		Title: "Delete what is left of MetalLB. This cannot be rolled back",
 		Done:  len(f.Leftovers)+len(f.ClusterLeftovers) == 0,
 		// Wait for Herald's controller: the earlier steps count as done even if only its speakers are ready.
 		Do: []string{f.kubectl("rollout status deployment/herald-controller --timeout=5m")},
