@@ -9,6 +9,8 @@ tool (
 	github.com/metallb/frr-k8s/cmd/status
 	github.com/metallb/frr-k8s/cmd/statuscleaner
 	go.universe.tf/metallb/controller
+	go.universe.tf/metallb/frr-tools/cp-tool
+	go.universe.tf/metallb/frr-tools/metrics
 	go.universe.tf/metallb/speaker
 )
 

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Makes the two images that frr-k8s runs, frrouting/frr and metallb/frr-k8s, from Debian's packages and the source of frr-k8s.
-# It writes them to DIRECTORY/frr-k8s.tar, as "docker save" would. It needs mmdebstrap.
-# usage: e2etest/metallb/images.sh DIRECTORY
+# Builds the images for one of MetalLB's FRR-based BGP modes from Debian's packages and from source: frrouting/frr, and
+# either metallb/speaker (frr) or metallb/frr-k8s (frr-k8s). Writes DIRECTORY/MODE.tar in the format of "docker save".
+# Requires mmdebstrap and, for frr, MetalLB's speaker in DIRECTORY.
+# usage: e2etest/metallb/images.sh DIRECTORY frr|frr-k8s
 set -euo pipefail
 
 target=$(realpath -m "$1")
+mode=$2
 cd "$(dirname "$0")"
-module=github.com/metallb/frr-k8s
 
 # Two scenarios may call this script at the same time.
-mkdir -p "$target/frr-k8s"
+mkdir -p "$target/$mode"
 exec 9>"$target/images.lock"
 flock 9
 
@@ -19,10 +20,22 @@ if [[ ! -e $target/debian.tar ]]; then
 	mv "$target/debian.tar.new" "$target/debian.tar"
 fi
 
-for program in frr-k8s-controller:frr-k8s metrics:frr-metrics status:frr-status statuscleaner:statuscleaner; do
-	go build -ldflags='-s -w' -o "$target/frr-k8s/${program#*:}" "$module/cmd/${program%:*}"
+if [[ $mode == frr ]]; then
+	module=go.universe.tf/metallb
+	name=speaker
+	programs=(frr-tools/cp-tool:cp-tool frr-tools/metrics:frr-metrics)
+	reloader=frr-tools/reloader
+	cp "$target/speaker" "$target/$mode/"
+else
+	module=github.com/metallb/frr-k8s
+	name=frr-k8s
+	programs=(cmd/frr-k8s-controller:frr-k8s cmd/metrics:frr-metrics cmd/status:frr-status cmd/statuscleaner:statuscleaner)
+	reloader=cmd/reloader
+fi
+for program in "${programs[@]}"; do
+	go build -ldflags='-s -w' -o "$target/$mode/${program#*:}" "$module/${program%:*}"
 done
-install -m 755 "$(go list -m -f '{{.Dir}}' $module)/cmd/reloader/frr-reloader.sh" "$target/frr-k8s/"
+install -m 755 "$(go list -m -f '{{.Dir}}' $module)/$reloader/frr-reloader.sh" "$target/$mode/"
 
 work=$(mktemp -d "$target/images.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -41,20 +54,21 @@ END
 digest() { echo "sha256:$(sha256sum "$1" | cut -d ' ' -f 1)"; }
 debian=$(digest debian.tar)
 
-# image NAME DIRECTORY writes the second layer and the configuration of an image, and prints its entry of manifest.json.
+# image NAME DIRECTORY ENTRYPOINT writes an image's second layer and configuration, and prints its manifest.json entry.
 image() {
 	local file=${1#*/}
 	tar -C "$2" --owner=0 --group=0 --mode=go+rX -cf "$file.tar" .
-	printf '{"os": "linux", "architecture": "%s", "rootfs": {"type": "layers", "diff_ids": ["%s", "%s"]}}' \
-		"$(dpkg --print-architecture)" "$debian" "$(digest "$file.tar")" >"$file.json"
+	printf '{"os": "linux", "architecture": "%s", "config": {"Entrypoint": ["%s"]},
+		"rootfs": {"type": "layers", "diff_ids": ["%s", "%s"]}}' \
+		"$(dpkg --print-architecture)" "$3" "$debian" "$(digest "$file.tar")" >"$file.json"
 	printf '{"RepoTags": ["%s:lab"], "Config": "%s.json", "Layers": ["debian.tar", "%s.tar"]}' "$1" "$file" "$file"
 }
 {
 	echo '['
-	image frrouting/frr frr
+	image frrouting/frr frr /usr/lib/frr/docker-start
 	echo ,
-	image metallb/frr-k8s "$target/frr-k8s"
+	image "metallb/$name" "$target/$mode" "/$name"
 	echo ']'
 } >manifest.json
 tar -cf archive -- *.json *.tar
-mv archive "$target/frr-k8s.tar"
+mv archive "$target/$mode.tar"

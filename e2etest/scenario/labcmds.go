@@ -25,7 +25,7 @@ func labCommands() map[string]command {
 			usage: "[strict] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables|ebpf] " +
 				"[families=ipv4|ipv6|dual] " +
 				"[subnets=2] [namespace=NS] [grace=10s] [set=KEY=VALUE] [router=NAME=frr|bird:FILE] " +
-				"[behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=BINARY]",
+				"[behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous|none] [manifests=FILE] [image=NAME=BINARY]",
 			help: "Get an empty lab, with Herald newly installed from its chart. Scenarios take turns in one lab " +
 				"if nodes, proxy, families, subnets and grace are equal.\n" +
 				"strict keeps Herald's default failover time, and runs the scenario alone.\n" +
@@ -35,8 +35,8 @@ func labCommands() map[string]command {
 				"Its IP is 10.99.N.2, where N would be the last byte of its IP on the LAN.\n" +
 				"link adds a point-to-point link with link-local addresses only. At each end, the interface has " +
 				"the name of the other end.\n" +
-				"install=previous installs the previous release (make bin/previous). manifests are installed " +
-				"instead of the chart. image packs a binary into the image of that name.",
+				"install=previous installs the previous release (make bin/previous), and none nothing. " +
+				"manifests are installed instead of the chart. image packs a binary into the image of that name.",
 			beforeLab: true,
 			run:       startLab,
 		},
@@ -98,7 +98,9 @@ type labSpec struct {
 }
 
 // shareable reports whether other scenarios may use the same lab. Only Herald's chart can be removed without a trace.
-func (w labSpec) shareable() bool { return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm }
+func (w labSpec) shareable() bool {
+	return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm && !w.NoInstall
+}
 
 // parseLab reads the arguments of the command lab.
 func parseLab(args []string) (w labSpec, err error) {
@@ -109,6 +111,8 @@ func parseLab(args []string) (w labSpec, err error) {
 			w.strict = true
 		case arg == "kubeadm":
 			w.Kubeadm = true
+		case arg == "install=none":
+			w.NoInstall = true
 		case v == "":
 			err = errors.New("want KEY=VALUE")
 		default:
@@ -154,7 +158,7 @@ func (w *labSpec) set(key, v string) (err error) {
 	case "install":
 		w.Chart = v
 		if v != previousRelease { // startLab finds the chart
-			err = fmt.Errorf("want %s", previousRelease)
+			err = fmt.Errorf("want %s or none", previousRelease)
 		}
 	default:
 		err = errors.New("no such option")

@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -28,10 +27,10 @@ func versionCommands() map[string]command {
 			run:       otherVersion,
 		},
 		"metallb": {
-			usage: "[frr-k8s]",
+			usage: "[frr|frr-k8s]",
 			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and " +
-				"$metallb_bin that of the programs controller and speaker, and of frr-k8s.tar, the images of " +
-				"frr-k8s, if they are asked for. The time that it takes does not count.",
+				"$metallb_bin that of the programs controller and speaker, and of frr.tar or frr-k8s.tar, the " +
+				"images for that BGP mode, if they are asked for. The time that it takes does not count.",
 			beforeLab: true,
 			run:       buildMetalLB,
 		},
@@ -126,12 +125,12 @@ func buildMetalLB(ctx context.Context, s *session, args []string) (string, error
 	if err != nil {
 		return "", err
 	}
-	if slices.Equal(args, []string{"frr-k8s"}) {
-		if _, err := run("./images.sh", bin); err != nil {
+	if mode := strings.Join(args, " "); mode == "frr" || mode == "frr-k8s" {
+		if _, err := run("./images.sh", bin, mode); err != nil {
 			return "", err
 		}
 	} else if len(args) > 0 {
-		return "", fmt.Errorf("want nothing or frr-k8s, got %q", args)
+		return "", fmt.Errorf("want nothing, frr or frr-k8s, got %q", args)
 	}
 	source, err := run("go", "list", "-m", "-f", "{{.Dir}}", module)
 	s.script.Setenv("metallb", source)
