@@ -15,6 +15,8 @@ const (
 	// openWait is how long the router may take to send OPEN, and then its first KEEPALIVE. RFC 4271 suggests minutes,
 	// but users should learn sooner that a router accepts connections and sends nothing.
 	openWait = 20 * time.Second
+	// openDelay is how long a Machine with Config.DelayOpen waits for the router's OPEN before it sends its own.
+	openDelay = 500 * time.Millisecond
 	// minHold is the shortest valid hold time other than 0 (RFC 4271, section 4.2).
 	minHold = 3 * time.Second
 )
@@ -23,6 +25,9 @@ const (
 type Config struct {
 	Session
 	Local Local
+	// DelayOpen lets the router send its OPEN first (RFC 4271, section 8.1.1), so that the reply can use the same
+	// format. FRR with extended-optional-parameters accepts only that of RFC 9072, which older routers reject.
+	DelayOpen bool
 }
 
 // Machine is the state machine of one connection with a router (RFC 4271, section 8). It starts by sending OPEN. After
@@ -35,6 +40,7 @@ type Machine struct {
 	hold            time.Duration // the negotiated hold time; 0 disables the hold timer and KEEPALIVEs
 	receivedAt      time.Time     // when the hold timer was last restarted
 	keepaliveSentAt time.Time
+	openDueAt       time.Time // when to send a delayed OPEN; zero once it has been sent
 	queue           []Message // to send before any changed routes
 	end             *End      // nil while the connection lasts
 
@@ -64,18 +70,33 @@ type Ready struct {
 	End *End
 }
 
-// NewMachine returns the state machine for a new TCP connection. It is in OpenSent, with the OPEN waiting in Ready.
+// NewMachine returns the state machine for a new TCP connection. It is in OpenSent, with the OPEN waiting in Ready
+// unless that is delayed.
 func NewMachine(cfg Config, now time.Time) *Machine {
-	open := Open{
-		AS:              cfg.Key.LocalAS,
-		Hold:            cfg.Timers.Hold,
-		RouterID:        cfg.Key.RouterID,
-		V4:              cfg.Key.V4,
-		V6:              cfg.Key.V6,
-		ExtendedNextHop: cfg.Key.V4 && cfg.Local.Address.Is6(),
-		GracefulRestart: cfg.Key.GracefulRestart,
+	m := &Machine{cfg: cfg, state: OpenSent, receivedAt: now}
+	if cfg.DelayOpen {
+		m.openDueAt = now.Add(openDelay)
+	} else {
+		m.sendOpen()
 	}
-	return &Machine{cfg: cfg, state: OpenSent, receivedAt: now, queue: []Message{open}}
+	return m
+}
+
+// sendOpen queues the OPEN, in the format of the router's if that has arrived.
+func (m *Machine) sendOpen() {
+	cfg := &m.cfg
+	open := Open{
+		AS:                 cfg.Key.LocalAS,
+		Hold:               cfg.Timers.Hold,
+		RouterID:           cfg.Key.RouterID,
+		V4:                 cfg.Key.V4,
+		V6:                 cfg.Key.V6,
+		ExtendedNextHop:    cfg.Key.V4 && cfg.Local.Address.Is6(),
+		GracefulRestart:    cfg.Key.GracefulRestart,
+		ExtendedParameters: m.peer.ExtendedParameters,
+	}
+	m.queue = append(m.queue, open)
+	m.openDueAt = time.Time{}
 }
 
 // State returns OpenSent, OpenConfirm or Established, or Idle after the connection has ended.
@@ -169,13 +190,18 @@ func (m *Machine) Tick(now time.Time) {
 		}
 		m.Close(&Notification{Code: codeHold}, text)
 	}
+	if expired(m.openDueAt) {
+		m.sendOpen()
+	}
 	if expired(m.keepaliveDeadline()) {
 		m.sendKeepalive(now)
 	}
 }
 
 // Next returns when Tick is due, or the zero time.
-func (m *Machine) Next() time.Time { return pace.Earlier(m.HoldDeadline(), m.keepaliveDeadline()) }
+func (m *Machine) Next() time.Time {
+	return pace.Earlier(m.openDueAt, pace.Earlier(m.HoldDeadline(), m.keepaliveDeadline()))
+}
 
 // HoldDeadline returns when the hold timer expires, or the zero time if it is disabled.
 func (m *Machine) HoldDeadline() time.Time {
@@ -227,6 +253,9 @@ func (m *Machine) receiveOpen(o Open, now time.Time) {
 		return
 	}
 	m.peer = o
+	if !m.openDueAt.IsZero() {
+		m.sendOpen()
+	}
 	m.hold = min(m.cfg.Timers.Hold, o.Hold)
 	m.state = OpenConfirm
 	m.receivedAt = now

@@ -67,6 +67,8 @@ type Open struct {
 	ExtendedNextHop bool
 	// GracefulRestart is the capability of RFC 4724. It is set only in messages to send.
 	GracefulRestart bool
+	// ExtendedParameters means that the optional parameters have two-byte lengths (RFC 9072).
+	ExtendedParameters bool
 }
 
 // Keepalive is a KEEPALIVE message (RFC 4271, section 4.4).

@@ -34,6 +34,9 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	if t == bgp.TypeKeepalive {
 		return bgp.Keepalive{}, nil
 	}
+	if t == bgp.TypeOpen && isExtendedOpen(body) {
+		return decodeExtendedOpen(body)
+	}
 	header := &packet.BGPHeader{Len: uint16(packet.BGP_HEADER_LENGTH + len(body)), Type: uint8(t)}
 	m, err := packet.ParseBGPBody(header, body)
 	if err != nil {
@@ -105,6 +108,9 @@ type encoder struct {
 func (e *encoder) encode(buf []byte, m bgp.Message) ([]byte, int, error) {
 	switch m := m.(type) {
 	case bgp.Open:
+		if m.ExtendedParameters {
+			return appendExtendedOpen(buf, m)
+		}
 		return appendMessages(buf, openMessage(m))
 	case bgp.Keepalive:
 		return appendMessages(buf, packet.NewBGPKeepAliveMessage())

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -62,6 +63,7 @@ func TestOpenThereAndBack(t *testing.T) {
 			Version: 4, AS: 1, RouterID: netip.MustParseAddr("1.2.3.4"), V4: true, V6: true, FourByteAS: true,
 			ExtendedNextHop: true,
 		},
+		{Version: 4, AS: 1, RouterID: netip.MustParseAddr("1.2.3.4"), V6: true, FourByteAS: true, ExtendedParameters: true},
 	} {
 		b := encoded(t, &encoder{}, o)[0]
 		got, err := decode(bgp.TypeOpen, b[19:])
@@ -81,6 +83,42 @@ func TestOldRouter(t *testing.T) {
 	want := bgp.Open{Version: 4, AS: 64600, Hold: 90 * time.Second, RouterID: netip.MustParseAddr("10.0.0.1"), V4: true}
 	if err != nil || got != want {
 		t.Errorf("%+v, error %v; want %+v", got, err, want)
+	}
+}
+
+// extendedOpen returns the body of an OPEN in the format of RFC 9072, with 276 bytes of optional parameters.
+func extendedOpen() []byte {
+	return slices.Concat(
+		[]byte{4, 0x5b, 0xa0, 0, 90, 10, 0, 0, 1, 255, 255, 1, 20},
+		[]byte{99, 0, 1, 0},                 // an unknown parameter
+		[]byte{2, 1, 13},                    // 269 bytes of capabilities:
+		[]byte{200, 255}, make([]byte, 255), // an unknown one of the maximum length,
+		[]byte{1, 4, 0, 2, 0, 1},           // IPv6 unicast,
+		[]byte{65, 4, 0xfa, 0x56, 0xea, 1}, // and a four-byte AS number
+	)
+}
+
+func TestExtendedOpen(t *testing.T) {
+	t.Parallel()
+	want := bgp.Open{
+		Version: 4, AS: 4200000001, Hold: 90 * time.Second, RouterID: netip.MustParseAddr("10.0.0.1"),
+		V6: true, FourByteAS: true, ExtendedParameters: true,
+	}
+	body := extendedOpen()
+	for _, shortLength := range []byte{1, 255} {
+		body[openFixedSize] = shortLength
+		if got, err := decode(bgp.TypeOpen, body); err != nil || got != want {
+			t.Errorf("one-byte length %d: %+v, error %v; want %+v", shortLength, got, err, want)
+		}
+	}
+	for size := range body {
+		if got, err := decode(bgp.TypeOpen, body[:size]); err == nil {
+			t.Errorf("the first %d bytes are accepted as %+v", size, got)
+		}
+	}
+	body[openFixedSize+3]-- // the last parameter now overruns the total length
+	if got, err := decode(bgp.TypeOpen, body); err == nil {
+		t.Errorf("an overlong parameter is accepted as %+v", got)
 	}
 }
 
@@ -270,6 +308,9 @@ func FuzzDecode(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(byte(1), b[19:])
+	f.Add(byte(1), extendedOpen())
+	f.Add(byte(1), []byte{4, 0, 1, 0, 90, 10, 0, 0, 1, 255, 255, 0, 0})
+	f.Add(byte(1), []byte{4, 0, 1, 0, 90, 10, 0, 0, 1, 255, 255, 0, 5, 2, 0, 2, 65, 4})
 	f.Add(byte(3), []byte{6, 2, 3, 'b', 'y', 'e'})
 	f.Add(byte(5), []byte{0, 1, 0, 1})
 	f.Add(byte(2), []byte{0, 0, 0, 7, 0xc0, 17, 6, 2, 1, 0, 0})

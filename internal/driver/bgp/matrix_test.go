@@ -75,6 +75,22 @@ func variants() []variant {
 			seen: []string{"2001:db8:ff::1"},
 		},
 		{
+			// The IPv6 route shows that the capabilities were understood.
+			name: "extended optional parameters", n: 34,
+			session: func(s *bgp.Session, w *world, n int) {
+				s.Key.Address = w.router6(n)
+				s.Key.V4 = false
+				s.Key.V6 = true
+			},
+			frr: frrGlobal + `
+				neighbor 2001:db8:%[1]d::1 remote-as 64512
+				neighbor 2001:db8:%[1]d::1 extended-optional-parameters
+				address-family ipv6 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+			`,
+			seen: []string{"2001:db8:ff::1"},
+		},
+		{
 			name: "internal with localPref", n: 14,
 			session: func(s *bgp.Session, _ *world, _ int) {
 				s.Key.LocalAS = 64600

@@ -33,7 +33,9 @@ type peering struct {
 
 func newPeering(s *session, conn *conn) *peering {
 	desired := s.getDesired()
-	m := bgp.NewMachine(bgp.Config{Session: desired, Local: conn.localFor(&desired)}, time.Now())
+	refusedBefore := s.snapshot().Closed > 0 // perhaps because of the format of the OPEN
+	cfg := bgp.Config{Session: desired, Local: conn.localFor(&desired), DelayOpen: refusedBefore}
+	m := bgp.NewMachine(cfg, time.Now())
 	m.Set(desired.Routes)
 	return &peering{session: s, conn: conn, machine: m, incoming: make(chan bgp.Message, 4)}
 }
