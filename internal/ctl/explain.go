@@ -156,8 +156,18 @@ func (e *explanation) explainServed() {
 	e.addSection("Kernel rules", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
 	e.addSection("Pods on dead nodes", e.deadNodeLines())
+	e.adviseOnSubnets()
 	e.adviseOnAnnotations()
 	e.adviseOnExternalIPs(e.decision.Addresses)
+}
+
+// adviseOnSubnets adds a fix if a pool of the Service is unreachable from the nodes' subnet.
+func (e *explanation) adviseOnSubnets() {
+	for _, p := range e.view.problems {
+		if p.Reason.Code == reason.BGPOnlyInSubnet && slices.Contains(e.decision.Pools, p.Name) {
+			e.advise(fmt.Sprintf("%s %s: %s.", p.Kind, p.Name, p.Reason.Text))
+		}
+	}
 }
 
 // adviseOnAnnotations adds a fix for each deprecated or misspelt annotation.

@@ -280,10 +280,11 @@ func (s *Status) checkKubeProxy(v *View) {
 
 // checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
 func (s *Status) checkObjects(v *View) {
+	warnings := []reason.Code{reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet}
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
-		} else if p.Reason.Code == reason.GatewayUnused || p.Reason.Code == reason.AddressLeased {
+		} else if slices.Contains(warnings, p.Reason.Code) {
 			s.warning(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}

@@ -129,6 +129,7 @@ const (
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
+	BGPOnlyInSubnet    Code = "BGPOnlyInNodeSubnet"
 	AddressLeased      Code = "AddressLeased"
 	NoPrefix           Code = "NoPrefix"
 	GatewayUnused      Code = "GatewayUnused"
@@ -620,6 +621,13 @@ func objectReasons() []Info {
 			Code: OutsideNodeSubnets, Subject: Object, Good: true,
 			Meaning: "No node is on the subnet of this L2-only or DHCP pool.",
 			Fix:     "Use the nodes' subnet, a static route or BGP. With DHCP, fix spec.dhcp.subnet.",
+		},
+		{
+			Code: BGPOnlyInSubnet, Subject: Object, Good: true,
+			Meaning: "The pool overlaps a node's subnet, but is advertised only with BGP. Clients in that subnet " +
+				"use ARP or NDP instead of the router, and no node replies.",
+			Fix: "If that subnet has clients, add an L2Advertisement for the pool, or use addresses outside the " +
+				"subnet.",
 		},
 		{
 			Code: AddressOutsidePool, Subject: Object,

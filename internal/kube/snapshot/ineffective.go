@@ -76,6 +76,7 @@ func (b *builder) noteIneffective(o Objects, s *model.Snapshot) {
 	for i := range s.Pools {
 		p := &s.Pools[i]
 		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &facts)
+		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &facts)
 	}
 }
 
@@ -121,7 +122,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		return
 	}
 	unchecked := p.Frozen || p.Prefix != nil || p.ControlPlane != nil
-	if unchecked || !onlyL2(s, p.Name) {
+	if unchecked || !hasL2(s, p.Name) || hasBGP(s, p.Name) {
 		return
 	}
 	for _, r := range p.Ranges {
@@ -133,11 +134,27 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 	}
 }
 
-// onlyL2 reports whether an L2Advertisement selects a pool, and no BGPAdvertisement does.
-func onlyL2(s *model.Snapshot, pool string) bool {
-	l2 := slices.ContainsFunc(s.L2Advertisements, func(ad model.L2Advertisement) bool { return ad.SelectsPool(pool) })
-	bgp := slices.ContainsFunc(s.BGPAdvertisements, func(ad model.BGPAdvertisement) bool {
-		return ad.SelectsPool(pool)
-	})
-	return l2 && !bgp
+// checkBGPOnly adds a hint about a range in a node's subnet that is advertised only with BGP. That may be intended, if
+// all clients are behind the router, or if the router does proxy ARP.
+func (v *validator) checkBGPOnly(p *model.Pool, s *model.Snapshot, facts *nodeFacts) {
+	dynamic := p.DHCP != nil || p.Prefix != nil
+	unchecked := dynamic || p.Frozen || p.ControlPlane != nil
+	if unchecked || hasL2(s, p.Name) || !hasBGP(s, p.Name) {
+		return
+	}
+	if i := slices.IndexFunc(p.Ranges, facts.overlapsSubnet); i >= 0 {
+		v.note(reason.BGPOnlyInSubnet, "spec.addresses", p.Ranges[i].String(),
+			"the range overlaps a node's subnet but is advertised only with BGP, so it is unreachable from that "+
+				"subnet: add an L2Advertisement, or use addresses outside the subnet")
+	}
+}
+
+// hasL2 reports whether an L2Advertisement selects a pool.
+func hasL2(s *model.Snapshot, pool string) bool {
+	return slices.ContainsFunc(s.L2Advertisements, func(a model.L2Advertisement) bool { return a.SelectsPool(pool) })
+}
+
+// hasBGP reports whether a BGPAdvertisement selects a pool.
+func hasBGP(s *model.Snapshot, pool string) bool {
+	return slices.ContainsFunc(s.BGPAdvertisements, func(a model.BGPAdvertisement) bool { return a.SelectsPool(pool) })
 }

@@ -71,6 +71,32 @@ func TestIneffective(t *testing.T) {
 	}
 }
 
+func TestBGPOnlyInNodeSubnet(t *testing.T) {
+	t.Parallel()
+	objs := snapshot.Objects{
+		Nodes:               []*corev1.Node{node("n1", nil)},
+		ConfigurationStates: []*v1beta1.ConfigurationState{speakerOn("n1", nil, "192.0.2.0/24", "2001:db8::/64")},
+		Pools: []*v1beta1.IPAddressPool{
+			pool(t, "v4", 1, "addresses: [192.0.2.40-192.0.2.44]"),
+			pool(t, "v6", 2, "addresses: [198.51.100.0/28, '2001:db8::10-2001:db8::20']"),
+			pool(t, "both", 3, "addresses: [192.0.2.64/28]"),
+			pool(t, "routed", 4, "addresses: [203.0.113.0/28]"),
+			pool(t, "unadvertised", 5, "addresses: [192.0.2.96/28]"),
+		},
+		L2Advertisements:  []*v1beta1.L2Advertisement{l2(t, "lan", "ipAddressPools: [both]")},
+		BGPAdvertisements: []*v1beta1.BGPAdvertisement{bgp(t, "tor", 1, "ipAddressPools: [v4, v6, both, routed]")},
+	}
+	const hint = "the range overlaps a node's subnet but is advertised only with BGP, so it is unreachable from that " +
+		"subnet: add an L2Advertisement, or use addresses outside the subnet"
+	want := []string{
+		`IPAddressPool v4: BGPOnlyInNodeSubnet: spec.addresses "192.0.2.40-192.0.2.44": ` + hint,
+		`IPAddressPool v6: BGPOnlyInNodeSubnet: spec.addresses "2001:db8::10-2001:db8::20": ` + hint,
+	}
+	if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 // TestConcerning: an invalid peer or advertisement is a problem only of the nodes that it selects.
 func TestConcerning(t *testing.T) {
 	t.Parallel()
