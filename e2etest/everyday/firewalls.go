@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/internal/markdown"
 )
 
 // beforeReload is the time between the start of a firewall and its reload.
@@ -94,17 +94,42 @@ func (t *trial) withFirewalls(node, script string) {
 	})
 }
 
-// configureUFW opens the ports of the kubelet and of memberlist, as for MetalLB, and forwards the traffic of Pods.
-// firstRules take precedence.
+// documented returns the commands that the documentation gives for a firewall. Its example networks are the lab's.
+func (t *trial) documented(firewall string) (script string) {
+	t.step(func() error {
+		page, err := markdown.Read(t.root, "docs/troubleshooting/firewall.md")
+		if err != nil {
+			return err
+		}
+		for _, block := range page.Blocks {
+			if block.Has(firewall) {
+				script += block.Text
+			}
+		}
+		if script == "" {
+			return fmt.Errorf("%s has no block that is marked %s", page.Path, firewall)
+		}
+		return nil
+	})
+	return script
+}
+
+// expectFirewall checks that another node can connect to memberlist, the kubelet and kube-proxy on a node, but not to
+// the port of the speaker's liveness probe.
+func (t *trial) expectFirewall(node string) {
+	status, _ := t.status.Node(node)
+	t.sh(t.bystander(), fmt.Sprintf(`
+		connect() { timeout $2 bash -c ": </dev/tcp/%s/$1"; }
+		for port in 7946 10250 10256; do
+			connect $port 10 || { echo "port $port is blocked" >&2; exit 1; }
+		done
+		if connect 17472 1; then echo "the firewall is not active" >&2; exit 1; fi`, status.IPs[0]))
+}
+
+// configureUFW adds the documented rules. firstRules take precedence.
 func (t *trial) configureUFW(node, firstRules string) {
 	t.cleanup(func() { t.withFirewalls(node, "ufw disable; rm -r /var/firewalls/ufw/*") })
-	t.withFirewalls(node, firstRules+`
-		ufw allow 7946
-		ufw allow 10250/tcp
-		for pods in `+lab.PodRange4+" "+lab.PodRange6+`; do
-			ufw route allow from $pods
-			ufw route allow to $pods
-		done`)
+	t.withFirewalls(node, firstRules+"\n"+t.documented("ufw"))
 }
 
 // ufwEnableAndReload: an administrator enables ufw on the owner, and reloads it.
@@ -114,6 +139,7 @@ func ufwEnableAndReload(t *trial) {
 	t.withFirewalls(t.owner(), "ufw --force enable")
 	t.sleep(beforeReload)
 	t.withFirewalls(t.owner(), "ufw reload")
+	t.expectFirewall(t.owner())
 }
 
 // ufwLimit: ufw on the owner limits new connections per source IP, and a client stays below the limit.
@@ -129,34 +155,38 @@ func ufwLimit(t *trial) {
 	}
 }
 
-// firewalldConfig opens the same as configureUFW.
-const firewalldConfig = `
-cat >/etc/firewalld/zones/public.xml <<END
-<zone>
-  <port port="7946" protocol="tcp"/><port port="7946" protocol="udp"/><port port="10250" protocol="tcp"/>
-</zone>
-END
-cat >/etc/firewalld/zones/trusted.xml <<END
-<zone target="ACCEPT"><source address="` + lab.PodRange4 + `"/><source address="` + lab.PodRange6 + `"/></zone>
-END
-cat >/etc/firewalld/policies/pods.xml <<END
-<policy target="ACCEPT"><ingress-zone name="ANY"/><egress-zone name="trusted"/></policy>
-END
-`
+// startFirewalld starts firewalld, through a wrapper command if that is not empty.
+func (t *trial) startFirewalld(node, wrapper string) {
+	t.withFirewalls(node,
+		wrapper+" firewalld --nofork --nopid >/var/log/firewalld.out 2>&1 & echo $! >/run/firewalld.pid")
+	t.cleanup(func() { t.stopFirewalld(node) })
+	t.withFirewalls(node, "timeout 60 sh -c 'until firewall-cmd --state; do sleep 0.5; done'")
+}
 
-// firewalldStartAndReload: an administrator starts firewalld on the owner, and reloads it.
+// stopFirewalld stops firewalld if it is running.
+func (t *trial) stopFirewalld(node string) {
+	t.sh(node, `pid=$(cat /run/firewalld.pid) || exit 0
+		rm /run/firewalld.pid
+		kill $pid
+		timeout 30 tail -s 0.1 --pid=$pid -f /dev/null`)
+}
+
+// firewalldStartAndReload: an administrator starts firewalld on the owner with the documented rules, and reloads it.
 func firewalldStartAndReload(t *trial) {
 	owner := t.owner()
-	t.withFirewalls(owner, firewalldConfig+`
+	t.withFirewalls(owner, `
 		mkdir -p /run/dbus
 		dbus-daemon --session --address=unix:path=/run/dbus/system_bus_socket --fork --print-pid >/run/dbus/pid`)
-	t.cleanup(func() { t.sh(owner, "kill $(cat /run/dbus/pid)") })
+	t.cleanup(func() { t.sh(owner, "kill $(cat /run/dbus/pid); rm -r /var/firewalls/firewalld/*") })
+
+	// firewall-cmd needs a running firewalld, whose default rules would cut off the node.
+	t.startFirewalld(owner, "unshare --net")
+	t.withFirewalls(owner, t.documented("firewalld"))
+	t.stopFirewalld(owner)
+
 	t.serve()
-	t.withFirewalls(owner, "firewalld --nofork --nopid >/var/log/firewalld.out 2>&1 & echo $! >/run/firewalld.pid")
-	t.cleanup(func() {
-		t.sh(owner, "pid=$(cat /run/firewalld.pid); kill $pid; timeout 30 tail -s 0.1 --pid=$pid -f /dev/null")
-	})
-	t.withFirewalls(owner, "timeout 60 sh -c 'until firewall-cmd --state; do sleep 0.5; done'")
+	t.startFirewalld(owner, "")
 	t.sleep(beforeReload)
 	t.withFirewalls(owner, "firewall-cmd --reload; nft list table inet firewalld")
+	t.expectFirewall(owner)
 }
