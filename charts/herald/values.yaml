@@ -108,7 +108,7 @@ prometheus:
     metricRelabelings: []
     # -- Target relabeling rules.
     relabelings: []
-  # Alerts: docs/how-to/monitoring.md explains each of them.
+  # Alerts: docs/troubleshooting/alerts.md explains each of them.
   prometheusRule:
     # -- Create a PrometheusRule.
     enabled: false
@@ -116,6 +116,21 @@ prometheus:
     additionalLabels: {}
     # -- Annotations.
     annotations: {}
+    # -- No controller is leading, or Prometheus cannot scrape it.
+    controllerDown:
+      enabled: true
+      labels:
+        severity: critical
+    # -- Prometheus cannot scrape any speaker.
+    speakersAbsent:
+      enabled: true
+      labels:
+        severity: critical
+    # -- Prometheus cannot scrape one of the speakers.
+    speakerDown:
+      enabled: true
+      labels:
+        severity: warning
     # -- A Service has no IP, is not announced, or fails health checks.
     serviceUnreachable:
       enabled: true

@@ -199,6 +199,8 @@ API server would reject the result.
 {{- define "herald.metricsEndpoint" -}}
 port: monitoring
 path: /metrics
+{{- /* Otherwise the target's labels replace the service and node labels of Herald's metrics. */}}
+honorLabels: true
 {{- if .root.Values.prometheus.secure }}
 scheme: https
 tlsConfig:

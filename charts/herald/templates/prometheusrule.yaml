@@ -1,5 +1,8 @@
-{{- /* Alerts that mean the same as MetalLB's have its names. docs/how-to/monitoring.md says what to do about each. */}}
+{{- /* Alerts that MetalLB also has keep its names. Each alert needs a section in docs/troubleshooting/alerts.md. */}}
 {{- $r := .Values.prometheus.prometheusRule | default dict }}
+{{- $runbook := printf "%s/blob/%s/docs/troubleshooting/alerts.md" .Chart.Home .Chart.AppVersion }}
+{{- /* Keeps an alert on the leader's metrics firing while there is no leader. Its arguments: labels, alert name. */}}
+{{- $stillFiring := `(max by (%s) (ALERTS{alertname="%s",alertstate="firing"}) unless on () leader_election_master_status{name="herald-controller"} == 1)` }}
 {{- if $r.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -16,24 +19,60 @@ spec:
   groups:
     - name: {{ include "herald.fullname" . }}
       rules:
+        {{- if ($r.controllerDown).enabled }}
+        - alert: HeraldControllerDown
+          expr: absent(leader_election_master_status{name="herald-controller",namespace="{{ .Release.Namespace }}"} == 1)
+          for: 2m
+          {{- include "herald.alertLabels" $r.controllerDown | nindent 10 }}
+          annotations:
+            summary: 'No Herald controller is leading, or Prometheus cannot scrape it'
+            description: 'Without a controller, new Services stay pending and unreachable Services raise no new alerts. Run: kubectl get pods -n {{ .Release.Namespace }}'
+            runbook_url: '{{ $runbook }}#heraldcontrollerdown'
+        {{- end }}
+        {{- if ($r.speakersAbsent).enabled }}
+        - alert: HeraldSpeakersAbsent
+          expr: absent(herald_speakers_known{namespace="{{ .Release.Namespace }}"})
+          for: 2m
+          {{- include "herald.alertLabels" $r.speakersAbsent | nindent 10 }}
+          annotations:
+            summary: 'No Herald speaker is running, or Prometheus cannot scrape any'
+            description: 'Without speakers, no LoadBalancer IP is announced. Run: kubectl get pods -n {{ .Release.Namespace }}'
+            runbook_url: '{{ $runbook }}#heraldspeakersabsent'
+        {{- end }}
+        {{- if ($r.speakerDown).enabled }}
+        - alert: HeraldSpeakerDown
+          expr: up{namespace="{{ .Release.Namespace }}",container="speaker"} == 0
+          for: 5m
+          {{- include "herald.alertLabels" $r.speakerDown | nindent 10 }}
+          annotations:
+            summary: '{{`Prometheus cannot scrape {{ $labels.pod }}`}}'
+            description: 'The speaker or its node is down, or a firewall blocks TCP port {{ .Values.prometheus.metricsPort }}.'
+            runbook_url: '{{ $runbook }}#heraldspeakerdown'
+        {{- end }}
         {{- if $r.serviceUnreachable.enabled }}
         - alert: HeraldServiceUnreachable
           # A Service without Pods is not a fault of Herald. A route waits a moment for kube-proxy.
-          expr: max by (service, reason) (herald_service_unreachable{reason!~"NoEndpoints|ProxyNotReady"}) == 1
+          expr: |-
+            max by (service, reason) (herald_service_unreachable{reason!~"NoEndpoints|ProxyNotReady"}) == 1
+            or {{ printf $stillFiring "service, reason" "HeraldServiceUnreachable" }}
           for: 1m
           {{- include "herald.alertLabels" $r.serviceUnreachable | nindent 10 }}
           annotations:
-            summary: '{{`Clients do not reach the Service {{ $labels.service }}: {{ $labels.reason }}`}}'
-            description: '{{`To see why, and what to do: heraldctl explain service {{ $labels.service }}`}}'
+            summary: '{{`Service {{ $labels.service }} is unreachable: {{ $labels.reason }}`}}'
+            description: '{{`For the cause and the fix, run: heraldctl explain service {{ $labels.service }}`}}'
+            runbook_url: '{{ $runbook }}#heraldserviceunreachable'
         {{- end }}
         {{- if ($r.nodeUnhealthy).enabled }}
         - alert: HeraldNodeUnhealthy
-          expr: max by (node, reason) (herald_node_unhealthy) == 1
+          expr: |-
+            max by (node, reason) (herald_node_unhealthy) == 1
+            or {{ printf $stillFiring "node, reason" "HeraldNodeUnhealthy" }}
           for: 1m
           {{- include "herald.alertLabels" $r.nodeUnhealthy | nindent 10 }}
           annotations:
-            summary: '{{`The node {{ $labels.node }} fails a health check: {{ $labels.reason }}`}}'
-            description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
+            summary: '{{`Node {{ $labels.node }} is failing a health check: {{ $labels.reason }}`}}'
+            description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
+            runbook_url: '{{ $runbook }}#heraldnodeunhealthy'
         {{- end }}
         {{- if ($r.controlPlane).enabled }}
         - alert: HeraldControlPlaneProblem
@@ -41,16 +80,18 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
           annotations:
-            summary: '{{`The node of {{ $labels.pod }} has a problem with the VIP {{ $labels.ip }} of the control plane`}}'
-            description: 'To see which: heraldctl status'
+            summary: '{{`{{ $labels.pod }} reports a problem with control-plane VIP {{ $labels.ip }}`}}'
+            description: 'For details, run: heraldctl status'
+            runbook_url: '{{ $runbook }}#heraldcontrolplaneproblem'
         - alert: HeraldControlPlaneNoBackup
           # A single-node control plane does not fire this alert.
           expr: herald_vip_serving_bool == 1 and herald_vip_backups == 0 and on (ip) max by (ip) (max_over_time(herald_vip_backups[1d])) > 0
           for: 5m
           {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
           annotations:
-            summary: '{{`There is no backup node for the VIP {{ $labels.ip }} of the control plane`}}'
-            description: 'To see why, run this on a node of the control plane: heraldctl vip status'
+            summary: '{{`Control-plane VIP {{ $labels.ip }} has no backup node`}}'
+            description: 'For details, run this on a control-plane node: heraldctl vip status'
+            runbook_url: '{{ $runbook }}#heraldcontrolplanenobackup'
         {{- end }}
         {{- if $r.multipleOwners.enabled }}
         - alert: HeraldMultipleOwners
@@ -58,8 +99,9 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.multipleOwners | nindent 10 }}
           annotations:
-            summary: '{{`{{ $value }} nodes answer for the VIP {{ $labels.ip }}`}}'
-            description: 'Some connections fail. The speakers of these nodes cannot reach each other. See whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP) between the nodes.'
+            summary: '{{`{{ $value }} nodes are announcing VIP {{ $labels.ip }}`}}'
+            description: 'Some connections fail. The speakers of these nodes cannot reach each other. Check whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP) between the nodes.'
+            runbook_url: '{{ $runbook }}#heraldmultipleowners'
         {{- end }}
         {{- if $r.speakerIsolated.enabled }}
         - alert: HeraldSpeakerIsolated
@@ -67,8 +109,9 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.speakerIsolated | nindent 10 }}
           annotations:
-            summary: '{{`The speaker {{ $labels.pod }} reaches no other speaker`}}'
-            description: 'No other node can take over its VIPs, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
+            summary: '{{`{{ $labels.pod }} cannot reach any other speaker`}}'
+            description: 'No other node can take over its VIPs, or several nodes answer for them. Check whether the other speakers are running, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
+            runbook_url: '{{ $runbook }}#heraldspeakerisolated'
         {{- end }}
         {{- if $r.frequentFailovers.enabled }}
         - alert: HeraldFrequentFailovers
@@ -79,16 +122,20 @@ spec:
           {{- include "herald.alertLabels" $r.frequentFailovers | nindent 10 }}
           annotations:
             summary: '{{`VIPs failed over {{ printf "%.0f" $value }} times in the last hour`}}'
-            description: 'Each time, established connections to these VIPs may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
+            description: 'Each failover can break established connections. Check whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
+            runbook_url: '{{ $runbook }}#heraldfrequentfailovers'
         {{- end }}
         {{- if $r.objectInvalid.enabled }}
         - alert: HeraldObjectInvalid
-          expr: max by (kind, name, reason) (herald_object_invalid) == 1
+          expr: |-
+            max by (kind, name, reason) (herald_object_invalid) == 1
+            or {{ printf $stillFiring "kind, name, reason" "HeraldObjectInvalid" }}
           for: 1m
           {{- include "herald.alertLabels" $r.objectInvalid | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.kind }} {{ $labels.name }} is invalid: {{ $labels.reason }}`}}'
-            description: '{{`Its condition Valid says what is wrong: kubectl get {{ $labels.kind }}.metallb.io {{ $labels.name }}`}} -n {{ .Release.Namespace }} -o yaml'
+            description: '{{`Check its Valid condition: kubectl get {{ $labels.kind }}.metallb.io {{ $labels.name }}`}} -n {{ .Release.Namespace }} -o yaml'
+            runbook_url: '{{ $runbook }}#heraldobjectinvalid'
         {{- end }}
         {{- if $r.staleConfig.enabled }}
         - alert: MetalLBStaleConfig
@@ -96,8 +143,9 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.staleConfig | nindent 10 }}
           annotations:
-            summary: '{{`{{ $labels.pod }} uses an old configuration`}}'
-            description: '{{`It cannot read or apply the new one. Its log says why: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
+            summary: '{{`{{ $labels.pod }} is using a stale configuration`}}'
+            description: '{{`It cannot read or apply the new one. Check its log: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
+            runbook_url: '{{ $runbook }}#metallbstaleconfig'
         {{- end }}
         {{- if $r.configNotLoaded.enabled }}
         - alert: MetalLBConfigNotLoaded
@@ -107,17 +155,21 @@ spec:
           {{- include "herald.alertLabels" $r.configNotLoaded | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} has no configuration`}}'
-            description: '{{`It announces nothing. Its log says why: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
+            description: '{{`It is not announcing any IPs. Check its log: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
+            runbook_url: '{{ $runbook }}#metallbconfignotloaded'
         {{- end }}
         {{- with $r.addressPoolExhausted }}
         {{- if .enabled }}
         - alert: MetalLBAddressPoolExhausted
-          expr: max by (pool) (metallb_allocator_addresses_in_use_total{{ include "herald.excludePools" . }}) >= max by (pool) (metallb_allocator_addresses_total) > 0
+          expr: |-
+            max by (pool) (metallb_allocator_addresses_in_use_total{{ include "herald.excludePools" . }}) >= max by (pool) (metallb_allocator_addresses_total) > 0
+            or {{ printf $stillFiring "pool" "MetalLBAddressPoolExhausted" }}
           for: 1m
           {{- include "herald.alertLabels" . | nindent 10 }}
           annotations:
-            summary: '{{`The pool {{ $labels.pool }} has no free address`}}'
-            description: 'New Services get an address from another pool, or none. Add addresses to the pool.'
+            summary: '{{`Pool {{ $labels.pool }} has no free addresses`}}'
+            description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
+            runbook_url: '{{ $runbook }}#metallbaddresspoolexhausted'
         {{- end }}
         {{- end }}
         {{- with $r.addressPoolUsage }}
@@ -125,12 +177,15 @@ spec:
         {{- $exclude := include "herald.excludePools" . }}
         {{- range .thresholds }}
         - alert: MetalLBAddressPoolUsage{{ .percent }}Percent
-          expr: 100 * max by (pool) (metallb_allocator_addresses_in_use_total{{ $exclude }}) / max by (pool) (metallb_allocator_addresses_total) > {{ .percent }}
+          expr: |-
+            100 * max by (pool) (metallb_allocator_addresses_in_use_total{{ $exclude }}) / max by (pool) (metallb_allocator_addresses_total) > {{ .percent }}
+            or {{ printf $stillFiring "pool" (printf "MetalLBAddressPoolUsage%vPercent" .percent) }}
           for: 1m
           {{- include "herald.alertLabels" . | nindent 10 }}
           annotations:
-            summary: '{{`{{ printf "%.0f" $value }}`}} % of the addresses of the pool {{`{{ $labels.pool }}`}} are in use'
+            summary: 'Pool {{`{{ $labels.pool }}`}} is more than {{ .percent }}% full'
             description: 'Add addresses to the pool before it is full.'
+            runbook_url: '{{ $runbook }}#metallbaddresspoolusage'
         {{- end }}
         {{- end }}
         {{- end }}
@@ -140,8 +195,9 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.bgpSessionDown | nindent 10 }}
           annotations:
-            summary: '{{`The BGP session of {{ $labels.pod }} with {{ $labels.peer }} is down`}}'
-            description: 'To see why: heraldctl bgp sessions'
+            summary: '{{`The BGP session between {{ $labels.pod }} and {{ $labels.peer }} is down`}}'
+            description: 'For details, run: heraldctl bgp sessions'
+            runbook_url: '{{ $runbook }}#metallbbgpsessiondown'
         {{- end }}
         {{- with $r.extraAlerts }}
         {{- toYaml . | nindent 8 }}

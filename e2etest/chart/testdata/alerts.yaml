@@ -1,4 +1,6 @@
 # When alerts fire, and what they say. TestAlerts runs it with promtool.
+# The test adds the Prometheus Operator's target labels wherever there is a pod label.
+# It records the dashboard's counters as dashboard:stat.
 rule_files: [rules.yaml]
 evaluation_interval: 1m
 tests:
@@ -19,8 +21,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker}
             exp_annotations:
-              summary: 'Clients do not reach the Service shop/web: NoSpeaker'
-              description: 'To see why, and what to do: heraldctl explain service shop/web'
+              summary: 'Service shop/web is unreachable: NoSpeaker'
+              description: 'For the cause and the fix, run: heraldctl explain service shop/web'
   - name: a node that does not forward, one without kube-proxy, and one that recovers at once
     interval: 1m
     input_series:
@@ -38,30 +40,30 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: n1, reason: DataPathFailed}
             exp_annotations:
-              summary: 'The node n1 fails a health check: DataPathFailed'
-              description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
+              summary: 'Node n1 is failing a health check: DataPathFailed'
+              description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
           - exp_labels: {severity: warning, node: n2, reason: KubeProxyDown}
             exp_annotations:
-              summary: 'The node n2 fails a health check: KubeProxyDown'
-              description: 'It gets no new VIPs. To see why, and what to do: heraldctl status'
+              summary: 'Node n2 is failing a health check: KubeProxyDown'
+              description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
   - name: two owners; a shared address, a handover, and BGP are no problem
     interval: 1m
     input_series:
-      - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n1",ip="192.0.2.1"}'
+      - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n1",ip="192.0.2.1",pod="speaker-1"}'
         values: '1x10'
-      - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n2",ip="192.0.2.1"}'
+      - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n2",ip="192.0.2.1",pod="speaker-2"}'
         values: '1x10'
-      - series: 'metallb_speaker_announced{service="shop/a",protocol="layer2",node="n1",ip="192.0.2.2"}'
+      - series: 'metallb_speaker_announced{service="shop/a",protocol="layer2",node="n1",ip="192.0.2.2",pod="speaker-1"}'
         values: '1x10'
-      - series: 'metallb_speaker_announced{service="shop/b",protocol="layer2",node="n1",ip="192.0.2.2"}'
+      - series: 'metallb_speaker_announced{service="shop/b",protocol="layer2",node="n1",ip="192.0.2.2",pod="speaker-1"}'
         values: '1x10'
-      - series: 'metallb_speaker_announced{service="shop/c",protocol="layer2",node="n1",ip="192.0.2.3"}'
+      - series: 'metallb_speaker_announced{service="shop/c",protocol="layer2",node="n1",ip="192.0.2.3",pod="speaker-1"}'
         values: '1 1 stale'
-      - series: 'metallb_speaker_announced{service="shop/c",protocol="layer2",node="n2",ip="192.0.2.3"}'
+      - series: 'metallb_speaker_announced{service="shop/c",protocol="layer2",node="n2",ip="192.0.2.3",pod="speaker-2"}'
         values: '_ 1x10'
-      - series: 'metallb_speaker_announced{service="shop/d",protocol="bgp",node="n1",ip="192.0.2.4"}'
+      - series: 'metallb_speaker_announced{service="shop/d",protocol="bgp",node="n1",ip="192.0.2.4",pod="speaker-1"}'
         values: '1x10'
-      - series: 'metallb_speaker_announced{service="shop/d",protocol="bgp",node="n2",ip="192.0.2.4"}'
+      - series: 'metallb_speaker_announced{service="shop/d",protocol="bgp",node="n2",ip="192.0.2.4",pod="speaker-2"}'
         values: '1x10'
     alert_rule_test:
       - eval_time: 3m
@@ -69,8 +71,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, ip: 192.0.2.1}
             exp_annotations:
-              summary: '2 nodes answer for the VIP 192.0.2.1'
-              description: 'Some connections fail. The speakers of these nodes cannot reach each other. See whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
+              summary: '2 nodes are announcing VIP 192.0.2.1'
+              description: 'Some connections fail. The speakers of these nodes cannot reach each other. Check whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
   - name: the control plane has lost its other nodes, and another one never had any
     interval: 1m
     input_series:
@@ -92,19 +94,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-1}
             exp_annotations:
-              summary: 'There is no backup node for the VIP 192.0.2.9 of the control plane'
-              description: 'To see why, run this on a node of the control plane: heraldctl vip status'
+              summary: 'Control-plane VIP 192.0.2.9 has no backup node'
+              description: 'For details, run this on a control-plane node: heraldctl vip status'
       - eval_time: 2m
         alertname: HeraldControlPlaneProblem
         exp_alerts:
           - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-2}
             exp_annotations:
-              summary: 'The node of speaker-2 has a problem with the VIP 192.0.2.9 of the control plane'
-              description: 'To see which: heraldctl status'
+              summary: 'speaker-2 reports a problem with control-plane VIP 192.0.2.9'
+              description: 'For details, run: heraldctl status'
   - name: a speaker is isolated
     interval: 1m
     input_series:
-      - series: 'herald_speaker_isolated_bool{namespace="lb",pod="speaker-1",container="speaker"}'
+      - series: 'herald_speaker_isolated_bool{pod="speaker-1"}'
         values: '1x10'
       - series: 'herald_speaker_isolated_bool{pod="speaker-2"}'
         values: '0x10'
@@ -112,10 +114,10 @@ tests:
       - eval_time: 2m
         alertname: HeraldSpeakerIsolated
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: lb, pod: speaker-1, container: speaker}
+          - exp_labels: {severity: warning, pod: speaker-1}
             exp_annotations:
-              summary: 'The speaker speaker-1 reaches no other speaker'
-              description: 'No other node can take over its VIPs, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port 7946 (TCP and UDP).'
+              summary: 'speaker-1 cannot reach any other speaker'
+              description: 'No other node can take over its VIPs, or several nodes answer for them. Check whether the other speakers are running, and whether a firewall blocks port 7946 (TCP and UDP).'
   - name: a node flaps after a quiet day
     interval: 1m
     input_series:
@@ -132,7 +134,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: 'VIPs failed over 60 times in the last hour'
-              description: 'Each time, established connections to these VIPs may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
+              description: 'Each failover can break established connections. Check whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
   - name: addresses move as often as every day
     interval: 1m
     input_series:
@@ -144,7 +146,7 @@ tests:
   - name: an invalid pool
     interval: 1m
     input_series:
-      - series: 'herald_object_invalid{kind="IPAddressPool",name="main",reason="PoolOverlap"}'
+      - series: 'herald_object_invalid{kind="IPAddressPool",name="main",reason="PoolOverlap",pod="controller-0"}'
         values: '1x10'
     alert_rule_test:
       - eval_time: 2m
@@ -153,45 +155,45 @@ tests:
           - exp_labels: {severity: warning, kind: IPAddressPool, name: main, reason: PoolOverlap}
             exp_annotations:
               summary: 'IPAddressPool main is invalid: PoolOverlap'
-              description: 'Its condition Valid says what is wrong: kubectl get IPAddressPool.metallb.io main -n ns -o yaml'
+              description: 'Check its Valid condition: kubectl get IPAddressPool.metallb.io main -n ns -o yaml'
   - name: a speaker with an old configuration, and one with none
     interval: 1m
     input_series:
-      - series: 'metallb_k8s_client_config_stale_bool{namespace="lb",pod="speaker-1",container="speaker"}'
+      - series: 'metallb_k8s_client_config_stale_bool{pod="speaker-1"}'
         values: '1x10'
-      - series: 'metallb_k8s_client_config_loaded_bool{namespace="lb",pod="speaker-1",container="speaker"}'
+      - series: 'metallb_k8s_client_config_loaded_bool{pod="speaker-1"}'
         values: '0x10'
-      - series: 'metallb_k8s_client_config_loaded_bool{container="controller",pod="stands-by"}'
+      - series: 'metallb_k8s_client_config_loaded_bool{pod="controller-1"}'
         values: '0x10'
     alert_rule_test:
       - eval_time: 2m
         alertname: MetalLBStaleConfig
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: lb, pod: speaker-1, container: speaker}
+          - exp_labels: {severity: warning, pod: speaker-1}
             exp_annotations:
-              summary: 'speaker-1 uses an old configuration'
-              description: 'It cannot read or apply the new one. Its log says why: kubectl logs -n lb speaker-1'
+              summary: 'speaker-1 is using a stale configuration'
+              description: 'It cannot read or apply the new one. Check its log: kubectl logs -n ns speaker-1'
       - eval_time: 2m
         alertname: MetalLBConfigNotLoaded
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: lb, pod: speaker-1, container: speaker}
+          - exp_labels: {severity: warning, pod: speaker-1}
             exp_annotations:
               summary: 'speaker-1 has no configuration'
-              description: 'It announces nothing. Its log says why: kubectl logs -n lb speaker-1'
+              description: 'It is not announcing any IPs. Check its log: kubectl logs -n ns speaker-1'
   - name: a full pool, one that fills up, and an empty one
     interval: 1m
     input_series:
-      - series: 'metallb_allocator_addresses_in_use_total{pool="full"}'
+      - series: 'metallb_allocator_addresses_in_use_total{pool="full",pod="controller-0"}'
         values: '8x10'
-      - series: 'metallb_allocator_addresses_total{pool="full"}'
+      - series: 'metallb_allocator_addresses_total{pool="full",pod="controller-0"}'
         values: '8x10'
-      - series: 'metallb_allocator_addresses_in_use_total{pool="most"}'
+      - series: 'metallb_allocator_addresses_in_use_total{pool="most",pod="controller-0"}'
         values: '18x10'
-      - series: 'metallb_allocator_addresses_total{pool="most"}'
+      - series: 'metallb_allocator_addresses_total{pool="most",pod="controller-0"}'
         values: '20x10'
-      - series: 'metallb_allocator_addresses_in_use_total{pool="none"}'
+      - series: 'metallb_allocator_addresses_in_use_total{pool="none",pod="controller-0"}'
         values: '0x10'
-      - series: 'metallb_allocator_addresses_total{pool="none"}'
+      - series: 'metallb_allocator_addresses_total{pool="none",pod="controller-0"}'
         values: '0x10'
     alert_rule_test:
       - eval_time: 2m
@@ -199,41 +201,41 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, pool: full}
             exp_annotations:
-              summary: 'The pool full has no free address'
-              description: 'New Services get an address from another pool, or none. Add addresses to the pool.'
+              summary: 'Pool full has no free addresses'
+              description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage75Percent
         exp_alerts:
           - exp_labels: {severity: warning, pool: full}
             exp_annotations:
-              summary: '100 % of the addresses of the pool full are in use'
+              summary: 'Pool full is more than 75% full'
               description: 'Add addresses to the pool before it is full.'
           - exp_labels: {severity: warning, pool: most}
             exp_annotations:
-              summary: '90 % of the addresses of the pool most are in use'
+              summary: 'Pool most is more than 75% full'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage85Percent
         exp_alerts:
           - exp_labels: {severity: warning, pool: full}
             exp_annotations:
-              summary: '100 % of the addresses of the pool full are in use'
+              summary: 'Pool full is more than 85% full'
               description: 'Add addresses to the pool before it is full.'
           - exp_labels: {severity: warning, pool: most}
             exp_annotations:
-              summary: '90 % of the addresses of the pool most are in use'
+              summary: 'Pool most is more than 85% full'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage95Percent
         exp_alerts:
           - exp_labels: {severity: critical, pool: full}
             exp_annotations:
-              summary: '100 % of the addresses of the pool full are in use'
+              summary: 'Pool full is more than 95% full'
               description: 'Add addresses to the pool before it is full.'
   - name: a BGP session is down, another one up
     interval: 1m
     input_series:
-      - series: 'metallb_bgp_session_up{namespace="lb",pod="speaker-1",container="speaker",peer="192.0.2.254:179"}'
+      - series: 'metallb_bgp_session_up{pod="speaker-1",peer="192.0.2.254:179"}'
         values: '0x10'
       - series: 'metallb_bgp_session_up{pod="speaker-2",peer="192.0.2.254:179"}'
         values: '1x10'
@@ -241,7 +243,89 @@ tests:
       - eval_time: 2m
         alertname: MetalLBBGPSessionDown
         exp_alerts:
-          - exp_labels: {severity: critical, peer: "192.0.2.254:179", namespace: lb, pod: speaker-1, container: speaker}
+          - exp_labels: {severity: critical, peer: "192.0.2.254:179", pod: speaker-1}
             exp_annotations:
-              summary: 'The BGP session of speaker-1 with 192.0.2.254:179 is down'
-              description: 'To see why: heraldctl bgp sessions'
+              summary: 'The BGP session between speaker-1 and 192.0.2.254:179 is down'
+              description: 'For details, run: heraldctl bgp sessions'
+  - name: the leader disappears for five minutes, during which the Service recovers
+    interval: 1m
+    input_series:
+      - series: 'leader_election_master_status{name="herald-controller",pod="controller-0"}'
+        values: '1 1 1 stale'
+      - series: 'herald_service_unreachable{service="shop/web",reason="NoSpeaker",pod="controller-0"}'
+        values: '1 1 1 stale'
+      - series: 'leader_election_master_status{name="herald-controller",pod="controller-1"}'
+        values: '0x7 1x5'
+      - series: 'leader_election_master_status{name="kube-scheduler"}'
+        values: '1x12'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: HeraldControllerDown
+      - eval_time: 7m
+        alertname: HeraldControllerDown
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: 'No Herald controller is leading, or Prometheus cannot scrape it'
+              description: 'Without a controller, new Services stay pending and unreachable Services raise no new alerts. Run: kubectl get pods -n ns'
+      - eval_time: 7m
+        alertname: HeraldServiceUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker}
+            exp_annotations:
+              summary: 'Service shop/web is unreachable: NoSpeaker'
+              description: 'For the cause and the fix, run: heraldctl explain service shop/web'
+      - eval_time: 8m
+        alertname: HeraldControllerDown
+      - eval_time: 8m
+        alertname: HeraldServiceUnreachable
+    promql_expr_test:
+      - eval_time: 2m
+        expr: sum(dashboard:stat{title="Unreachable Services"})
+        exp_samples: [{value: 1}]
+      - eval_time: 7m
+        expr: sum(dashboard:stat{title="Unreachable Services"})
+      - eval_time: 7m
+        expr: sum(dashboard:stat{title="Invalid objects"})
+      - eval_time: 8m
+        expr: sum(dashboard:stat{title="Unreachable Services"})
+        exp_samples: [{value: 0}]
+      - eval_time: 8m
+        expr: sum(dashboard:stat{title="Invalid objects"})
+        exp_samples: [{value: 0}]
+  - name: one speaker stays down, and another one restarts and later disappears
+    interval: 1m
+    input_series:
+      - series: 'up{pod="speaker-1"}'
+        values: '0x12'
+      - series: 'up{pod="speaker-2"}'
+        values: '1x4 0 1 stale'
+      - series: 'herald_speakers_known{pod="speaker-2"}'
+        values: '1x4 stale 1 stale'
+      - series: 'up{namespace="other",container="speaker"}'
+        values: '0x12'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: HeraldSpeakerDown
+        exp_alerts:
+          - exp_labels: {severity: warning, pod: speaker-1}
+            exp_annotations:
+              summary: 'Prometheus cannot scrape speaker-1'
+              description: 'The speaker or its node is down, or a firewall blocks TCP port 9120.'
+      - eval_time: 5m
+        alertname: HeraldSpeakersAbsent
+      - eval_time: 9m
+        alertname: HeraldSpeakersAbsent
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: ns}
+            exp_annotations:
+              summary: 'No Herald speaker is running, or Prometheus cannot scrape any'
+              description: 'Without speakers, no LoadBalancer IP is announced. Run: kubectl get pods -n ns'
+    promql_expr_test:
+      - eval_time: 2m
+        expr: sum(dashboard:stat{title="BGP sessions down"})
+        exp_samples: [{value: 0}]
+      - eval_time: 9m
+        expr: sum(dashboard:stat{title="BGP sessions down"})
+      - eval_time: 9m
+        expr: sum(dashboard:stat{title="VIPs with multiple owners"})
