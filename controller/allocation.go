@@ -79,6 +79,7 @@ type allocationReconciler struct {
 
 	guard  *guard
 	memory *memory
+	audit  *auditLog
 	// missingReports keeps one speaker from deciding on a dynamic pool while the others restart.
 	missingReports dynamic.MissingReports
 	// resign ends the leadership, and with it the process.
@@ -267,6 +268,8 @@ func (r *allocationReconciler) plan(
 		InFlight:  r.writer.InFlight(),
 		Pools:     pools,
 	})
+	r.audit.observe(objs.Services, r.opts.Options)
+	r.audit.follow(plan.Services, writes)
 	return writes, expiry
 }
 

@@ -79,6 +79,7 @@ func newController(f *fakeCluster) *allocationReconciler {
 		writer:  f,
 		guard:   &guard{definitions: &fakeDefinitions{}},
 		memory:  &memory{},
+		audit:   newAuditLog(discard()),
 	}
 }
 

@@ -144,6 +144,7 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 		metrics: r.metrics,
 		guard:   &guard{definitions: kube.NewDefinitions(r.mgr.GetAPIReader())},
 		memory:  &memory{window: r.opts.RememberAddresses, store: allocations},
+		audit:   newAuditLog(r.log),
 		resign:  resign,
 	}
 }

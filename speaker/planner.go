@@ -215,6 +215,7 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 	})
 	r.planned.Store(p)
 	r.gate.set(p, vips)
+	r.notify.audit.Notify()
 }
 
 // pingIPs returns the VIPs that answer ping. Leased IPs always do, because a DHCP server pings an IP before it offers

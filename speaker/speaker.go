@@ -55,6 +55,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/speaker/audit"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
 	vipnode "github.com/heraldlb/herald/speaker/vip"
@@ -84,6 +85,14 @@ type signals struct {
 	report, alarm latest.Signal
 	// save triggers the saveReconciler.
 	save latest.Signal
+	// audit triggers an update of the audit log.
+	audit latest.Signal
+}
+
+// announcementsChanged triggers the parts that record what this node announces.
+func (s signals) announcementsChanged() {
+	s.report.Notify()
+	s.audit.Notify()
 }
 
 func newSignals() signals {
@@ -92,6 +101,7 @@ func newSignals() signals {
 		report: latest.NewSignal(),
 		alarm:  latest.NewSignal(),
 		save:   latest.NewSignal(),
+		audit:  latest.NewSignal(),
 	}
 }
 
@@ -124,6 +134,7 @@ type speaker struct {
 	gate     *gate
 	planner  *planReconciler
 	reporter *reportReconciler
+	audit    *audit.Log
 }
 
 // Run runs a speaker until ctx ends. If the node is leaving the cluster, it then hands its VIPs over to the other
@@ -227,7 +238,7 @@ func newDrivers(
 		ConnectionHandoff: o.drainTimeout() > 0,
 		Interfaces:        watcher.Snapshot,
 		InterfacesChanged: watcher.Subscribe(),
-		Changed:           notify.report.Notify,
+		Changed:           notify.announcementsChanged,
 		Logger:            log,
 		Gateways:          netlink.DefaultGateways,
 		GatewaysFile:      o.stateFile("gateways"),
@@ -257,7 +268,7 @@ func newDrivers(
 		watcher:          watcher,
 		routes:           routers,
 		dataPlane:        dataPlane,
-		responderChanged: []latest.Signal{notify.report},
+		responderChanged: []latest.Signal{notify.report, notify.audit},
 	}
 	host.addAlphaFeatures()
 	if o.NetAdmin && d.Rules == nil {
@@ -306,7 +317,8 @@ func newSpeaker(
 	notify signals,
 	log *slog.Logger,
 ) (*speaker, error) {
-	engine, err := newEngine(o, d.Drivers, notify, log)
+	auditLog := audit.New(model.NodeName(o.NodeName), log)
+	engine, err := newEngine(o, d.Drivers, notify, auditLog, log)
 	if err != nil {
 		return nil, err
 	}
@@ -338,11 +350,13 @@ func newSpeaker(
 		metrics: metrics,
 		budget:  pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
 	}
-	return &speaker{opts: o, drivers: d, engine: engine, gate: g, planner: p, reporter: r}, nil
+	return &speaker{opts: o, drivers: d, engine: engine, gate: g, planner: p, reporter: r, audit: auditLog}, nil
 }
 
 // newEngine creates the failover engine. It fails if the file with excluded interfaces cannot be loaded.
-func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) (*failover.Engine, error) {
+func newEngine(
+	o Options, d failover.Drivers, notify signals, auditLog *audit.Log, log *slog.Logger,
+) (*failover.Engine, error) {
 	excluded, err := failover.LoadExclusions(o.ExclusionsFile)
 	if err != nil {
 		return nil, err
@@ -351,9 +365,13 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 		Drivers:  d,
 		Drain:    o.L2TerminatingTimeout,
 		Excluded: excluded,
-		Changed:  notify.report.Notify,
+		Changed:  notify.announcementsChanged,
 		Alarm:    notify.alarm.Notify,
 		Logger:   withComponent(log, "failover"),
+		TookOver: func(takeovers []election.Takeover) {
+			auditLog.AddTakeovers(takeovers)
+			notify.audit.Notify()
+		},
 		Election: election.Config{
 			Self:         model.NodeName(o.NodeName),
 			Addr:         o.bind().Addr(),
@@ -440,6 +458,8 @@ func (s *speaker) runEngine(ctx context.Context) error {
 	})
 	g.Go(func() error { return s.gate.run(ctx) })
 	g.Go(func() error { return s.drivers.router.Run(ctx) })
+	g.Go(func() error { return s.runAudit(ctx) })
+	defer s.stopAudit()
 	return g.Wait()
 }
 

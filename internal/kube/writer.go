@@ -202,6 +202,9 @@ func (w *Writer) send(ctx context.Context, write *status.Write) error {
 		return errors.New("the API server does not keep all fields: install Herald's CustomResourceDefinitions")
 	}
 	w.wrote(obj)
+	if write.Succeeded != nil {
+		write.Succeeded()
+	}
 	for _, e := range write.Events {
 		w.events.Event(obj, e.Type, e.Reason, e.Message)
 	}

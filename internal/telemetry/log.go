@@ -15,15 +15,21 @@ const (
 	KeyComponent = "component" // subsystem of the binary, such as bgp
 	KeyNode      = "node"
 	KeyAddress   = "ip"
+	KeyService   = "service" // namespace/name
+	KeyProtocol  = "protocol"
 	KeyPeer      = "peer"
 	KeyKind      = "kind"   // of a Kubernetes object
 	KeyObject    = "object" // namespace/name of a Kubernetes object
-	KeyReason    = "reason" // a code of docs/reference/reasons.md
+	KeyReason    = "reason" // a code of docs/reference/reasons.md or docs/how-to/ip-history.md
 	KeyError     = "error"
 	KeyCount     = "count"
 	KeyDuration  = "duration"
 	KeyVersion   = "version"
 )
+
+// ComponentAudit is the KeyComponent of the lines that record which Service and which node had an IP. Users search for
+// these lines, so their messages and keys must stay as docs/how-to/ip-history.md describes them.
+const ComponentAudit = "audit"
 
 // ParseLevel reads the value of --log-level. The names are MetalLB's: all,
 // debug, info, warn, error, none.

@@ -331,6 +331,9 @@ func (e *Engine) report(r *election.Ready) {
 		e.takeovers.Add(1)
 	}
 	if len(r.Takeovers) > 0 {
+		if e.cfg.TookOver != nil {
+			e.cfg.TookOver(r.Takeovers)
+		}
 		first := r.Takeovers[0]
 		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers),
 			"first", first.Key, "from", first.From, "cause", first.Cause, "probingFirst", first.Probing)

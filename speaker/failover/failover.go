@@ -123,7 +123,7 @@ type Drivers struct {
 	Routes   Routes
 }
 
-// Config configures an Engine. All fields but Excluded and Drain are required.
+// Config configures an Engine. All fields but Excluded, TookOver and Drain are required.
 type Config struct {
 	Drivers
 	Election election.Config
@@ -135,8 +135,10 @@ type Config struct {
 	// nodes. It must not block.
 	Changed func()
 	// Alarm is called when another speaker has failed, or is back after that. It must not block.
-	Alarm  func()
-	Logger *slog.Logger
+	Alarm func()
+	// TookOver is called after this node has taken VIPs from other nodes. It must not block.
+	TookOver func([]election.Takeover)
+	Logger   *slog.Logger
 }
 
 // Plan is the Engine's input from the plan loop.

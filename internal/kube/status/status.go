@@ -42,6 +42,8 @@ type Write struct {
 	Complete func(created snapshot.Object) bool
 	// Events are sent after the write has succeeded.
 	Events []Event
+	// Succeeded is called after the Patch has succeeded, if it is not nil. Calls for different writes may overlap.
+	Succeeded func()
 	// Revokes means that the write only removes IPs from a Service. It is sent first, and does not back off when
 	// other writes to the object have failed.
 	Revokes bool

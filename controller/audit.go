@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// The reasons in the controller's audit log.
+const (
+	auditAssigned      = "AddressAssigned"
+	auditFound         = "FoundInStatus"
+	auditRemoved       = "ServiceRemoved"
+	auditRevoked       = "Revoked"
+	auditStatusChanged = "StatusChanged"
+)
+
+// auditLog logs each IP that a Service gains or loses. It logs what has been stored, never what is merely planned.
+type auditLog struct {
+	log *slog.Logger
+
+	mu sync.Mutex // guards the fields below, because writes succeed concurrently
+	// logged has the IPs of each Service according to the log.
+	logged map[serviceID][]netip.Addr
+	// revoking has the IPs that the last plan takes away, and why.
+	revoking map[model.ServiceKey][]ipam.Cleared
+}
+
+// serviceID distinguishes a Service from a deleted one with the same name.
+type serviceID struct {
+	key model.ServiceKey
+	uid types.UID
+}
+
+func idOf(obj snapshot.Object) serviceID {
+	return serviceID{key: model.ServiceKey{Namespace: obj.GetNamespace(), Name: obj.GetName()}, uid: obj.GetUID()}
+}
+
+func newAuditLog(log *slog.Logger) *auditLog {
+	return &auditLog{log: log.With(telemetry.KeyComponent, telemetry.ComponentAudit)}
+}
+
+// observe logs the differences between the cluster and the log, releases first. A new leader logs all existing IPs.
+func (a *auditLog) observe(services []*corev1.Service, opts snapshot.Options) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	current := make(map[serviceID][]netip.Addr, len(a.logged))
+	var changed []serviceID
+	for _, svc := range services {
+		if !opts.Serves(svc) {
+			continue
+		}
+		id := idOf(svc)
+		current[id] = snapshot.Assigned(svc)
+		if !slices.Equal(current[id], a.logged[id]) {
+			changed = append(changed, id)
+		}
+	}
+	var removed []serviceID
+	for id := range a.logged {
+		if _, exists := current[id]; !exists {
+			removed = append(removed, id)
+		}
+	}
+	slices.SortFunc(removed, func(x, y serviceID) int { return x.key.Compare(y.key) })
+	for _, id := range removed {
+		a.logReleases(id, nil, auditRemoved)
+	}
+	for _, id := range changed {
+		a.logReleases(id, current[id], auditStatusChanged)
+	}
+	for _, id := range changed {
+		a.logAllocations(id, current[id], auditFound)
+	}
+	a.logged = current
+}
+
+// follow makes the writes of a plan log their IPs as soon as they succeed: a Service may be deleted again before
+// observe sees it. It must be called after observe.
+func (a *auditLog) follow(plan []ipam.Decision, writes []status.Write) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.revoking = map[model.ServiceKey][]ipam.Cleared{}
+	for i := range plan {
+		if d := &plan[i]; len(d.Cleared) > 0 {
+			a.revoking[d.Key] = d.Cleared
+		}
+	}
+	for i := range writes {
+		if w := &writes[i]; w.ChangesIPs {
+			id := idOf(w.Object)
+			ips := w.Addresses
+			w.Succeeded = func() { a.written(id, ips) }
+		}
+	}
+}
+
+// written logs a write that has set the IPs of a Service.
+func (a *auditLog) written(id serviceID, ips []netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.logReleases(id, ips, auditRevoked)
+	a.logAllocations(id, ips, auditAssigned)
+	a.logged[id] = ips
+}
+
+// logReleases logs the IPs that a Service no longer has. why applies to those that the last plan does not revoke.
+func (a *auditLog) logReleases(id serviceID, remaining []netip.Addr, why string) {
+	revoking := a.revoking[id.key]
+	for _, ip := range a.logged[id] {
+		if slices.Contains(remaining, ip) {
+			continue
+		}
+		if i := slices.IndexFunc(revoking, func(c ipam.Cleared) bool { return c.Address == ip }); i >= 0 {
+			a.about(id, ip).Info("released IP", telemetry.KeyReason, auditRevoked, "detail", revoking[i].Why)
+		} else {
+			a.about(id, ip).Info("released IP", telemetry.KeyReason, why)
+		}
+	}
+}
+
+// logAllocations logs those of the IPs that are new for a Service.
+func (a *auditLog) logAllocations(id serviceID, ips []netip.Addr, why string) {
+	for _, ip := range ips {
+		if !slices.Contains(a.logged[id], ip) {
+			a.about(id, ip).Info("allocated IP", telemetry.KeyReason, why)
+		}
+	}
+}
+
+func (a *auditLog) about(id serviceID, ip netip.Addr) *slog.Logger {
+	return a.log.With(telemetry.KeyService, id.key.String(), "uid", string(id.uid), telemetry.KeyAddress, ip.String())
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package audit logs each IP that a node starts or stops announcing, and each VIP that it takes over.
+//
+// It runs beside the failover engine and BGP, and needs no API server: after a change, it compares their state with
+// what it has logged. docs/how-to/ip-history.md describes the lines.
+package audit
+
+import (
+	"cmp"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// Reasons for a withdrawal that appear in no condition.
+const (
+	addressReleased reason.Code = "AddressReleased"
+	speakerStopped  reason.Code = "SpeakerStopped"
+)
+
+// State is what a node announces at one moment.
+type State struct {
+	Plan *announce.Result
+	// VIPs are those of the ARP and NDP responder.
+	VIPs []l2.VIPState
+	// Interfaces are the interfaces that have a carrier and are not isolated.
+	Interfaces []string
+	Routes     bgp.Desired
+	Sessions   []bgp.SessionState
+	// Withdrawn are the Services whose routes are left to healthy nodes, sorted.
+	Withdrawn []model.ServiceKey
+}
+
+// announcement is one IP of one Service, announced with one protocol.
+type announcement struct {
+	service  model.ServiceKey
+	ip       netip.Addr
+	protocol string
+}
+
+// announcements is a set. The values are the interfaces of L2 announcements.
+type announcements map[announcement][]string
+
+// without returns the announcements that other lacks, sorted.
+func (set announcements) without(other announcements) (rest []announcement) {
+	for a := range set {
+		if _, found := other[a]; !found {
+			rest = append(rest, a)
+		}
+	}
+	slices.SortFunc(rest, func(a, b announcement) int {
+		return cmp.Or(a.service.Compare(b.service), a.ip.Compare(b.ip), cmp.Compare(a.protocol, b.protocol))
+	})
+	return rest
+}
+
+// Log is the audit log of one node. Only AddTakeovers may be called concurrently with other methods.
+type Log struct {
+	log    *slog.Logger
+	node   model.NodeName
+	logged announcements
+
+	mu        sync.Mutex // guards takeovers, and is never held while logging
+	takeovers []election.Takeover
+}
+
+// New returns the Log of a node that announces nothing yet.
+func New(node model.NodeName, log *slog.Logger) *Log {
+	return &Log{node: node, log: log.With(telemetry.KeyComponent, telemetry.ComponentAudit)}
+}
+
+// AddTakeovers queues takeovers for the next Update. It does no I/O.
+func (l *Log) AddTakeovers(takeovers []election.Takeover) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.takeovers = append(l.takeovers, takeovers...)
+}
+
+// Update logs what has changed since the last call.
+func (l *Log) Update(s *State) {
+	l.logTakeovers(s.Plan)
+	current := make(announcements, len(l.logged))
+	s.addL2(current)
+	s.addBGP(current)
+	for _, a := range l.logged.without(current) {
+		l.about(a).Info("withdrew IP", telemetry.KeyReason, s.whyWithdrawn(a, l.logged[a]))
+	}
+	for _, a := range current.without(l.logged) {
+		l.about(a).Info("announced IP", telemetry.KeyReason, reason.Announcing)
+	}
+	l.logged = current
+}
+
+// Stop logs the end of all announcements, when the speaker exits.
+func (l *Log) Stop(plan *announce.Result) {
+	l.logTakeovers(plan)
+	for _, a := range l.logged.without(nil) {
+		l.about(a).Info("withdrew IP", telemetry.KeyReason, speakerStopped)
+	}
+	l.logged = nil
+}
+
+// logTakeovers logs the queued takeovers, with one line for each IP of each Service.
+func (l *Log) logTakeovers(plan *announce.Result) {
+	l.mu.Lock()
+	takeovers := l.takeovers
+	l.takeovers = nil
+	l.mu.Unlock()
+	compareKey := func(g announce.Group, key netip.Addr) int { return g.Key.Compare(key) }
+	for _, t := range takeovers {
+		i, found := slices.BinarySearchFunc(plan.Groups, t.Key, compareKey)
+		if !found {
+			continue // its Services have just been deleted
+		}
+		for _, ip := range plan.Groups[i].Addresses {
+			for _, svc := range plan.ServicesAt(ip) {
+				log := l.about(announcement{service: svc.Key, ip: ip, protocol: announce.ProtocolL2})
+				log.Info("moved IP", telemetry.KeyReason, t.Cause, "from", t.From)
+			}
+		}
+	}
+}
+
+func (l *Log) about(a announcement) *slog.Logger {
+	return l.log.With(telemetry.KeyService, a.service.String(), telemetry.KeyAddress, a.ip.String(),
+		telemetry.KeyNode, string(l.node), telemetry.KeyProtocol, a.protocol)
+}
+
+// addL2 adds the VIPs that the node answers for. Those that it is still probing do not count.
+func (s *State) addL2(set announcements) {
+	for _, vip := range s.VIPs {
+		if len(vip.Interfaces) == 0 {
+			continue
+		}
+		for _, svc := range s.Plan.ServicesAt(vip.IP) {
+			set[announcement{service: svc.Key, ip: vip.IP, protocol: announce.ProtocolL2}] = vip.Interfaces
+		}
+	}
+}
+
+// addBGP adds the IPs that the node advertises on at least one established session.
+func (s *State) addBGP(set announcements) {
+	carries := map[string][2]bool{} // by peer and model.Family
+	for i := range s.Routes.Sessions {
+		desired := &s.Routes.Sessions[i]
+		j := slices.IndexFunc(s.Sessions, func(state bgp.SessionState) bool { return state.Peer == desired.Peer })
+		if j < 0 || s.Sessions[j].State != bgp.Established {
+			continue
+		}
+		carries[desired.Peer] = [2]bool{
+			model.IPv4: desired.Key.V4 && !s.Sessions[j].Unsent[model.IPv4],
+			model.IPv6: desired.Key.V6 && !s.Sessions[j].Unsent[model.IPv6],
+		}
+	}
+	for _, svc := range s.Routes.Services {
+		for _, ip := range svc.Addresses {
+			if slices.ContainsFunc(svc.Peers, func(peer string) bool { return carries[peer][model.FamilyOf(ip)] }) {
+				set[announcement{service: svc.Service, ip: ip, protocol: announce.ProtocolBGP}] = nil
+			}
+		}
+	}
+}
+
+// whyWithdrawn explains the end of an announcement that was made on the given interfaces.
+func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
+	isService := func(svc *model.Service) bool { return svc.Key == a.service }
+	if !slices.ContainsFunc(s.Plan.ServicesAt(a.ip), isService) {
+		return addressReleased
+	}
+	if why := s.Plan.Explain(a.protocol, a.service, s.Plan.Self); why.Code != "" {
+		return why.Code
+	}
+	if a.protocol == announce.ProtocolBGP {
+		if _, failing := slices.BinarySearchFunc(s.Withdrawn, a.service, model.ServiceKey.Compare); failing {
+			return reason.NodeWithdrawn
+		}
+		return reason.NoSession
+	}
+	if !slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(s.Interfaces, name) }) {
+		return reason.NodeNoInterface
+	}
+	return reason.NodeNotElected
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package speaker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/speaker/audit"
+)
+
+// auditDelay is the time between a change and its line in the audit log. It lets the gratuitous ARP of a failover go
+// out first, and bounds the work during a burst of changes.
+const auditDelay = 100 * time.Millisecond
+
+// runAudit updates the audit log after each change. It returns nil when ctx ends.
+func (s *speaker) runAudit(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.planner.notify.audit:
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(auditDelay):
+		}
+		s.updateAudit()
+	}
+}
+
+// updateAudit passes the current state to the audit log. It reads effects before their causes, so that the log finds
+// the reason for each withdrawal.
+func (s *speaker) updateAudit() {
+	routed := s.drivers.router.State()
+	state := audit.State{
+		VIPs:      s.drivers.Responder.State().Addresses,
+		Routes:    routed.Desired,
+		Sessions:  routed.Sessions,
+		Withdrawn: routed.Withdrawn,
+	}
+	running := s.engine.Query(func(m *election.Machine) {
+		for _, nic := range m.Interfaces() {
+			if !slices.Contains(m.Status().DownInterfaces, nic.Name) {
+				state.Interfaces = append(state.Interfaces, nic.Name)
+			}
+		}
+	})
+	if p := s.planner.planned.Load(); running && p != nil {
+		state.Plan = &p.plan
+		s.audit.Update(&state)
+	}
+}
+
+// stopAudit ends the audit log, after runAudit has returned.
+func (s *speaker) stopAudit() {
+	if p := s.planner.planned.Load(); p != nil {
+		s.audit.Stop(&p.plan)
+	}
+}
