@@ -139,9 +139,9 @@ tests:
     interval: 1m
     input_series:
       - series: 'herald_l2_takeovers_total{pod="speaker-1"}'
-        values: '0+1x3000'
+        values: '0+1x1500'
     alert_rule_test:
-      - eval_time: 48h
+      - eval_time: 25h
         alertname: HeraldFrequentFailovers
   - name: an invalid pool
     interval: 1m
