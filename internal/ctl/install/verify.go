@@ -83,7 +83,8 @@ func (in *Installer) awaitPools(ctx context.Context, p *Plan) ([]v1beta1.IPAddre
 }
 
 func servesAnyService(pool v1beta1.IPAddressPool) bool {
-	return pool.Spec.AllocateTo == nil && (pool.Spec.AutoAssign == nil || *pool.Spec.AutoAssign)
+	restricted := pool.Spec.AllocateTo != nil || pool.Spec.ControlPlane != nil
+	return !restricted && (pool.Spec.AutoAssign == nil || *pool.Spec.AutoAssign)
 }
 
 // testService exposes the controller's health port, so that the test needs no other image.
