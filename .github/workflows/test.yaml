@@ -17,7 +17,8 @@ jobs:
     container:
       image: golang:1.26-bookworm
       # The lab makes network namespaces, mounts and cgroups.
-      options: --privileged --cgroupns=host
+      # Without --init, nothing reaps orphans, and the tests that kill a lab find its zombies.
+      options: --privileged --cgroupns=host --init
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
