@@ -92,7 +92,7 @@ func (p platform) goEnv() []string {
 	}
 }
 
-// binary is a compiled program, and the licences that must be distributed with it.
+// binary is a compiled program, and the licenses that must be distributed with it.
 type binary struct {
 	program    string
 	platform   platform
@@ -122,8 +122,15 @@ func compile(ctx context.Context, o options, program string, p platform) (binary
 		ldflags += " -X main.registry=" + o.registry
 	}
 	path := filepath.Join(dir, program)
-	_, err = o.output(ctx, p.goEnv(), "go", "build", "-trimpath", "-ldflags", ldflags, "-o", path, "./cmd/"+program)
-	if err != nil {
+	build := []string{"go", "build", "-trimpath", "-ldflags", ldflags, "-o", path}
+	if p.arch == "arm" {
+		defer os.RemoveAll(filepath.Join(o.source, patchDir))
+		if err := patchNftables(ctx, o); err != nil {
+			return binary{}, err
+		}
+		build = append(build, "-modfile", patchDir+"/go.mod")
+	}
+	if _, err := o.output(ctx, p.goEnv(), append(build, "./cmd/"+program)...); err != nil {
 		return binary{}, err
 	}
 	b := binary{program: program, platform: p}

@@ -15,11 +15,12 @@ import (
 )
 
 // The Mozilla Public License, which memberlist uses, requires saying where to get the source.
-const licensesHeader = `This program contains unmodified code from the Go modules below. To get the source of a module,
+const licensesHeader = `This program contains code from the Go modules below. To get the source of a module,
 run "go mod download MODULE@VERSION", or follow the links at https://pkg.go.dev/MODULE@VERSION.
+They are unmodified, except that armv7 builds add a type conversion to github.com/google/nftables.
 
 It also contains the Go runtime and standard library (https://go.dev). Their copyright notice,
-licence and patent grant are the same as those of golang.org/x/sys, below.
+license and patent grant are the same as those of golang.org/x/sys, below.
 
 The container images also contain Mozilla's root certificates (https://hg.mozilla.org/projects/nss),
 under the Mozilla Public License 2.0 (https://mozilla.org/MPL/2.0/).
@@ -27,7 +28,7 @@ under the Mozilla Public License 2.0 (https://mozilla.org/MPL/2.0/).
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|patents)([.-].*)?$`)
 
-// thirdPartyLicenses concatenates the licences and notices of all packages that are linked into a program.
+// thirdPartyLicenses concatenates the licenses and notices of all packages that are linked into a program.
 func thirdPartyLicenses(ctx context.Context, o options, program string, p platform) (string, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
 	packages, err := o.output(ctx, p.goEnv(), "go", "list", "-deps", "-f", format, "./cmd/"+program)
@@ -59,7 +60,7 @@ func thirdPartyLicenses(ctx context.Context, o options, program string, p platfo
 }
 
 // findLicenses searches a package's directory and its parents, because code that a module has copied from elsewhere
-// keeps its own licence.
+// keeps its own license.
 func findLicenses(moduleDir, packageDir string) ([]string, error) {
 	var found []string
 	for dir := packageDir; len(dir) >= len(moduleDir); dir = filepath.Dir(dir) {
@@ -74,7 +75,7 @@ func findLicenses(moduleDir, packageDir string) ([]string, error) {
 		}
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%s has no licence file, so it cannot be distributed", packageDir)
+		return nil, fmt.Errorf("%s has no license file, so it cannot be distributed", packageDir)
 	}
 	return found, nil
 }

@@ -139,7 +139,7 @@ func runs(t *testing.T, img v1.Image, program string) {
 	must(t, err)
 	for _, want := range []string{"= golang.org/x/sys@", "/third_party/forked/golang/LICENSE", "/NOTICE", "Apache License"} {
 		if !bytes.Contains(licenses, []byte(want)) {
-			t.Errorf("%s: the third-party licences lack %q", program, want)
+			t.Errorf("%s: the third-party licenses lack %q", program, want)
 		}
 	}
 	if err := os.Chmod(dir, 0o755); err != nil {

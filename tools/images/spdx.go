@@ -77,7 +77,7 @@ func moduleList(b binary, version string, c commit) ([]byte, error) {
 	doc.Relationships = append(doc.Relationships,
 		relationship{Element: self, Type: "DEPENDS_ON", Related: "SPDXRef-Go"})
 	for i, m := range info.Deps {
-		if m.Replace != nil {
+		if m.Replace != nil && !strings.HasPrefix(m.Replace.Path, patchDir) {
 			m = m.Replace
 		}
 		id := fmt.Sprintf("SPDXRef-Module-%d", i+1)
