@@ -3,6 +3,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,8 +14,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,6 +28,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
+
+// chartConfigMap holds the hash of the release's current values. Only the chart writes it.
+const chartConfigMap = "herald-chart-values"
 
 // The chart values that list configuration objects.
 const (
@@ -80,7 +86,6 @@ func (o *Options) chartObjects() (chartObjects, error) {
 		for _, entry := range entries {
 			object := entry.object(value)
 			object.SetGroupVersionKind(kube.KindOf(kind, scheme))
-			object.SetNamespace(o.Namespace)
 			objects[value] = append(objects[value], object)
 		}
 	}
@@ -89,12 +94,11 @@ func (o *Options) chartObjects() (chartObjects, error) {
 
 func (e chartEntry) object(value string) *unstructured.Unstructured {
 	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
-	sum := sha256.Sum256(text)
 	labels := map[string]string{}
 	maps.Copy(labels, e.Labels)
 	labels[labelManagedBy] = chartPoolsManager
 	labels[api.LabelChartValue] = value
-	labels[api.LabelChartValueHash] = hex.EncodeToString(sum[:8])
+	labels[api.LabelChartValueHash] = shortHash(e.Name) + "-" + shortHash(string(text))
 
 	spec := map[string]any{} // never null
 	maps.Copy(spec, e.Spec)
@@ -102,6 +106,11 @@ func (e chartEntry) object(value string) *unstructured.Unstructured {
 	object.SetName(e.Name)
 	object.SetLabels(labels)
 	return object
+}
+
+func shortHash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
 }
 
 // all returns the objects of all values, in a stable order.
@@ -116,24 +125,47 @@ func (c chartObjects) all() []*unstructured.Unstructured {
 // storedObjects maps each chart value to all objects of its kind in Herald's namespace.
 type storedObjects map[string][]client.Object
 
-// chartObjectReconciler creates, updates and deletes the objects that chart values such as ipAddressPools list.
+// chartAction is the type of a chartWrite. Writes happen in this order, so that a new pool exists before another one
+// gives up addresses to it, and before an existing advertisement refers to it.
+type chartAction int
+
+const (
+	chartCreate chartAction = iota
+	chartUpdate
+	chartDelete
+)
+
+// chartWrite is a change that the chart values require.
+type chartWrite struct {
+	action chartAction
+	object *unstructured.Unstructured
+}
+
+func (w chartWrite) String() string {
+	verbs := [...]string{chartCreate: "create", chartUpdate: "update", chartDelete: "delete"}
+	return fmt.Sprintf("%s %s %s", verbs[w.action], w.object.GetKind(), w.object.GetName())
+}
+
+// chartObjectReconciler creates, updates and deletes the objects that the chart values define.
 // docs/decisions/0043-configuration-in-values.md explains why Helm does not.
 type chartObjectReconciler struct {
-	client client.Client
-	cache  *kube.Cache
-	wanted chartObjects
-	// shortcuts belong to chartPoolReconciler, even if a list contained them before.
-	shortcuts []chartPool
-	log       *slog.Logger
+	client     client.Client
+	cache      *kube.Cache
+	namespace  string
+	wanted     chartObjects
+	shortcuts  []chartPool
+	valuesHash string // see Options.ChartValuesHash
+	log        *slog.Logger
 
-	mu sync.Mutex // guards unchecked
-	// unchecked are the objects that checkAccepted has not yet seen the API server accept.
-	unchecked []*unstructured.Unstructured
+	mu sync.Mutex // guards the state of checkAccepted, below
+	// accepted holds the writes that passed a dry run, so that a probe that times out still makes progress.
+	accepted    map[string]bool
+	allAccepted bool
 }
 
 // SetupWithManager registers the reconciler and its watches, unless no value is set.
 func (r *chartObjectReconciler) SetupWithManager(mgr ctrl.Manager) error {
-	if len(r.wanted) == 0 {
+	if len(r.wanted) == 0 && len(r.shortcuts) == 0 {
 		return nil
 	}
 	return ctrl.NewControllerManagedBy(mgr).
@@ -143,56 +175,122 @@ func (r *chartObjectReconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Complete(r)
 }
 
-// Reconcile implements reconcile.Reconciler.
+// Reconcile implements reconcile.Reconciler. Partly applied values can renumber Services, so it writes nothing unless
+// all writes pass a dry run, and it stops at the first error.
 func (r *chartObjectReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
-	stored, err := r.read(ctx)
+	writes, err := r.plan(ctx)
 	if err != nil {
 		return kube.Result(0, err)
 	}
-	var errs []error
-	upToDate := true
-	for _, want := range r.wanted.all() {
-		if stored.contains(want) {
-			continue
+	for _, w := range writes {
+		if err := r.send(ctx, client.NewDryRunClient(r.client), w); err != nil {
+			return kube.Result(0, fmt.Errorf("check the chart values: %s: %w", w, err))
 		}
-		upToDate = false
-		if err := r.apply(ctx, want, stored); err != nil {
-			errs = append(errs, err)
-			continue
+	}
+	for _, w := range writes {
+		if err := r.send(ctx, r.client, w); err != nil {
+			return kube.Result(0, fmt.Errorf("apply the chart values: %s: %w", w, err))
 		}
-		r.log.Info("applied an object from the chart values",
-			telemetry.KeyKind, want.GetKind(), telemetry.KeyObject, client.ObjectKeyFromObject(want).String())
+		key := r.namespace + "/" + w.object.GetName()
+		log := r.log.With(telemetry.KeyKind, w.object.GetKind(), telemetry.KeyObject, key)
+		if w.action == chartDelete {
+			log.Info("deleted an object that was removed from the chart values")
+		} else {
+			log.Info("applied an object from the chart values")
+		}
 	}
-	// A removed object may have been renamed, so it stays until all listed objects exist. Each write causes another
-	// reconcile.
-	if !upToDate {
-		return kube.Result(0, errors.Join(errs...))
-	}
-	return kube.Result(0, r.prune(ctx, stored))
+	return ctrl.Result{}, nil
 }
 
-// checkAccepted is a readiness check that fails until the API server has accepted each object in a dry run. Invalid
-// values therefore stall the rollout, which Helm and GitOps tools report, while the previous leader keeps running.
+// checkAccepted is a readiness check that fails until the API server has accepted each write in a dry run. An invalid
+// list therefore stalls the rollout, which Helm and GitOps tools report. Options.validate checks the shortcuts.
 func (r *chartObjectReconciler) checkAccepted(request *http.Request) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.unchecked) == 0 {
+	if r.allAccepted || len(r.wanted) == 0 {
 		return nil
 	}
-	stored, err := r.read(request.Context())
+	err := r.dryRunRemaining(request.Context())
+	if err != nil && !errors.As(err, new(*kube.NotSyncedError)) {
+		// /readyz withholds the reason.
+		r.log.Error("not ready: cannot apply the chart values", telemetry.KeyError, err)
+	}
+	r.allAccepted = err == nil
+	return err
+}
+
+func (r *chartObjectReconciler) dryRunRemaining(ctx context.Context) error {
+	writes, err := r.plan(ctx)
 	if err != nil {
 		return err
 	}
-	r.unchecked = slices.DeleteFunc(r.unchecked, stored.contains)
-	for len(r.unchecked) > 0 {
-		if err := r.apply(request.Context(), r.unchecked[0], stored, client.DryRunAll); err != nil {
-			// /readyz withholds the reason.
-			r.log.Error("not ready: cannot apply the chart values", telemetry.KeyError, err)
-			return err
+	for _, w := range writes {
+		if r.accepted[w.String()] {
+			continue
 		}
-		r.unchecked = r.unchecked[1:]
+		if err := r.send(ctx, client.NewDryRunClient(r.client), w); err != nil {
+			return fmt.Errorf("%s: %w", w, err)
+		}
+		r.accepted[w.String()] = true
 	}
 	return nil
+}
+
+// send performs a write, unless this replica's values are out of date.
+func (r *chartObjectReconciler) send(ctx context.Context, writer client.Writer, w chartWrite) error {
+	if err := r.checkCurrent(ctx); err != nil {
+		return err
+	}
+	object := w.object.DeepCopy() // the client overwrites it with the response
+	object.SetNamespace(r.namespace)
+	if w.action == chartDelete {
+		return client.IgnoreNotFound(writer.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}))
+	}
+	// With server-side apply, RBAC can limit even the creation of an object to a name.
+	return writer.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
+		client.FieldOwner(chartPoolsManager), client.ForceOwnership)
+}
+
+// checkCurrent fails if the release has different values than this replica. During a rolling update, an old replica can
+// become the leader after a new one, and must not undo its writes. The client does not cache ConfigMaps.
+func (r *chartObjectReconciler) checkCurrent(ctx context.Context) error {
+	if r.valuesHash == "" {
+		return nil
+	}
+	var current corev1.ConfigMap
+	if err := r.client.Get(ctx, client.ObjectKey{Namespace: r.namespace, Name: chartConfigMap}, &current); err != nil {
+		return fmt.Errorf("read ConfigMap %s: %w", chartConfigMap, err)
+	}
+	if current.Data["hash"] != r.valuesHash {
+		return fmt.Errorf("this Pod's values do not match ConfigMap %s; waiting for the rollout to replace it",
+			chartConfigMap)
+	}
+	return nil
+}
+
+// plan returns the pending writes, in order.
+func (r *chartObjectReconciler) plan(ctx context.Context) ([]chartWrite, error) {
+	stored, err := r.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	writes := r.deletions(stored)
+	for _, shortcut := range r.shortcuts {
+		pending, err := shortcut.writes(stored)
+		if err != nil {
+			return nil, err
+		}
+		writes = append(writes, pending...)
+	}
+	for _, want := range r.wanted.all() {
+		pending, err := writesFor(want, stored[want.GetLabels()[api.LabelChartValue]])
+		if err != nil {
+			return nil, err
+		}
+		writes = append(writes, pending...)
+	}
+	slices.SortStableFunc(writes, func(a, b chartWrite) int { return cmp.Compare(a.action, b.action) })
+	return writes, nil
 }
 
 func (r *chartObjectReconciler) read(ctx context.Context) (storedObjects, error) {
@@ -218,46 +316,38 @@ func asClientObjects[T client.Object](typed []T) []client.Object {
 	return objects
 }
 
-// contains reports whether the object exists and was last applied from an identical entry.
-func (s storedObjects) contains(want *unstructured.Unstructured) bool {
-	labels := want.GetLabels()
-	found, ok := findByName(s[labels[api.LabelChartValue]], want.GetName())
-	return ok && found.GetLabels()[api.LabelChartValueHash] == labels[api.LabelChartValueHash]
+// writesFor returns the write that an object needs, or none if it was last applied from an identical value.
+func writesFor(want *unstructured.Unstructured, stored []client.Object) ([]chartWrite, error) {
+	found, exists := findByName(stored, want.GetName())
+	switch {
+	case !exists:
+		return []chartWrite{{chartCreate, want}}, nil
+	case found.GetLabels()[labelManagedBy] != chartPoolsManager:
+		return nil, fmt.Errorf("%s %s already exists and is not managed by the chart; "+
+			"remove it from the chart values, or label it %s=%s",
+			want.GetKind(), want.GetName(), labelManagedBy, chartPoolsManager)
+	case found.GetLabels()[api.LabelChartValueHash] != want.GetLabels()[api.LabelChartValueHash]:
+		return []chartWrite{{chartUpdate, want}}, nil
+	}
+	return nil, nil
 }
 
-// apply writes an object with server-side apply, unless someone else manages it.
-func (r *chartObjectReconciler) apply(
-	ctx context.Context,
-	want *unstructured.Unstructured,
-	stored storedObjects,
-	options ...client.ApplyOption,
-) error {
-	value := want.GetLabels()[api.LabelChartValue]
-	found, exists := findByName(stored[value], want.GetName())
-	if exists && found.GetLabels()[labelManagedBy] != chartPoolsManager {
-		return fmt.Errorf("%s: %s %s already exists and is not managed by the chart; "+
-			"remove it from the values, or label it %s=%s",
-			value, want.GetKind(), want.GetName(), labelManagedBy, chartPoolsManager)
-	}
-	options = append(options, client.FieldOwner(chartPoolsManager), client.ForceOwnership)
-	// The client overwrites its argument with the response.
-	if err := r.client.Apply(ctx, client.ApplyConfigurationFromUnstructured(want.DeepCopy()), options...); err != nil {
-		return fmt.Errorf("%s: apply %s %s: %w", value, want.GetKind(), want.GetName(), err)
-	}
-	return nil
-}
-
-// prune deletes the objects that were removed from their list.
-func (r *chartObjectReconciler) prune(ctx context.Context, stored storedObjects) error {
-	var errs []error
+// deletions returns a write for each object that was removed from its list.
+func (r *chartObjectReconciler) deletions(stored storedObjects) []chartWrite {
+	var writes []chartWrite
 	for _, value := range slices.Sorted(maps.Keys(r.wanted)) {
 		for _, object := range stored[value] {
-			if r.wasRemoved(value, object) {
-				errs = append(errs, r.remove(ctx, object.DeepCopyObject().(client.Object)))
+			if !r.wasRemoved(value, object) {
+				continue
 			}
+			removed := &unstructured.Unstructured{}
+			removed.SetGroupVersionKind(kube.KindOf(object, r.client.Scheme()))
+			removed.SetName(object.GetName())
+			removed.SetUID(object.GetUID())
+			writes = append(writes, chartWrite{chartDelete, removed})
 		}
 	}
-	return errors.Join(errs...)
+	return writes
 }
 
 func (r *chartObjectReconciler) wasRemoved(value string, object client.Object) bool {
@@ -265,20 +355,13 @@ func (r *chartObjectReconciler) wasRemoved(value string, object client.Object) b
 	if labels[labelManagedBy] != chartPoolsManager || labels[api.LabelChartValue] != value {
 		return false
 	}
+	if !strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName())) {
+		return false // a user's copy, with the labels of the original
+	}
 	hasShortcuts := value == valuePools || value == valueL2Advertisements
 	if hasShortcuts && slices.ContainsFunc(r.shortcuts, func(p chartPool) bool { return p.name == object.GetName() }) {
 		return false
 	}
 	_, listed := findByName(r.wanted[value], object.GetName())
 	return !listed
-}
-
-func (r *chartObjectReconciler) remove(ctx context.Context, object client.Object) error {
-	kind := kube.KindOf(object, r.client.Scheme()).Kind
-	if err := r.client.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}); err != nil {
-		return client.IgnoreNotFound(fmt.Errorf("delete %s %s: %w", kind, object.GetName(), err))
-	}
-	r.log.Info("deleted an object that was removed from the chart values",
-		telemetry.KeyKind, kind, telemetry.KeyObject, client.ObjectKeyFromObject(object).String())
-	return nil
 }

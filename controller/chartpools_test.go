@@ -3,38 +3,16 @@
 package controller
 
 import (
-	"context"
-	"encoding/json"
-	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
-
-// applyRecorder is a client that only records the kinds of the objects that are applied.
-type applyRecorder struct {
-	client.Client
-	kinds []string
-}
-
-func (r *applyRecorder) Apply(_ context.Context, object runtime.ApplyConfiguration, _ ...client.ApplyOption) error {
-	text, err := json.Marshal(object)
-	if err != nil {
-		return err
-	}
-	var meta metav1.TypeMeta
-	err = json.Unmarshal(text, &meta)
-	r.kinds = append(r.kinds, meta.Kind)
-	return err
-}
 
 // TestChartPools: the controller writes only for a missing pool or a changed value. It keeps the user's edits, and
 // neither changes nor announces somebody else's pool.
@@ -69,16 +47,19 @@ func TestChartPools(t *testing.T) {
 		"handed over":    {objects: snapshot.Objects{Pools: handedOver}, writes: []string{"IPAddressPool"}},
 		"foreign":        {objects: snapshot.Objects{Pools: foreign}, fails: true},
 	} {
-		recorder := &applyRecorder{}
-		c := &chartPoolReconciler{
-			wanted: []chartPool{{name: "default", addresses: []string{wanted}}},
-			client: &fakeCache{Client: recorder, objs: &tc.objects},
-			log:    slog.New(slog.DiscardHandler),
+		r := &chartObjectReconciler{
+			shortcuts: []chartPool{{name: "default", addresses: []string{wanted}}},
+			client:    &fakeCache{objs: &tc.objects},
 		}
-		if _, err := reconcileOnce(t, c); (err != nil) != tc.fails {
+		writes, err := r.plan(t.Context())
+		if (err != nil) != tc.fails {
 			t.Errorf("%s: error %v", name, err)
 		}
-		if diff := cmp.Diff(tc.writes, recorder.kinds); diff != "" {
+		var kinds []string
+		for _, w := range writes {
+			kinds = append(kinds, w.object.GetKind())
+		}
+		if diff := cmp.Diff(tc.writes, kinds); diff != "" {
 			t.Errorf("%s: writes (-want +got):\n%s", name, diff)
 		}
 	}

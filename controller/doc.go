@@ -14,7 +14,7 @@
 //	announcements.go  leader         reports on each Service which node announces it
 //	sweep.go          leader         deletes the reports that speakers have left behind
 //	passwords.go      leader         lets speakers read the Secrets with BGP passwords
-//	chartpools.go     leader         creates the pools that the chart's values ask for
+//	chartobjects.go   leader         applies the pools and other objects in the chart values
 //	deadnodes.go      every replica  marks the Pods of dead nodes not ready
 //	secret.go         every replica  creates the Secret with the speakers' gossip key
 package controller

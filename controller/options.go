@@ -34,6 +34,9 @@ type Options struct {
 	DHCPPool bool
 	// ChartObjects is a JSON object with the chart values that list configuration objects, such as ipAddressPools.
 	ChartObjects string
+	// ChartValuesHash identifies the values behind DefaultPool, DHCPPool and ChartObjects. If it is set, the controller
+	// applies them only while the herald-chart-values ConfigMap contains the same hash.
+	ChartValuesHash string
 
 	// Ports are for metrics, health checks and profiles.
 	Ports kube.Ports

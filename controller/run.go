@@ -151,12 +151,14 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 
 func (r *replica) newChartObjectReconciler(wanted chartObjects) *chartObjectReconciler {
 	return &chartObjectReconciler{
-		client:    r.mgr.GetClient(),
-		cache:     r.cache,
-		wanted:    wanted,
-		shortcuts: r.opts.chartPools(),
-		log:       r.log.With(telemetry.KeyComponent, "chartobjects"),
-		unchecked: wanted.all(),
+		client:     r.mgr.GetClient(),
+		cache:      r.cache,
+		namespace:  r.opts.Namespace,
+		valuesHash: r.opts.ChartValuesHash,
+		wanted:     wanted,
+		shortcuts:  r.opts.chartPools(),
+		log:        r.log.With(telemetry.KeyComponent, "chartobjects"),
+		accepted:   map[string]bool{},
 	}
 }
 
@@ -192,15 +194,6 @@ func (r *replica) newOtherReconcilers() []reconciler {
 			client: r.mgr.GetClient(),
 			role:   types.NamespacedName{Namespace: r.opts.Namespace, Name: r.opts.SpeakerSecretsRole},
 			log:    r.log.With(telemetry.KeyComponent, "passwords"),
-		})
-	}
-	if pools := r.opts.chartPools(); len(pools) > 0 {
-		reconcilers = append(reconcilers, &chartPoolReconciler{
-			client:    r.mgr.GetClient(),
-			cache:     r.cache,
-			namespace: r.opts.Namespace,
-			wanted:    pools,
-			log:       r.log.With(telemetry.KeyComponent, "chartpools"),
 		})
 	}
 	if r.opts.DeadNodes {

@@ -54,6 +54,8 @@ func command() *cobra.Command {
 		`create a "dhcp" pool of leased IPs, and its L2Advertisement`)
 	f.StringVar(&o.ChartObjects, "chart-objects", "",
 		"configuration objects to manage: the ipAddressPools, bgpPeers and related chart values, as JSON")
+	f.StringVar(&o.ChartValuesHash, "chart-values-hash", "",
+		"apply chart values only while the herald-chart-values ConfigMap contains this hash (default: always)")
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	cmd.AddCommand(uninstall())
 	return cmd

@@ -4,6 +4,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -37,8 +38,15 @@ ipAddressPools: [{name: office, spec: {addresses: [192.0.2.0/28]}}]
 bgpPeers: [{name: tor, spec: {myASN: 4200000000, peerASN: 64601, peerAddress: 192.168.2.200}}]
 bfdProfiles: []`
 
+	// splitValues moves the IP of the Service from the pool of firstValues to a new one.
+	splitValues = `
+ipAddressPools: [{name: lan, spec: {addresses: [192.0.2.8/31]}}, {name: split, spec: {addresses: [192.0.2.0/29]}}]`
+
+	// invalidValues is a similar split with a mistake in the last write.
 	invalidValues = `
-ipAddressPools: [{name: typo, spec: {addresses: [192.0.2.0/33]}}, {name: manual, spec: {addresses: [10.0.0.0/24]}}]`
+ipAddressPools: [{name: valid, spec: {addresses: [192.0.2.8/31]}}, {name: lan, spec: {addresses: [192.0.2.0/33]}}]`
+
+	unmanagedValues = `ipAddressPools: [{name: manual, spec: {addresses: [10.0.0.0/24]}}]`
 
 	peerFields = "{.spec.myASN}/{.spec.peerASN}/{.spec.bfdProfile}"
 )
@@ -56,11 +64,13 @@ func TestHelmValues(t *testing.T) {
 			r.do(t, "install", chartDir, valuesFlag(t, firstValues))
 			r.hasNoDrift(t, r.do(t, "template", chartDir, "--no-hooks", valuesFlag(t, firstValues)))
 			r.createsObjects(t)
+			firstArgs := r.args
 			r.updatesAndPrunes(t)
-			r.restoresObjects(t)
+			r.oldLeaderWaitsForRollback(t, firstArgs)
 			r.stallsOnInvalidObjects(t)
+			r.splitsPoolAndKeepsCopy(t)
 			r.do(t, "uninstall", "--no-hooks")
-			r.lists(t, pools, "lan manual")
+			r.lists(t, pools, "lan manual split")
 		})
 	}
 }
@@ -121,34 +131,71 @@ func (r *release) updatesAndPrunes(t *testing.T) {
 	r.lists(t, l2Advertisements, "all")
 }
 
-func (r *release) restoresObjects(t *testing.T) {
+// oldLeaderWaitsForRollback elects a replica of the first revision after the second has been applied, as a rolling
+// update can. It writes nothing until its values are current again.
+func (r *release) oldLeaderWaitsForRollback(t *testing.T, firstArgs []string) {
 	t.Helper()
+	r.drop(t, bgpPeers, herald, "tor")
+	r.args = firstArgs
+	controller := r.start(t)
+	defer controller.stop(t)
+	eventually(t, "the old leader declines to write", func(context.Context) error {
+		return matches(tail(controller.log, 100), "check the chart values.*do not match ConfigMap")
+	})
+	r.lists(t, pools, "manual office")
+	r.lists(t, bgpPeers, "")
+
 	r.do(t, "rollback", "1")
-	defer r.rollOut(t).stop(t)
 	r.lists(t, pools, "lan manual")
 	r.lists(t, bfdProfiles, "fast")
 	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64600/fast$")
 }
 
-// stallsOnInvalidObjects applies the output of helm template, as Argo CD does, so the chart cannot see the unmanaged
-// pool. The controller reports both mistakes, does not become ready, and changes nothing even as the leader.
+// applyTemplate applies the output of helm template, as Argo CD does, so the chart cannot see the cluster.
+func (r *release) applyTemplate(t *testing.T, values string) {
+	t.Helper()
+	r.apply(t, r.do(t, "template", chartDir, "--no-hooks", "--set=crds.enabled=false", valuesFlag(t, values)))
+}
+
 func (r *release) stallsOnInvalidObjects(t *testing.T) {
 	t.Helper()
-	values := valuesFlag(t, invalidValues)
 	const unmanaged = "IPAddressPool manual already exists"
-	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, values)
+	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, valuesFlag(t, unmanagedValues))
 	r.must(t, matches(fmt.Sprint(err), unmanaged))
 
-	r.apply(t, r.do(t, "template", chartDir, "--no-hooks", "--set=crds.enabled=false", values))
+	r.stalls(t, unmanagedValues, "not ready.*"+unmanaged)
+	r.stalls(t, invalidValues, "not ready.*IPAddressPool lan.*spec.addresses", "check the chart values.*spec.addresses")
+}
+
+// stalls checks that the controller logs the mistake, does not become ready, and changes nothing even as the leader.
+func (r *release) stalls(t *testing.T, values string, logged ...string) {
+	t.Helper()
+	r.applyTemplate(t, values)
 	controller := r.startDeployed(t)
 	defer controller.stop(t)
+	r.leader(t, "")
 	eventually(t, "the controller reports the values", func(ctx context.Context) error {
 		_, err := get(ctx, controller.live, "/readyz")
-		return errors.Join(matches(fmt.Sprint(err), "chart failed"),
-			matches(tail(controller.log, 100), "not ready.*IPAddressPool typo.*spec.addresses", unmanaged))
+		return errors.Join(matches(fmt.Sprint(err), "chart failed"), matches(tail(controller.log, 100), logged...))
 	})
 	r.prints(t, pools, herald, "manual", "{.spec.addresses[*]}", "^198.51.100.0/28$")
 	r.lists(t, pools, "lan manual")
+}
+
+// splitsPoolAndKeepsCopy gives a user's pool the labels of a listed one, as copying its manifest would.
+func (r *release) splitsPoolAndKeepsCopy(t *testing.T) {
+	t.Helper()
+	original, err := r.objects.Resource(pools).Namespace(herald).Get(t.Context(), "lan", metav1.GetOptions{})
+	r.must(t, err)
+	labels, err := json.Marshal(original.GetLabels())
+	r.must(t, err)
+	r.patch(t, pools, herald, "manual", fmt.Sprintf(`{"metadata": {"labels": %s}}`, labels))
+
+	r.applyTemplate(t, splitValues+"\nl2Advertisements: []")
+	defer r.rollOut(t).stop(t)
+	r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^split$")
+	r.lists(t, l2Advertisements, "") // the last write
+	r.lists(t, pools, "lan manual split")
 }
 
 // serverDefaults are the only fields that the API server may add to a rendered object. None is part of an atomic
@@ -165,7 +212,8 @@ func (r *release) hasNoDrift(t *testing.T, manifest string) {
 		stored, err := r.objects.Resource(resourceOf(rendered)).Namespace(rendered.GetNamespace()).
 			Get(t.Context(), rendered.GetName(), metav1.GetOptions{})
 		r.must(t, err)
-		if diff := cmp.Diff(content(t, rendered), content(t, stored), cmp.FilterPath(isDefault, cmp.Ignore())); diff != "" {
+		diff := cmp.Diff(content(t, rendered), content(t, stored), cmp.FilterPath(isDefault, cmp.Ignore()))
+		if diff != "" {
 			t.Errorf("%s %s (-rendered +stored):\n%s", rendered.GetKind(), rendered.GetName(), diff)
 		}
 	}

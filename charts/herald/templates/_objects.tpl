@@ -21,6 +21,14 @@ communities: {apiVersion: metallb.io/v1beta1, kind: Community}
 {{- toJson $set }}
 {{- end }}
 
+{{/* valuesHash identifies the values that the controller applies. It is empty if none is set. */}}
+{{- define "herald.valuesHash" -}}
+{{- $values := list (include "herald.objects" . | fromJson) (include "herald.addresses" .) .Values.dhcp }}
+{{- if compact $values }}
+{{- toJson $values | sha256sum | trunc 16 }}
+{{- end }}
+{{- end }}
+
 {{/* refuseUnmanaged fails if someone else manages an object. It takes a dict of root, value, type and name. */}}
 {{- define "herald.refuseUnmanaged" -}}
 {{- if .root.Capabilities.APIVersions.Has (print .type.apiVersion "/" .type.kind) }}

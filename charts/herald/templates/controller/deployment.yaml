@@ -101,6 +101,9 @@ spec:
             - |-
               {{- print "--chart-objects=" (toPrettyJson .) | nindent 14 }}
             {{- end }}
+            {{- with include "herald.valuesHash" . }}
+            - --chart-values-hash={{ . }}
+            {{- end }}
             {{- with .Values.loadBalancerClass }}
             - --lb-class={{ . }}
             {{- end }}

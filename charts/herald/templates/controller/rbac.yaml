@@ -84,6 +84,12 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
+  {{- if include "herald.valuesHash" . }}
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [herald-chart-values]
+    verbs: [get]
+  {{- end }}
   {{- range $value, $pool := dict "addresses" "default" "dhcp" "dhcp" }}
   {{- if get $.Values $value }}
   - apiGroups: [metallb.io]
