@@ -40,7 +40,8 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         # The newest patch release, because the standard library is part of the binaries. go.mod names the oldest.
-        with: {go-version: 1.26.x, check-latest: true, cache: true}
+        # A tag can only restore caches from main, so weekly.yaml fills this one.
+        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: '**/go.sum'}
       - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         env:
