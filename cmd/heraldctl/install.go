@@ -153,7 +153,7 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		_ = runCheck(cmd, d.source, []string{key.String()}, "table")
 	})
 	if errors.Is(err, install.ErrUnreachable) {
-		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable. See the diagnosis above.")
+		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")
 		return program.Exit(exitProblems)
 	}
 	if err == nil {

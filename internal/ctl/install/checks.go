@@ -141,7 +141,7 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 	return preflight.Pass("none found")
 }
 
-// enablesServiceLB reports whether a node is a k3s server that does not mention ServiceLB in its arguments. ServiceLB has
+// enablesServiceLB reports whether a node is a k3s server whose arguments do not mention ServiceLB. ServiceLB has
 // no Pods until there is a Service for it.
 func enablesServiceLB(node corev1.Node) bool {
 	args := node.Annotations["k3s.io/node-args"]

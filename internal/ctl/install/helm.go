@@ -69,7 +69,8 @@ func (h *Helm) run(ctx context.Context, stdin io.Reader, args ...string) ([]byte
 		return nil, errors.New("helm is not on the PATH; see https://helm.sh/docs/intro/install/")
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return nil, fmt.Errorf("helm %s: %s", args[0], bytes.TrimPrefix(bytes.TrimSpace(exit.Stderr), []byte("Error: ")))
+		message := bytes.TrimPrefix(bytes.TrimSpace(exit.Stderr), []byte("Error: "))
+		return nil, fmt.Errorf("helm %s: %s", args[0], message)
 	}
 	return out, err
 }

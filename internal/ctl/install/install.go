@@ -271,7 +271,7 @@ func (in *Installer) Uninstall(ctx context.Context, dryRun bool) error {
 		fmt.Fprintln(in.Out, in.Helm.printed("uninstall --wait"))
 		return nil
 	}
-	fmt.Fprintf(in.Out, "This removes Herald %s from namespace %s. The Services that it announces become unreachable.\n",
+	fmt.Fprintf(in.Out, "This removes Herald %s from namespace %s. All of its Services become unreachable.\n",
 		version, in.Namespace)
 	if !in.Confirm() {
 		return errCanceled
