@@ -258,15 +258,6 @@ func TestOwnValues(t *testing.T) {
 				return slices.ContainsFunc(find[*rbacv1.RoleBinding](o),
 					func(b *rbacv1.RoleBinding) bool { return b.Subjects[0].Name == "prom" })
 			}},
-		{"extra flags", "controller.extraArgs={--a},speaker.extraArgs={--b}", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			return hasArg(c, "--a") && hasArg(s, "--b")
-		}},
-		{"extra variables", "controller.extraEnv[0].name=A,controller.extraEnv[0].value=a," +
-			"speaker.extraEnv[0].name=B,speaker.extraEnv[0].value=b", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			return env(c, "A") == "a" && env(s, "B") == "b"
-		}},
 		{"full name", "fullnameOverride=lb",
 			func(t *testing.T, o objects) bool { return one[*appsv1.DaemonSet](t, o).Name == "lb-speaker" }},
 		{"probe ports", "controller.healthProbePort=1,speaker.healthProbePort=2", func(t *testing.T, o objects) bool {
@@ -282,6 +273,20 @@ func TestOwnValues(t *testing.T) {
 				t.Errorf("--set %s has not the effect wanted", tc.set)
 			}
 		})
+	}
+}
+
+func TestExtraArgsAndEnv(t *testing.T) {
+	t.Parallel()
+	c, s := pods(t, render(t,
+		"--set", "controller.extraArgs={--a},controller.extraEnv[0].name=A,controller.extraEnv[0].value=a",
+		"--set", "speaker.extraArgs={--b},speaker.extraEnv[0].name=B,speaker.extraEnv[0].value=b",
+	))
+	if !hasArg(c, "--a") || !hasArg(s, "--b") {
+		t.Error("extraArgs has no effect")
+	}
+	if env(c, "A") != "a" || env(s, "B") != "b" {
+		t.Error("extraEnv has no effect")
 	}
 }
 
