@@ -272,7 +272,7 @@ func TestRefusals(t *testing.T) {
 		t.Fatalf("another server refuses: %v", err)
 	}
 	got, err := refusing(t, "192.168.2.1", false).obtain(t, had, "")
-	if got != had || !strings.Contains(fmt.Sprint(err), "192.168.2.1 refuses 192.168.2.50") {
+	if got != had || !strings.Contains(fmt.Sprint(err), "192.168.2.1 refused 192.168.2.50") {
 		t.Errorf("its own server refuses: got %+v and the error %v", got, err)
 	}
 }
