@@ -84,7 +84,7 @@ test: driver-programs api-programs ## 15m | 5m | levels 1 to 5: unit, driver, AP
 	@tools/test.sh unit+drivers api
 
 .PHONY: test-e2e
-test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
+test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/helm3 kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-everyday

@@ -87,7 +87,8 @@ func checkLine(argv []string, a *txtar.Archive) string {
 	}
 	name := argv[0]
 	args := argv[1:]
-	if slices.Contains([]string{"stdout", "stderr", "env", "cmp", "grep", "exec", "cp", "skip"}, name) || name == "!" {
+	builtIn := []string{"stdout", "stderr", "env", "cmp", "grep", "exec", "cp", "skip", "symlink", "exists"}
+	if slices.Contains(builtIn, name) || name == "!" {
 		return ""
 	}
 	if _, ok := commands()[name]; !ok {
