@@ -98,7 +98,7 @@ func (s *Supervisor) clear(ctx context.Context) error {
 		// A Pod may have begun to end with its whole grace period. This process sees only those of its lab.
 		_ = exec.CommandContext(ctx, "pkill", "-f", "^/podhelper linger").Run() // it fails if there is none
 		for kind := range kinds {
-			found, err := deleteAll(ctx, client.Resource(kind))
+			found, err := deleteAll(ctx, kind.Resource, client.Resource(kind))
 			if err != nil {
 				return false, fmt.Errorf("%s: %w", kind.Resource, err)
 			}
@@ -118,13 +118,13 @@ func (s *Supervisor) clear(ctx context.Context) error {
 }
 
 // deleteAll deletes the objects of one kind that an empty cluster does not have, and returns how many it has found.
-func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error) {
+func deleteAll(ctx context.Context, resource string, kind metadata.Getter) (found int, err error) {
 	list, err := kind.List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return 0, err
 	}
 	for _, o := range list.Items {
-		if isBuiltIn(&o) {
+		if isBuiltIn(resource, &o) {
 			continue
 		}
 		found++
@@ -140,11 +140,14 @@ func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error)
 }
 
 // isBuiltIn reports whether an object is part of an empty cluster.
-func isBuiltIn(o metav1.Object) bool {
+func isBuiltIn(resource string, o metav1.Object) bool {
 	if strings.HasPrefix(o.GetNamespace(), "kube-") {
 		return true
 	}
-	return slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.GetName())
+	if resource == "serviceaccounts" {
+		return o.GetName() == "default"
+	}
+	return slices.Contains([]string{"kubernetes", "kube-root-ca.crt"}, o.GetName())
 }
 
 // deleteSpeakerTables removes the tables that a speaker with NET_ADMIN leaves behind.
