@@ -47,6 +47,8 @@ mkdir -p frr/usr/{sbin,lib/frr}
 ln -s ../bin/tini frr/usr/sbin/tini
 install -m 755 /dev/stdin frr/usr/lib/frr/docker-start <<'END'
 #!/bin/bash
+# In the lab, the daemons survive a restart of their container, because the Pod shares one PID namespace.
+kill -9 $(cat /var/run/frr/*.pid 2>/dev/null) 2>/dev/null
 source /usr/lib/frr/frrcommon.sh
 /usr/lib/frr/watchfrr $(daemon_list)
 END
