@@ -154,6 +154,7 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 	})
 	if errors.Is(err, install.ErrUnreachable) {
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")
+		fmt.Fprintln(installer.Out, "It has been deleted. To test again, create a Service and run: heraldctl check")
 		return program.Exit(exitProblems)
 	}
 	if err == nil {

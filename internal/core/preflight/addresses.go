@@ -75,6 +75,6 @@ func (r Reports) Free(ips model.Range, probes []netip.Addr, replies map[netip.Ad
 	return Result{
 		Severity: Failure,
 		Message:  "already in use: " + List(used),
-		Fix:      "Choose unused IPs outside your DHCP server's range. To use a node's own IP on purpose, add --force.",
+		Fix:      "Choose unused IPs outside your DHCP server's range.",
 	}
 }

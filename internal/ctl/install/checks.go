@@ -218,6 +218,22 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 	return preflight.Pass("%d of %d may announce VIPs", eligible, len(inv.nodes.Items))
 }
 
+// checkOverlap fails if two ranges in the values share an IP.
+func checkOverlap(ranges []poolRange) preflight.Result {
+	for i, a := range ranges {
+		for _, b := range ranges[:i] {
+			if a.Contains(b.From) || b.Contains(a.From) {
+				return preflight.Result{
+					Severity: preflight.Failure,
+					Message:  fmt.Sprintf("%s overlaps %s", a.Range, b.Range),
+					Fix:      "List each IP once. --addresses creates a pool in addition to ipAddressPools.",
+				}
+			}
+		}
+	}
+	return preflight.Pass("no overlap")
+}
+
 // checkRenumbering fails if the new values drop an IP that a Service is using.
 func (inv *inventory) checkRenumbering(before, after []poolRange) preflight.Result {
 	isDropped := func(ip netip.Addr) bool {

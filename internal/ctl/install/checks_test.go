@@ -78,6 +78,8 @@ func TestChecks(t *testing.T) {
 		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(ranges, ranges[:1])},
 		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(nil, ranges[1:])},
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
+		{"ok: no overlap", checkOverlap(ranges)},
+		{"failed: overlaps", checkOverlap([]poolRange{ranges[0], ranges[1], ranges[0]})},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
 		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},

@@ -103,6 +103,9 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 			in.report("Values", preflight.Result{Severity: preflight.Warning, Message: warning})
 		}
 	}
+	if len(p.ranges) > 1 {
+		in.report("Ranges", checkOverlap(p.ranges))
+	}
 	in.report("Nodes", p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
 	if p.upgrade {
 		in.report("Version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
@@ -136,6 +139,7 @@ func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
 	if err != nil {
 		return err
 	}
+	fmt.Fprintln(in.Out, "A dry run does not check the images, the data plane or the IPs.")
 	if !p.upgrade {
 		kubectl := "kubectl" + in.Helm.clusterFlags("--context")
 		fmt.Fprintf(w, "%s create namespace %s &&\n", kubectl, in.Namespace)
@@ -207,6 +211,9 @@ func (in *Installer) createNamespace(ctx context.Context) error {
 func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	fmt.Fprintln(in.Out, "Pulling the images and checking the nodes")
 	reports, err := in.tryImages(ctx, p.workloads)
+	if ctx.Err() != nil {
+		return
+	}
 	if err != nil {
 		in.report("Images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		fmt.Fprintln(in.Out, "  The data plane and the IPs were not checked.")
