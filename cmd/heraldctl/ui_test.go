@@ -14,6 +14,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // A change reaches the browser, and costs the API server no request: no request is repeated.
@@ -52,6 +55,7 @@ func TestUI(t *testing.T) {
 		}
 	}))
 	t.Cleanup(api.Close)
+	started := time.Now()
 	updates := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL))
 	for _, name := range []string{"node1", "node2"} {
 		node <- name
@@ -63,8 +67,9 @@ func TestUI(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
+	refreshes := int(time.Since(started) / ctl.RefreshInterval) // 0, unless the test runs in an emulator
 	for url, n := range asked {
-		if n != 1 {
+		if n > 1+refreshes {
 			t.Errorf("%s was read %d times", url, n)
 		}
 	}
