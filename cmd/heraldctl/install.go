@@ -38,7 +38,7 @@ type deployment struct {
 	timeout    time.Duration
 	dryRun     bool
 	yes        bool
-	force      bool
+	ignored    []string
 	addresses  []string
 	valueFiles []string
 	set        []string
@@ -106,7 +106,7 @@ func (d *deployment) addDeployFlags(cmd *cobra.Command) {
 	f.StringArrayVarP(&d.valueFiles, "values", "f", nil, "file with chart values")
 	f.StringArrayVar(&d.set, "set", nil, "chart value, as KEY=VALUE")
 	f.StringArrayVar(&d.setString, "set-string", nil, "like --set, but the value is always a string")
-	f.BoolVar(&d.force, "force", false, "continue if a check fails")
+	f.StringSliceVar(&d.ignored, "ignore-checks", nil, "continue if these checks fail or warn, such as subnet,free-ips")
 }
 
 // deploy installs or upgrades Herald.
@@ -197,7 +197,7 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 		KubernetesVersion: serverVersion.GitVersion,
 		Out:               cmd.OutOrStdout(),
 		Confirm:           func() bool { return d.yes || shell{Command: cmd}.confirm() },
-		Force:             d.force,
+		IgnoredChecks:     d.ignored,
 	}, nil
 }
 

@@ -64,6 +64,9 @@ func (s shell) confirm() bool {
 	}()
 	select {
 	case line := <-answer:
+		if line == "" {
+			fmt.Fprintln(s.OutOrStdout(), "\nNo input. To skip this prompt, add --yes.")
+		}
 		return strings.TrimSpace(line) == "y"
 	case <-s.Context().Done():
 		return false

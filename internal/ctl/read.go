@@ -282,25 +282,25 @@ func (r *reader) addPod(p *corev1.Pod) {
 		return
 	}
 	container := &p.Spec.Containers[i]
-	healthChecks, _ := flagValue(container.Args, "--health-checks")
+	healthChecks, _ := FlagValue(container.Args, "--health-checks")
 	c.Pods = append(c.Pods, ComponentPod{
 		Component:      component,
 		Pod:            p.Name,
 		Node:           p.Spec.NodeName,
-		Ready:          podReady(p),
+		Ready:          PodReady(p),
 		Version:        imageTag(container.Image),
 		NoHealthChecks: healthChecks == "false",
 	})
-	if class, ok := flagValue(container.Args, "--lb-class"); ok {
+	if class, ok := FlagValue(container.Args, "--lb-class"); ok {
 		c.LBClass = class
 	}
-	if value, ok := flagValue(container.Args, "--ignore-exclude-lb"); ok && value != "false" {
+	if value, ok := FlagValue(container.Args, "--ignore-exclude-lb"); ok && value != "false" {
 		c.IgnoreExcludeLB = true
 	}
 }
 
-// podReady reports whether a Pod is ready, and not being deleted.
-func podReady(p *corev1.Pod) bool {
+// PodReady reports whether a Pod is ready, and not being deleted.
+func PodReady(p *corev1.Pod) bool {
 	return p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
@@ -314,8 +314,8 @@ func imageTag(image string) string {
 	return tag
 }
 
-// flagValue finds a flag in a container's arguments, in the form "name=value", "name value", or "name" alone.
-func flagValue(args []string, name string) (value string, found bool) {
+// FlagValue finds a flag in a container's arguments, in the form "name=value", "name value", or "name" alone.
+func FlagValue(args []string, name string) (value string, found bool) {
 	for i, arg := range args {
 		if value, ok := strings.CutPrefix(arg, name+"="); ok {
 			return value, true

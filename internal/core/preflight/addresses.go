@@ -40,7 +40,7 @@ func (r Reports) Subnet(ips model.Range) Result {
 	return Result{
 		Severity: Failure,
 		Message:  fmt.Sprintf("%s is outside the nodes' subnets (%s)", ips, List(subnets)),
-		Fix:      "Choose IPs from the nodes' LAN. For a network in which the nodes have no IP, use --force.",
+		Fix:      "Choose IPs from the nodes' LAN. Ignore this check for a network in which the nodes have no IP.",
 	}
 }
 

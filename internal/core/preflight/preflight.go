@@ -17,11 +17,12 @@ import (
 // Severity is the outcome of a check.
 type Severity string
 
-// A Failure stops the installation. A Warning asks for confirmation.
+// A Failure stops the installation. A Warning asks for confirmation. Ignored replaces either at the user's request.
 const (
 	Passed  Severity = "ok"
 	Warning Severity = "warning"
 	Failure Severity = "failed"
+	Ignored Severity = "ignored"
 )
 
 // Result is the outcome of one check, for people.

@@ -252,7 +252,7 @@ func (inv *inventory) checkRenumbering(before, after []poolRange) preflight.Resu
 	return preflight.Result{
 		Severity: preflight.Failure,
 		Message:  "the new values drop the IPs of " + preflight.List(names),
-		Fix:      "Lists replace the old ones, so include the old ranges. To renumber the Services, use --force.",
+		Fix:      "Lists replace the old ones, so include the old ranges. Ignoring this check renumbers the Services.",
 	}
 }
 

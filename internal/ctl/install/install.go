@@ -36,10 +36,11 @@ type Installer struct {
 	Out io.Writer
 	// Confirm asks the user whether to continue.
 	Confirm func() bool
-	// Force continues after failed checks and warnings.
-	Force bool
+	// IgnoredChecks names the checks whose failures and warnings are only printed.
+	IgnoredChecks []string
 
-	outcomes []preflight.Severity // of the checks so far
+	failedChecks []string
+	warned       bool
 }
 
 // Plan is a rendered release, with the state of the cluster before it is applied.
@@ -97,23 +98,23 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 
 func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	fmt.Fprintln(in.Out, "Checking the cluster")
-	in.report("Kubernetes", preflight.Pass("%s", in.KubernetesVersion))
+	in.report("kubernetes", preflight.Pass("%s", in.KubernetesVersion))
 	for line := range strings.Lines(p.release.Info.Notes) {
 		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
-			in.report("Values", preflight.Result{Severity: preflight.Warning, Message: warning})
+			in.report("values", preflight.Result{Severity: preflight.Warning, Message: warning})
 		}
 	}
 	if len(p.ranges) > 1 {
-		in.report("Ranges", checkOverlap(p.ranges))
+		in.report("ranges", checkOverlap(p.ranges))
 	}
-	in.report("Nodes", p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+	in.report("nodes", p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
 	if p.upgrade {
-		in.report("Version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
-		in.report("BGP", p.inventory.checkRestart())
-		in.report("Assigned IPs", p.inventory.checkRenumbering(p.oldRanges, p.ranges))
+		in.report("version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
+		in.report("bgp", p.inventory.checkRestart())
+		in.report("assigned-ips", p.inventory.checkRenumbering(p.oldRanges, p.ranges))
 	}
 	if firstPool := p.createsPool && len(p.inventory.pools.Items) == 0; firstPool || !p.upgrade {
-		in.report("Other load balancers", p.inventory.checkOthers(p.workloads.class(), p.createsPool))
+		in.report("other-load-balancers", p.inventory.checkOthers(p.workloads.class(), p.createsPool))
 	}
 }
 
@@ -178,7 +179,7 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 	if err := in.stopOnFailure(); err != nil {
 		return err
 	}
-	if slices.Contains(in.outcomes, preflight.Warning) && !in.Force && !in.Confirm() {
+	if in.warned && !in.Confirm() {
 		return errCanceled
 	}
 	fmt.Fprintf(in.Out, "Deploying Herald %s to namespace %s\n", in.Build.Tag(), in.Namespace)
@@ -193,10 +194,11 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 }
 
 func (in *Installer) stopOnFailure() error {
-	if slices.Contains(in.outcomes, preflight.Failure) && !in.Force {
-		return errors.New("a check failed, so nothing was deployed; fix the problem, or use --force")
+	if len(in.failedChecks) == 0 {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("a check failed, so nothing was deployed; fix the problem, or add --ignore-checks=%s",
+		strings.Join(in.failedChecks, ","))
 }
 
 // createNamespace never relaxes the Pod Security level of a namespace that already exists.
@@ -215,17 +217,17 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 		return
 	}
 	if err != nil {
-		in.report("Images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		in.report("images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		fmt.Fprintln(in.Out, "  The data plane and the IPs were not checked.")
 		return
 	}
-	in.report("Images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
-	in.report("Data plane", reports.DataPlane())
+	in.report("images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
+	in.report("data-plane", reports.DataPlane())
 	usesARP := func(r poolRange) bool { return r.l2 && r.From.Is4() }
-	in.report("strictARP", reports.StrictARP(slices.ContainsFunc(p.newRanges(), usesARP)))
+	in.report("strict-arp", reports.StrictARP(slices.ContainsFunc(p.newRanges(), usesARP)))
 	for _, r := range p.newRanges() {
 		if r.l2 {
-			in.report("Subnet", reports.Subnet(r.Range))
+			in.report("subnet", reports.Subnet(r.Range))
 		}
 		attached := reports.Attached(r.Range)
 		if len(attached) == 0 {
@@ -234,19 +236,23 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 		probes := preflight.ToProbe(r.Range, p.inventory.assigned())
 		replies, err := in.probe(ctx, p.workloads, attached[0], probes)
 		if err != nil {
-			in.report("Free IPs", preflight.Result{Severity: preflight.Warning, Message: "not checked: " + err.Error()})
+			in.report("free-ips", preflight.Result{Severity: preflight.Warning, Message: "not checked: " + err.Error()})
 			continue
 		}
-		in.report("Free IPs", reports.Free(r.Range, probes, replies))
+		in.report("free-ips", reports.Free(r.Range, probes, replies))
 	}
 }
 
 func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 	printed := ""
+	pending := "the rollout"
 	err := in.wait(ctx, func() (string, error) {
 		progress, done, err := in.rollout(ctx, w)
-		if err != nil {
-			progress = err.Error() // the rollout continues, for example while the API server restarts
+		if err == nil {
+			pending = "the rollout: " + progress
+		} else {
+			// The API server may be restarting, so keep waiting, but don't extend the timeout.
+			progress = err.Error()
 		}
 		if progress != printed {
 			fmt.Fprintln(in.Out, "  "+progress)
@@ -255,14 +261,22 @@ func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 		if done {
 			return "", nil
 		}
-		return "the rollout: " + progress, nil
+		return pending, nil
 	})
 	return in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
 }
 
-// report prints and records the result of a check.
+// report prints and records the result of a check. Users pass the same name to --ignore-checks.
 func (in *Installer) report(name string, result preflight.Result) {
-	in.outcomes = append(in.outcomes, result.Severity)
+	if result.Severity != preflight.Passed && slices.Contains(in.IgnoredChecks, name) {
+		result = preflight.Result{Severity: preflight.Ignored, Message: result.Message}
+	}
+	if result.Severity == preflight.Failure && !slices.Contains(in.failedChecks, name) {
+		in.failedChecks = append(in.failedChecks, name)
+	}
+	if result.Severity == preflight.Warning {
+		in.warned = true
+	}
 	prefix := fmt.Sprintf("  %-8s %-21s ", result.Severity, name)
 	text := strings.TrimSpace(result.Message + "\n" + result.Fix)
 	fmt.Fprintln(in.Out, prefix+strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", len(prefix))))

@@ -59,10 +59,10 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 	}
 	switch {
 	case errors.Is(err, errPoolsFull):
-		in.report("Test Service", preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
+		in.report("test-service", preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
 		return nil
 	case errors.Is(err, errTimeout):
-		in.report("Test Service", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		in.report("test-service", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		diagnose(model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name})
 		return ErrUnreachable
 	}
@@ -134,7 +134,7 @@ func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network
 		}
 		if obstacle != "" {
 			message := fmt.Sprintf("%s is announced, but %s", vip, obstacle)
-			in.report("Test Service", preflight.Result{Severity: preflight.Warning, Message: message})
+			in.report("test-service", preflight.Result{Severity: preflight.Warning, Message: message})
 			continue
 		}
 		err := in.wait(ctx, func() (pending string, _ error) {
@@ -146,7 +146,7 @@ func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network
 		if err != nil {
 			return err
 		}
-		in.report("Test Service", preflight.Pass("%s accepts connections from this host", vip))
+		in.report("test-service", preflight.Pass("%s accepts connections from this host", vip))
 	}
 	return nil
 }

@@ -6,12 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 var errTimeout = errors.New("timed out")
@@ -76,7 +77,7 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 	}
 	pods, _ := c.pods(ctx, labels) // best effort, as are the events
 	for _, pod := range pods {
-		if slices.ContainsFunc(pod.Status.Conditions, isReady) {
+		if ctl.PodReady(&pod) {
 			continue
 		}
 		var events corev1.EventList
@@ -89,8 +90,4 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 		return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, detail)
 	}
 	return err
-}
-
-func isReady(c corev1.PodCondition) bool {
-	return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +16,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -73,12 +73,8 @@ func (w *workloads) speakerContainer() *corev1.Container {
 
 // class returns the loadBalancerClass that the installation serves.
 func (w *workloads) class() string {
-	for _, arg := range w.speakerContainer().Args {
-		if class, ok := strings.CutPrefix(arg, "--lb-class="); ok {
-			return class
-		}
-	}
-	return ""
+	class, _ := ctl.FlagValue(w.speakerContainer().Args, "--lb-class")
+	return class
 }
 
 func (w *workloads) ignoresExcludeLabel() bool {
