@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -405,6 +406,9 @@ func TestProbe(t *testing.T) {
 // TestRewriteLetsNothingPass: a single unknown packet that gets past the rules is reset, and with it its connection.
 func TestRewriteLetsNothingPass(t *testing.T) {
 	t.Parallel()
+	if runtime.NumCPU() < 2 {
+		t.Skip("needs two CPUs: one replaces the rules while the other handles a packet")
+	}
 	needRoot(t)
 	r := newRacks(t, model.IPv4, netip.MustParseAddr("198.51.100.1"))
 	r.routeTo(2)
