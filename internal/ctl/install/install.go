@@ -219,6 +219,7 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	if err != nil {
 		in.report("images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		fmt.Fprintln(in.Out, "  The data plane and the IPs were not checked.")
+		in.warned = true // ignoring the images must not skip the other checks without confirmation
 		return
 	}
 	in.report("images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))

@@ -63,6 +63,9 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 		return nil
 	case errors.Is(err, errTimeout):
 		in.report("test-service", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		if slices.Contains(in.IgnoredChecks, "test-service") {
+			return nil
+		}
 		diagnose(model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name})
 		return ErrUnreachable
 	}

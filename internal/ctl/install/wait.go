@@ -77,7 +77,7 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 	}
 	pods, _ := c.pods(ctx, labels) // best effort, as are the events
 	for _, pod := range pods {
-		if ctl.PodReady(&pod) {
+		if ctl.PodReady(&pod) || pod.DeletionTimestamp != nil {
 			continue
 		}
 		var events corev1.EventList
