@@ -135,8 +135,9 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 	}
 }
 
-// confirmed reports whether the allocator assigned or accepted the recorded IPs, and did not refuse the request.
+// confirmed reports whether the allocator assigned or accepted the recorded IPs. The condition's status doesn't matter:
+// it is False for a Service that keeps its IP but cannot get something else that it asks for.
 func confirmed(svc *corev1.Service) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
-	return c != nil && c.Status == metav1.ConditionTrue && c.Reason != string(reason.OtherLoadBalancer)
+	return c != nil && c.Reason != string(reason.OtherLoadBalancer)
 }

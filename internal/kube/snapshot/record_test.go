@@ -67,6 +67,8 @@ func TestRecordInSnapshot(t *testing.T) {
 	foreign.Foreign = true
 	missing := recorded(assigned, ip)
 	missing.Status.Conditions = nil
+	refused := recorded("UnknownPool", ip)
+	refused.Status.Conditions[0].Status = metav1.ConditionFalse
 	cached := recorded(assigned, ip)
 	cached.Status.Conditions = snapshot.SpeakerConditions(cached)
 	for name, tt := range map[string]struct {
@@ -74,6 +76,7 @@ func TestRecordInSnapshot(t *testing.T) {
 		want model.Service
 	}{
 		"valid":                {in: recorded(assigned, ip), want: own},
+		"request refused":      {in: refused, want: own},
 		"not confirmed":        {in: recorded("OtherLoadBalancer", ip), want: foreign},
 		"missing":              {in: missing, want: model.Service{Foreign: true}},
 		"about another IP":     {in: recorded(assigned, "192.0.2.10"), want: model.Service{Foreign: true, Owner: "n1"}},
