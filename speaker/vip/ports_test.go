@@ -166,8 +166,10 @@ func TestOtherPorts(t *testing.T) {
 		expectPorts(first, from)
 		reaches(first, from) // no Service takes the port of the API server
 	}
-	if out, _ := first.exec("ip", "address"); strings.Contains(string(out), "9/") {
-		t.Errorf("the kubelet can see the VIP:\n%s", out)
+	for _, vip := range addresses {
+		if out, err := first.exec("ip", "address"); err != nil || strings.Contains(string(out), vip.String()+"/") {
+			t.Errorf("the kubelet can see the VIP %s (error: %v):\n%s", vip, err, out)
+		}
 	}
 
 	first.unlisten()
