@@ -24,7 +24,7 @@ echo "cd ${directory@Q} && exec /tmp/test ${*@Q}" >"$work/command"
 kernel_flags="console=ttyAMA0 loglevel=1 panic=-1 mitigations=off init_on_alloc=0 apparmor=0 audit=0 cryptomgr.notests"
 kernel_flags+=" rodata=off nokaslr norandmaps"
 shares=()
-for share in "guest,path=$tree/guest,readonly=on" "source,path=$root,readonly=on" "work,path=$work"; do
+for share in "source,path=$root,readonly=on" "work,path=$work"; do
 	tag=${share%%,*}
 	shares+=(-fsdev "local,security_model=none,multidevs=remap,id=$share" -device "virtio-9p-device,fsdev=$tag,mount_tag=$tag")
 done

@@ -2,7 +2,7 @@
 # Unpacks QEMU and a small Debian system for arm64 into a new directory. It changes nothing else on this machine.
 #   DIRECTORY/host     QEMU and its libraries
 #   DIRECTORY/guest    the guest's root file system: the kernel, its modules, and the programs that the tests call
-#   DIRECTORY/initrd   mounts that file system
+#   DIRECTORY/initrd   unpacks most of that file system into memory
 # usage: tools/arm64/unpack.sh DIRECTORY
 set -euo pipefail
 
@@ -42,9 +42,18 @@ merge_usr() {
 # kmod NAME ARGUMENT... runs depmod or modprobe.
 kmod() (LD_LIBRARY_PATH=$new/host/lib/$(uname -m)-linux-gnu exec -a "$1" "$new/host/bin/kmod" -C /dev/null "${@:2}")
 
+# pack_guest FILE archives the guest's programs and the kernel modules for networking. They must be in its memory: its
+# clock jumps to the next timer whenever it waits for a file of the host, so one run of nft would take seconds.
+pack_guest() (
+	cd "$new/guest"
+	tar -cf "$1" --exclude={./boot,doc,man,locale,gconv,'linux-image-*'} --exclude=kernel/{drivers,fs,sound} .
+	tar -rf "$1" "./usr/lib/modules/$version"/kernel/drivers/net/{*.ko*,bonding,ipvlan,vxlan}
+)
+
 make_initrd() {
 	local dir=$new/initrd.d count=10 module
 	mkdir -p "$dir"/{bin,modules,guest}
+	pack_guest "$dir/guest.tar"
 	cp "$new/guest/bin/busybox" "$dir/bin"
 	for module in $(kmod modprobe -d "$new/guest" -S "$version" --all --show-depends virtio_mmio 9pnet_virtio 9p |
 		awk '$1 == "insmod" && !seen[$2]++ {print $2}'); do
@@ -55,7 +64,8 @@ make_initrd() {
 		#!/bin/busybox sh
 		set -e
 		for module in /modules/*; do busybox insmod "$module"; done
-		busybox mount -t 9p -o trans=virtio,msize=512000,ro,cache=loose guest /guest
+		busybox mount -t tmpfs tmpfs /guest
+		busybox tar -C /guest -xf /guest.tar
 		busybox mount -t 9p -o trans=virtio,msize=512000,ro,cache=loose source /guest/source
 		exec busybox switch_root /guest /bin/sh /source/tools/arm64/init.sh
 	END
