@@ -92,7 +92,7 @@ test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 29m | 25m |
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 210m | 140m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
+test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 150m | 100m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels $(ARM64_LEVELS)
 	@$(MAKE) test-k3s KUBERNETES=$(KUBERNETES)
 	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
@@ -163,7 +163,7 @@ test-kernels: root deps bin/gotestsum kernel-programs ## 16m | 10m | level 9: bo
 
 ARM64_LEVELS := arm64-unit arm64-drivers arm64-failover
 .PHONY: test-arm64
-test-arm64: deps bin/gotestsum arm64-programs ## 30m | 15m | levels 1 to 4 and one failover for arm64, in QEMU
+test-arm64: deps bin/gotestsum arm64-programs ## 15m | 7m | levels 1 to 4 and one failover for arm64, in QEMU
 	@tools/test.sh $(ARM64_LEVELS)
 
 # make test goes through the first 700.
