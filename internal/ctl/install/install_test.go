@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
@@ -58,4 +60,45 @@ func TestAPIErrorsDoNotExtendTheTimeout(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+// podClient lists these Pods, and no other objects.
+type podClient struct {
+	client.Client
+	pods []corev1.Pod
+}
+
+func (c podClient) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	if pods, ok := list.(*corev1.PodList); ok {
+		pods.Items = c.pods
+	}
+	return nil
+}
+
+func TestTimeoutNamesTheStuckPod(t *testing.T) {
+	t.Parallel()
+	var ready corev1.Pod
+	ready.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	terminating := corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "old", DeletionTimestamp: new(metav1.Now())},
+		Spec:       corev1.PodSpec{NodeName: "node1"},
+	}
+	pending := corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "new"},
+		Spec:       corev1.PodSpec{NodeName: "node2"},
+		Status:     corev1.PodStatus{Phase: corev1.PodPending},
+	}
+	for _, tt := range []struct {
+		pods []corev1.Pod
+		want string
+	}{
+		{[]corev1.Pod{ready}, "timed out"},
+		{[]corev1.Pod{ready, terminating}, "Pod old is still terminating; check node node1"},
+		{[]corev1.Pod{ready, terminating, pending}, `Pod new is not ready: it is Pending on node "node2"`},
+	} {
+		cluster := Cluster{Client: podClient{pods: tt.pods}}
+		if err := cluster.explainTimeout(t.Context(), errTimeout, nil); !strings.HasSuffix(err.Error(), tt.want) {
+			t.Errorf("got %q, want %q at the end", err, tt.want)
+		}
+	}
 }

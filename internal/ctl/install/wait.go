@@ -69,25 +69,33 @@ func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, d
 	return progress, controllers >= *controller.Spec.Replicas && speakers >= nodes.DesiredNumberScheduled, nil
 }
 
-// explainTimeout adds to a timeout why the first unready Pod with these labels is stuck. It returns other errors as
-// they are.
+// explainTimeout adds to a timeout why a Pod with these labels is stuck. It returns other errors as they are.
 func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[string]string) error {
 	if !errors.Is(err, errTimeout) {
 		return err
 	}
-	pods, _ := c.pods(ctx, labels) // best effort, as are the events
+	pods, _ := c.pods(ctx, labels) // best effort
 	for _, pod := range pods {
-		if ctl.PodReady(&pod) || pod.DeletionTimestamp != nil {
-			continue
+		if !ctl.PodReady(&pod) && pod.DeletionTimestamp == nil {
+			return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, c.whyNotReady(ctx, &pod))
 		}
-		var events corev1.EventList
-		warnings := client.MatchingFields{"involvedObject.name": pod.Name, "type": corev1.EventTypeWarning}
-		_ = c.Client.List(ctx, &events, client.InNamespace(c.Namespace), warnings)
-		detail := fmt.Sprintf("it is %s on node %q", pod.Status.Phase, pod.Spec.NodeName)
-		if n := len(events.Items); n > 0 {
-			detail = events.Items[n-1].Message
+	}
+	// Every rollout has terminating Pods, so they are the less likely cause.
+	for _, pod := range pods {
+		if pod.DeletionTimestamp != nil {
+			return fmt.Errorf("%w\nPod %s is still terminating; check node %s", err, pod.Name, pod.Spec.NodeName)
 		}
-		return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, detail)
 	}
 	return err
+}
+
+// whyNotReady returns the last warning event of a Pod, or else its phase.
+func (c *Cluster) whyNotReady(ctx context.Context, pod *corev1.Pod) string {
+	var events corev1.EventList
+	warnings := client.MatchingFields{"involvedObject.name": pod.Name, "type": corev1.EventTypeWarning}
+	_ = c.Client.List(ctx, &events, client.InNamespace(c.Namespace), warnings) // best effort
+	if n := len(events.Items); n > 0 {
+		return events.Items[n-1].Message
+	}
+	return fmt.Sprintf("it is %s on node %q", pod.Status.Phase, pod.Spec.NodeName)
 }
