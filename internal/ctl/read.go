@@ -294,9 +294,15 @@ func (r *reader) addPod(p *corev1.Pod) {
 	if class, ok := FlagValue(container.Args, "--lb-class"); ok {
 		c.LBClass = class
 	}
-	if value, ok := FlagValue(container.Args, "--ignore-exclude-lb"); ok && value != "false" {
+	if IgnoresExcludeLabel(container.Args) {
 		c.IgnoreExcludeLB = true
 	}
+}
+
+// IgnoresExcludeLabel reports whether the arguments of a speaker or controller turn on --ignore-exclude-lb.
+func IgnoresExcludeLabel(args []string) bool {
+	value, found := FlagValue(args, "--ignore-exclude-lb")
+	return found && value != "false"
 }
 
 // PodReady reports whether a Pod is ready, and not being deleted.

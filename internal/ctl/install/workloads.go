@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -78,7 +77,7 @@ func (w *workloads) class() string {
 }
 
 func (w *workloads) ignoresExcludeLabel() bool {
-	return slices.Contains(w.speakerContainer().Args, "--ignore-exclude-lb")
+	return ctl.IgnoresExcludeLabel(w.speakerContainer().Args)
 }
 
 // containers returns the main containers of both components.
