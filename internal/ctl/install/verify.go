@@ -36,7 +36,8 @@ var ErrUnreachable = errors.New("the test Service is unreachable")
 var errPoolsFull = errors.New("the pools have no free IP")
 
 // Verify creates a temporary Service, and connects to it from this host. If that fails, it calls diagnose while the
-// Service still exists, and returns ErrUnreachable.
+// Service still exists, and returns ErrUnreachable. The announcement is a separate check, so that it still counts for
+// users who ignore the connection because their workstation is on another network.
 func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diagnose func(model.ServiceKey)) error {
 	in.Timeout = min(in.Timeout, testTimeout)
 	pools, err := in.awaitPools(ctx, p)
@@ -53,8 +54,10 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 	if err := in.Client.Create(ctx, svc); err != nil {
 		return err
 	}
+	check := "announcement"
 	err = in.awaitAnnouncement(ctx, svc)
 	if err == nil {
+		check = "test-service"
 		err = in.connect(ctx, p.workloads, host, snapshot.IngressIPs(svc.Status.LoadBalancer))
 	}
 	switch {
@@ -62,8 +65,8 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 		in.report("test-service", preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
 		return nil
 	case errors.Is(err, errTimeout):
-		in.report("test-service", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
-		if slices.Contains(in.IgnoredChecks, "test-service") {
+		in.report(check, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		if slices.Contains(in.IgnoredChecks, check) {
 			return nil
 		}
 		diagnose(model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name})
