@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -302,7 +303,8 @@ func (r *reader) addPod(p *corev1.Pod) {
 // IgnoresExcludeLabel reports whether the arguments of a speaker or controller turn on --ignore-exclude-lb.
 func IgnoresExcludeLabel(args []string) bool {
 	value, found := FlagValue(args, "--ignore-exclude-lb")
-	return found && value != "false"
+	enabled, _ := strconv.ParseBool(cmp.Or(value, "true"))
+	return found && enabled
 }
 
 // PodReady reports whether a Pod is ready, and not being deleted.
