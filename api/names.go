@@ -43,10 +43,6 @@ const (
 	// preferences and balancing do not move the VIPs away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"
 
-	// AnnotationResetConnections, if "true", resets the stale client connections of the Service (tickle ACK) as soon
-	// as their node dies. It needs speakers with NET_ADMIN.
-	AnnotationResetConnections = GroupHerald + "/reset-connections"
-
 	// AnnotationEgress, if "true", makes the Pods of the Service use its LoadBalancer IPs as their source IPs (SNAT).
 	// It needs speakers with NET_ADMIN.
 	AnnotationEgress = GroupHerald + "/egress"
@@ -142,7 +138,7 @@ const (
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"
-	// ConditionRules is set by the controller on a Service with AnnotationResetConnections or AnnotationEgress.
+	// ConditionRules is set by the controller on a Service with AnnotationEgress.
 	ConditionRules = GroupHerald + "/Rules"
 	// ConditionPoolReconcilerValid is set on the controller's
 	// ConfigurationState.

@@ -87,7 +87,7 @@ func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
 	}
 }
 
-// addKernelRules adds what needs NET_ADMIN: connection handoff, connection reset, gateways and egress IPs.
+// addKernelRules adds what needs NET_ADMIN: connection handoff, gateways and egress IPs.
 func (h *featureHost) addKernelRules() {
 	o := h.opts
 	rulesChanged := latest.NewSignal()
@@ -102,7 +102,6 @@ func (h *featureHost) addKernelRules() {
 		InterfacesChanged: h.watcher.Subscribe(),
 		RulesChanged:      rulesChanged,
 		Probe:             datapath.ProbeKernel,
-		Send:              h.gossip.SendReport,
 		Changed:           h.notify.report.Notify,
 		Logger:            withComponent(h.log, "rules"),
 	})

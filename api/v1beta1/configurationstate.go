@@ -138,7 +138,7 @@ type ConfigurationStateStatus struct {
 	Leases map[string][]Lease `json:"leases,omitempty"`
 
 	// dataPlane is kube-proxy, Netfilter (another proxy), Cilium, eBPF or Unknown. Cilium and eBPF disable
-	// connection handoff, connection reset and egress IPs.
+	// connection handoff and egress IPs.
 	// +optional
 	DataPlane string `json:"dataPlane,omitempty"`
 
@@ -302,7 +302,7 @@ type HandoffLimit struct {
 
 // UnsupportedFeature is a feature that the kernel of a node lacks.
 type UnsupportedFeature struct {
-	// feature is ConnectionHandoff, ConnectionReset, PolicyRouting or Egress.
+	// feature is ConnectionHandoff, PolicyRouting or Egress.
 	Feature string `json:"feature"`
 
 	// problem names the required kernel version or modules.

@@ -354,7 +354,7 @@ speaker:
   l2ProxyTimeout: ""
   # -- How long terminating endpoints keep the VIP of a `Local` Service on their node. Empty: 30s.
   l2TerminatingTimeout: ""
-  # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff and reset, policy routing and egress IPs.
+  # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs.
   netAdmin: false
   # -- How long connections are served after their VIP moves. `0s` disables handoff. Empty: 1h.
   connectionHandoffTimeout: ""

@@ -117,7 +117,7 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 // addDatapathFlags adds the flags of the features that need NET_ADMIN.
 func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.BoolVar(&o.NetAdmin, "net-admin", false,
-		"enable connection handoff and reset, policy routing and egress IPs; requires NET_ADMIN")
+		"enable connection handoff, policy routing and egress IPs; requires NET_ADMIN")
 	f.DurationVar(&o.ConnectionHandoffTimeout, "connection-handoff-timeout", election.DefaultDrainTimeout,
 		"how long to keep serving connections after a VIP moves; 0 disables handoff")
 	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultDrainRate,

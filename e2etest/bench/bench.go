@@ -137,7 +137,6 @@ func groups() []group {
 				"l2_move_broken_connections",
 				"drain_throughput_ratio",
 				"rules_cost_percent",
-				"l2_reset_ms_p50",
 			},
 			lab: &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},
 			run: kernelRules,

@@ -38,7 +38,6 @@ func Targets() []Target {
 		{"arp_reply_ratio_p99", 2.5},
 		{"idle_writes_per_minute", 0},
 		{"l2_move_broken_connections", 0},
-		{"l2_reset_ms_p50", 1000},
 		{"rules_cost_percent", 3},
 		{"prefix_change_s_max", 5},
 		{"vip_node_death_ms_p50", 500},

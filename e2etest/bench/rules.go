@@ -11,8 +11,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
@@ -21,7 +19,6 @@ const (
 	movedConnections, moves = 1000, 20
 	// Throughput is compared in so many pairs of uploads.
 	uploads, uploadSize = 101, 64 << 20
-	sleepers            = 100
 )
 
 // drained is a Service whose two Pods are on node1.
@@ -36,15 +33,13 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 		return nil, err
 	}
 	address, err := c.web(ctx)
-	if err := errors.Join(err,
-		c.kubectl(ctx, "annotate service web-0000 heraldlb.io/reset-connections=true")); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	r := &drained{c, address}
 	return c.measureAll(ctx, []measurement{
 		{c.wantsAny("l2_move_broken_connections"), r.broken},
 		{c.wantsAny("drain_throughput_ratio", "rules_cost_percent"), r.throughput},
-		{c.wantsAny("l2_reset_ms_p50"), r.reset},
 	})
 }
 
@@ -118,24 +113,4 @@ func (r *drained) throughput(ctx context.Context) ([]Result, error) {
 		{"drain_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
 		{"rules_cost_percent", probe.Percentile(costs, 50), "%"},
 	}, err
-}
-
-// reset measures when the last of some clients that only read is reset.
-func (r *drained) reset(ctx context.Context) ([]Result, error) {
-	var all []float64
-	for range max(1, r.Cuts/4) {
-		h, err := r.holdAt(ctx, "node3", sleepers, 0)
-		if err := errors.Join(err, wait.Sleep(ctx, told)); err != nil {
-			return nil, err
-		}
-		begun := time.Now()
-		err = errors.Join(r.Act(ctx, lab.Cut, "node3"), h.WaitReset())
-		all = append(all, milliseconds(time.Since(begun)))
-		h.Close()
-		if err := errors.Join(err, r.Act(ctx, lab.Reboot, "node3")); err != nil {
-			return nil, err
-		}
-	}
-	r.say("all clients are reset after %.0f ms", all)
-	return []Result{{"l2_reset_ms_p50", probe.Percentile(all, 50), "ms"}}, nil
 }

@@ -15,7 +15,6 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -154,18 +153,6 @@ func (c *connection) request(head string, size int) error {
 	}
 	_, err = io.Copy(io.Discard, answer.Body)
 	return errors.Join(err, answer.Body.Close())
-}
-
-// WaitReset only reads from idle connections, and returns when all of them have been reset.
-func (h *Connections) WaitReset() error {
-	limit := time.Now().Add(responseTimeout)
-	for _, c := range h.conns {
-		_ = c.conn.SetDeadline(limit) // the read says if it is closed
-		if _, err := c.reader.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
-			return fmt.Errorf("the client %s was not reset: %w", c.conn.LocalAddr(), err)
-		}
-	}
-	return nil
 }
 
 // Upload sends zeros on the first connection, and returns how many bytes a second arrive.

@@ -47,7 +47,7 @@ func dataPlaneText(nodes map[model.DataPlane][]model.NodeName) string {
 			text += " on " + enumerate(nodes[dataPlane], 3)
 		}
 		if dataPlane.BypassesNetfilter() {
-			text += " (bypasses netfilter: no connection handoff, connection reset or egress IPs)"
+			text += " (bypasses netfilter: no connection handoff or egress IPs)"
 		}
 		parts = append(parts, text)
 	}

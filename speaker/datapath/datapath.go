@@ -2,13 +2,12 @@
 
 //go:build linux
 
-// Package datapath keeps the packet rules of a speaker that has NET_ADMIN, and resets stale connections.
-// core/ruleset, core/chain and core/connreset decide.
+// Package datapath keeps the packet rules of a speaker that has NET_ADMIN. core/ruleset and core/chain decide.
 //
 //	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing, tunnel
 //	engine -----assignments, network--->  | Reconciler | <--- conntrack
-//	engine <----Applied, Extension------  |            | <--> other nodes: reports of connections, probes
-//	BGP <-------Announceable------------  +------------+ ---> clients: tickle ACKs
+//	engine <----Applied, Extension------  |            | <--> other nodes: probes
+//	BGP <-------Announceable------------  +------------+
 package datapath
 
 import (
@@ -19,7 +18,6 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/chain"
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -27,12 +25,8 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-const (
-	// reportBacklog is how many reports of other nodes may wait for Run.
-	reportBacklog = 256
-	// renewInterval is the time after which the same rules are written again, to renew their lease.
-	renewInterval = 15 * time.Second
-)
+// renewInterval is the time after which the same rules are written again, to renew their lease.
+const renewInterval = 15 * time.Second
 
 // LeaseFor returns the lease for the rules of a node that keeps its VIPs for some time after its speaker has ended.
 // The rules then outlast the VIPs, also if the speaker ends just before a late renewal.
@@ -62,8 +56,6 @@ type Config struct {
 	RulesChanged <-chan struct{}
 	// Probe returns what the kernel does not support; see ProbeKernel.
 	Probe func(before []ruleset.Unsupported) []ruleset.Unsupported
-	// Send sends a page of this node's connections to another speaker.
-	Send func(to model.NodeName, report *connreset.Report)
 	// Changed is called when Status has changed.
 	Changed func()
 	Logger  *slog.Logger
@@ -75,7 +67,6 @@ type Reconciler struct {
 	newInputs latest.Value[*ruleset.Inputs]
 	newRoles  latest.Value[ruleset.Roles]
 	applied   latest.Value[uint64]
-	reports   chan connreset.Report
 
 	newDataPlane latest.Value[model.DataPlane]
 	newNetwork   latest.Value[*election.Network]
@@ -91,8 +82,6 @@ type View struct {
 	Desired ruleset.Desired
 	// Chains are those of BGP.
 	Chains []chain.Chain
-	// Standby counts the connections of other nodes that this one could reset after a failover.
-	Standby int
 }
 
 // New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a
@@ -103,7 +92,6 @@ func New(cfg Config) *Reconciler {
 		newInputs: latest.New[*ruleset.Inputs](),
 		newRoles:  latest.New[ruleset.Roles](),
 		applied:   latest.New[uint64](),
-		reports:   make(chan connreset.Report, reportBacklog),
 
 		newDataPlane: latest.New[model.DataPlane](),
 		newNetwork:   latest.New[*election.Network](),
@@ -128,14 +116,6 @@ func (r *Reconciler) Extension() <-chan election.Extension { return r.extension 
 
 // Applied implements failover.Rules.
 func (r *Reconciler) Applied() <-chan uint64 { return r.applied }
-
-// ReceiveReport implements failover.Rules.
-func (r *Reconciler) ReceiveReport(report connreset.Report) {
-	select {
-	case r.reports <- report:
-	default: // the sender's next round repeats it
-	}
-}
 
 // Status returns what the speaker reports of its rules in its ConfigurationState.
 func (r *Reconciler) Status() *v1beta1.RulesStatus {

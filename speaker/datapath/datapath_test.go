@@ -163,14 +163,12 @@ func TestUnsupported(t *testing.T) {
 	needRoot(t)
 	vip := netip.MustParseAddr("192.0.2.128")
 	in := ruleset.Inputs{
-		ResetConnections: map[netip.Addr]bool{vip: true},
-		Egress:           []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
+		Egress: []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
 	}
 	role := ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}}
 	role.After = []ruleset.Member{{Hop: ruleset.Hop{Interface: 1, Addr: vip.Next()}}}
 	signs := map[model.Feature]string{
 		model.ConnectionHandoff: "dup to",
-		model.ConnectionReset:   "notrack",
 		model.PolicyRouting:     "@herald-gateway0",
 		model.Egress:            "snat to",
 	}

@@ -35,7 +35,6 @@ type loop struct {
 	kernel      *kernel
 	chains      *chains
 	connections *connectionCounter
-	resets      *resetter
 	egress      *egressCleaner
 }
 
@@ -46,7 +45,6 @@ func newLoop(r *Reconciler) *loop {
 		kernel:      newKernel(&r.cfg),
 		chains:      newChains(&r.cfg),
 		connections: newConnectionCounter(),
-		resets:      newResetter(&r.cfg),
 		egress:      newEgressCleaner(),
 	}
 }
@@ -96,12 +94,6 @@ func (l *loop) handleEvent(ctx context.Context, checks <-chan time.Time) bool {
 	case result := <-l.egress.scanner.results:
 		l.egress.finish(result)
 		return false
-	case report := <-l.reports:
-		l.resets.tracker.Receive(time.Now(), report)
-		return false
-	case <-l.resets.ticks():
-		l.resets.step(l.reconcile)
-		return false
 	}
 	return true
 }
@@ -138,7 +130,6 @@ func (l *loop) reconcile() {
 	l.support.report(interfaces)
 	l.egress.observe(&l.kernel.desired, &desired, l.kernel.lacksRules())
 	l.kernel.set(desired)
-	l.resets.policy = ruleset.NewResetPolicy(l.cfg.Node, in, l.roles.List)
 	l.applied.Put(l.roles.Version)
 	l.extension.Put(l.chains.publish(in, roles, l.kernel.tablesErr == nil))
 }
@@ -150,7 +141,6 @@ func (l *loop) completeInputs() *ruleset.Inputs {
 	in.Unsupported = l.support.missing
 	in.Draining = l.cfg.DrainTimeout > 0
 	in.Unreachable = l.chains.prober.Unreachable()
-	in.Tickling = l.resets.tickling
 	return &in
 }
 
@@ -176,9 +166,6 @@ func (l *loop) countConnections() {
 func (l *loop) finishCount(result scanResult) bool {
 	census := l.connections.census
 	l.connections.finish(result, l.serves(), l.roles.Version)
-	if census.Reports() {
-		l.resets.tracker.SetLocal(census.Reportable)
-	}
 	// If conntrack cannot be listed, the first count must still end the wait for it.
 	usable := result.err == nil || l.kernel.written.IsZero()
 	if len(census.Watched) == 0 || !usable {
@@ -220,7 +207,7 @@ func (l *loop) publish() {
 	l.mu.Lock()
 	before := l.status
 	l.status = status
-	l.view = View{Desired: l.kernel.desired, Chains: l.chains.ready.Chains, Standby: l.resets.tracker.Standby()}
+	l.view = View{Desired: l.kernel.desired, Chains: l.chains.ready.Chains}
 	l.mu.Unlock()
 	l.logProblems(&status, &before)
 	if !reflect.DeepEqual(status, before) {

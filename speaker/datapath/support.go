@@ -87,13 +87,8 @@ func probe(feature model.Feature, family model.Family) error {
 	if err := nft.Probe(feature, family); err != nil {
 		return err
 	}
-	switch feature {
-	case model.PolicyRouting:
+	if feature == model.PolicyRouting {
 		return netlink.ProbePolicyRoutes(family)
-	case model.ConnectionReset:
-		return netlink.ProbeConntrack()
-	case model.ConnectionHandoff, model.Egress:
-		// Their rules are useful without a list of connections. A scan that fails is reported by itself.
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -32,7 +31,6 @@ func (n *chainNode) SetNetwork(network *election.Network) { n.networks.Put(netwo
 func (n *chainNode) Extension() <-chan election.Extension { return n.chains }
 func (*chainNode) SetAssignments(*election.Assignments)   {}
 func (*chainNode) Applied() <-chan uint64                 { return nil }
-func (*chainNode) ReceiveReport(connreset.Report)         {}
 
 func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *chainNode {
 	name := nodes[index]

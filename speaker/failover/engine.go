@@ -203,10 +203,6 @@ func (e *Engine) receive(event gossip.Event) {
 		e.machine.Receive(event.Message)
 	case event.Health != nil:
 		e.machine.ReceiveHealthMessage(event.Health)
-	case event.Report != nil:
-		if e.cfg.Rules != nil {
-			e.cfg.Rules.ReceiveReport(*event.Report)
-		}
 	default:
 		e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, event.Node, "alive", event.Alive)
 		e.machine.SetMember(event.Node, event.Alive)

@@ -16,7 +16,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
@@ -93,8 +92,6 @@ type Rules interface {
 	SetAssignments(*election.Assignments)
 	// Applied receives Assignments.Version when the rules in the kernel follow it.
 	Applied() <-chan uint64
-	// ReceiveReport takes a page of the connections of another node.
-	ReceiveReport(connreset.Report)
 	// SetNetwork gives what this node knows of the others.
 	SetNetwork(*election.Network)
 	// Extension receives what to publish in this node's record, and which nodes to monitor.

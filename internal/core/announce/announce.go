@@ -124,8 +124,6 @@ type Group struct {
 	// Move is the latest request to move the group to a certain node. It is zero if there is none, or if not all
 	// namespaces with Services in the group ask for the same node.
 	Move model.Move
-	// ResetConnections means that a Service asks for its clients' stale connections to be reset when the owner fails.
-	ResetConnections bool `json:",omitempty"`
 	// NoHealthChecks means that a Service asks that no health check moves the group.
 	NoHealthChecks bool `json:",omitempty"`
 }
@@ -185,7 +183,6 @@ func (c *GroupComparer) Differ(a, b *Group) bool {
 	same := a.Key == b.Key &&
 		a.Owner == b.Owner &&
 		a.Move == b.Move &&
-		a.ResetConnections == b.ResetConnections &&
 		a.NoHealthChecks == b.NoHealthChecks &&
 		slices.Equal(a.Addresses, b.Addresses) &&
 		slices.Equal(a.IDs, b.IDs) &&

@@ -32,9 +32,6 @@ func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Nod
 // With egress, a Pod may need outbound connections from the VIP to become ready. So while the group has no candidates,
 // the selected nodes that run one of the Service's Pods become candidates.
 func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) {
-	if svc.Rules.ResetConnections {
-		g.ResetConnections = true
-	}
 	if len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
 		return
 	}
@@ -47,15 +44,15 @@ func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) 
 // RestrictsEgress reports whether the Pods of a Service must use its IP for egress, or nothing. That holds while it
 // waits for an IP, too, but not if Rules says that egress is refused.
 func (r *Result) RestrictsEgress(svc *model.Service) bool {
-	if !r.snapshot.HasEgress(svc) || svc.Rules.Invalid != "" {
+	if !r.snapshot.HasEgress(svc) {
 		return false
 	}
 	_, hasGroup := r.Group(svc.Key)
 	return hasGroup || len(svc.Assigned) == 0
 }
 
-// Rules says whether the features that a Service requests from the node's kernel, egress and connection reset, are in
-// effect, or why not. It returns the zero Reason if the Service requests neither, or has no IP and no restriction.
+// Rules says whether the egress IP of a Service is in effect, or why not. It returns the zero Reason if the Service
+// does not request one, or has no IP and no restriction.
 func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
 	if len(svc.Assigned) == 0 && r.RestrictsEgress(svc) {
 		return reason.New(reason.EgressPending, "the Service has no IP yet")
@@ -69,16 +66,16 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
 	case r.FollowsControlPlane(svc.Key):
 		return reason.New(reason.RulesRefused,
-			"egress and connection reset do not work on the control-plane VIP: give the Service a dedicated IP")
+			"egress does not work on the control-plane VIP: give the Service a dedicated IP")
 	case !hasGroup:
 		return reason.New(reason.RulesRefused,
-			"egress and connection reset need an L2Advertisement: with BGP, no single node owns the address")
-	case svc.Rules.Egress && !r.snapshot.HasEgress(svc):
+			"egress needs an L2Advertisement: with BGP, no single node owns the address")
+	case !r.snapshot.HasEgress(svc):
 		return reason.New(reason.RulesRefused,
 			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
 	}
 	owner := rulesOwner(svc, group, speakers)
-	if why := rulesFailure(svc, owner, speakers[owner]); why.Code != "" {
+	if why := rulesFailure(owner, speakers[owner]); why.Code != "" {
 		return why
 	}
 	if why := podsOffOwner(svc, owner); why.Code != "" {
@@ -92,7 +89,7 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 			"node %q cannot tell whether its Service traffic passes through netfilter, so its rules may have no effect",
 			owner)
 	}
-	return rulesApplied(svc)
+	return reason.New(reason.RulesApplied, "the Pods use the egress IP %s", list(svc.Assigned))
 }
 
 // rulesOwner returns the node that has the rules of a Service, or should have them.
@@ -119,12 +116,10 @@ func (s *Speaker) egress(key model.ServiceKey) (problem string, translates bool)
 }
 
 // egressFailure says why the Pods on the owner do not use the egress IP. It returns the zero Reason if the owner's
-// speaker reports that they do, or if the Service does not request that.
+// speaker reports that they do.
 func egressFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) reason.Reason {
 	problem, translates := speaker.egress(svc.Key)
 	switch {
-	case !svc.Rules.Egress:
-		return reason.Reason{}
 	case problem != "":
 		return reason.New(reason.RulesFailed, "node %q: %s", owner, problem)
 	case translates:
@@ -138,22 +133,17 @@ func egressFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) r
 
 // rulesFailure says why the owner's speaker cannot set the rules of a Service. It returns the zero Reason if it can, or
 // is nil.
-func rulesFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) reason.Reason {
+func rulesFailure(owner model.NodeName, speaker *Speaker) reason.Reason {
 	switch {
 	case speaker == nil:
 		return reason.Reason{}
-	case speaker.DataPlane.BypassesNetfilter() && svc.Rules.Egress:
-		return reason.New(reason.NetfilterBypassed, "node %q: %s", owner, speaker.DataPlane.Prevents(model.Egress))
 	case speaker.DataPlane.BypassesNetfilter():
-		return reason.New(reason.NetfilterBypassed,
-			"node %q: %s", owner, speaker.DataPlane.Prevents(model.ConnectionReset))
+		return reason.New(reason.NetfilterBypassed, "node %q: %s", owner, speaker.DataPlane.Prevents(model.Egress))
 	case !speaker.NetAdmin:
 		return reason.New(reason.NeedsNetAdmin,
 			"the speaker on node %q lacks NET_ADMIN: set speaker.netAdmin: true in the chart values", owner)
-	case svc.Rules.Egress && speaker.Unsupported[model.Egress] != "":
+	case speaker.Unsupported[model.Egress] != "":
 		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.Egress])
-	case svc.Rules.ResetConnections && speaker.Unsupported[model.ConnectionReset] != "":
-		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.ConnectionReset])
 	case speaker.RulesProblem != "":
 		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.RulesProblem)
 	}
@@ -178,16 +168,4 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 		"only Pods on the node that owns %s can use it for egress, and the others cannot reach outside the cluster. "+
 			"On other nodes: %d, such as the %s",
 		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
-}
-
-// rulesApplied describes the features that are in effect for a Service.
-func rulesApplied(svc *model.Service) reason.Reason {
-	var effects []string
-	if svc.Rules.Egress {
-		effects = append(effects, "the Pods use the egress IP "+list(svc.Assigned))
-	}
-	if svc.Rules.ResetConnections {
-		effects = append(effects, "stale connections are reset when the owner fails")
-	}
-	return reason.New(reason.RulesApplied, "%s", strings.Join(effects, "; "))
 }

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connreset resets the stale TCP connections that clients still have after a failover.
+// Package connreset resets the stale TCP connections that clients of the control-plane VIP still have after a
+// failover.
 //
 // A client that only reads, such as a watch, does not notice that the node of its connection is gone. So:
 //
-//  1. Each node reports its connections to its backups, in pages that fit into a datagram.
+//  1. Each node reports its connections to the others, in pages that fit into a datagram.
 //  2. After a failover, the new owner of the VIP sends each client a tickle ACK (driver/tickle), several times.
 //  3. The client answers with an ACK of its own. The new owner does not know the connection, and resets it.
 //
 // A tickle ACK does no harm to a connection that works: it costs the client one packet.
 //
-// A Tracker does the bookkeeping of steps 1 and 2 for one node. Its user only says who the backups are, and which
-// connections are stale (Policy): core/ruleset for the VIPs of Services, core/controlplane for the control-plane VIP.
+// A Tracker does the bookkeeping of steps 1 and 2 for one node. core/controlplane tells it which connections are stale
+// (Policy).
 package connreset
 
 import (
@@ -21,26 +22,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Connection is a TCP connection of a client to a VIP.
-type Connection struct {
-	// Client is the IP and port of the client. Server is the VIP and the port that the client has connected to.
-	Client, Server netip.AddrPort
-}
-
-func compareConnections(a, b Connection) int {
+func compareConnections(a, b model.Connection) int {
 	return cmp.Or(a.Client.Compare(b.Client), a.Server.Compare(b.Server))
-}
-
-// Report is the message in which a node reports one page of its connections to a backup.
-type Report struct {
-	Sender model.NodeName
-	Page   Page
-}
-
-// Envelope is a Report and its receiver.
-type Envelope struct {
-	To model.NodeName
-	Report
 }
 
 // Action says what to do about the connections that one node has for one VIP. The zero value leaves them alone.

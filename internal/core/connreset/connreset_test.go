@@ -18,8 +18,8 @@ var (
 	start  = time.Unix(1, 0)
 )
 
-func fromPort(port int) Connection {
-	return Connection{Client: netip.AddrPortFrom(client, uint16(port)), Server: server}
+func fromPort(port int) model.Connection {
+	return model.Connection{Client: netip.AddrPortFrom(client, uint16(port)), Server: server}
 }
 
 func always(action Action) Policy {
@@ -27,11 +27,11 @@ func always(action Action) Policy {
 }
 
 // sendRound gives an owner these connections, and delivers one round of its reports.
-func sendRound(backup *Tracker, connections ...Connection) {
+func sendRound(backup *Tracker, connections ...model.Connection) {
 	owner := NewTracker("owner", time.Hour)
 	owner.SetLocal(connections)
-	for _, e := range owner.NextReports(map[netip.Addr][]model.NodeName{server.Addr(): {"backup"}}, 1000) {
-		backup.Receive(start, e.Report)
+	for _, page := range owner.NextPages(1000) {
+		backup.Receive(start, "owner", page)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestPages(t *testing.T) {
 	t.Parallel()
 	backup := NewTracker("backup", time.Hour)
 	for round, n := range []int{100, 7, 1000, 0} {
-		var all []Connection
+		var all []model.Connection
 		for i := range n {
 			all = append(all, fromPort(round*10+2*i))
 		}
@@ -68,7 +68,7 @@ func TestNoneIsLeftOut(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for n := 0; n <= 8192; n += 1 + n/50 {
-		all := make([]Connection, n)
+		all := make([]model.Connection, n)
 		for i := range all {
 			all[i] = fromPort(2 * random.IntN(1<<15))
 		}
@@ -84,7 +84,7 @@ func TestNoneIsLeftOut(t *testing.T) {
 
 func TestPageHasALimit(t *testing.T) {
 	t.Parallel()
-	for _, p := range paginate(make([]Connection, 100)) {
+	for _, p := range paginate(make([]model.Connection, 100)) {
 		if len(p.Connections) > MaxPageSize {
 			t.Errorf("page %d has %d connections", p.Index, len(p.Connections))
 		}
@@ -123,9 +123,9 @@ func TestLocalConnections(t *testing.T) {
 	t.Parallel()
 	tracker := NewTracker("owner", time.Hour)
 	policy := always(Action{Tickle: true})
-	tracker.SetLocal([]Connection{fromPort(40000)})
+	tracker.SetLocal([]model.Connection{fromPort(40000)})
 	first := tickleTimes(tracker, start, policy)
-	tracker.SetLocal([]Connection{fromPort(40002)})
+	tracker.SetLocal([]model.Connection{fromPort(40002)})
 	if again := tickleTimes(tracker, start.Add(time.Minute), policy); len(first) == 0 || len(again) > 0 {
 		t.Errorf("tickles after %v ms, and after %v ms of the next minute", first, again)
 	}

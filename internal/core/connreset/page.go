@@ -2,6 +2,8 @@
 
 package connreset
 
+import "github.com/heraldlb/herald/internal/core/model"
+
 const (
 	// meanPageSize is how many connections a page has on average, at most.
 	meanPageSize = 14
@@ -16,17 +18,17 @@ const (
 // value changes nothing.
 type Page struct {
 	Index, Count int
-	Connections  []Connection
+	Connections  []model.Connection
 }
 
 // covers reports whether a connection belongs to the part that the page replaces.
-func (p *Page) covers(c Connection) bool {
+func (p *Page) covers(c model.Connection) bool {
 	return p.Count > 0 && int(c.Client.Port())%p.Count == p.Index
 }
 
 // paginate divides connections into at least one page. If very many of them have the same client port, their page
 // leaves some out.
-func paginate(all []Connection) []Page {
+func paginate(all []model.Connection) []Page {
 	count := nextOdd(len(all) / meanPageSize)
 	for attempt := 1; ; attempt++ {
 		pages, complete := distribute(all, count)
@@ -42,7 +44,7 @@ func paginate(all []Connection) []Page {
 func nextOdd(n int) int { return n | 1 }
 
 // distribute puts connections on count pages. complete is false if a page had no room for all of its connections.
-func distribute(all []Connection, count int) (pages []Page, complete bool) {
+func distribute(all []model.Connection, count int) (pages []Page, complete bool) {
 	pages = make([]Page, count)
 	for i := range pages {
 		pages[i] = Page{Index: i, Count: count}

@@ -17,13 +17,12 @@ type Tracker struct {
 	self      model.NodeName
 	retention time.Duration
 
-	local      []Connection    // as given to SetLocal
-	localByVIP connectionTable // the same connections, for tickling
+	local      []model.Connection // as given to SetLocal
+	localByVIP connectionTable    // the same connections, for tickling
 	peers      map[model.NodeName]*peer
 
-	// A round reports all local connections to all backups, once.
-	roundDue bool       // begin another round after the present one
-	unsent   []Envelope // the rest of the present round
+	// unsent is the rest of the present round of pages. A round reports all local connections once.
+	unsent []Page
 }
 
 // peer is what another node has reported.
@@ -33,7 +32,7 @@ type peer struct {
 }
 
 // NewTracker returns the Tracker of the node self. It keeps the connections of another node for retention after that
-// node's last Report.
+// node's last report.
 func NewTracker(self model.NodeName, retention time.Duration) *Tracker {
 	return &Tracker{
 		self:       self,
@@ -43,74 +42,46 @@ func NewTracker(self model.NodeName, retention time.Duration) *Tracker {
 	}
 }
 
-// SetLocal gives all connections that pass this node, and schedules a round of reports. The caller must not change
-// the slice afterwards.
-func (t *Tracker) SetLocal(connections []Connection) {
+// SetLocal gives all connections that pass this node. The caller must not change the slice afterwards.
+func (t *Tracker) SetLocal(connections []model.Connection) {
 	t.local = connections
-	t.localByVIP.deleteFunc(func(Connection) bool { return true })
+	t.localByVIP.deleteFunc(func(model.Connection) bool { return true })
 	for _, c := range connections {
 		t.localByVIP.add(c)
 	}
-	t.ScheduleRound()
 }
 
-// ScheduleRound makes NextReports report all local connections once more, after the round that is in progress.
-func (t *Tracker) ScheduleRound() { t.roundDue = true }
-
-// NextReports returns up to limit reports to send now. backups has, for each VIP, the nodes that need its
-// connections. It is read when a round begins.
-func (t *Tracker) NextReports(backups map[netip.Addr][]model.NodeName, limit int) []Envelope {
-	if len(t.unsent) == 0 && t.roundDue {
-		t.unsent = t.newRound(backups)
-		t.roundDue = false
+// NextPages returns up to limit pages of the local connections, to send to all other nodes now. After the last page
+// of a round, the next call begins another one.
+func (t *Tracker) NextPages(limit int) []Page {
+	if len(t.unsent) == 0 {
+		t.unsent = paginate(t.local)
 	}
 	n := min(len(t.unsent), limit)
-	reports := t.unsent[:n]
+	pages := t.unsent[:n]
 	t.unsent = t.unsent[n:]
-	return reports
+	return pages
 }
 
-// newRound returns all pages for all backups.
-func (t *Tracker) newRound(backups map[netip.Addr][]model.NodeName) []Envelope {
-	byBackup := map[model.NodeName][]Connection{}
-	for _, nodes := range backups { // into another map
-		for _, node := range nodes {
-			byBackup[node] = nil // it gets at least an empty page, which says that all connections have ended
-		}
-	}
-	for _, c := range t.local {
-		for _, node := range backups[c.Server.Addr()] {
-			byBackup[node] = append(byBackup[node], c)
-		}
-	}
-	var round []Envelope
-	for _, node := range slices.Sorted(maps.Keys(byBackup)) {
-		for _, page := range paginate(byBackup[node]) {
-			round = append(round, Envelope{To: node, Report: Report{Sender: t.self, Page: page}})
-		}
-	}
-	return round
-}
-
-// Receive takes a report of another node.
-func (t *Tracker) Receive(now time.Time, report Report) {
-	p := t.peers[report.Sender]
+// Receive takes a page that another node has reported.
+func (t *Tracker) Receive(now time.Time, sender model.NodeName, page Page) {
+	p := t.peers[sender]
 	if p == nil {
 		p = &peer{connections: connectionTable{}}
-		t.peers[report.Sender] = p
+		t.peers[sender] = p
 	}
 	p.lastReport = now
-	p.connections.deleteFunc(report.Page.covers)
-	for _, c := range report.Page.Connections {
-		if report.Page.covers(c) {
+	p.connections.deleteFunc(page.covers)
+	for _, c := range page.Connections {
+		if page.covers(c) {
 			p.connections.add(c)
 		}
 	}
 }
 
 // Step returns the connections to tickle now, sorted. A series of tickle ACKs begins when the policy returns an Action
-// for some connections, and ends early when it returns none. Call Step about every 100 ms, unless the Tracker is Idle.
-func (t *Tracker) Step(now time.Time, policy Policy) []Connection {
+// for some connections, and ends early when it returns none. Call Step about every 100 ms.
+func (t *Tracker) Step(now time.Time, policy Policy) []model.Connection {
 	maps.DeleteFunc(t.peers, func(_ model.NodeName, p *peer) bool { return now.Sub(p.lastReport) >= t.retention })
 	due := t.localByVIP.step(now, t.self, policy)
 	for node, p := range t.peers { // sorted below
@@ -118,19 +89,6 @@ func (t *Tracker) Step(now time.Time, policy Policy) []Connection {
 	}
 	slices.SortFunc(due, compareConnections)
 	return slices.Compact(due)
-}
-
-// Tickling returns the VIPs with a series of tickle ACKs in progress for the connections of another node, sorted.
-func (t *Tracker) Tickling() (vips []netip.Addr) {
-	for _, p := range t.peers { // sorted below
-		for vip, v := range p.connections {
-			if v.series != nil {
-				vips = append(vips, vip)
-			}
-		}
-	}
-	slices.SortFunc(vips, netip.Addr.Compare)
-	return slices.Compact(vips)
 }
 
 // RestartSeries makes every series of tickle ACKs begin again with the next Step, also those that have finished.
@@ -151,31 +109,27 @@ func (t *Tracker) Standby() (n int) {
 	return n
 }
 
-// Idle reports whether there is nothing to report, and no other node's connections are known. Then NextReports and
-// Step need no call until the next input, unless the Policy tickles local connections.
-func (t *Tracker) Idle() bool { return !t.roundDue && len(t.unsent) == 0 && len(t.peers) == 0 }
-
 // connectionTable has the connections of one node, by VIP.
 type connectionTable map[netip.Addr]*vipConnections
 
 // vipConnections are the connections of one node to one VIP.
 type vipConnections struct {
-	connections map[Connection]bool
+	connections map[model.Connection]bool
 	series      *series // nil while they are left alone
 }
 
-func (t connectionTable) add(c Connection) {
+func (t connectionTable) add(c model.Connection) {
 	vip := c.Server.Addr()
 	if t[vip] == nil {
-		t[vip] = &vipConnections{connections: map[Connection]bool{}}
+		t[vip] = &vipConnections{connections: map[model.Connection]bool{}}
 	}
 	t[vip].connections[c] = true
 }
 
 // deleteFunc deletes the connections that match. A series that is in progress goes on.
-func (t connectionTable) deleteFunc(matches func(Connection) bool) {
+func (t connectionTable) deleteFunc(matches func(model.Connection) bool) {
 	for _, v := range t { // each by itself
-		maps.DeleteFunc(v.connections, func(c Connection, _ bool) bool { return matches(c) })
+		maps.DeleteFunc(v.connections, func(c model.Connection, _ bool) bool { return matches(c) })
 	}
 }
 
@@ -186,7 +140,7 @@ func (t connectionTable) cancelSeries() {
 }
 
 // step applies a policy to the connections of a node, and returns those to tickle now, in any order.
-func (t connectionTable) step(now time.Time, node model.NodeName, policy Policy) (due []Connection) {
+func (t connectionTable) step(now time.Time, node model.NodeName, policy Policy) (due []model.Connection) {
 	for vip, v := range t { // the caller sorts
 		due = append(due, v.step(now, policy(node, vip))...)
 		if len(v.connections) == 0 && v.series == nil {
@@ -197,7 +151,7 @@ func (t connectionTable) step(now time.Time, node model.NodeName, policy Policy)
 }
 
 // step begins, advances or cancels the series, and returns the connections to tickle now, in any order.
-func (v *vipConnections) step(now time.Time, action Action) (due []Connection) {
+func (v *vipConnections) step(now time.Time, action Action) (due []model.Connection) {
 	if action == (Action{}) {
 		v.series = nil
 		return nil

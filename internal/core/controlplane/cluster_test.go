@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
@@ -71,7 +71,7 @@ type node struct {
 	key        int
 	firewalled bool      // a firewall drops the messages of the engine
 	session    bgp.State // empty: established
-	tickled    []connreset.Connection
+	tickled    []model.Connection
 	// Its API server answers /readyz with health after delay, or with 401 if it denies. If it is NotResponding, it
 	// answers no request at all.
 	health Health

@@ -14,7 +14,7 @@ import (
 const (
 	// MaxClients is how many connections of each IP family a node records. Further ones are not reset after a failover.
 	MaxClients = 4096
-	// pagesPerPeer is how many pages of connections a serving node sends in a HelloInterval, for each peer.
+	// pagesPerPeer is how many pages of connections a serving node sends to each peer in a HelloInterval.
 	pagesPerPeer = 12
 )
 
@@ -26,25 +26,8 @@ type connectionResets struct {
 	changed time.Time
 }
 
-// nextPages returns the pages of this node's connections that go out with the next hellos, by receiver. Every peer is
-// a backup, and the rounds of pages never end.
-func (m *Machine) nextPages(reachable []*peer) map[model.NodeName][]connreset.Page {
-	backups := map[netip.Addr][]model.NodeName{}
-	for _, vip := range m.vips {
-		for _, p := range reachable {
-			backups[vip] = append(backups[vip], p.id)
-		}
-	}
-	m.resets.tracker.ScheduleRound()
-	pages := map[model.NodeName][]connreset.Page{}
-	for _, report := range m.resets.tracker.NextReports(backups, pagesPerPeer*len(reachable)) {
-		pages[report.To] = append(pages[report.To], report.Page)
-	}
-	return pages
-}
-
 // dueTickles returns the connections to tickle now. Each change of the serving nodes begins a new series.
-func (m *Machine) dueTickles(now time.Time, reachable []*peer) []connreset.Connection {
+func (m *Machine) dueTickles(now time.Time, reachable []*peer) []model.Connection {
 	var servers []netip.Addr
 	for _, p := range reachable {
 		if p.Serving {

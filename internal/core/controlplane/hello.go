@@ -82,7 +82,7 @@ func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 	p.Node = hello.Node
 	p.clock = hello.Clock
 	p.lastHello = now
-	m.resets.tracker.Receive(now, connreset.Report{Sender: p.id, Page: hello.Page})
+	m.resets.tracker.Receive(now, p.id, hello.Page)
 }
 
 // isReordered reports whether a hello was sent shortly before the last one received. A clock that is further behind
@@ -123,15 +123,12 @@ func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Enve
 	}
 	h.lastState = m.self
 	h.lastSent = now
-	var pages map[model.NodeName][]connreset.Page
+	pages := []connreset.Page{{}} // one hello, without connections
 	if m.self.Serving && !changed {
-		pages = m.nextPages(reachable)
+		pages = m.resets.tracker.NextPages(pagesPerPeer)
 	}
 	for _, p := range reachable {
-		if len(pages[p.id]) == 0 {
-			add(p.Addr, p.clock, connreset.Page{})
-		}
-		for _, page := range pages[p.id] {
+		for _, page := range pages {
 			add(p.Addr, p.clock, page)
 		}
 	}

@@ -59,7 +59,7 @@ type Work struct {
 	// Send are the hellos to send.
 	Send []Envelope
 	// Tickle are the connections whose clients get a tickle ACK.
-	Tickle []connreset.Connection
+	Tickle []model.Connection
 }
 
 // Host is the part of the configuration that differs from node to node.

@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestStays has all that must not move the VIP.
@@ -347,9 +348,9 @@ func TestTicklesOwnConnections(t *testing.T) {
 	}
 }
 
-func connections(n uint16) (out []connreset.Connection) {
+func connections(n uint16) (out []model.Connection) {
 	for i := range n {
-		out = append(out, connreset.Connection{
+		out = append(out, model.Connection{
 			Client: netip.AddrPortFrom(netip.MustParseAddr("198.51.100.100"), 32768+2*i),
 			Server: netip.AddrPortFrom(address, 6443),
 		})
@@ -357,8 +358,8 @@ func connections(n uint16) (out []connreset.Connection) {
 	return out
 }
 
-func set(connections []connreset.Connection) map[connreset.Connection]bool {
-	out := map[connreset.Connection]bool{}
+func set(connections []model.Connection) map[model.Connection]bool {
+	out := map[model.Connection]bool{}
 	for _, c := range connections {
 		out[c] = true
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -116,7 +115,7 @@ func (m *Machine) SetUnreachable(nodes []model.NodeName) { m.problems.engineUnre
 // KernelState is the result of one attempt to give the kernel Work.Rules.
 type KernelState struct {
 	// Connections are the open connections to the API port of the VIPs that pass this node.
-	Connections []connreset.Connection
+	Connections []model.Connection
 	// RulesErr says why the translations could not be written, and RoutesErr why the local routes could not.
 	RulesErr, RoutesErr error
 	// Serving means that the attempt was for the rules of a serving node, which include local routes.

@@ -38,9 +38,6 @@ type Assignment struct {
 	HandoverFrom model.NodeName
 	// AnnouncedOn has the indexes of the NICs on which this node has announced the VIP as its owner.
 	AnnouncedOn []int
-	// ResetConnections is that of announce.Group. If it is set and this node is the owner, Backups has its backups.
-	ResetConnections bool
-	Backups          []model.NodeName
 }
 
 // Peer tells how to reach another node. Callers must not change its Interfaces.
@@ -82,11 +79,9 @@ type groupDraining struct {
 // involvement is the part of an Assignment that all VIPs of a group share, in a form that can be compared with ==. It
 // is zero if this node is not involved.
 type involvement struct {
-	owner            model.NodeName
-	previousOwners   replication.PreviousOwners
-	handoverFrom     model.NodeName
-	resetConnections bool
-	backups          [maxBackups]model.NodeName // unused elements are empty
+	owner          model.NodeName
+	previousOwners replication.PreviousOwners
+	handoverFrom   model.NodeName
 }
 
 // incomingHandover is an offer for which this node has asked for draining rules. It is zero if there is none.
@@ -199,10 +194,6 @@ func (d *drainer) updateAssignment(g *group) {
 	if c.Owner == d.cfg.Self || slices.Contains(c.PreviousOwners[:], d.cfg.Self) {
 		next.owner = c.Owner
 		next.previousOwners = c.PreviousOwners
-		next.resetConnections = g.ResetConnections
-	}
-	if c.Owner == d.cfg.Self && g.ResetConnections {
-		copy(next.backups[:], d.ranker.backups(g, c.Owner))
 	}
 	if next == g.draining.involvement {
 		return
@@ -243,15 +234,9 @@ func (d *drainer) emit(ready *Ready) {
 func (d *drainer) addAssignments(a *Assignments, g *group) {
 	involved := &g.draining.involvement
 	shared := Assignment{
-		Owner:            involved.owner,
-		PreviousOwners:   involved.previousOwners.List(),
-		HandoverFrom:     involved.handoverFrom,
-		ResetConnections: involved.resetConnections,
-	}
-	for _, node := range involved.backups {
-		if node != "" {
-			shared.Backups = append(shared.Backups, node)
-		}
+		Owner:          involved.owner,
+		PreviousOwners: involved.previousOwners.List(),
+		HandoverFrom:   involved.handoverFrom,
 	}
 	for _, vip := range g.Addresses {
 		assignment := shared

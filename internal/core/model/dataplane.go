@@ -46,8 +46,6 @@ func (d DataPlane) Prevents(feature Feature) string {
 	switch feature {
 	case ConnectionHandoff:
 		return fmt.Sprintf(format, "connection handoff", d, "use the CNI's DSR mode with Maglev hashing instead")
-	case ConnectionReset:
-		return fmt.Sprintf(format, "connection reset", d, "use keepalives or timeouts in the clients instead")
 	case Egress:
 		return fmt.Sprintf(format, "the egress IP", d, "use the CNI's egress gateway instead")
 	case PolicyRouting: // it works with rules by source

@@ -288,7 +288,7 @@ type Service struct {
 	Request Request
 	// Move requests a handover of the VIPs to another node. It is zero without a valid request.
 	Move Move
-	// Rules is nil unless an annotation requests egress or connection resets.
+	// Rules is nil unless an annotation requests egress.
 	Rules *Rules `json:",omitempty"`
 
 	// Assigned are the IPs in status.loadBalancer.ingress, in that order.

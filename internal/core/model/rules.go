@@ -8,16 +8,13 @@ import (
 	"slices"
 )
 
-// Rules are the features of a Service that need packet filter rules on the nodes. Annotations request them.
+// Rules is the request of a Service that its Pods use its LoadBalancer IPs as their source IP (SNAT). That needs packet
+// filter rules on the nodes.
 type Rules struct {
-	// ResetConnections requests that stale client connections are reset after a failover.
-	ResetConnections bool
-	// Egress requests that the Service's Pods use its LoadBalancer IPs as their source IP (SNAT).
-	Egress bool
-	// Invalid, if not empty, says which annotation is malformed.
+	// Invalid, if not empty, says that the annotation is malformed.
 	Invalid string
-	// Pods are the endpoints that are not terminating, ready or not, sorted by name. They are set only
-	// with Egress, and only the controller knows their names.
+	// Pods are the endpoints that are not terminating, ready or not, sorted by name. Only the controller knows
+	// their names.
 	Pods []Placement
 	// LocalPodIPs are the IPs of the Pods on the speaker's own node that match the Service's selector,
 	// sorted. A tenant may be able to forge endpoints, but not these.
@@ -30,14 +27,13 @@ type Feature string
 // The features, as a ConfigurationState names them.
 const (
 	ConnectionHandoff Feature = "ConnectionHandoff"
-	ConnectionReset   Feature = "ConnectionReset"
 	PolicyRouting     Feature = "PolicyRouting"
 	Egress            Feature = "Egress"
 )
 
 // Features returns all values of Feature.
 func Features() []Feature {
-	return []Feature{ConnectionHandoff, ConnectionReset, PolicyRouting, Egress}
+	return []Feature{ConnectionHandoff, PolicyRouting, Egress}
 }
 
 // Placement is a Pod and its node.
@@ -48,7 +44,7 @@ type Placement struct {
 
 // HasEgress reports whether a Service requests egress, and is allowed to use it.
 func (s *Snapshot) HasEgress(svc *Service) bool {
-	return svc.Rules != nil && svc.Rules.Egress && s.EgressRefusal(svc) == ""
+	return svc.Rules != nil && svc.Rules.Invalid == "" && s.EgressRefusal(svc) == ""
 }
 
 // EgressRefusal says why a Service's Pods may not use its LoadBalancer IPs as their source IP, and

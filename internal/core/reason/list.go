@@ -503,7 +503,7 @@ func rulesReasons() []Info {
 	return []Info{
 		{
 			Code: RulesApplied, Subject: Rules, Good: true,
-			Meaning: "The egress and reset-connections annotations are in effect.",
+			Meaning: "The egress annotation is in effect.",
 		},
 		{
 			Code: NeedsNetAdmin, Subject: Rules,
@@ -512,7 +512,7 @@ func rulesReasons() []Info {
 		},
 		{
 			Code: RulesRefused, Subject: Rules,
-			Meaning: "The annotations are invalid or not allowed.",
+			Meaning: "The egress annotation is invalid or not allowed.",
 			Fix:     "Change the field or annotation reported by RulesRefused.",
 		},
 		{
@@ -527,9 +527,8 @@ func rulesReasons() []Info {
 		},
 		{
 			Code: NetfilterBypassed, Subject: Rules,
-			Meaning: "An eBPF data plane disables egress IPs and connection reset. " +
-				"Egress is neither translated nor blocked.",
-			Fix: "Remove the annotation, and use the suggested alternative.",
+			Meaning: "An eBPF data plane disables egress IPs. Egress is neither translated nor blocked.",
+			Fix:     "Remove the annotation, and use the suggested alternative.",
 		},
 		{
 			Code: DataPlaneUnknown, Subject: Rules,

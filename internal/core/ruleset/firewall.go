@@ -12,13 +12,11 @@ import (
 // minLostPackets is how many packets in a row must be lost before a firewall is blamed.
 const minLostPackets = 3
 
-// Traffic is a kind of packets that Herald's rules send or steer, and that the node's firewall sees afterwards.
+// Traffic is a kind of packets that Herald's rules steer, and that the node's firewall sees afterwards.
 type Traffic string
 
 // The kinds of Traffic.
 const (
-	// TrafficTickle are the tickle ACKs. They pass the hook output.
-	TrafficTickle Traffic = "tickle"
 	// TrafficEgress are the packets of Pods with an egress IP. They pass the hook forward.
 	TrafficEgress Traffic = "egress"
 	// TrafficGateway are the replies that are marked for a gateway. They pass the hook forward.
@@ -67,9 +65,6 @@ func (f *Firewall) Problems() (problems []string) {
 // problemFormat is the format of a problem. Its argument is the IP family.
 func (t Traffic) problemFormat() string {
 	switch t {
-	case TrafficTickle:
-		return "stale connections are not reset, because a firewall drops the %s tickle ACKs: " +
-			"accept untracked packets from the pools in OUTPUT"
 	case TrafficEgress:
 		return "no %s packet leaves with an egress IP: let the firewall (FORWARD) and the NetworkPolicies accept " +
 			"outbound connections from the Pods"

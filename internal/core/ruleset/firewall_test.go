@@ -12,7 +12,7 @@ import (
 
 func TestFirewall(t *testing.T) {
 	t.Parallel()
-	path := ruleset.Path{Traffic: ruleset.TrafficTickle, Family: model.IPv6}
+	path := ruleset.Path{Traffic: ruleset.TrafficEgress, Family: model.IPv6}
 	var firewall ruleset.Firewall
 	for _, step := range []struct {
 		name   string
@@ -29,7 +29,7 @@ func TestFirewall(t *testing.T) {
 	} {
 		firewall.Observe(step.counts)
 		problems := strings.Join(firewall.Problems(), "\n")
-		if strings.Contains(problems, "a firewall drops the IPv6 tickle ACKs") != step.blamed {
+		if strings.Contains(problems, "no IPv6 packet leaves with an egress IP") != step.blamed {
 			t.Errorf("%s: got %q", step.name, problems)
 		}
 	}

@@ -13,8 +13,6 @@ import (
 
 // Inputs is what the objects of the cluster ask of one node, whichever VIPs it owns.
 type Inputs struct {
-	// ResetConnections has the VIPs whose stale connections are reset after a failover.
-	ResetConnections map[netip.Addr]bool
 	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
 	Egress []EgressRequest
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
@@ -32,8 +30,6 @@ type Inputs struct {
 	Draining bool
 	// Unreachable are the nodes that forwarded packets skip: see Prober.
 	Unreachable []model.NodeName
-	// Tickling are the VIPs whose clients are getting tickle ACKs after a failover.
-	Tickling []netip.Addr
 	// Unsupported is what the node's kernel cannot do.
 	Unsupported []Unsupported
 	// DataPlane may prevent further features. NewInputs leaves it empty.
@@ -49,7 +45,7 @@ type ReturnPath struct {
 // NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
 // objects do not name.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
-	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, BGP: bgpVIPs(plan)}
+	in := &Inputs{BGP: bgpVIPs(plan)}
 	inside := slices.Clone(clusterCIDRs)
 	self := &model.Node{}
 	for i := range s.Nodes {
@@ -72,9 +68,6 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 		for _, vip := range svc.Assigned {
 			if ad := plan.ReturnPath(svc.Key, vip, self); ad != nil {
 				in.ReturnPaths = append(in.ReturnPaths, ReturnPath{VIP: vip, Advertisement: ad})
-			}
-			if svc.Rules != nil && svc.Rules.ResetConnections {
-				in.ResetConnections[vip] = true
 			}
 		}
 		if plan.RestrictsEgress(svc) {

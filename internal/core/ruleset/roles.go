@@ -43,9 +43,6 @@ type Role struct {
 	Before, After []Member
 	// Left and Unsettled apply to BGP: see chain.Chain.
 	Left, Unsettled bool
-	// Backups are the nodes that need a list of this node's connections, to reset them if it fails. There are none
-	// unless a Service of the VIP asks for that.
-	Backups []model.NodeName
 }
 
 // Member is another node in a chain.
@@ -96,7 +93,6 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 		Accepting:      a.HandoverFrom != "",
 		Interfaces:     a.AnnouncedOn,
 		PreviousOwners: a.PreviousOwners,
-		Backups:        a.Backups,
 	}
 	nodes := append([]model.NodeName{a.Owner}, a.PreviousOwners...)
 	if role.Accepting { // it already forwards as it will when it is the owner
@@ -109,9 +105,6 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 		} else if member, ok := directMember(all.Interfaces, node, all.Peers[node], a.VIP); ok {
 			*side = append(*side, member)
 		}
-	}
-	if a.ResetConnections && a.Owner != "" && !role.Owner {
-		role.Backups = []model.NodeName{a.Owner} // it gets this node's clients if this node fails
 	}
 	return role
 }

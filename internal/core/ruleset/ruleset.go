@@ -6,14 +6,13 @@
 //	core/election, core/chain -> Roles ---+--Plan--> Desired --> nftables, policy routing, tunnel
 //	the node's interfaces ----------------+
 //
-// The rules serve four features:
+// The rules serve three features:
 //
 //   - Connection handoff: a node forwards the packets of connections that it does not know to the other nodes that
 //     may have them: see Role.
 //   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
 //   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT). Other nodes
 //     drop them.
-//   - Resetting stale connections after a failover: see ResetPolicy.
 package ruleset
 
 import (
@@ -70,11 +69,6 @@ type Desired struct {
 	Tunnel   Tunnel
 	Gateways []Gateway
 	Egress   []Egress
-	// Tickle are the VIPs from which this node may send tickle ACKs. Those packets must bypass connection tracking.
-	Tickle []netip.Addr
-	// Reset are the VIPs for which this node resets unknown connections, because it is tickling their clients.
-	// kube-proxy might send the answers to a Pod that has died with its node.
-	Reset []netip.Addr
 	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
 	Nodes  []netip.Addr
 	Inside []netip.Prefix
@@ -113,7 +107,6 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
 		d.addChain(in, role)
-		d.addReset(in, role.VIP)
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionHandoff, family)
@@ -183,17 +176,6 @@ func (d *Desired) addReturn(members []Member, vip netip.Addr) {
 		d.Returns = append(d.Returns, Return{To: hops})
 	}
 	d.Returns[i].VIPs = append(d.Returns[i].VIPs, vip)
-}
-
-// addReset adds the rules that reset the stale connections of one VIP.
-func (d *Desired) addReset(in *Inputs, vip netip.Addr) {
-	if !in.resets(vip) {
-		return
-	}
-	d.Tickle = append(d.Tickle, vip)
-	if slices.Contains(in.Tickling, vip) {
-		d.Reset = append(d.Reset, vip)
-	}
 }
 
 // addForward adds a VIP to the Forward for a hop, which it creates if necessary.

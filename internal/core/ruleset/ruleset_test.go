@@ -43,7 +43,7 @@ func TestNewInputs(t *testing.T) {
 	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
 		return model.Service{
 			Key: model.ServiceKey{Name: name}, Local: local, BackendKey: "app", Assigned: assigned,
-			Rules: &model.Rules{Egress: true, ResetConnections: !local, LocalPodIPs: list(pod, addr("fd00::5"))},
+			Rules: &model.Rules{LocalPodIPs: list(pod, addr("fd00::5"))},
 		}
 	}
 	s := &model.Snapshot{
@@ -75,9 +75,6 @@ func TestNewInputs(t *testing.T) {
 	public := &s.L2Advertisements[1]
 	got := ruleset.NewInputs(s, &plan, []netip.Prefix{prefix("10.244.0.1/16")})
 	want := &ruleset.Inputs{
-		ResetConnections: map[netip.Addr]bool{
-			second.Next(): true,
-		},
 		Egress: []ruleset.EgressRequest{
 			{Service: model.ServiceKey{Name: "a"}, VIP: first, Pods: list(pod)},
 			{Service: model.ServiceKey{Name: "a"}, Pods: list(addr("fd00::5"))},
@@ -149,14 +146,6 @@ func TestPlan(t *testing.T) {
 				ToHead:  []ruleset.Forward{{To: previous, VIPs: list(first)}},
 				Returns: []ruleset.Return{{To: []ruleset.Hop{previous}, VIPs: list(first)}},
 			},
-		},
-		"unknown connections are reset only while clients are tickled": {
-			inputs: ruleset.Inputs{
-				ResetConnections: map[netip.Addr]bool{first: true, second: true},
-				Tickling:         list(second),
-			},
-			roles: []ruleset.Role{{VIP: first}, {VIP: second}},
-			want:  ruleset.Desired{Tickle: list(first, second), Reset: list(second)},
 		},
 		"no egress with a VIP that is not announced": {
 			inputs: ruleset.Inputs{Egress: egress},

@@ -45,11 +45,6 @@ func (in *Inputs) supportsFamily(feature model.Feature, family model.Family) boo
 	})
 }
 
-// resets reports whether the node resets the stale connections of a VIP.
-func (in *Inputs) resets(vip netip.Addr) bool {
-	return in.ResetConnections[vip] && in.supports(model.ConnectionReset, vip)
-}
-
 // Example returns each kind of rule that one feature has in one IP family, and no rule of another feature. A kernel
 // that accepts them supports the feature.
 func Example(feature model.Feature, family model.Family) Desired {
@@ -78,13 +73,11 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	ad := &model.L2Advertisement{}
 	ad.Gateways[family] = neighbour
 	in := &Inputs{
-		ResetConnections: map[netip.Addr]bool{drained: true},
-		Egress:           []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
-		ReturnPaths:      []ReturnPath{{VIP: owned, Advertisement: ad}},
-		Nodes:            []netip.Addr{neighbour},
-		Inside:           nic.Addrs,
-		Tickling:         []netip.Addr{drained},
-		Unsupported:      unsupported,
+		Egress:      []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
+		ReturnPaths: []ReturnPath{{VIP: owned, Advertisement: ad}},
+		Nodes:       []netip.Addr{neighbour},
+		Inside:      nic.Addrs,
+		Unsupported: unsupported,
 	}
 	in.Draining = in.supportsFamily(model.ConnectionHandoff, family)
 	roles := []Role{

@@ -67,9 +67,6 @@ func (d *Decoder) Decode(payload []byte) (Event, error) {
 	case typeReplication:
 		msg, err := decodeBody(d.mode, envelope.Body, (*validator).message)
 		return Event{Message: msg}, err
-	case typeReport:
-		report, err := decodeBody(d.mode, envelope.Body, (*validator).report)
-		return Event{Report: report}, err
 	case typeProbe:
 		msg, err := decodeBody(d.mode, envelope.Body, (*validator).probe)
 		return Event{Health: msg}, err
@@ -211,10 +208,6 @@ func (v *validator) networkInterface(w *wireInterface) replication.Interface {
 	return iface
 }
 
-func (v *validator) report(w *wireReport) *connreset.Report {
-	return &connreset.Report{Sender: v.requiredNode(w.Sender), Page: v.page(&w.Page)}
-}
-
 func (v *validator) probe(w *wireProbe) *health.Message {
 	probe := &health.Probe{ID: w.ID, Target: v.endpoint(w.Target), Interface: v.name(w.Interface)}
 	return &health.Message{Sender: v.requiredNode(w.Sender), Probe: probe}
@@ -232,7 +225,7 @@ func (v *validator) page(w *wirePage) connreset.Page {
 	page := connreset.Page{Index: int(w.Index), Count: int(w.Count)}
 	for _, c := range w.Connections {
 		v.require(len(c.Client) == len(c.Server), "connection between two IP families")
-		conn := connreset.Connection{Client: v.endpoint(c.Client), Server: v.endpoint(c.Server)}
+		conn := model.Connection{Client: v.endpoint(c.Client), Server: v.endpoint(c.Server)}
 		page.Connections = append(page.Connections, conn)
 	}
 	return page

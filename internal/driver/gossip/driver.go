@@ -17,7 +17,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -113,11 +112,6 @@ func (d *Driver) Send(to []model.NodeName, msg *replication.Message) {
 	for _, payload := range EncodeMessage(msg) {
 		d.send(payload, to...)
 	}
-}
-
-// SendReport sends a page of connections to the speaker of a node at once, or drops it.
-func (d *Driver) SendReport(to model.NodeName, report *connreset.Report) {
-	d.send(encodeReport(report), to)
 }
 
 // SendHealth sends a message about a data path probe to the speaker of a node at once, or drops it.

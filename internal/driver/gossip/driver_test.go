@@ -17,7 +17,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/gossip"
@@ -83,8 +82,6 @@ func describe(e gossip.Event) string {
 	switch {
 	case e.Message != nil:
 		return string(e.Message.Sender)
-	case e.Report != nil:
-		return "report of " + string(e.Report.Sender)
 	case e.Alive:
 		return "+" + string(e.Node)
 	default:
@@ -134,8 +131,6 @@ func TestGroup(t *testing.T) {
 			b.Send([]model.NodeName{"a", "c"}, &replication.Message{Sender: "long", Records: largestRecords()})
 			a.await(t, "long")
 			c.await(t, "long")
-			b.SendReport("c", &connreset.Report{Sender: "b"})
-			c.await(t, "report of b")
 			c.stop()
 			b.await(t, "-c")
 			run(t, "c", at).setPeers(b)

@@ -87,11 +87,6 @@ func (p *packer) flush() {
 	p.used = 0
 }
 
-// encodeReport returns the payload of one datagram.
-func encodeReport(report *connreset.Report) []byte {
-	return marshalEnvelope(typeReport, &wireReport{Sender: report.Sender, Page: pageToWire(&report.Page)})
-}
-
 // EncodeHealthMessage returns the payload of one datagram.
 func EncodeHealthMessage(msg *health.Message) []byte {
 	if p := msg.Probe; p != nil {

@@ -4,7 +4,7 @@
 // UDP datagrams carry their messages.
 //
 //	SetPeers ----------------------> memberlist ---- Node, Alive ----------------> Events
-//	Send, SendReport, SendHealth --> datagrams ----- Message, Report, Health ----> Events
+//	Send, SendHealth --------------> datagrams ----- Message, Health ------------> Events
 //	                               \---- routine heartbeats ---------> RoutineHeartbeats
 //
 // Both use one port, so that a firewall needs one rule. The hellos for the control-plane VIP may be broadcast, so they
@@ -19,7 +19,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -41,13 +40,11 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Event is a message from another speaker, or a change of membership. Exactly one of Message, Report, Health and Node
+// Event is a message from another speaker, or a change of membership. Exactly one of Message, Health and Node
 // is set. The consumer may keep all of it.
 type Event struct {
 	// Message is a heartbeat, or concerns the table of claims.
 	Message *replication.Message
-	// Report has connections of another node.
-	Report *connreset.Report
 	// Health asks for a data path probe, or has the result of one.
 	Health *health.Message
 	// Node is the node whose speaker has joined (Alive), or has left or failed.

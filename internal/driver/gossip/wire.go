@@ -7,10 +7,9 @@ import "github.com/heraldlb/herald/internal/core/model"
 // This file is the schema of all messages. docs/protocol.md ("Wire format") has the same in CDDL, with the rules for
 // extending it. In short: add keys and message types, and never change or reuse one.
 
-// The message types. A receiver ignores those that it does not know.
+// The message types. A receiver ignores those that it does not know. Type 2 is retired.
 const (
 	typeReplication = 1
-	typeReport      = 2
 	typeHello       = 3
 	typeProbe       = 4
 	typeProbeResult = 5
@@ -94,12 +93,6 @@ type wireProbeResult struct {
 	From []byte `cbor:"3,keyasint,omitempty"`
 }
 
-// wireReport is a connreset.Report.
-type wireReport struct {
-	Sender model.NodeName `cbor:"1,keyasint"`
-	Page   wirePage       `cbor:"2,keyasint,omitempty"`
-}
-
 // wirePage is a connreset.Page.
 type wirePage struct {
 	Index       uint16           `cbor:"1,keyasint,omitempty"`
@@ -107,7 +100,7 @@ type wirePage struct {
 	Connections []wireConnection `cbor:"3,keyasint,omitempty"`
 }
 
-// wireConnection is a connreset.Connection. Each end is an IP, followed by the port in network byte order. It is an
+// wireConnection is a model.Connection. Each end is an IP, followed by the port in network byte order. It is an
 // array and not a map, so that a full page of IPv6 connections fits into a hello.
 type wireConnection struct {
 	_              struct{} `cbor:",toarray"`

@@ -67,12 +67,8 @@ func sampleMessage() *replication.Message {
 }
 
 func samplePage(client, server string, n int) connreset.Page {
-	conn := connreset.Connection{Client: netip.MustParseAddrPort(client), Server: netip.MustParseAddrPort(server)}
-	return connreset.Page{Index: 300, Count: 601, Connections: slices.Repeat([]connreset.Connection{conn}, n)}
-}
-
-func sampleReport() *connreset.Report {
-	return &connreset.Report{Sender: "n1", Page: samplePage("198.51.100.7:40000", "192.0.2.1:80", 1)}
+	conn := model.Connection{Client: netip.MustParseAddrPort(client), Server: netip.MustParseAddrPort(server)}
+	return connreset.Page{Index: 300, Count: 601, Connections: slices.Repeat([]model.Connection{conn}, n)}
 }
 
 // sampleHello uses every field that is sent.
@@ -99,8 +95,6 @@ func decodeAny(payload []byte) (any, error) {
 		return d.decodeHello(payload)
 	case event.Health != nil:
 		return event.Health, err
-	case event.Report != nil:
-		return event.Report, err
 	default:
 		return event.Message, err
 	}
@@ -109,8 +103,6 @@ func decodeAny(payload []byte) (any, error) {
 // encodeAny returns the payloads for a result of decodeAny.
 func encodeAny(msg any) [][]byte {
 	switch msg := msg.(type) {
-	case *connreset.Report:
-		return [][]byte{encodeReport(msg)}
 	case *health.Message:
 		return [][]byte{EncodeHealthMessage(msg)}
 	case *controlplane.Hello:
@@ -124,7 +116,6 @@ func samples() []any {
 	probe := &health.Probe{ID: 7, Target: netip.MustParseAddrPort("192.0.2.1:80"), Interface: "eth0"}
 	return []any{
 		sampleMessage(),
-		sampleReport(),
 		sampleHello(),
 		&health.Message{Sender: "n1", Probe: probe},
 		&health.Message{Sender: "n1", Result: &health.Result{ID: 7, Passed: true, From: [6]byte{2, 0, 0, 0, 0, 1}}},
@@ -166,7 +157,6 @@ func TestStableEncoding(t *testing.T) {
 			"000006f50a82626e32626e33a7015020010db80000000000000000000000010219012c03626e3304626e3207f508f509" +
 			"03a30144c0000203020203600a984001021b800000000000000000000000000000000000000000000000000000000000" +
 			"000000000000000000000000000000000000000000000000000000000000000000000000000000",
-		"8202a201626e3102a30119012c0219025903818246c63364079c4046c00002010050",
 		"8203af01636370310244c000020b038244c00002095020010db8000000000000000000000009041b1000000000000000" +
 			"05200603070108f509f50af50bf50c64657468300d646e6f6e650ea30119012c021902590381825220010db800000000" +
 			"00000000000000079c405220010db8000000000000000000000009192b0ff5",
@@ -238,7 +228,8 @@ func TestDecodeRefuses(t *testing.T) {
 		return raw(9, []any{map[int]any{1: []byte{192, 0, 2, 1}, 2: 1, key: value}})
 	}
 	mac := make([]byte, 6)
-	mixed := &connreset.Report{Sender: "n1", Page: samplePage("[2001:db8::7]:40000", "192.0.2.1:80", 1)}
+	mixed := sampleHello()
+	mixed.Page = samplePage("[2001:db8::7]:40000", "192.0.2.1:80", 1)
 	tooHealthy := sampleHello()
 	tooHealthy.Best = controlplane.Ready + 1
 	for name, payload := range map[string][]byte{
@@ -278,7 +269,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"a huge array":             raw(99, make([]int, maxArrayElements+1)),
 		"deep nesting":             raw(99, cbor.RawMessage(append(bytes.Repeat([]byte{0x81}, maxNesting), 0))),
 		"an unknown health":        encodeHello(tooHealthy),
-		"mixed IP families":        encodeReport(mixed),
+		"mixed IP families":        encodeHello(mixed),
 	} {
 		if msg, err := decodeAny(payload); err == nil || errors.Is(err, ErrUnknownType) {
 			t.Errorf("%s: got %+v and the error %v", name, msg, err)
@@ -375,10 +366,8 @@ func TestFullPagesFitIntoDatagrams(t *testing.T) {
 	hello.Addr = ip("2001:db8::11")
 	hello.Echo = hello.Clock
 	hello.Page = page
-	for _, msg := range []any{hello, &connreset.Report{Sender: model.NodeName(name), Page: page}} {
-		if size := len(encodeAny(msg)[0]); size > MaxPayload {
-			t.Errorf("%T has %d bytes", msg, size)
-		}
+	if size := len(encodeHello(hello)); size > MaxPayload {
+		t.Errorf("the hello has %d bytes", size)
 	}
 }
 

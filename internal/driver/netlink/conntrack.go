@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -44,7 +44,7 @@ const (
 // those, and deletes the entry if that returns true.
 //
 // It needs CAP_NET_ADMIN and the kernel module nf_conntrack_netlink.
-func VisitConnections(visit func(connreset.Connection), shouldDelete func(connreset.Connection) bool) error {
+func VisitConnections(visit func(model.Connection), shouldDelete func(model.Connection) bool) error {
 	_, err := deleteFlowsFunc(func(flow attributes) bool {
 		tcpState := flow.find(nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE)
 		if len(tcpState) != 1 {
@@ -115,18 +115,6 @@ func Translated(client, server netip.AddrPort) bool {
 	return connectionOf(flow.find(nl.CTA_TUPLE_REPLY)).Client != server
 }
 
-// ProbeConntrack returns an error if the kernel cannot list its connections, as VisitConnections and DeleteFlows need.
-func ProbeConntrack() error {
-	const getStatistics = 5 // IPCTNL_MSG_CT_GET_STATS, which costs nothing however large the table is
-	request := conntrackRequest(getStatistics, unix.NLM_F_ACK, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0})
-	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT) {
-		return errors.New("cannot list connections: the kernel needs the nf_conntrack_netlink module " +
-			"(CONFIG_NF_CT_NETLINK)")
-	}
-	return nil // any other failure may pass, and the listing reports it
-}
-
 // deleteFlowsFunc calls shouldDelete with each conntrack entry, and deletes up to maxDeletedFlows of those for which
 // it returns true. It returns how many these were.
 func deleteFlowsFunc(shouldDelete func(flow attributes) bool) (int, error) {
@@ -158,8 +146,8 @@ func conntrackRequest(messageType, flags int, body []byte) *nl.NetlinkRequest {
 }
 
 // connectionOf decodes a conntrack tuple. Its source becomes the client, and its destination the server.
-func connectionOf(tuple attributes) connreset.Connection {
-	return connreset.Connection{
+func connectionOf(tuple attributes) model.Connection {
+	return model.Connection{
 		Client: endpointOf(tuple, nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT),
 		Server: endpointOf(tuple, nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST, nl.CTA_PROTO_DST_PORT),
 	}

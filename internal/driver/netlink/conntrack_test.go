@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/testing/netns"
@@ -37,12 +37,12 @@ func TestVisitConnections(t *testing.T) {
 			}
 			return errors.Join(err, l.Close())
 		})
-		has := func(forget bool, open, ended []connreset.Connection) error {
-			var got [2][]connreset.Connection
+		has := func(forget bool, open, ended []model.Connection) error {
+			var got [2][]model.Connection
 			ns.Do(t, func() error {
 				return netlink.VisitConnections(
-					func(c connreset.Connection) { got[0] = append(got[0], c) },
-					func(c connreset.Connection) bool {
+					func(c model.Connection) { got[0] = append(got[0], c) },
+					func(c model.Connection) bool {
 						got[1] = append(got[1], c)
 						return forget
 					},
@@ -53,7 +53,7 @@ func TestVisitConnections(t *testing.T) {
 			}
 			return nil
 		}
-		one := []connreset.Connection{
+		one := []model.Connection{
 			{
 				Client: netip.MustParseAddrPort(client.LocalAddr().String()),
 				Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80),

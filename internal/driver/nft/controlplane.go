@@ -15,7 +15,6 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -227,7 +226,7 @@ func (v *controlPlaneVIP) loadClientKey() exprs {
 }
 
 // parseClientKey is the inverse of loadClientKey.
-func (v *controlPlaneVIP) parseClientKey(key []byte) (c connreset.Connection, ok bool) {
+func (v *controlPlaneVIP) parseClientKey(key []byte) (c model.Connection, ok bool) {
 	size := int(v.family.addrSize)
 	if len(key) != size+2*registerSize {
 		return c, false
@@ -266,7 +265,7 @@ func queueLease(conn *nftables.Conn, lease *nftables.Set, vip netip.Addr) error 
 }
 
 // Connections returns the connections in the kernel's sets of clients. It skips a set that cannot be read.
-func (t *ControlPlaneTable) Connections() (out []connreset.Connection) {
+func (t *ControlPlaneTable) Connections() (out []model.Connection) {
 	var conn nftables.Conn
 	for _, v := range t.vips {
 		elements, _ := conn.GetSetElements(v.clients)

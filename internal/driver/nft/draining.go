@@ -187,17 +187,6 @@ func (t *speakerTable) addLoopGuard(toChains exprs) {
 	}
 }
 
-// addReset adds the rule that resets the connections to some VIPs that no node knows. It leaves invalid packets alone:
-// these may belong to a connection that works.
-func (t *speakerTable) addReset(vips []netip.Addr) {
-	if len(vips) == 0 {
-		return
-	}
-	toVIPs := t.destinationIn(t.addLeasedSet("stale", vips))
-	reset := t.addFilter("reset-stale", nftables.ChainHookPrerouting, afterDraining)
-	reset.addRule(hasState(expr.CtStateBitNEW), toVIPs, matchTCP(), noFlag(syn|fin|rst), rejectWithReset())
-}
-
 // duplicate sends a copy of the packet to a hop. It does nothing if that needs the tunnel, and there is no device.
 func (t *speakerTable) duplicate(to ruleset.Hop) exprs {
 	if to.Interface == ruleset.TunnelInterface {

@@ -160,13 +160,6 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	toChains := t.addDraining(desired)
 	t.addLoopGuard(toChains)
 	t.addTunnelGuard(&desired.Tunnel, toChains)
-	t.addReset(t.filter(desired.Reset))
-	if vips := t.filter(desired.Tickle); len(vips) > 0 {
-		tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
-		fromVIPs := t.sourceIn(t.addLeasedSet("tickle", vips))
-		tickle.addRule(fromVIPs, untrackTickle())
-		t.countSent(ruleset.TrafficTickle, fromVIPs)
-	}
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
 }
@@ -187,7 +180,6 @@ func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exp
 		mark := setMark(g.Mark)
 		markIn.addRule(t.leavesFrom(vips, directionReply), mark)
 		markOut.addRule(t.leavesFrom(vips, directionReply), mark)
-		markOut.addRule(t.sourceIn(vips), mark) // tickle ACKs have no connection
 		markIn.addRule(t.leavesFrom(vips, directionOriginal), mark)
 		if len(g.Pods) > 0 {
 			fromPods := t.sourceIn(t.addLeasedSet(fmt.Sprint("pods", i), g.Pods))
@@ -284,7 +276,6 @@ func speakerNeeds(feature model.Feature, family model.Family) string {
 	suffix := "_" + strings.ToLower(family.String())
 	return map[model.Feature]string{
 		model.ConnectionHandoff: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
-		model.ConnectionReset:   "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
 		model.PolicyRouting:     modules("nf_tables", "nft_ct"),
 		model.Egress:            modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
 	}[feature]

@@ -36,13 +36,11 @@ func everything(n int) *ruleset.Desired {
 		)
 		request := ruleset.EgressRequest{VIP: all[0], Pods: all[:1]}
 		w.Egress = append(w.Egress, ruleset.Egress{EgressRequest: request, Interfaces: []int{1}, Exits: []int{1}})
-		w.Tickle = append(w.Tickle, all...)
+		w.Drop = append(w.Drop, all...)
 		w.Nodes = append(w.Nodes, all[0])
 		w.Inside = append(w.Inside, subnet)
 	}
-	w.Reset = w.Tickle
 	w.Echo = [2]bool{true, true}
-	w.Drop = w.Tickle
 	w.ToHead = w.ToNext
 	return w
 }
@@ -84,7 +82,7 @@ func TestRulesEnd(t *testing.T) {
 	all := ns.NFT(t, "list ruleset")
 	// Only a goto leads to a chain without a hook, so that counts in place of its rules.
 	all = regexp.MustCompile(`(?s)chain herald-(unknown|copies\d) \{.*?\n\t}`).ReplaceAllString(all, "")
-	acts := regexp.MustCompile(`.*\b(goto|drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)
+	acts := regexp.MustCompile(`.*\b(goto|drop|dup|reject|snat|mark set .* \|)\b.*`).FindAllString(all, -1)
 	for _, rule := range acts {
 		set := regexp.MustCompile(`[^=] @(\S+) meta time <`).FindStringSubmatch(rule)
 		if set == nil || !regexp.MustCompile(`set `+set[1]+` \{[^}]*timeout 2m30s[^}]*expires`).MatchString(all) {

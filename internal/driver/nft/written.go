@@ -147,24 +147,13 @@ func (t *speakerTable) addCounted(to chain, c counter, match exprs, actions ...e
 }
 
 // counting returns the chain for counters at a hook, which it adds if necessary. It comes before the chains of
-// firewalls in the hooks forward and output, and after them in postrouting.
+// firewalls in the forward hook, and after them in postrouting.
 func (t *speakerTable) counting(hook *nftables.ChainHook) chain {
 	name := "count-leaving"
 	priority := nftables.ChainPriority(afterFirewalls)
-	switch hook {
-	case nftables.ChainHookForward:
+	if hook == nftables.ChainHookForward {
 		name = "count-forward"
-		priority = beforeFirewalls
-	case nftables.ChainHookOutput:
-		name = "count-output"
 		priority = beforeFirewalls
 	}
 	return t.addFilter(name, hook, priority)
-}
-
-// countSent adds the counters for packets that the node sends without connection tracking.
-func (t *speakerTable) countSent(traffic ruleset.Traffic, match exprs) {
-	untracked := slices.Concat(hasState(expr.CtStateBitUNTRACKED), match)
-	t.addCounted(t.counting(nftables.ChainHookOutput), entering(traffic), untracked)
-	t.addCounted(t.counting(nftables.ChainHookPostrouting), leaving(traffic), untracked)
 }

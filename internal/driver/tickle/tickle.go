@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
@@ -24,8 +24,8 @@ const sendBuffer = 8 << 20
 
 // Send sends a tickle ACK to the client of each connection. It never blocks, and packets may get lost. It returns an
 // error only if it cannot open a raw socket.
-func Send(connections []connreset.Connection) error {
-	var v4, v6 []connreset.Connection
+func Send(connections []model.Connection) error {
+	var v4, v6 []model.Connection
 	for _, c := range connections {
 		if c.Client.Addr().Is4() {
 			v4 = append(v4, c)
@@ -40,7 +40,7 @@ func Send(connections []connreset.Connection) error {
 }
 
 // sendFamily is Send for the connections of one address family.
-func sendFamily(family int, connections []connreset.Connection) error {
+func sendFamily(family int, connections []model.Connection) error {
 	if len(connections) == 0 {
 		return nil
 	}
@@ -64,7 +64,7 @@ func socketAddress(ip netip.Addr) unix.Sockaddr {
 }
 
 // packet returns the tickle ACK for a connection.
-func packet(c connreset.Connection) []byte {
+func packet(c model.Connection) []byte {
 	segment := tcpip.Segment{Source: c.Server, Destination: c.Client, Flags: tcpip.ACK}
 	return segment.Packet()
 }

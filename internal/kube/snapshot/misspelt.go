@@ -69,7 +69,6 @@ func nearestAnnotation(name string) string {
 		known = []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
 	case api.GroupHerald + "/":
 		known = []string{
-			api.AnnotationResetConnections,
 			api.AnnotationEgress,
 			api.AnnotationWithoutEndpoints,
 			api.AnnotationHealthChecks,

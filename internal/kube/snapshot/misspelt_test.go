@@ -22,7 +22,7 @@ func TestMisspeltAnnotations(t *testing.T) {
 		"metallb.io/adress-pools":                    "metallb.io/address-pool",
 		"metallb.io/allow-shared-ips":                "metallb.io/allow-shared-ip",
 		"metallb.io/allow-share-ip":                  "metallb.io/allow-shared-ip",
-		"heraldlb.io/reset-connection":               "heraldlb.io/reset-connections",
+		"heraldlb.io/announce-without-endpoint":      "heraldlb.io/announce-without-endpoints",
 		"heraldlb.io/egress":                         "",
 		"heraldlb.io/assigned-at":                    "",
 		"metallb.io/loadBalancerIPs":                 "",

@@ -16,32 +16,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// datapathRules returns which kernel rules the annotations of a Service request, or nil if none. localPods are the
+// datapathRules returns what the egress annotation of a Service requests, or nil if nothing. localPods are the
 // Pods on this speaker's node.
 func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, localPods []*corev1.Pod) *model.Rules {
-	reset, resetProblem := boolAnnotation(obj, api.AnnotationResetConnections)
-	egress, egressProblem := boolAnnotation(obj, api.AnnotationEgress)
-	invalid := cmp.Or(egressProblem, resetProblem)
-	if !reset && !egress && invalid == "" {
+	value, given := obj.Annotations[api.AnnotationEgress]
+	switch {
+	case given && !isBool(value):
+		const format = `the %s annotation is %.40q: use "true" or "false"`
+		return &model.Rules{Invalid: fmt.Sprintf(format, api.AnnotationEgress, value)}
+	case value != "true":
 		return nil
 	}
-	r := &model.Rules{ResetConnections: reset, Egress: egress, Invalid: invalid}
-	if egress {
-		r.Pods = placements(endpoints)
-		selected := selectedPods(obj, localPods)
-		r.LocalPodIPs = podIPs(selected)
-	}
-	return r
-}
-
-// boolAnnotation reports whether an annotation is "true". If it has a value other than "true" and "false", problem
-// tells the user so.
-func boolAnnotation(obj *corev1.Service, name string) (enabled bool, problem string) {
-	value, given := obj.Annotations[name]
-	if given && !isBool(value) {
-		return false, fmt.Sprintf(`the %s annotation is %.40q: use "true" or "false"`, name, value)
-	}
-	return value == "true", ""
+	selected := selectedPods(obj, localPods)
+	return &model.Rules{Pods: placements(endpoints), LocalPodIPs: podIPs(selected)}
 }
 
 // placements returns the node of each Pod that is not terminating, sorted by Pod.

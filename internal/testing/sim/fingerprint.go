@@ -162,6 +162,5 @@ func (f *fingerprint) roles(roles *ruleset.Roles) {
 		f.indexes(r.Next().Interface, r.Head().Interface)
 		f.indexes(r.Interfaces...)
 		f.nodes(r.PreviousOwners...)
-		f.nodes(r.Backups...)
 	}
 }

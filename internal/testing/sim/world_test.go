@@ -104,7 +104,6 @@ func newWorld(cfg sim.Config, fail func(format string, args ...any)) *world {
 		c.NewGroup(sim.LAN, 129),
 		c.NewGroup(sim.LAN, 130),
 	}
-	groups[0].ResetConnections = cfg.DrainTimeout > 0
 	c.SetGroups(groups...)
 	return &world{Cluster: c, fail: fail, vip: groups[0].Key, secondVIP: groups[1].Key, offSubnetVIP: groups[2].Key}
 }

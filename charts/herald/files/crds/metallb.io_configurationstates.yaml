@@ -191,7 +191,7 @@ spec:
               dataPlane:
                 description: |-
                   dataPlane is kube-proxy, Netfilter (another proxy), Cilium, eBPF or Unknown. Cilium and eBPF disable
-                  connection handoff, connection reset and egress IPs.
+                  connection handoff and egress IPs.
                 type: string
               drained:
                 description: drained means the node has released its VIPs and routes.
@@ -452,8 +452,8 @@ spec:
                         of a node lacks.
                       properties:
                         feature:
-                          description: feature is ConnectionHandoff, ConnectionReset,
-                            PolicyRouting or Egress.
+                          description: feature is ConnectionHandoff, PolicyRouting or
+                            Egress.
                           type: string
                         problem:
                           description: problem names the required kernel version or
