@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // CheckOutput returns an error unless the Print functions know the format. Commands call it before they read the
@@ -153,19 +155,14 @@ func abbreviate[T any](items []T, limit int) string {
 
 // enumerate returns "a, b and c" or, if there are more than limit items, "a, b and 3 more".
 func enumerate[T any](items []T, limit int) string {
-	texts := make([]string, 0, len(items))
-	for _, x := range items {
-		texts = append(texts, fmt.Sprint(x))
+	if len(items) > limit {
+		return prose.List(items, limit-1)
 	}
-	if len(texts) > limit {
-		shown := limit - 1
-		texts = append(texts[:shown], fmt.Sprintf("%d more", len(items)-shown))
+	if len(items) < 2 {
+		return prose.List(items, limit)
 	}
-	if len(texts) < 2 {
-		return strings.Join(texts, "")
-	}
-	last := len(texts) - 1
-	return strings.Join(texts[:last], ", ") + " and " + texts[last]
+	last := len(items) - 1
+	return fmt.Sprintf("%s and %v", prose.List(items[:last], limit), items[last])
 }
 
 // plural returns "1 thing" or "n things".

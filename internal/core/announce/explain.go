@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -149,24 +150,12 @@ func firstListed[T any](items []T) []T {
 // perNode joins up to maxListed sentences, each about one node, and adds how many of all nodes are left out.
 func perNode(texts []string, nodes int) string {
 	texts = firstListed(texts)
-	if more := nodes - len(texts); more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more nodes", more))
+	text := prose.Join(texts, "; ", nodes)
+	if nodes > len(texts) {
+		text += " nodes"
 	}
-	return strings.Join(texts, "; ")
+	return text
 }
 
 // list joins up to maxListed items with commas, and adds how many are left out.
-func list[T any](items []T) string {
-	var b strings.Builder
-	for i, item := range items {
-		if i == maxListed {
-			fmt.Fprintf(&b, " and %d more", len(items)-maxListed)
-			break
-		}
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		fmt.Fprint(&b, item)
-	}
-	return b.String()
-}
+func list[T any](items []T) string { return prose.List(items, maxListed) }

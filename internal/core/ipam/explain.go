@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -248,11 +249,7 @@ func (p *planner) describePools(svc *service, missing []model.Family, candidates
 			}
 		}
 	}
-	text := strings.Join(texts, "; ")
-	if total > len(texts) {
-		text += fmt.Sprintf("; and %d more", total-len(texts))
-	}
-	return text
+	return prose.Join(texts, "; ", total)
 }
 
 // whyShort says why the pool has no IP of these families for the namespace.

@@ -4,7 +4,6 @@ package ipam
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // pool is a pool of the snapshot, with its usage in the current plan. Arrays are indexed by family.
@@ -163,10 +163,7 @@ func (x *poolIndex) frozenPoolOf(ip netip.Addr) *pool {
 // names lists the first few pools for a message.
 func (x *poolIndex) names() string {
 	names := slices.Sorted(maps.Keys(x.byName))
-	if more := len(names) - maxNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
-	}
-	return cmp.Or(strings.Join(names, ", "), "none")
+	return cmp.Or(prose.List(names, maxNamed), "none")
 }
 
 // namespace is a namespace with its Services and reservations.

@@ -9,9 +9,9 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // Severity is the outcome of a check.
@@ -101,8 +101,5 @@ func (r Reports) StrictARP(usesL2 bool) Result {
 // List joins the first few items with commas, and counts the rest.
 func List(items []string) string {
 	const shown = 4
-	if len(items) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
-	}
-	return strings.Join(items, ", ")
+	return prose.List(items, shown)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -196,11 +197,7 @@ func unknownName(kind string, existing []string) string {
 		return fmt.Sprintf("no %s exists: create it", kind)
 	}
 	const maxListed = 10
-	listed := strings.Join(existing[:min(len(existing), maxListed)], ", ")
-	if len(existing) > maxListed {
-		listed += fmt.Sprintf(" and %d more", len(existing)-maxListed)
-	}
-	return fmt.Sprintf("no %s has this name: create it, or use one of %s", kind, listed)
+	return fmt.Sprintf("no %s has this name: create it, or use one of %s", kind, prose.List(existing, maxListed))
 }
 
 // valueOr returns the value of an optional field, or the fallback if it is nil.

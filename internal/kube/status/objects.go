@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -204,10 +205,7 @@ func occupiedRemark(occupied []model.Occupied) string {
 	for _, o := range occupied[:min(len(occupied), maxListed)] {
 		parts = append(parts, fmt.Sprintf("%s (%s)", o.Range, o.By))
 	}
-	if len(occupied) > maxListed {
-		parts = append(parts, fmt.Sprintf("%d more", len(occupied)-maxListed))
-	}
-	return " These addresses are excluded because they are in use: " + strings.Join(parts, ", ") + "."
+	return " These addresses are excluded because they are in use: " + prose.Join(parts, ", ", len(occupied)) + "."
 }
 
 // validity returns the reason of the condition Valid of an object. The remark is shown only if the object is valid.

@@ -6,13 +6,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // reservationWrites returns the writes that make IPReservations show which IPs they hold. The allocator reads that
@@ -74,8 +74,5 @@ func addressList(held []ipam.Held) string {
 	for i := range held[:min(maxListed, len(held))] {
 		parts = append(parts, held[i].Address.String())
 	}
-	if len(held) > maxListed {
-		parts = append(parts, fmt.Sprintf("and %d more", len(held)-maxListed))
-	}
-	return strings.Join(parts, " ")
+	return prose.Join(parts, " ", len(held))
 }
