@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -96,7 +97,7 @@ func (p *Prefixes) Preferred() []netip.Prefix {
 			out = append(out, state.preferred...)
 		}
 	}
-	return sortedSet(out)
+	return sorted.SetFunc(out, netip.Prefix.Compare)
 }
 
 // Run solicits routers until ctx ends. It always returns nil.
@@ -219,7 +220,7 @@ func (p *Prefixes) solicit(cycle context.Context, target kernelPrefixes) {
 func (s *prefixState) addConfirmed(prefixes []netip.Prefix) {
 	s.hasRouter = true
 	if s.known {
-		s.preferred = sortedSet(slices.Concat(s.preferred, prefixes))
+		s.preferred = sorted.SetFunc(slices.Concat(s.preferred, prefixes), netip.Prefix.Compare)
 		s.known = len(s.preferred) > 0 // with no prefix so far, wait for all routers as at the start
 	}
 }
@@ -249,9 +250,4 @@ func (p *Prefixes) update(iface string, change func(*prefixState)) {
 // intersect returns the elements of a that are also in b, in a new slice.
 func intersect(a, b []netip.Prefix) []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(a), func(prefix netip.Prefix) bool { return !slices.Contains(b, prefix) })
-}
-
-// sortedSet returns a sorted copy of prefixes without duplicates.
-func sortedSet(prefixes []netip.Prefix) []netip.Prefix {
-	return slices.Compact(slices.SortedFunc(slices.Values(prefixes), netip.Prefix.Compare))
 }

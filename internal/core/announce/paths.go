@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // Sessions is what a node's speaker reports about its BGP sessions. It does not list the Services that the node
@@ -185,7 +186,7 @@ func (r *Result) path(ips []netip.Addr, node *model.Node, sessions Sessions) (Pa
 			}
 		}
 	}
-	path.Peers = sortedSet(path.Peers)
-	path.Up = sortedSet(path.Up)
+	path.Peers = sorted.Set(path.Peers)
+	path.Up = sorted.Set(path.Up)
 	return path, hasPeer
 }

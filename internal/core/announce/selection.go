@@ -3,12 +3,12 @@
 package announce
 
 import (
-	"cmp"
 	"encoding/binary"
 	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // adSet identifies a set of L2Advertisements. It is the encoded list of their indexes in the snapshot, so that it can
@@ -135,21 +135,15 @@ func score(ad *model.L2Advertisement, node *model.Node) int {
 func mergeCandidates(a, b Candidate) Candidate {
 	merged := Candidate{Node: a.Node, Score: max(a.Score, b.Score)}
 	if a.Interfaces != nil && b.Interfaces != nil { // nil means all
-		merged.Interfaces = sortedSet(slices.Concat(a.Interfaces, b.Interfaces))
+		merged.Interfaces = sorted.Set(slices.Concat(a.Interfaces, b.Interfaces))
 	}
 	return merged
-}
-
-// sortedSet sorts items in place and removes duplicates.
-func sortedSet[T cmp.Ordered](items []T) []T {
-	slices.Sort(items)
-	return slices.Compact(items)
 }
 
 // selectedByAll returns the nodes that each of the sets selects; there must be at least one set. A group has several
 // if its VIPs come from several pools, or if different advertisements select its Services.
 func (s *selection) selectedByAll(sets []adSet) []Candidate {
-	sets = sortedSet(sets)
+	sets = sorted.Set(sets)
 	var key adSet
 	for _, set := range sets {
 		key += set

@@ -161,13 +161,9 @@ func (a Attributes) compare(b Attributes) int {
 		cmp.Compare(a.Prepend, b.Prepend),
 		cmp.Compare(a.MED, b.MED),
 		slices.Compare(a.Communities, b.Communities),
-		slices.CompareFunc(a.Large, b.Large, compareLarge),
+		slices.CompareFunc(a.Large, b.Large, model.LargeCommunity.Compare),
 		cmp.Compare(a.Bandwidth, b.Bandwidth),
 	)
-}
-
-func compareLarge(a, b model.LargeCommunity) int {
-	return cmp.Or(cmp.Compare(a.Global, b.Global), cmp.Compare(a.Local1, b.Local1), cmp.Compare(a.Local2, b.Local2))
 }
 
 // Well-known numbers.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // bytesPerEndpoint is the bandwidth that one endpoint stands for: 1 Mbit/s, in the unit of the link bandwidth
@@ -263,7 +264,7 @@ func (p *planner) attributes(sources []announce.Announcement, draining bool) Att
 	slices.Sort(out.Communities)
 	out.Communities = slices.Compact(out.Communities)
 	out.Communities = out.Communities[:min(len(out.Communities), maxCommunities)]
-	slices.SortFunc(out.Large, compareLarge)
+	slices.SortFunc(out.Large, model.LargeCommunity.Compare)
 	out.Large = slices.Compact(out.Large)
 	out.Large = out.Large[:min(len(out.Large), maxLarge)]
 	return out
@@ -303,16 +304,10 @@ func (p *planner) addAnnouncement(sp *ServicePeers, a announce.Announcement, ses
 
 // normalize sorts the lists and removes duplicates. An IP is not Uncarried if any advertisement has a session for it.
 func (sp *ServicePeers) normalize() {
-	sp.Addresses = sortedUnique(sp.Addresses)
-	sp.Uncarried = slices.DeleteFunc(sortedUnique(sp.Uncarried), func(ip netip.Addr) bool {
+	sp.Addresses = sorted.SetFunc(sp.Addresses, netip.Addr.Compare)
+	sp.Uncarried = sorted.SetFunc(sp.Uncarried, netip.Addr.Compare)
+	sp.Uncarried = slices.DeleteFunc(sp.Uncarried, func(ip netip.Addr) bool {
 		return slices.Contains(sp.Addresses, ip)
 	})
-	slices.Sort(sp.Peers)
-	sp.Peers = slices.Compact(sp.Peers)
-}
-
-// sortedUnique sorts IPs in place, and removes duplicates.
-func sortedUnique(list []netip.Addr) []netip.Addr {
-	slices.SortFunc(list, netip.Addr.Compare)
-	return slices.Compact(list)
+	sp.Peers = sorted.Set(sp.Peers)
 }

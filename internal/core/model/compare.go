@@ -32,7 +32,7 @@ func (a *BGPAdvertisement) CompareAnnouncement(b *BGPAdvertisement) int {
 		cmp.Compare(a.Prepend, b.Prepend),
 		cmp.Compare(a.MED, b.MED),
 		slices.Compare(a.Communities, b.Communities),
-		slices.CompareFunc(a.LargeCommunities, b.LargeCommunities, compareLargeCommunities),
+		slices.CompareFunc(a.LargeCommunities, b.LargeCommunities, LargeCommunity.Compare),
 		slices.Compare(a.Peers, b.Peers),
 		compareBools(a.WeightByEndpoints, b.WeightByEndpoints),
 	)
@@ -50,8 +50,9 @@ func comparePreferences(a, b Preference) int {
 	return cmp.Or(cmp.Compare(a.Weight, b.Weight), compareSelectors(a.Selector, b.Selector))
 }
 
-func compareLargeCommunities(a, b LargeCommunity) int {
-	return cmp.Or(cmp.Compare(a.Global, b.Global), cmp.Compare(a.Local1, b.Local1), cmp.Compare(a.Local2, b.Local2))
+// Compare orders large communities numerically.
+func (c LargeCommunity) Compare(o LargeCommunity) int {
+	return cmp.Or(cmp.Compare(c.Global, o.Global), cmp.Compare(c.Local1, o.Local1), cmp.Compare(c.Local2, o.Local2))
 }
 
 // compareBools orders false before true.

@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // scopeSpec has the fields that the specs of L2Advertisement and BGPAdvertisement have in common.
@@ -53,7 +54,7 @@ func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) 
 			v.note(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
 		}
 	}
-	return sortedSet(out)
+	return sorted.Set(out)
 }
 
 // l2Advertisements returns the valid L2Advertisements, sorted by name.
@@ -86,7 +87,7 @@ func (v *validator) l2Advertisement(
 	ad.Gateways[model.IPv4] = v.gateway("spec.gateway", spec.Gateway, model.IPv4)
 	ad.Gateways[model.IPv6] = v.gateway("spec.gatewayV6", spec.GatewayV6, model.IPv6)
 	if len(spec.Interfaces) > 0 { // nil means all interfaces
-		ad.Interfaces = sortedSet(spec.Interfaces)
+		ad.Interfaces = sorted.Set(spec.Interfaces)
 	}
 	for i := range spec.PreferredNodeSelectors {
 		p := &spec.PreferredNodeSelectors[i]
@@ -176,6 +177,6 @@ func (v *validator) bgpAdvertisement(
 		field := fmt.Sprintf("spec.peers[%d]", i)
 		v.note(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
 	}
-	ad.Peers = sortedSet(ad.Peers)
+	ad.Peers = sorted.Set(ad.Peers)
 	return ad
 }

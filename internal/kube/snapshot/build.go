@@ -207,10 +207,3 @@ func valueOr[T any](value *T, fallback T) T {
 	}
 	return *value
 }
-
-// sortedSet returns a sorted copy without duplicates. It returns nil for nil.
-func sortedSet(in []string) []string {
-	out := slices.Clone(in)
-	slices.Sort(out)
-	return slices.Compact(out)
-}

@@ -3,16 +3,15 @@
 package snapshot
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // community is one BGP community: a standard one (RFC 1997) or a large one (RFC 8092).
@@ -85,12 +84,8 @@ func (v *validator) resolveCommunities(ad *model.BGPAdvertisement, texts []strin
 			ad.Communities = append(ad.Communities, c.standard)
 		}
 	}
-	slices.Sort(ad.Communities)
-	ad.Communities = slices.Compact(ad.Communities)
-	slices.SortFunc(ad.LargeCommunities, func(x, y model.LargeCommunity) int {
-		return cmp.Or(cmp.Compare(x.Global, y.Global), cmp.Compare(x.Local1, y.Local1), cmp.Compare(x.Local2, y.Local2))
-	})
-	ad.LargeCommunities = slices.Compact(ad.LargeCommunities)
+	ad.Communities = sorted.Set(ad.Communities)
+	ad.LargeCommunities = sorted.SetFunc(ad.LargeCommunities, model.LargeCommunity.Compare)
 }
 
 func resolveCommunity(text string, aliases map[string]community) (community, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // pools converts the IPAddressPools, which are sorted oldest first, and returns them sorted by name.
@@ -73,7 +74,7 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 	if to := obj.Spec.AllocateTo; to != nil {
 		p.Pin = &model.Pin{
 			Priority:           to.Priority,
-			Namespaces:         sortedSet(to.Namespaces),
+			Namespaces:         sorted.Set(to.Namespaces),
 			NamespaceSelectors: v.selectors("spec.serviceAllocation.namespaceSelectors", to.NamespaceSelectors),
 			ServiceSelectors:   v.selectors("spec.serviceAllocation.serviceSelectors", to.ServiceSelectors),
 		}

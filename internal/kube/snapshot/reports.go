@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // Reports collects what the speakers of all nodes report about themselves, their Services and their BGP sessions.
@@ -42,8 +43,8 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Interfaces:  s.Status.Interfaces,
 			Port:        int(s.Status.Port),
 			Proxying:    nodeNames(s.Status.ProxyingFor),
-			Unreachable: nodeNames(sortedSet(s.Status.Unreachable)),
-			Hung:        nodeNames(sortedSet(s.Status.Hung)),
+			Unreachable: nodeNames(sorted.Set(s.Status.Unreachable)),
+			Hung:        nodeNames(sorted.Set(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),
 		}
 		speaker.ControlPlane = controlPlaneReport(s.Status.ControlPlane)
@@ -218,10 +219,10 @@ func addSession(s *announce.Sessions, session *v1alpha1.BGPSessionStatus) {
 		if sends {
 			s.Unsent[family] = slices.DeleteFunc(s.Unsent[family], isPeer)
 		} else if firstOfPeer {
-			s.Unsent[family] = sortedSet(append(s.Unsent[family], session.Peer))
+			s.Unsent[family] = sorted.Set(append(s.Unsent[family], session.Peer))
 		}
 	}
-	s.Up = sortedSet(append(s.Up, session.Peer))
+	s.Up = sorted.Set(append(s.Up, session.Peer))
 	s.Waiting = addServices(s.Waiting, session.Waiting)
 	s.Withdrawn = addServices(s.Withdrawn, session.Withdrawn)
 }

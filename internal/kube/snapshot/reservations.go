@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // quotas converts the quotas of a pool. A malformed selector makes the pool invalid.
@@ -20,7 +21,7 @@ func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 	for i := range in {
 		field := fmt.Sprintf("spec.quotas[%d].namespaceSelectors", i)
 		out = append(out, model.Quota{
-			Namespaces:         sortedSet(in[i].Namespaces),
+			Namespaces:         sorted.Set(in[i].Namespaces),
 			NamespaceSelectors: v.selectors(field, in[i].NamespaceSelectors),
 			IPv4:               int64(valueOr(in[i].IPv4, model.NoLimit)),
 			IPv6:               int64(valueOr(in[i].IPv6, model.NoLimit)),
@@ -51,7 +52,7 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 		Pool:     obj.Spec.Pool,
 		IPv4:     int(valueOr(obj.Spec.IPv4, 0)),
 		IPv6:     int(valueOr(obj.Spec.IPv6, 0)),
-		Services: sortedSet(obj.Spec.Services),
+		Services: sorted.Set(obj.Spec.Services),
 	}
 	for _, text := range obj.Spec.Addresses { // the CRD accepts nothing else
 		if a := addrOrZero(text); a.IsValid() && !slices.Contains(r.Addresses, a) {
@@ -75,7 +76,7 @@ func heldAddresses(obj *v1alpha1.IPReservation) []model.HeldAddress {
 	var out []model.HeldAddress
 	for _, h := range obj.Status.Addresses {
 		if a, err := netip.ParseAddr(h.Address); err == nil && a.Zone() == "" {
-			out = append(out, model.HeldAddress{Address: a.Unmap(), Last: sortedSet(h.LastUsedBy)})
+			out = append(out, model.HeldAddress{Address: a.Unmap(), Last: sorted.Set(h.LastUsedBy)})
 		}
 	}
 	slices.SortFunc(out, func(a, b model.HeldAddress) int { return a.Address.Compare(b.Address) })

@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -92,7 +93,7 @@ func SpeakerState(
 	problems = slices.DeleteFunc(slices.Clone(problems), isDanglingAdvertisement)
 	desired := summarize(api.ConditionConfigReconcilerValid, problems, nil)
 	desired.Interfaces = append([]string{}, observed.Interfaces...) // an empty list means none, and nil unknown
-	desired.Subnets = slices.Compact(slices.Sorted(slices.Values(observed.Subnets)))
+	desired.Subnets = sorted.Set(observed.Subnets)
 	desired.Unreachable = observed.Unreachable
 	desired.Hung = observed.Hung
 	desired.ChecksBlocked = observed.ChecksBlocked

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // prefixVote is a vote of the nodes on the prefixes of one pool.
@@ -47,7 +48,7 @@ func (v *prefixVote) preferred() []netip.Prefix {
 	for _, r := range v.voters {
 		reported = append(reported, r.Preferred...)
 	}
-	return filter(sortedSet(reported), func(prefix netip.Prefix) bool {
+	return filter(sorted.SetFunc(reported, netip.Prefix.Compare), func(prefix netip.Prefix) bool {
 		prefers := func(r NodeReport) bool { return slices.Contains(r.Preferred, prefix) }
 		return v.eligible(prefix) && v.majority(prefers)
 	})
@@ -88,14 +89,9 @@ func nextPrefix(p model.PrefixSource, reports []NodeReport, now time.Time) *mode
 		p.Old = netip.Prefix{}
 		p.OldUntil = time.Time{}
 	}
-	p.Unused = filter(sortedSet(candidates), func(prefix netip.Prefix) bool {
+	p.Unused = filter(sorted.SetFunc(candidates, netip.Prefix.Compare), func(prefix netip.Prefix) bool {
 		inUse := prefix == p.Current || prefix == p.Old
 		return vote.eligible(prefix) && !inUse && !vote.gone(prefix)
 	})
 	return &p
-}
-
-// sortedSet returns a sorted copy of prefixes without duplicates.
-func sortedSet(prefixes []netip.Prefix) []netip.Prefix {
-	return slices.Compact(slices.SortedFunc(slices.Values(prefixes), netip.Prefix.Compare))
 }
