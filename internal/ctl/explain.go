@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -104,10 +105,7 @@ func (e *explanation) adviseOnInvalid(kinds ...string) {
 
 // explainNotServed says why Herald does not serve the Service.
 func (e *explanation) explainNotServed() {
-	class := ""
-	if e.obj.Spec.LoadBalancerClass != nil {
-		class = *e.obj.Spec.LoadBalancerClass
-	}
+	class := ptr.Deref(e.obj.Spec.LoadBalancerClass, "")
 	switch {
 	case e.obj.Spec.Type != corev1.ServiceTypeLoadBalancer:
 		e.headline = fmt.Sprintf("Service %s is of type %s: Herald assigns addresses only to Services of type "+

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -241,7 +242,7 @@ func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 			}
 			node := model.NodeName(*ep.NodeName)
 			if e.view.dead[node] && e.view.proxies[node] == "" {
-				ready := ep.Conditions.Ready == nil || *ep.Conditions.Ready
+				ready := ptr.Deref(ep.Conditions.Ready, true)
 				out[node] = out[node] || ready
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -75,12 +76,8 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, e
 		return nil, r.err
 	}
 	c.collectDecodeErrors()
-	if opt.LBClass != nil {
-		c.LBClass = *opt.LBClass
-	}
-	if opt.IgnoreExcludeLB != nil {
-		c.IgnoreExcludeLB = *opt.IgnoreExcludeLB
-	}
+	c.LBClass = ptr.Deref(opt.LBClass, c.LBClass)
+	c.IgnoreExcludeLB = ptr.Deref(opt.IgnoreExcludeLB, c.IgnoreExcludeLB)
 	return c, nil
 }
 

@@ -460,12 +460,7 @@ func dumb(s *model.Snapshot) []string {
 				all = append(all, netip.PrefixFrom(addr(fmt.Sprintf("2001:db8:ff::%d", last)), 128))
 			}
 		}
-		slices.SortFunc(all, func(a, b netip.Prefix) int {
-			if c := a.Addr().Compare(b.Addr()); c != 0 {
-				return c
-			}
-			return a.Bits() - b.Bits()
-		})
+		slices.SortFunc(all, netip.Prefix.Compare)
 		for _, prefix := range slices.Compact(all) {
 			if r, ok := dumbRoute(s, p.Name, prefix); ok {
 				session.Routes = append(session.Routes, r)

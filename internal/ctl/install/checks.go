@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -152,10 +153,7 @@ func enablesServiceLB(node corev1.Node) bool {
 func (inv *inventory) servedByOthers(class string) (names []string) {
 	isForeign := func(ip netip.Addr) bool { return !inv.hasRange(ip, ip) }
 	for _, svc := range inv.services.Items {
-		ownClass := ""
-		if svc.Spec.LoadBalancerClass != nil {
-			ownClass = *svc.Spec.LoadBalancerClass
-		}
+		ownClass := ptr.Deref(svc.Spec.LoadBalancerClass, "")
 		if ownClass == class && slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isForeign) {
 			names = append(names, svc.Namespace+"/"+svc.Name)
 		}

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -90,7 +91,7 @@ func (in *Installer) awaitPools(ctx context.Context, p *Plan) ([]v1beta1.IPAddre
 
 func servesAnyService(pool v1beta1.IPAddressPool) bool {
 	restricted := pool.Spec.AllocateTo != nil || pool.Spec.ControlPlane != nil
-	return !restricted && (pool.Spec.AutoAssign == nil || *pool.Spec.AutoAssign)
+	return !restricted && ptr.Deref(pool.Spec.AutoAssign, true)
 }
 
 // testService exposes the controller's health port, so that the test needs no other image.

@@ -5,7 +5,6 @@
 package netlink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -191,7 +190,7 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 		if len(attrs.HardwareAddr) == len(iface.MAC) {
 			iface.MAC = l2.MAC(attrs.HardwareAddr)
 		}
-		slices.SortFunc(iface.Addrs, comparePrefixes)
+		slices.SortFunc(iface.Addrs, netip.Prefix.Compare)
 		interfaces = append(interfaces, iface)
 	}
 	slices.SortFunc(interfaces, func(a, b Interface) int { return strings.Compare(a.Name, b.Name) })
@@ -251,10 +250,6 @@ func addDefaultRoutes(interfaces []Interface) {
 			interfaces[i].DefaultRoute[family] = slices.Contains(indexes, interfaces[i].Index)
 		}
 	}
-}
-
-func comparePrefixes(a, b netip.Prefix) int {
-	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 }
 
 // isUp reports whether an interface can carry traffic. IFF_RUNNING is the operational state; "unknown" counts as up,

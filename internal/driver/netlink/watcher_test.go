@@ -100,7 +100,7 @@ func TestWatch(t *testing.T) {
 		"watch0",
 		func(l Interface) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) },
 	)
-	if !slices.IsSortedFunc(l.Addrs, comparePrefixes) {
+	if !slices.IsSortedFunc(l.Addrs, netip.Prefix.Compare) {
 		t.Errorf("addresses are not sorted: %v", l.Addrs)
 	}
 

@@ -34,6 +34,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -224,7 +225,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 // put creates or updates the ConfigMap. The API server refuses every change of an immutable ConfigMap, including
 // making it mutable again, so put replaces such a one with a copy.
 func (j *Journal) put(ctx context.Context, obj *corev1.ConfigMap) error {
-	if obj.Immutable != nil && *obj.Immutable {
+	if ptr.Deref(obj.Immutable, false) {
 		j.log.Warn("the journal is immutable, which blocks allocation; replacing it with a mutable copy",
 			"configMap", j.name.String())
 		if err := j.client.Delete(ctx, obj, client.Preconditions{UID: &obj.UID}); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -161,9 +163,9 @@ func (v *validator) bgpAdvertisement(
 	ad := model.BGPAdvertisement{
 		Name:                obj.Name,
 		Scope:               v.scope(scope, pools),
-		AggregationLength:   int(valueOr(spec.AggregationLength, 32)),
-		AggregationLengthV6: int(valueOr(spec.AggregationLengthV6, 128)),
-		LocalPref:           valueOr(spec.LocalPref, defaultLocalPref),
+		AggregationLength:   int(ptr.Deref(spec.AggregationLength, 32)),
+		AggregationLengthV6: int(ptr.Deref(spec.AggregationLengthV6, 128)),
+		LocalPref:           ptr.Deref(spec.LocalPref, defaultLocalPref),
 		Prepend:             uint8(spec.ASPathPrepend),
 		MED:                 spec.MED,
 		WeightByEndpoints:   spec.Weighted == v1beta1.BGPWeightedEndpoints,

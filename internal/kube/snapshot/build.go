@@ -199,11 +199,3 @@ func unknownName(kind string, existing []string) string {
 	const maxListed = 10
 	return fmt.Sprintf("no %s has this name: create it, or use one of %s", kind, prose.List(existing, maxListed))
 }
-
-// valueOr returns the value of an optional field, or the fallback if it is nil.
-func valueOr[T any](value *T, fallback T) T {
-	if value == nil {
-		return fallback
-	}
-	return *value
-}

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/deadnode"
@@ -49,7 +50,7 @@ func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
 // HasUDPPort reports whether the endpoints of a slice serve UDP.
 func HasUDPPort(slice *discoveryv1.EndpointSlice) bool {
 	return slices.ContainsFunc(slice.Ports, func(p discoveryv1.EndpointPort) bool {
-		return valueOr(p.Protocol, corev1.ProtocolTCP) == corev1.ProtocolUDP
+		return ptr.Deref(p.Protocol, corev1.ProtocolTCP) == corev1.ProtocolUDP
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -82,8 +83,8 @@ func isServing(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) bool {
 // endpointState reports whether an endpoint is ready, and whether it still serves while it terminates. As the API
 // specifies, ready defaults to true, serving to the value of ready, and terminating to false.
 func endpointState(e *discoveryv1.Endpoint) (ready, draining bool) {
-	ready = valueOr(e.Conditions.Ready, true)
-	draining = valueOr(e.Conditions.Serving, ready) && valueOr(e.Conditions.Terminating, false)
+	ready = ptr.Deref(e.Conditions.Ready, true)
+	draining = ptr.Deref(e.Conditions.Serving, ready) && ptr.Deref(e.Conditions.Terminating, false)
 	return ready, draining
 }
 
@@ -131,7 +132,7 @@ func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 				continue
 			}
 			ready, _ := endpointState(e)
-			node := model.NodeName(valueOr(e.NodeName, ""))
+			node := model.NodeName(ptr.Deref(e.NodeName, ""))
 			all = append(all, endpoint{node: node, family: s.AddressType, address: e.Addresses[0], draining: !ready})
 		}
 	}

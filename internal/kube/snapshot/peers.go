@@ -10,6 +10,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
@@ -35,9 +36,9 @@ func bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
 			Name:             obj.Name,
 			ReceiveInterval:  bfdInterval(spec.ReceiveInterval),
 			TransmitInterval: bfdInterval(spec.TransmitInterval),
-			DetectMultiplier: uint8(valueOr(spec.DetectMultiplier, defaultDetectMultiplier)),
-			Passive:          valueOr(spec.PassiveMode, false),
-			MinimumTTL:       uint8(valueOr(spec.MinimumTTL, defaultMinimumTTL)),
+			DetectMultiplier: uint8(ptr.Deref(spec.DetectMultiplier, defaultDetectMultiplier)),
+			Passive:          ptr.Deref(spec.PassiveMode, false),
+			MinimumTTL:       uint8(ptr.Deref(spec.MinimumTTL, defaultMinimumTTL)),
 		})
 	}
 	slices.SortFunc(out, func(a, b model.BFDProfile) int { return strings.Compare(a.Name, b.Name) })
@@ -45,7 +46,7 @@ func bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
 }
 
 func bfdInterval(millis *int32) time.Duration {
-	return time.Duration(valueOr(millis, defaultBFDIntervalMillis)) * time.Millisecond
+	return time.Duration(ptr.Deref(millis, defaultBFDIntervalMillis)) * time.Millisecond
 }
 
 // peers returns the valid BGPPeers, sorted by name. profiles are the names of the BFDProfiles.

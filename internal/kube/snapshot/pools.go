@@ -11,6 +11,7 @@ import (
 
 	"go4.org/netipx"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -54,7 +55,7 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 	v := b.validate(KindPool, obj)
 	p := model.Pool{
 		Name:             obj.Name,
-		AutoAssign:       valueOr(obj.Spec.AutoAssign, true),
+		AutoAssign:       ptr.Deref(obj.Spec.AutoAssign, true),
 		AvoidBuggyIPs:    obj.Spec.AvoidBuggyIPs,
 		AllowEgress:      obj.Spec.AllowEgress,
 		NamespaceSharing: obj.Spec.Sharing == v1beta1.SharingNamespace,

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -23,8 +25,8 @@ func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 		out = append(out, model.Quota{
 			Namespaces:         sorted.Set(in[i].Namespaces),
 			NamespaceSelectors: v.selectors(field, in[i].NamespaceSelectors),
-			IPv4:               int64(valueOr(in[i].IPv4, model.NoLimit)),
-			IPv6:               int64(valueOr(in[i].IPv6, model.NoLimit)),
+			IPv4:               int64(ptr.Deref(in[i].IPv4, model.NoLimit)),
+			IPv6:               int64(ptr.Deref(in[i].IPv6, model.NoLimit)),
 		})
 	}
 	return out
@@ -50,8 +52,8 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 		Key:      model.ReservationKey{Namespace: obj.Namespace, Name: obj.Name},
 		Created:  obj.CreationTimestamp.Time,
 		Pool:     obj.Spec.Pool,
-		IPv4:     int(valueOr(obj.Spec.IPv4, 0)),
-		IPv6:     int(valueOr(obj.Spec.IPv6, 0)),
+		IPv4:     int(ptr.Deref(obj.Spec.IPv4, 0)),
+		IPv6:     int(ptr.Deref(obj.Spec.IPv6, 0)),
 		Services: sorted.Set(obj.Spec.Services),
 	}
 	for _, text := range obj.Spec.Addresses { // the CRD accepts nothing else

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -36,10 +37,10 @@ func placements(endpoints []*discoveryv1.EndpointSlice) []model.Placement {
 	var out []model.Placement
 	for _, s := range endpoints {
 		for _, e := range s.Endpoints {
-			if e.NodeName == nil || valueOr(e.Conditions.Terminating, false) {
+			if e.NodeName == nil || ptr.Deref(e.Conditions.Terminating, false) {
 				continue
 			}
-			pod := valueOr(e.TargetRef, corev1.ObjectReference{}).Name
+			pod := ptr.Deref(e.TargetRef, corev1.ObjectReference{}).Name
 			out = append(out, model.Placement{Pod: pod, Node: model.NodeName(*e.NodeName)})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -41,7 +42,7 @@ func (b *builder) services(
 
 // Serves reports whether a Service is of type LoadBalancer, and has the load balancer class that Herald serves.
 func (o Options) Serves(s *corev1.Service) bool {
-	return s.Spec.Type == corev1.ServiceTypeLoadBalancer && valueOr(s.Spec.LoadBalancerClass, "") == o.LBClass
+	return s.Spec.Type == corev1.ServiceTypeLoadBalancer && ptr.Deref(s.Spec.LoadBalancerClass, "") == o.LBClass
 }
 
 // service converts a Service and its Record, without what depends on its endpoints.
@@ -52,7 +53,7 @@ func service(obj *corev1.Service) model.Service {
 		Created:       obj.CreationTimestamp.Time,
 		Labels:        obj.Labels,
 		Deleting:      obj.DeletionTimestamp != nil,
-		FamilyPolicy:  model.FamilyPolicy(valueOr(obj.Spec.IPFamilyPolicy, corev1.IPFamilyPolicySingleStack)),
+		FamilyPolicy:  model.FamilyPolicy(ptr.Deref(obj.Spec.IPFamilyPolicy, corev1.IPFamilyPolicySingleStack)),
 		Headless:      obj.Spec.ClusterIP == corev1.ClusterIPNone,
 		Everywhere:    obj.Annotations[api.AnnotationWithoutEndpoints] == "true",
 		Request:       request(obj),

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -32,7 +33,7 @@ func (v *validator) prefixSource(
 	obj *v1beta1.IPAddressPool, claimed *rangeClaims,
 ) (*model.PrefixSource, []model.Range) {
 	spec := obj.Spec.IPv6Prefix
-	status := valueOr(obj.Status.IPv6Prefix, v1beta1.IPv6PrefixStatus{})
+	status := ptr.Deref(obj.Status.IPv6Prefix, v1beta1.IPv6PrefixStatus{})
 	source := &model.PrefixSource{
 		Within:  prefixOrZero(cmp.Or(spec.Within, globalUnicast)),
 		KeepOld: durationOr(spec.KeepOldFor, defaultKeepOld),
@@ -84,7 +85,7 @@ func rangeInPrefix(prefix netip.Prefix, suffixes model.Range) model.Range {
 // out the IPs that older pools have leased.
 func (v *validator) dhcpSource(obj *v1beta1.IPAddressPool, leased *rangeClaims) (*model.DHCPSource, []model.Range) {
 	spec := obj.Spec.DHCP
-	status := valueOr(obj.Status.DHCP, v1beta1.DHCPStatus{})
+	status := ptr.Deref(obj.Status.DHCP, v1beta1.DHCPStatus{})
 	source := &model.DHCPSource{
 		Subnet:    prefixOrZero(spec.Subnet),
 		MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultMaxLeases)), highestMaxLeases),
@@ -199,7 +200,7 @@ func parseLease(l v1beta1.Lease) model.Lease {
 	}
 }
 
-func timeOrZero(t *metav1.Time) time.Time { return valueOr(t, metav1.Time{}).Time }
+func timeOrZero(t *metav1.Time) time.Time { return ptr.Deref(t, metav1.Time{}).Time }
 
 // prefixOrZero parses a CIDR, and clears its host bits. It returns the zero value for an empty or malformed text.
 func prefixOrZero(text string) netip.Prefix {

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -182,7 +183,7 @@ func recordBlockedAPIPort(
 func ineffectiveFields(obj snapshot.Object) string {
 	switch x := obj.(type) {
 	case *v1beta1.BFDProfile:
-		if x.Spec.EchoMode != nil && *x.Spec.EchoMode {
+		if ptr.Deref(x.Spec.EchoMode, false) {
 			return " echoMode has no effect: Herald does not support BFD echo. " +
 				"Use the intervals and detectMultiplier instead."
 		}
