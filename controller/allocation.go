@@ -30,6 +30,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/sleep"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -138,10 +139,7 @@ func (r *allocationReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (c
 		r.applied.Store(true)
 	}
 	if out.Written >= burstWrites {
-		select {
-		case <-ctx.Done():
-		case <-time.After(2*planningTime - time.Since(started)):
-		}
+		sleep.For(ctx, 2*planningTime-time.Since(started))
 	}
 	return kube.Result(out.RequeueAfter, err) // failed writes are logged already, and have their own backoff
 }

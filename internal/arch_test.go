@@ -54,6 +54,7 @@ func layers() []layer {
 				"internal/core",
 				"internal/kube",
 				"internal/latest",
+				"internal/sleep",
 				"internal/telemetry",
 			},
 			why: "the controller and the speaker share code through internal/ only, " +
@@ -69,6 +70,7 @@ func layers() []layer {
 				"internal/telemetry",
 				"internal/driver",
 				"internal/latest",
+				"internal/sleep",
 			},
 			why: "the controller and the speaker share code through internal/ only",
 		},
@@ -77,14 +79,16 @@ func layers() []layer {
 				"times a second"},
 		{
 			dir: "internal/driver",
-			may: []string{"internal/core", "internal/latest", "internal/listener"},
+			may: []string{"internal/core", "internal/latest", "internal/listener", "internal/sleep"},
 			not: []string{"k8s.io/", "sigs.k8s.io/"},
 			why: "a driver does one job with one technology; what combines drivers, or knows of Kubernetes, " +
 				"is the speaker",
 		},
 		{
 			dir: "internal/kube",
-			may: []string{"api", "internal/core", "internal/kube", "internal/latest", "internal/telemetry"},
+			may: []string{
+				"api", "internal/core", "internal/kube", "internal/latest", "internal/sleep", "internal/telemetry",
+			},
 			why: "reading and writing objects is one thing, what is done on the network is another",
 		},
 		{
@@ -99,7 +103,8 @@ func layers() []layer {
 			not: []string{"k8s.io/client-go/", "sigs.k8s.io/controller-runtime"},
 			why: "status is pure: plan and problems in, desired statuses out",
 		},
-		{dir: "internal/ctl", may: []string{"api", "charts", "internal/core", "internal/kube", "internal/ctl"},
+		{dir: "internal/ctl",
+			may: []string{"api", "charts", "internal/core", "internal/kube", "internal/ctl", "internal/sleep"},
 			why: "heraldctl reads the cluster as the components do, and shows what their planners decide; " +
 				"it runs nowhere near them"},
 		{dir: "internal/ctl/ui", may: []string{"internal/core", "internal/ctl"},
@@ -116,6 +121,7 @@ func layers() []layer {
 			stdOnly: true,
 			why:     "every port of both components is behind it: it knows none of them",
 		},
+		{dir: "internal/sleep", stdOnly: true, why: "every layer that does I/O imports it"},
 		{dir: "internal/testing/netns", why: "helpers of tests need nothing of what is tested"},
 		{
 			dir: "internal/testing/router",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/sleep"
 	"github.com/heraldlb/herald/speaker/audit"
 )
 
@@ -25,10 +26,8 @@ func (s *speaker) runAudit(ctx context.Context) error {
 			return nil
 		case <-s.planner.notify.audit:
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, auditDelay) {
 			return nil
-		case <-time.After(auditDelay):
 		}
 		s.updateAudit()
 	}

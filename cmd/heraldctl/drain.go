@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 const drainLong = `Moves a node's L2 VIPs away and withdraws its BGP routes, unless that would leave a Service
@@ -111,7 +112,7 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 			return fmt.Errorf("node %q has not released its VIPs and routes after %s: "+
 				"check heraldctl status and the speaker's log", node, withdrawalTimeout)
 		}
-		if !sleep(cmd.Context(), pollInterval, nil) {
+		if !sleep.For(cmd.Context(), pollInterval) {
 			return fmt.Errorf("stopped waiting: node %q stays drained", node)
 		}
 	}

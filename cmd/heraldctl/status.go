@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 const statusLong = `Reports the health of Herald's components, nodes, BGP sessions, pools and Services.
@@ -95,7 +96,7 @@ func watchStatus(cmd *cobra.Command, s *source, output string) error {
 			fmt.Fprint(cmd.OutOrStdout(), text)
 		}
 		last = text
-		if !sleep(cmd.Context(), max(pollInterval, watchPauseFactor*time.Since(started)), nil) {
+		if !sleep.For(cmd.Context(), max(pollInterval, watchPauseFactor*time.Since(started))) {
 			return nil
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/ui"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 const uiLong = `Serves a live, read-only diagram of VIPs, nodes and Pods on localhost, using your credentials.
@@ -132,26 +133,18 @@ func (u *updater) run(ctx context.Context) {
 		if err := u.server.Show(u.view, readError); err != nil {
 			panic("heraldctl: " + err.Error()) // an overview can always be encoded
 		}
-		if !sleep(ctx, redrawPauseFactor*time.Since(u.readStarted), nil) {
+		if !sleep.For(ctx, redrawPauseFactor*time.Since(u.readStarted)) {
 			return
 		}
-		if !sleep(ctx, ctl.RefreshInterval, u.changed) {
+		select {
+		case <-ctx.Done():
 			return
+		case <-u.changed:
+		case <-time.After(ctl.RefreshInterval):
 		}
 		readError = ""
 		if err := u.read(); err != nil {
 			readError = err.Error()
 		}
 	}
-}
-
-// sleep waits for d, or until it receives from interrupt, which may be nil. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration, interrupt <-chan struct{}) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-interrupt:
-	case <-time.After(d):
-	}
-	return true
 }

@@ -15,6 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // apiServers has the addresses behind the Service default/kubernetes. A Pod reaches that Service through the rules of
@@ -56,7 +58,7 @@ func (f *apiServerFollower) Start(ctx context.Context) error {
 		} else if len(addresses) > 0 {
 			f.servers.addresses.Store(&addresses)
 		}
-		if !sleep(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return nil
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 const (
@@ -53,7 +55,7 @@ func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
 		return fmt.Errorf("list the versions of %s: %w", kind, err)
 	}
 	for !live.reachedBy(kind.informer.GetStore()) {
-		if !sleep(ctx, catchUpPoll) {
+		if !sleep.For(ctx, catchUpPoll) {
 			return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
 		}
 	}
@@ -130,7 +132,7 @@ func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
 		if time.Since(at) > requestTimeout {
 			return c.catchUp(ctx, kind)
 		}
-		if !sleep(ctx, catchUpPoll) {
+		if !sleep.For(ctx, catchUpPoll) {
 			return ctx.Err()
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again
@@ -85,7 +87,7 @@ func untilKnown[T any](ctx context.Context, answered func(error), try func() (T,
 		v, err := try()
 		answered(err)
 		retry := apierrors.IsNotFound(err) || errors.Is(err, syscall.ETIMEDOUT)
-		if !retry || !sleep(ctx, pollInterval) {
+		if !retry || !sleep.For(ctx, pollInterval) {
 			return v, err
 		}
 	}

@@ -211,13 +211,3 @@ func (q *pacedQueue) ShutDown() {
 	q.resync.Stop()
 	close(q.stopped)
 }
-
-// sleep waits for d, and reports whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

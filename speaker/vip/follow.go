@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/driver/localapi"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // Follow runs in the speaker, and polls speaker vip on the same node. It reports the speaker's BGP sessions there, and
@@ -44,10 +45,8 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 			last = next
 			changed(next)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

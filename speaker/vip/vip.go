@@ -27,6 +27,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/localapi"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -97,10 +98,7 @@ func (d *daemon) retry(ctx context.Context, component string, task func() error)
 			logged = err.Error()
 			d.log.Error("retrying every second", telemetry.KeyComponent, component, telemetry.KeyError, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(syncInterval):
-		}
+		sleep.For(ctx, syncInterval)
 	}
 }
 
@@ -157,10 +155,8 @@ func (d *daemon) readSecrets() (secrets, error) {
 // Files that cannot be read change nothing.
 func (d *daemon) watchSecrets(ctx context.Context, inUse secrets) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, syncInterval) {
 			return nil
-		case <-time.After(syncInterval):
 		}
 		if current, err := d.readSecrets(); err == nil && !current.equal(inUse) {
 			return errSecretsChanged

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 // Role is the hidden first argument that makes the lab program a Main.
@@ -88,10 +90,8 @@ func await(ctx context.Context, path string) error {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w", path, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
+		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return fmt.Errorf("wait for %s: %w", path, err)
 		}
 	}
 }

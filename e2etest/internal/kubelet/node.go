@@ -22,6 +22,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 	"github.com/heraldlb/herald/e2etest/internal/ebpfagent"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 // Config is what a node has to know.
@@ -115,10 +116,7 @@ func (c Config) keepRunning(ctx context.Context, log *slog.Logger, name string, 
 		cmd.Stderr = output
 		cmd.Env = append(os.Environ(), "GOGC=400") // a lab is short of CPU time, not of memory
 		log.Error("program ended", "program", name, "err", cmd.Run())
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		_ = wait.Sleep(ctx, time.Second) // the loop checks ctx
 	}
 	return ctx.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 var errTimeout = errors.New("timed out")
@@ -33,10 +34,8 @@ func (c *Cluster) wait(ctx context.Context, condition func() (pending string, er
 		case time.Now().After(deadline):
 			return fmt.Errorf("%w after %s, waiting for %s", errTimeout, c.Timeout, pending)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pollInterval) {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // session connects to one router, and reconnects whenever the connection ends.
@@ -237,7 +238,7 @@ func (s *session) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		backoff.Limit = s.getDesired().Timers.Connect
 		outcome, took := s.attempt(ctx, backoff.Attempt())
-		_ = sleep(ctx, backoff.Wait(outcome, took, rand.Float64()))
+		sleep.For(ctx, backoff.Wait(outcome, took, rand.Float64()))
 	}
 }
 
@@ -317,14 +318,4 @@ func (s *session) serve(ctx context.Context, conn *conn) bgp.End {
 	s.disconnect = disconnect
 	s.mu.Unlock()
 	return newPeering(s, conn).run(ctx)
-}
-
-// sleep waits for d. It returns an error if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/mdlayher/ndp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // routerDiscovery finds the router on an interface, for unnumbered sessions. Routers send Router Advertisements (RFC
@@ -83,7 +84,8 @@ func (d *routerDiscovery) awaitRouter(ctx context.Context, self netip.Addr) erro
 		from = from.WithZone("")
 		if _, ok := msg.(*ndp.RouterAdvertisement); ok && from != self.WithZone("") && from.IsLinkLocalUnicast() {
 			d.router = from.WithZone(d.iface.Name)
-			return sleep(ctx, time.Until(connectAt))
+			sleep.For(ctx, time.Until(connectAt))
+			return ctx.Err()
 		}
 	}
 	return fmt.Errorf("no router was found on %s: does it send Router Advertisements there?", d.iface.Name)

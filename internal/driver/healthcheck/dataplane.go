@@ -21,6 +21,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // The default endpoints of kube-proxy.
@@ -103,10 +104,7 @@ func (d *DataPlane) Run(ctx context.Context) error {
 		if last != node {
 			d.state.Put(last)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(dataPlaneInterval):
-		}
+		sleep.For(ctx, dataPlaneInterval)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // minRuleSignalInterval is the shortest time between two signals of WatchRules. It bounds the checks while other
@@ -46,10 +47,8 @@ func WatchRules(ctx context.Context, changed latest.Signal, log *slog.Logger) er
 			return nil
 		}
 		log.Warn("watching nftables and the routing rules failed, will retry", "error", err, "after", retryDelay)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryDelay) {
 			return nil
-		case <-time.After(retryDelay):
 		}
 	}
 }
@@ -77,10 +76,8 @@ func watchRules(ctx context.Context, changed latest.Signal) error {
 	receivers.Go(func() { failed <- receive(routing, pending) })
 	for {
 		changed.Notify()
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, minRuleSignalInterval) {
 			return nil
-		case <-time.After(minRuleSignalInterval):
 		}
 		select {
 		case <-ctx.Done():

@@ -24,6 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 const (
@@ -78,10 +79,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 			break // ctx has ended
 		}
 		w.log.Warn("watching the network interfaces failed, will retry", "error", err, "after", retryDelay)
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryDelay):
-		}
+		sleep.For(ctx, retryDelay)
 	}
 	return nil
 }
@@ -111,10 +109,8 @@ func (w *Watcher) watch(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, minListInterval) {
 			return nil
-		case <-time.After(minListInterval):
 		}
 		select {
 		case <-ctx.Done():
