@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/e2etest/internal/checksum"
 )
 
 const usualTTL = 64
@@ -134,13 +136,7 @@ func (s syn) packet(to vip) []byte {
 	binary.BigEndian.PutUint16(tcp[14:], 64240) // the window
 
 	// RFC 9293, section 3.1: the checksum covers both IPs, the protocol, the length, and the segment.
-	sum := uint32(unix.IPPROTO_TCP + headerSize)
-	for i := 12; i < len(packet); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(packet[i:]))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	binary.BigEndian.PutUint16(tcp[16:], ^uint16(sum))
+	sum := checksum.Internet(source[:], destination[:], []byte{0, unix.IPPROTO_TCP, 0, headerSize}, tcp)
+	binary.BigEndian.PutUint16(tcp[16:], sum)
 	return packet
 }

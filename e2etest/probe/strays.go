@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/e2etest/internal/checksum"
 )
 
 // StrayPort is the source port of stray ACKs. The kernel gives it to no connection.
@@ -99,18 +101,6 @@ func strayACK(source netip.Addr, target netip.AddrPort) []byte {
 	// The pseudo-header of IPv6 has wider fields, but the same sum.
 	pseudoHeader := slices.Concat(source.AsSlice(), target.Addr().AsSlice(),
 		[]byte{0, unix.IPPROTO_TCP, 0, tcpHeaderSize})
-	binary.BigEndian.PutUint16(segment[tcpChecksum:], checksum(slices.Concat(pseudoHeader, segment)))
+	binary.BigEndian.PutUint16(segment[tcpChecksum:], checksum.Internet(pseudoHeader, segment))
 	return segment
-}
-
-// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
-func checksum(data []byte) uint16 {
-	var sum uint32
-	for word := range slices.Chunk(data, 2) {
-		sum += uint32(binary.BigEndian.Uint16(word))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }

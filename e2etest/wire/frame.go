@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+
+	"github.com/heraldlb/herald/e2etest/internal/checksum"
 )
 
 // MAC is an Ethernet address, usable as a map key.
@@ -139,7 +141,7 @@ func solicitation(fromMAC MAC, from, target netip.Addr) []byte {
 	msg = append(msg, t[:]...)
 	msg = append(msg, optSource, 1)
 	msg = append(msg, fromMAC[:]...)
-	binary.BigEndian.PutUint16(msg[2:], checksum(from, group, msg))
+	binary.BigEndian.PutUint16(msg[2:], icmpChecksum(from, group, msg))
 
 	f := ethernet(MAC{0x33, 0x33, 0xff, t[13], t[14], t[15]}, fromMAC, etherIPv6)
 	f = append(f, 0x60, 0, 0, 0, 0, byte(len(msg)), protoICMPv6, 255)
@@ -155,22 +157,10 @@ func ethernet(to, from MAC, kind uint16) []byte {
 	return binary.BigEndian.AppendUint16(f, kind)
 }
 
-// checksum is that of ICMPv6 with its pseudo-header, RFC 8200 section 8.1. msg has an even length.
-func checksum(from, to netip.Addr, msg []byte) uint16 {
-	var sum uint32
-	add := func(b []byte) {
-		for i := 0; i+1 < len(b); i += 2 {
-			sum += uint32(binary.BigEndian.Uint16(b[i:]))
-		}
-	}
-	add(from.AsSlice())
-	add(to.AsSlice())
-	add(msg)
-	sum += uint32(len(msg)) + protoICMPv6
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
+// icmpChecksum is the checksum of ICMPv6 with its pseudo-header, RFC 8200 section 8.1.
+func icmpChecksum(from, to netip.Addr, msg []byte) uint16 {
+	lengthAndProtocol := []byte{byte(len(msg) >> 8), byte(len(msg)), 0, protoICMPv6}
+	return checksum.Internet(from.AsSlice(), to.AsSlice(), lengthAndProtocol, msg)
 }
 
 // LinkLocal returns the IPv6 link-local address that belongs to a MAC, RFC 4291 appendix A.

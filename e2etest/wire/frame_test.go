@@ -110,7 +110,7 @@ func TestRequestIPv6Checksum(t *testing.T) {
 	if from.String() != "fe80::ff:fe00:a" {
 		t.Errorf("sent from %s, want the link-local address fe80::ff:fe00:a", from)
 	}
-	if sum := checksum(from, to, f[54:]); sum != 0 {
+	if sum := icmpChecksum(from, to, f[54:]); sum != 0 {
 		t.Errorf("checksum over the message is %#04x, want 0", sum)
 	}
 }

@@ -91,6 +91,5 @@ func (e *Echo) checksum(icmp []byte) uint16 {
 		pseudoHeader = slices.Concat(e.Source.AsSlice(), e.Destination.AsSlice(), []byte{0, ProtocolICMPv6})
 		pseudoHeader = binary.BigEndian.AppendUint16(pseudoHeader, uint16(len(icmp)))
 	}
-	padding := make([]byte, len(icmp)%2)
-	return checksum(slices.Concat(pseudoHeader, icmp, padding))
+	return Checksum(pseudoHeader, icmp)
 }

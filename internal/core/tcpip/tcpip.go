@@ -68,7 +68,7 @@ func (s *Segment) PacketWith(ttl byte, data []byte) []byte {
 	tcp[FlagsOffset] = byte(s.Flags)
 	binary.BigEndian.PutUint16(tcp[14:], s.Window)
 	pseudoHeader := binary.BigEndian.AppendUint16(append(ips, 0, ProtocolTCP), uint16(len(tcp)))
-	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(pseudoHeader, tcp)))
+	binary.BigEndian.PutUint16(tcp[16:], Checksum(pseudoHeader, tcp))
 
 	return ipPacket(s.Source.Addr(), s.Destination.Addr(), ProtocolTCP, ttl, tcp)
 }
@@ -84,7 +84,7 @@ func ipPacket(source, destination netip.Addr, protocol, ttl byte, payload []byte
 	// RFC 791 section 3.1
 	header := slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, ttl, protocol, 0, 0}, ips)
 	binary.BigEndian.PutUint16(header[2:], uint16(ipv4HeaderSize+len(payload)))
-	binary.BigEndian.PutUint16(header[10:], checksum(header))
+	binary.BigEndian.PutUint16(header[10:], Checksum(header))
 	return slices.Concat(header, payload)
 }
 
@@ -139,14 +139,4 @@ func splitIP(packet []byte) (source, destination netip.Addr, tcp []byte) {
 		return netip.AddrFrom16([16]byte(packet[8:])), netip.AddrFrom16([16]byte(packet[24:])), packet[IPv6HeaderSize:]
 	}
 	return source, destination, nil
-}
-
-// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for pair := range slices.Chunk(b, 2) {
-		sum += uint32(binary.BigEndian.Uint16(pair))
-	}
-	sum = sum>>16 + sum&0xffff
-	return ^uint16(sum + sum>>16)
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
 const (
@@ -105,7 +106,7 @@ func ndpPayload(b []byte) (icmp []byte, ok bool) {
 	}
 	end := ipv6Header + int(binary.BigEndian.Uint16(b[4:])) // short frames are padded
 	code := b[ipv6Header+1]
-	if end > len(b) || code != 0 || checksum(b[8:end]) != 0 {
+	if end > len(b) || code != 0 || icmpChecksum(b[8:end]) != 0 {
 		return nil, false
 	}
 	return b[ipv6Header:end], true
@@ -156,15 +157,12 @@ func parseOptions(p *l2.Packet, options []ndp.Option, direction ndp.Direction) b
 	return true
 }
 
-// checksum returns the ICMPv6 checksum (RFC 4443 section 2.3) of an IPv6 packet, given from its source address on. It
-// is 0 for a packet with a correct checksum. The ndp library computes checksums, but verifies none.
-func checksum(b []byte) uint16 {
-	sum := uint32(len(b)-2*net.IPv6len) + unix.IPPROTO_ICMPV6 // the rest of the pseudo-header
-	for i, x := range b {
-		sum += uint32(x) << (8 - i%2*8)
-	}
-	sum = sum>>16 + sum&0xffff
-	return ^uint16(sum + sum>>16)
+// icmpChecksum returns the ICMPv6 checksum (RFC 4443 section 2.3) of an IPv6 packet, given from its source address on.
+// It is 0 for a packet with a correct checksum. The ndp library computes checksums, but verifies none.
+func icmpChecksum(b []byte) uint16 {
+	length := len(b) - 2*net.IPv6len
+	restOfPseudoHeader := []byte{byte(length >> 8), byte(length), 0, unix.IPPROTO_ICMPV6}
+	return tcpip.Checksum(restOfPseudoHeader, b)
 }
 
 // frameOf encodes a packet as an Ethernet frame. It panics if an IP is not of the family of the packet's kind.

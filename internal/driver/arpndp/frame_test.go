@@ -128,7 +128,7 @@ func TestParseFrameRejects(t *testing.T) {
 	fixed := func(b []byte) []byte { // with a correct checksum
 		b[56] = 0
 		b[57] = 0
-		sum := checksum(b[22:])
+		sum := icmpChecksum(b[22:])
 		b[56] = byte(sum >> 8)
 		b[57] = byte(sum)
 		return b
