@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -280,28 +279,21 @@ func (r *reader) addPod(p *corev1.Pod) {
 		return
 	}
 	container := &p.Spec.Containers[i]
-	healthChecks, _ := FlagValue(container.Args, "--health-checks")
+	args := Args(container.Args)
 	c.Pods = append(c.Pods, ComponentPod{
 		Component:      component,
 		Pod:            p.Name,
 		Node:           p.Spec.NodeName,
 		Ready:          PodReady(p),
 		Version:        imageTag(container.Image),
-		NoHealthChecks: healthChecks == "false",
+		NoHealthChecks: !args.Bool("health-checks", true),
 	})
-	if class, ok := FlagValue(container.Args, "--lb-class"); ok {
+	if class, ok := args.Value("lb-class"); ok {
 		c.LBClass = class
 	}
-	if IgnoresExcludeLabel(container.Args) {
+	if args.Bool("ignore-exclude-lb", false) {
 		c.IgnoreExcludeLB = true
 	}
-}
-
-// IgnoresExcludeLabel reports whether the arguments of a speaker or controller turn on --ignore-exclude-lb.
-func IgnoresExcludeLabel(args []string) bool {
-	value, found := FlagValue(args, "--ignore-exclude-lb")
-	enabled, _ := strconv.ParseBool(cmp.Or(value, "true"))
-	return found && enabled
 }
 
 // PodReady reports whether a Pod is ready, and not being deleted.
@@ -317,23 +309,6 @@ func imageTag(image string) string {
 	name := image[strings.LastIndex(image, "/")+1:]
 	_, tag, _ := strings.Cut(name, ":")
 	return tag
-}
-
-// FlagValue finds a flag in a container's arguments, in the form "name=value", "name value", or "name" alone.
-func FlagValue(args []string, name string) (value string, found bool) {
-	for i, arg := range args {
-		if value, ok := strings.CutPrefix(arg, name+"="); ok {
-			return value, true
-		}
-		if arg != name {
-			continue
-		}
-		if i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
-			return args[i+1], true
-		}
-		return "", true
-	}
-	return "", false
 }
 
 // unknownWithout says what heraldctl does not know if it cannot list an optional resource. It returns "" for a required

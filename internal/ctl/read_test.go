@@ -296,18 +296,3 @@ func TestLoadRefuses(t *testing.T) {
 		}
 	}
 }
-
-func TestIgnoresExcludeLabel(t *testing.T) {
-	t.Parallel()
-	for arg, want := range map[string]bool{
-		"--ignore-exclude-lb":       true,
-		"--ignore-exclude-lb=true":  true,
-		"--ignore-exclude-lb=false": false,
-		"--ignore-exclude-lb=0":     false,
-		"--lb-class=public":         false,
-	} {
-		if got := ctl.IgnoresExcludeLabel([]string{arg}); got != want {
-			t.Errorf("%s: got %t", arg, got)
-		}
-	}
-}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // Helm runs the helm binary on the PATH for one release.
@@ -136,12 +138,11 @@ func (h *Helm) printed(verb string) string {
 
 // clusterFlags returns the flags that select the cluster, quoted for a shell. Helm and kubectl name one differently.
 func (h *Helm) clusterFlags(contextFlag string) (flags string) {
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	if h.Kubeconfig != "" {
-		flags += " --kubeconfig " + quote(h.Kubeconfig)
+		flags += " --kubeconfig " + ctl.ShellQuote(h.Kubeconfig)
 	}
 	if h.Context != "" {
-		flags += " " + contextFlag + " " + quote(h.Context)
+		flags += " " + contextFlag + " " + ctl.ShellQuote(h.Context)
 	}
 	return flags
 }

@@ -72,12 +72,12 @@ func (w *workloads) speakerContainer() *corev1.Container {
 
 // class returns the loadBalancerClass that the installation serves.
 func (w *workloads) class() string {
-	class, _ := ctl.FlagValue(w.speakerContainer().Args, "--lb-class")
+	class, _ := ctl.Args(w.speakerContainer().Args).Value("lb-class")
 	return class
 }
 
 func (w *workloads) ignoresExcludeLabel() bool {
-	return ctl.IgnoresExcludeLabel(w.speakerContainer().Args)
+	return ctl.Args(w.speakerContainer().Args).Bool("ignore-exclude-lb", false)
 }
 
 // containers returns the main containers of both components.

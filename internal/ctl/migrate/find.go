@@ -13,6 +13,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	k8slabels "k8s.io/apimachinery/pkg/labels"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
@@ -214,8 +216,8 @@ func (f *Found) addSpeakerSettings(containers []corev1.Container) {
 		}
 		s := settingsOf(&containers[i], "", nil)
 		_, f.Version = splitImage(c.Image)
-		f.LBClass = s.flag("lb-class")
-		f.IgnoreExcludeLB = s.boolFlag("ignore-exclude-lb")
+		f.LBClass, _ = s.args.Value("lb-class")
+		f.IgnoreExcludeLB = s.args.Bool("ignore-exclude-lb", false)
 		f.BGP = cmp.Or(s.env["METALLB_BGP_TYPE"], f.BGP)
 	}
 }
@@ -316,14 +318,14 @@ func (f *Found) findLeftovers(kubectl Kubectl) error {
 	})
 	for _, o := range namespaced {
 		if f.isLeftover(&o) {
-			f.Leftovers = append(f.Leftovers, quote(o.ref())) // the name of a role may contain any character
+			f.Leftovers = append(f.Leftovers, ctl.ShellQuote(o.ref())) // the name of a role may contain any character
 		}
 	}
 	for _, o := range clusterScoped {
 		if !f.isLeftover(&o) {
 			continue
 		}
-		f.ClusterLeftovers = append(f.ClusterLeftovers, quote(o.ref()))
+		f.ClusterLeftovers = append(f.ClusterLeftovers, ctl.ShellQuote(o.ref()))
 		if o.Kind == "ValidatingWebhookConfiguration" && !strings.Contains(o.Metadata.Name, "frr-k8s") {
 			f.Webhooks = append(f.Webhooks, o.Metadata.Name)
 		}

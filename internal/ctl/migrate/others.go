@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -270,7 +271,7 @@ func (c *converter) label(s *corev1.Service, key, value string) {
 }
 
 func (c *converter) addMarkCommand(s *corev1.Service, verb, key, value string) {
-	command := kubectlIn(s.Namespace, "%s --overwrite service/%s %s", verb, s.Name, quote(key+"="+value))
+	command := kubectlIn(s.Namespace, "%s --overwrite service/%s %s", verb, s.Name, ctl.ShellQuote(key+"="+value))
 	c.markCommands = append(c.markCommands, command)
 }
 

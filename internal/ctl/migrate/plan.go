@@ -28,6 +28,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // Options are the user's choices for a migration from MetalLB.
@@ -118,7 +120,7 @@ func rollback(steps []Step) []Step {
 }
 
 func saveDefinitions(f Found, o Options) Step {
-	temporary := quote(o.Saved + ".new")
+	temporary := ctl.ShellQuote(o.Saved + ".new")
 	get := "kubectl get customresourcedefinitions " + strings.Join(f.Definitions, " ") + " -o yaml"
 	// With these two fields, kubectl replace would refuse the file later.
 	const dropIdentity = `grep -v '^    \(resourceVersion\|uid\):'`
@@ -127,7 +129,7 @@ func saveDefinitions(f Found, o Options) Step {
 		Done:  o.HasSaved || f.OwnDefinitions,
 		Do: []string{
 			helmUpgrade(f, o, sideBySideValues()) + " --dry-run=client >/dev/null",
-			fmt.Sprintf("%s | %s > %s && mv %s %s", get, dropIdentity, temporary, temporary, quote(o.Saved)),
+			fmt.Sprintf("%s | %s > %s && mv %s %s", get, dropIdentity, temporary, temporary, ctl.ShellQuote(o.Saved)),
 		},
 	}
 }
@@ -163,7 +165,7 @@ func setFailurePolicy(f Found, from, to string) (commands []string) {
 }
 
 func replaceDefinitions(f Found, o Options) Step {
-	crds := quote(o.Saved + ".herald")
+	crds := ctl.ShellQuote(o.Saved + ".herald")
 	// With any other field manager, Helm 4 would report a conflict in the first upgrade that changes a CRD.
 	const asHelm = " --field-manager=helm"
 	return Step{
@@ -177,14 +179,14 @@ func replaceDefinitions(f Found, o Options) Step {
 			"kubectl replace -f " + crds + asHelm,
 			"rm " + crds,
 		},
-		Undo: []string{"kubectl replace -f " + quote(o.Saved)},
+		Undo: []string{"kubectl replace -f " + ctl.ShellQuote(o.Saved)},
 	}
 }
 
 // renderDefinitions returns the command that prints Herald's CRDs.
 func renderDefinitions(f Found, o Options) string {
 	const onlyCRDs = "--set crds.enabled=true --show-only templates/crds.yaml"
-	return helmCommand("template --kube-version "+quote(o.KubeVersion), f, o, onlyCRDs)
+	return helmCommand("template --kube-version "+ctl.ShellQuote(o.KubeVersion), f, o, onlyCRDs)
 }
 
 func startSideBySide(f Found, o Options) Step {
@@ -216,7 +218,7 @@ func reconnectFRR(f Found) []string {
 	}
 	const clearCollisions = `vtysh -c "show bgp summary failed" | grep -i collision | ` +
 		`while read r x; do vtysh -c "clear bgp $r"; done`
-	pods := kubectlIn(frr.Namespace, "get pods -l %s -o name", quote(frr.Selector))
+	pods := kubectlIn(frr.Namespace, "get pods -l %s -o name", ctl.ShellQuote(frr.Selector))
 	exec := kubectlIn(frr.Namespace, "exec $p -c frr -- sh -c '%s'", clearCollisions)
 	return []string{fmt.Sprintf("for p in $(%s); do %s; done", pods, exec)}
 }
@@ -317,15 +319,15 @@ func helmUpgrade(f Found, o Options, values string) string {
 
 // helmCommand returns a helm command line for Herald's release, with the settings of MetalLB and the user's arguments.
 func helmCommand(subcommand string, f Found, o Options, values string) string {
-	args := []string{"helm", subcommand, "herald", quote(o.Chart), "-n", f.Namespace}
+	args := []string{"helm", subcommand, "herald", ctl.ShellQuote(o.Chart), "-n", f.Namespace}
 	if f.LBClass != "" {
-		args = append(args, "--set", quote("loadBalancerClass="+f.LBClass))
+		args = append(args, "--set", ctl.ShellQuote("loadBalancerClass="+f.LBClass))
 	}
 	if f.IgnoreExcludeLB {
 		args = append(args, "--set speaker.ignoreExcludeLB=true")
 	}
 	for _, a := range o.HelmArgs {
-		args = append(args, quote(a))
+		args = append(args, ctl.ShellQuote(a))
 	}
 	if len(o.HelmArgs) > 0 { // they may be MetalLB's values, whose object names are still in use
 		args = append(args, "--set nameOverride=,fullnameOverride=")

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // Shell runs a command line with sh, and returns its standard output. An error contains its standard error.
@@ -135,7 +136,7 @@ func (p *Preflight) checkValues(release []renderedObject) error {
 	taken := slices.Concat(p.Found.Leftovers, p.Found.ClusterLeftovers)
 	for _, o := range release {
 		// Helm would take the object away from the running MetalLB, and a rollback would delete it.
-		if slices.Contains(taken, quote(o.ref())) {
+		if slices.Contains(taken, ctl.ShellQuote(o.ref())) {
 			errs = append(errs, fmt.Errorf("%s belongs to MetalLB: remove this name from your values", o.ref()))
 		}
 		if o.Kind != "DaemonSet" || !o.isHeraldSpeaker() {

@@ -10,12 +10,14 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // settings are the environment and the command line of a container, as its process gets them.
 type settings struct {
-	env   map[string]string
-	words []string // of command and args
+	env  map[string]string
+	args ctl.Args // including the command
 	// unread names the sources of variables that could not be read, such as "Secret foo".
 	unread []string
 }
@@ -51,7 +53,7 @@ func settingsOf(x *corev1.Container, namespace string, configMaps []object) sett
 		}
 	}
 	// Splitting at spaces also finds the flags in a script for sh -c.
-	s.words = strings.Fields(s.expand(strings.Join(slices.Concat(x.Command, x.Args), " ")))
+	s.args = strings.Fields(s.expand(strings.Join(slices.Concat(x.Command, x.Args), " ")))
 	return s
 }
 
@@ -74,49 +76,18 @@ func (s *settings) expand(text string) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// findFlag returns the index in words of the last use of a flag, with one dash or two. It is -1 if there is none.
-func (s *settings) findFlag(name string) int {
-	for i, word := range slices.Backward(s.words) {
-		key, _, _ := strings.Cut(word, "=")
-		if key == "--"+name || key == "-"+name {
-			return i
-		}
-	}
-	return -1
-}
-
-// flag returns the value of a flag that is written as --name=value or as --name value, or "".
-func (s *settings) flag(name string) string {
-	i := s.findFlag(name)
-	if i < 0 {
-		return ""
-	}
-	_, value, joined := strings.Cut(s.words[i], "=")
-	if !joined && i+1 < len(s.words) {
-		return s.words[i+1]
-	}
-	return value
-}
-
-// boolFlag reports whether a flag is written as --name or as --name=true.
-func (s *settings) boolFlag(name string) bool {
-	i := s.findFlag(name)
-	if i < 0 {
-		return false
-	}
-	_, value, joined := strings.Cut(s.words[i], "=")
-	return !joined || isTrue(value)
-}
-
 // value returns a setting of kube-vip: its environment variable or, if that is empty, its flag.
-func (s *settings) value(env, flag string) string { return cmp.Or(s.env[env], s.flag(flag)) }
+func (s *settings) value(env, flag string) string {
+	value, _ := s.args.Value(flag)
+	return cmp.Or(s.env[env], value)
+}
 
 // enables reports whether a feature of kube-vip is on: by its environment variable or, if that is empty, by its flag.
 func (s *settings) enables(env, flag string) bool {
 	if s.env[env] != "" {
 		return isTrue(s.env[env])
 	}
-	return s.boolFlag(flag)
+	return s.args.Bool(flag, false)
 }
 
 // isTrue reports whether a text is one of Go's ways to write true.
