@@ -41,6 +41,14 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, answe
 	}
 }
 
+// The time that it takes to open a watch tells whether the API server was unavailable.
+const (
+	// promptWatchTime is the time below which no SYN was lost: TCP retransmits the first one after a second.
+	promptWatchTime = time.Second
+	// maxShortInterruption is the time below which only the network may have been down, as when a switch reconverges.
+	maxShortInterruption = 10 * time.Second
+)
+
 // errOutage is why a watch is not resumed. The informer then lists again, as after any error.
 var errOutage = errors.New("the API server was unavailable")
 
@@ -54,11 +62,11 @@ func resume(ctx context.Context, lw cache.ListerWatcherWithContext, o metav1.Lis
 		return nil, errOutage
 	}
 	took := time.Since(started)
-	if err != nil || took < retryFirst {
+	if err != nil || took < promptWatchTime {
 		return w, err
 	}
 	// A short interruption of the network must not make a thousand speakers list all Services.
-	if took < requestTimeout && hasVersion(ctx, lw, o.ResourceVersion) {
+	if took < maxShortInterruption && hasVersion(ctx, lw, o.ResourceVersion) {
 		return w, nil
 	}
 	w.Stop()

@@ -32,7 +32,7 @@ func TestResume(t *testing.T) {
 		{"another API server answers", 0, "", nil, nil},
 		{"the switch is back after seconds", 5 * time.Second, "7", nil, nil},
 		{"etcd is restored within seconds", 5 * time.Second, "6", nil, errOutage},
-		{"the connection is made much later", requestTimeout, "8", nil, errOutage},
+		{"the connection is made much later", maxShortInterruption, "8", nil, errOutage},
 		{"the API server is starting", 0, "", apierrors.NewTooManyRequests("initializing", 1), errOutage},
 		{"the connection is refused", 0, "", fmt.Errorf("dial: %w", syscall.ECONNREFUSED), errOutage},
 	} {

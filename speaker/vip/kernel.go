@@ -66,7 +66,7 @@ func newKernel(unsupported controlplane.Unsupported) *kernel {
 
 // run works until ctx ends, and leaves everything in place. It always returns nil.
 func (k *kernel) run(ctx context.Context) error {
-	ticker := time.NewTicker(syncInterval)
+	ticker := time.NewTicker(kernelSyncInterval)
 	defer ticker.Stop()
 	var setup *kernelSetup
 	for {

@@ -240,7 +240,7 @@ func TestNoSecondOwner(t *testing.T) {
 	}
 }
 
-// TestRestoresAtOnce: the restoration does not wait for a timer. With one, each round would take syncInterval.
+// TestRestoresAtOnce: the restoration does not wait for a timer. With one, each round would take kernelSyncInterval.
 func TestRestoresAtOnce(t *testing.T) {
 	t.Parallel()
 	first, _, _ := pair(newLAN(t))
@@ -262,7 +262,7 @@ func TestRestoresAtOnce(t *testing.T) {
 			first.awaitKernel()
 		}
 	}
-	if took := time.Since(begun); took >= time.Duration(rounds*len(damages)-2)*syncInterval {
+	if took := time.Since(begun); took >= time.Duration(rounds*len(damages)-2)*kernelSyncInterval {
 		t.Errorf("it took %v", took)
 	}
 }

@@ -32,8 +32,12 @@ import (
 )
 
 const (
-	// syncInterval is how often the secrets and the state of the kernel are read, and a failed task is retried.
-	syncInterval = time.Second
+	// retryInterval is the pause before a failed task is retried. It is short, since the VIP may depend on the task.
+	retryInterval = time.Second
+	// secretsInterval is how often the secrets are read again. They are small files, so polling is cheap.
+	secretsInterval = time.Second
+	// kernelSyncInterval is how often the state of the kernel is read, and repaired if necessary.
+	kernelSyncInterval = time.Second
 	// minKeySize is the least number of bytes in a key. A shorter one could be guessed from a recorded hello.
 	minKeySize = 16
 )
@@ -98,7 +102,7 @@ func (d *daemon) retry(ctx context.Context, component string, task func() error)
 			logged = err.Error()
 			d.log.Error("retrying every second", telemetry.KeyComponent, component, telemetry.KeyError, err)
 		}
-		sleep.For(ctx, syncInterval)
+		sleep.For(ctx, retryInterval)
 	}
 }
 
@@ -155,7 +159,7 @@ func (d *daemon) readSecrets() (secrets, error) {
 // Files that cannot be read change nothing.
 func (d *daemon) watchSecrets(ctx context.Context, inUse secrets) error {
 	for {
-		if !sleep.For(ctx, syncInterval) {
+		if !sleep.For(ctx, secretsInterval) {
 			return nil
 		}
 		if current, err := d.readSecrets(); err == nil && !current.equal(inUse) {

@@ -455,7 +455,7 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	c.nodes[1].firewalled = true
-	c.run(2 * RestartGrace)
+	c.run(2 * blockedPortDelay)
 	if s := c.nodes[0].machine.Status(); !strings.Contains(
 		s.Problem(),
 		"192.0.2.12 is reachable on port 7948, but not on port 7947",
@@ -463,7 +463,7 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 		t.Errorf("the problem is %q", s.Problem())
 	}
 	c.nodes[1].firewalled = false
-	c.run(RestartGrace)
+	c.run(blockedPortDelay)
 	if s := c.nodes[0].machine.Status(); s.Problem() != "" {
 		t.Errorf("the problem stays: %q", s.Problem())
 	}
@@ -748,7 +748,7 @@ func TestSharesSession(t *testing.T) {
 	if least, without := run(5*time.Minute, false); least == 0 || without == 0 || without > 20*time.Second {
 		t.Errorf("with a wrong BGPPeer, %d nodes had a session at times, and one had none for %v", least, without)
 	}
-	run(trialPause+3*speakerTimeout, true)
+	run(trialPause+3*trialTime, true)
 	if slices.ContainsFunc(speakers, func(h *SpeakerSession) bool { return !h.Up }) {
 		t.Fatal("a speaker does not get its session")
 	}
@@ -756,7 +756,7 @@ func TestSharesSession(t *testing.T) {
 		t.Errorf("the speaker cannot announce the address, and the problem is %q", s.Problem())
 	}
 	clear(speakers)
-	run(speakerTimeout+time.Second, false)
+	run(speakerReportTTL+time.Second, false)
 	if len(c.nodes[0].work.BGP.Sessions) != 0 || len(c.nodes[1].work.BGP.Sessions) != 1 {
 		t.Error("after the speakers have ended, only the session with graceful restart should wait")
 	}
@@ -770,7 +770,7 @@ func TestSharesSession(t *testing.T) {
 		[]SpeakerSession{{Router: c.cfg.Routers[0], Up: true, GracefulRestart: true}},
 	)
 	first.machine.SetSpeakerSessions(c.now, []SpeakerSession{})
-	c.run(speakerTimeout + tick)
+	c.run(trialTime + tick)
 	if len(first.work.BGP.Sessions) != 1 {
 		t.Error("the session waits for a speaker whose BGPPeer was deleted")
 	}

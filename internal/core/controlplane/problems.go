@@ -176,13 +176,13 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
 }
 
-// checkLocalRoutes sets NoLocalRoutes if they have failed for a whole Window, and describes any failure.
+// checkLocalRoutes sets NoLocalRoutes if they have failed for localRoutesTimeout, and describes any failure.
 func (m *Machine) checkLocalRoutes(now time.Time) (problem string) {
 	p := &m.problems
 	if p.servingRoutesError == "" {
 		p.routesLastGood = now
 	}
-	m.self.NoLocalRoutes = now.Sub(p.routesLastGood) >= Window
+	m.self.NoLocalRoutes = now.Sub(p.routesLastGood) >= localRoutesTimeout
 	if m.self.NoLocalRoutes && !m.self.Serving {
 		return "other nodes are preferred until speaker vip restarts, because on this one " + p.servingRoutesError
 	}
@@ -218,7 +218,7 @@ func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 		if p.blockedSince.IsZero() {
 			p.blockedSince = now
 		}
-		if now.Sub(p.blockedSince) >= RestartGrace {
+		if now.Sub(p.blockedSince) >= blockedPortDelay {
 			problem = fmt.Sprintf(
 				"node %s is reachable on port %d, but not on port %d: open that port for TCP and UDP",
 				p.Addr, m.cfg.HelloPort(), m.cfg.Port)

@@ -101,9 +101,9 @@ func (r *routerSession) setSpeaker(now time.Time, sessions []SpeakerSession) {
 		r.yieldUntil = now.Add(restartTime)
 	case r.speaker.Up:
 		r.yieldUntil = now.Add(DeadInterval) // if the speaker loses the session, it may reconnect first
-	case r.yieldUntil.Sub(now) > speakerTimeout:
+	case r.yieldUntil.Sub(now) > trialTime:
 		// The speaker runs, so this is no restart: its BGPPeer may be gone, or wrong.
-		r.yieldUntil = now.Add(speakerTimeout)
+		r.yieldUntil = now.Add(trialTime)
 	}
 }
 
@@ -145,7 +145,7 @@ func (m *Machine) desiredSessions(now time.Time, peers []*peer) bgp.Desired {
 	m.self.Routed = false
 	for i := range m.routers {
 		r := &m.routers[i]
-		r.step(now, time.Duration(turn)*speakerTimeout)
+		r.step(now, time.Duration(turn)*trialTime)
 		if r.Up {
 			m.self.Routed = true
 		}
@@ -170,14 +170,14 @@ func (m *Machine) bgpPeer(router netip.Addr) model.Peer {
 		Password:      m.password,
 		HoldTime:      m.cfg.HoldTime,
 		KeepaliveTime: m.cfg.HoldTime / 3,
-		ConnectTime:   speakerTimeout,
+		ConnectTime:   connectRetryTime,
 		DualStack:     len(m.vips) > 1 || router.Is4() != m.vips[0].Is4(),
 	}
 }
 
 // step decides who has the session. The first trial for a speaker begins after firstTrialDelay.
 func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
-	speakerWants := now.Sub(r.speakerReported) < speakerTimeout
+	speakerWants := now.Sub(r.speakerReported) < speakerReportTTL
 	ownUp := r.own.State == bgp.Established
 	switch {
 	case !speakerWants || r.speaker.Up:
@@ -185,7 +185,7 @@ func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
 	case ownUp && r.nextTrial.IsZero():
 		r.nextTrial = now.Add(firstTrialDelay)
 	case ownUp && !now.Before(r.nextTrial):
-		r.yieldUntil = now.Add(speakerTimeout)
+		r.yieldUntil = now.Add(trialTime)
 		r.nextTrial = now.Add(trialPause)
 	}
 	speakerUp := speakerWants && r.speaker.Up

@@ -17,6 +17,9 @@ const (
 	DeadInterval = 8 * HelloInterval
 	// RestartGrace is how long a neighbor may be restarting before its absence is reported as a problem.
 	RestartGrace = 15 * time.Second
+	// blockedPortDelay is how long a neighbor must answer on the hello port, but not on the gossip port, before that is
+	// reported. It leaves memberlist time to join a node that has just started.
+	blockedPortDelay = 15 * time.Second
 	// Retention is how long a silent neighbor is remembered.
 	Retention = 10 * time.Minute
 )
@@ -35,10 +38,21 @@ const (
 // server.
 const startupDelay = DiscoveryInterval + ProbeInterval
 
+// localRoutesTimeout is how long adding the local routes must fail before a node sets NoLocalRoutes. It spans several
+// retries, which come once a second.
+const localRoutesTimeout = 4 * time.Second
+
+// connectRetryTime is the longest pause between two attempts to connect to a router. It is far below the 120 s of RFC
+// 4271, because the API server may be unreachable meanwhile.
+const connectRetryTime = 5 * time.Second
+
 // The timers for sharing a BGP session with the speaker (rule 5).
 const (
-	// speakerTimeout is how long a session is left to a speaker that does not establish it, or stops reporting.
-	speakerTimeout = 5 * time.Second
+	// speakerReportTTL is how long a speaker's request for a session counts. It spans many of its reports.
+	speakerReportTTL = 5 * time.Second
+	// trialTime is how long a session is left to a speaker that does not establish it. It is short, because the router
+	// has no route from this node meanwhile.
+	trialTime = 5 * time.Second
 	// trialPause is the time until the speaker's next trial, if its session did not come up, as with a wrong BGPPeer.
 	// The nodes take turns, so that the routers always have a route.
 	trialPause = 2 * time.Minute
