@@ -137,7 +137,7 @@ func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.BGPShutdownDelay, "bgp-shutdown-delay", 2*time.Second,
 		"graceful shutdown period before routes are withdrawn")
 	f.DurationVar(&o.BGPConflictHoldDown, "bgp-conflict-hold-down", bgp.DefaultHoldDown,
-		"how long to yield a session after another local BGP daemon's last attempt; 0 takes and keeps any free session")
+		"how long to wait before connecting after another local BGP daemon held the session; 0 takes any free session")
 	f.Int32Var(&o.BGPStatusLimit, "bgp-status-limit", 2000,
 		"skip ServiceBGPStatus objects when nodes times BGP Services exceeds this; 0 writes none")
 	f.BoolVar(&o.NoBFD, "no-bfd", false,

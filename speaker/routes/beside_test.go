@@ -5,8 +5,6 @@
 package routes
 
 import (
-	"fmt"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -87,47 +85,5 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
 	router.Await(t, "session, BFD and route of the speaker", func() bool {
 		up := s.state("frr").State == bgp.Established && s.routes.State().BFD["frr"].State == "Up"
 		return time.Since(ended) > missed && up && hasRoute()
-	})
-}
-
-// TestBFDGivesWay: the CNI starts after the speaker, and wants the session with BFD. The speaker releases the UDP port
-// of BFD together with the BGP session, so the CNI has both after its next restart, and keeps them.
-func TestBFDGivesWay(t *testing.T) { //nolint:paralleltest // the ports of BFD belong to one test at a time
-	node := netns.Host(t)
-	far := netns.New(t)
-	netns.Veth(t, node, "cni0", far, "eth0")
-	node.AddAddr(t, "cni0", netip.MustParsePrefix("10.0.97.1/24"))
-	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.97.254/24"))
-	const config = `router id %[1]s;
-protocol device {}
-protocol bfd { interface "*" { multiplier 40; }; }
-protocol bgp {
-  local %[1]s as %[2]d; neighbor %[3]s as %[4]d; bfd; connect delay time 1; error wait time 1, 1;
-  ipv4 { import all; export none; };
-}
-`
-	router.StartBIRD(t, far, fmt.Sprintf(config, "10.0.97.254", 64600, "10.0.97.1", 64512))
-	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
-	clear(o.peers)
-	o.peers["tor"] = churnPeer("tor", "10.0.97.254", 179)
-	o.peers["tor"].Spec.BFDProfile = "default"
-	o.profiles["default"] = &v1beta1.BFDProfile{
-		ObjectMeta: churnMeta("default"),
-		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(40))},
-	}
-	s := runSide(t, o)
-	s.plan()
-	router.Await(t, "BFD of the speaker", func() bool { return s.routes.State().BFD["tor"].State == "Up" })
-
-	cni := router.StartBIRD(t, node, fmt.Sprintf(config, "10.0.97.1", 64512, "10.0.97.254", 64600))
-	router.Await(t, "the speaker gives way", func() bool { return s.state("tor").Conflict })
-	router.Await(t, "the port of BFD is free", func() bool {
-		conn, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp4", ":3784")
-		return err == nil && conn.Close() == nil
-	})
-	cni.Stop()
-	cni.Start() // BIRD tries only once to open that port
-	router.Await(t, "BFD of the CNI", func() bool {
-		return strings.Contains(cni.Show("show", "bfd", "sessions"), " Up ")
 	})
 }

@@ -46,8 +46,7 @@ type Socket struct {
 	Sent uint64
 	// Received is the number of bytes received.
 	Received uint64
-	// Privileged means that the socket belongs to root, or to the user of a daemon that listens on WellKnownPort. It
-	// is false for a closed socket, whose owner the kernel does not report.
+	// Privileged means that the socket belongs to root, or to the user of a daemon that listens on WellKnownPort.
 	Privileged bool
 	// Herald means that a speaker or `speaker vip` has opened the socket, perhaps in an earlier process.
 	Herald bool
@@ -81,12 +80,9 @@ func (a Adjacency) heldByDaemon(s Socket) bool {
 
 func (a Adjacency) usedByOther(s Socket) bool { return a.UsedBy(s) && !s.Herald }
 
-// dialedByOther reports whether another program has dialed the router with a socket, with or without success.
-//
-// Linux sets the remote port to 0 when connect(2) returns an error. That is how a failed attempt of BIRD looks.
+// dialedByOther reports whether another program has dialed the router with a socket, which may still be connecting.
 func (a Adjacency) dialedByOther(s Socket) bool {
-	toBGPPort := s.Remote.Port() == a.Router.Port() || s.Remote.Port() == 0
-	return a.hasIPsOf(s) && toBGPPort && !s.Herald
+	return a.hasIPsOf(s) && s.Remote.Port() == a.Router.Port() && !s.Herald
 }
 
 func (a Adjacency) hasIPsOf(s Socket) bool {
@@ -107,11 +103,13 @@ func (c *Conflict) Error() string { return c.Text }
 // Conflicts decides which sessions Herald leaves to other programs on the node, such as the CNI
 // (docs/decisions/0021). With graceful restart, a router takes a second connection for a restart of its neighbor, and
 // drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
+//
+// It only applies before Herald dials. Herald never gives up an established session.
 type Conflicts struct {
-	// HoldDown is how long a session is left to another program after its last connection or attempt. That program
-	// may be restarting, or waiting to connect again.
+	// HoldDown is how long a session is left to another program after Check last saw it connected or connecting. That
+	// program may be restarting, or waiting to connect again.
 	//
-	// 0 means that Herald is replacing the other program: it connects as soon as the session is free, and keeps it.
+	// 0 means that Herald is replacing the other program: it connects as soon as the session is free.
 	HoldDown time.Duration
 
 	lastUsed map[Adjacency]time.Time // when another program last had a connection, or tried to get one
@@ -125,8 +123,8 @@ func (c *Conflicts) Hold(a Adjacency, now time.Time) {
 	c.lastUsed[a] = now
 }
 
-// extend starts a hold-down again if it is running. So it outlasts an outage of the router, during which the other
-// program dials in vain.
+// extend starts a hold-down again if it is running. So it can outlast an outage of the router, during which the
+// other program's SYNs go unanswered.
 func (c *Conflicts) extend(a Adjacency, now time.Time) {
 	c.expire(now)
 	if _, held := c.lastUsed[a]; held {
@@ -167,31 +165,9 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 	return nil
 }
 
-// SocketClosed takes a socket that has just been closed. It reports whether a BGP daemon may want the session: while
-// Herald has it, the router immediately closes the connections of other programs. That is only a suspicion, because a
-// port check looks the same. The caller watches the next attempts, and calls OpenSent.
-func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) (suspected bool) {
-	if !a.dialedByOther(s) && !a.usedByOther(s) {
-		return false
-	}
-	c.extend(a, now)
-	_, held := c.lastUsed[a]
-	return c.HoldDown > 0 && !held && a.usedByOther(s)
-}
-
-// OpenSent takes a socket that has begun its connection with a BGP OPEN message. It returns why Herald must give up
-// the session, or nil.
-func (c *Conflicts) OpenSent(a Adjacency, s Socket, now time.Time) *Conflict {
-	if c.HoldDown == 0 || !s.Privileged || !a.dialedByOther(s) {
-		return nil
-	}
-	c.Hold(a, now)
-	return c.heldDown(a)
-}
-
 func (c *Conflicts) heldDown(a Adjacency) *Conflict {
 	text := fmt.Sprintf("another program on this node, such as the CNI, peers with %s from %s, "+
-		"and a router accepts only one session per IP. Herald backs off until %s after its last attempt. "+
+		"and a router accepts only one session per IP. Herald waits until that session has been gone for %s. "+
 		"Set a different sourceAddress, peer with another router, "+
 		"or let the CNI advertise the IPs (docs/how-to/bgp.md)",
 		a.Router.Addr(), a.Local, c.HoldDown)

@@ -80,17 +80,14 @@ func TestConflicts(t *testing.T) {
 	unprivileged[0].Privileged = false
 	unanswered := []bgp.Socket{other[0]}
 	unanswered[0].Received = 0
-	failed := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:179")}
-	portCleared := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:0")}
+	dialing := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:179")}
 	unrelated := []bgp.Socket{
 		attempt("192.0.2.11:40000", "192.0.2.1:22"), attempt("192.0.2.13:40000", "192.0.2.1:179"), herald[0],
 	}
-	const free, suspected = bgp.Outcome(255), bgp.Outcome(254)
+	const free = bgp.Outcome(255)
 	type step struct {
 		second int
-		open   []bgp.Socket // for Check
-		closed []bgp.Socket // if there is one, SocketClosed is called instead
-		opened []bgp.Socket // if there is one, OpenSent is called instead
+		open   []bgp.Socket
 		want   bgp.Outcome
 	}
 	for _, tt := range []struct {
@@ -104,71 +101,40 @@ func TestConflicts(t *testing.T) {
 			{second: 159, want: bgp.HeldDown},
 			{second: 160, want: free},
 		}},
-		{"the hold-down counts from the end of its connection", time.Minute, []step{
-			{second: 0, open: other, want: bgp.HeldDown},
-			{second: 50, closed: other, want: free},
-			{second: 109, want: bgp.HeldDown},
-			{second: 110, want: free},
-		}},
-		{"the CNI comes later", time.Minute, []step{
-			{second: 0, want: free},
-			{second: 5, closed: other, want: suspected},
-			{second: 6, want: free},
-			{second: 10, opened: other, want: bgp.HeldDown},
-			{second: 11, want: bgp.HeldDown},
-		}},
 		{"an unprivileged user speaks BGP", time.Minute, []step{
-			{second: 0, opened: unprivileged, want: free},
-			{second: 1, open: unprivileged, want: bgp.InUse},
-			{second: 2, closed: unprivileged, want: suspected},
-			{second: 2, want: free},
+			{second: 0, open: unprivileged, want: bgp.InUse},
+			{second: 1, want: free},
 		}},
 		{"root sends something that the router does not answer", time.Minute, []step{
 			{second: 0, open: unanswered, want: bgp.InUse},
 			{second: 1, want: free},
 		}},
 		{"the router is down for longer than the hold-down", time.Minute, []step{
-			{second: 0, opened: other, want: bgp.HeldDown},
-			{second: 50, closed: failed, want: free}, // Herald has no session to give up
-			{second: 100, open: failed, want: bgp.HeldDown},
-			{second: 150, closed: portCleared, want: free},
-			{second: 209, open: unrelated, want: bgp.HeldDown},
-			{second: 210, want: free},
+			{second: 0, open: other, want: bgp.HeldDown},
+			{second: 50, open: dialing, want: bgp.HeldDown},
+			{second: 100, open: dialing, want: bgp.HeldDown},
+			{second: 159, open: unrelated, want: bgp.HeldDown},
+			{second: 160, want: free},
 		}},
-		{"a failed attempt starts no hold-down", time.Minute, []step{
-			{second: 0, closed: failed, want: free},
-			{second: 1, open: failed, want: free},
-			{second: 2, opened: other, want: bgp.HeldDown},
-			{second: 62, closed: failed, want: free},
-			{second: 63, want: free},
+		{"an unanswered SYN starts no hold-down", time.Minute, []step{
+			{second: 0, open: dialing, want: free},
+			{second: 1, open: other, want: bgp.HeldDown},
+			{second: 61, open: dialing, want: free},
 		}},
 		{"another process of Herald", time.Minute, []step{
 			{second: 0, open: herald, want: bgp.InUse},
-			{second: 1, opened: herald, want: free},
-			{second: 1, closed: herald, want: free},
 			{second: 1, want: free},
 		}},
 		{"Herald replaces the other program", 0, []step{
 			{second: 0, open: other, want: bgp.InUse},
 			{second: 0, want: free},
-			{second: 1, closed: other, want: free},
-			{second: 2, opened: other, want: free},
 		}},
 	} {
 		c := bgp.Conflicts{HoldDown: tt.holdDown}
 		for i, s := range tt.steps {
 			now := time.Unix(int64(s.second), 0)
-			var conflict *bgp.Conflict
 			got := free
-			switch {
-			case len(s.opened) > 0:
-				conflict = c.OpenSent(tor, s.opened[0], now)
-			case len(s.closed) == 0:
-				conflict = c.Check(tor, s.open, now)
-			case c.SocketClosed(tor, s.closed[0], now):
-				got = suspected
-			}
-			if conflict != nil {
+			if conflict := c.Check(tor, s.open, now); conflict != nil {
 				got = conflict.Outcome
 			}
 			if got != s.want {

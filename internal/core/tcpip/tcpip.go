@@ -116,16 +116,6 @@ func Source(packet []byte) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// Payload returns the data of the TCP segment in an IP packet. It is empty if there is none.
-func Payload(packet []byte) []byte {
-	_, _, tcp := splitIP(packet)
-	if len(tcp) < tcpHeaderSize {
-		return nil
-	}
-	headerSize := 4 * int(tcp[12]>>4)
-	return tcp[min(headerSize, len(tcp)):]
-}
-
 // splitIP returns the IPs and the payload of a packet. The payload is nil unless it is TCP.
 func splitIP(packet []byte) (source, destination netip.Addr, tcp []byte) {
 	if len(packet) < ipv4HeaderSize+tcpHeaderSize {

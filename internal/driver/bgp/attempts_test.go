@@ -21,8 +21,6 @@ import (
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 )
 
-// These tests are about attempts of other programs that do not get a connection.
-
 // silenceRouter makes the router send nothing more to the node's IPv4 address.
 func (w *cniWorld) silenceRouter() {
 	w.t.Helper()
@@ -47,51 +45,35 @@ func (w *cniWorld) sendSYN() {
 	})
 }
 
-// TestRouterIsDown: a hold-down does not end while the CNI dials in vain.
+// TestRouterIsDown: a hold-down does not end while the CNI's SYN goes unanswered.
 func TestRouterIsDown(t *testing.T) {
 	t.Parallel()
-	for i, tt := range []struct {
-		name string
-		dial func(*cniWorld)
-	}{
-		{"BIRD is refused", func(w *cniWorld) { w.startCNI("BIRD") }},
-		{"FRR is refused", func(w *cniWorld) { w.startCNI("FRR") }},
-		{"a SYN gets no answer", func(w *cniWorld) {
-			w.silenceRouter()
-			w.sendSYN()
-		}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			n := 145 + i
-			w := newCNIWorld(t, n, "IPv4")
-			tt.dial(w)
-			cfg := bgpdriver.Config{HoldDown: 5 * time.Second, ConflictsFile: filepath.Join(t.TempDir(), "conflicts")}
-			held, _ := json.Marshal([]bgp.Adjacency{
-				{Local: w.local, Router: netip.AddrPortFrom(w.peer, bgp.WellKnownPort)},
-			})
-			if err := os.WriteFile(cfg.ConflictsFile, held, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			const port = 1795
-			acceptAll(t, w.router, port)
-			clock := session(w.router6(n))
-			clock.Peer = "clock"
-			clock.Key.V4 = true
-			clock.Key.Port = port
-			clock.Timers.Connect = 100 * time.Millisecond
-			d, _ := speakWith(t, cfg)
-			d.Set(desired(clock, w.session()))
-			awaitState(t, d, "clock", established)
-
-			// Two hold-downs of another session begin and end.
-			for range 2 {
-				w.dialAsDaemon(d, "clock", w.node6(n), netip.AddrPortFrom(w.router6(n), port))
-				awaitState(t, d, "clock", established)
-			}
-			if s := stateOf(d, "tor"); !s.Conflict {
-				t.Errorf("the speaker has forgotten the CNI: %+v", s)
-			}
-		})
+	const n = 145
+	w := newCNIWorld(t, n, "IPv4")
+	w.silenceRouter()
+	w.sendSYN()
+	acceptAll(t, w.router, bgp.WellKnownPort)
+	cfg := bgpdriver.Config{HoldDown: 5 * time.Second, ConflictsFile: filepath.Join(t.TempDir(), "conflicts")}
+	held, _ := json.Marshal([]bgp.Adjacency{
+		{Local: w.local, Router: netip.AddrPortFrom(w.peer, bgp.WellKnownPort)},
+		{Local: w.node6(n), Router: netip.AddrPortFrom(w.router6(n), bgp.WellKnownPort)},
+	})
+	if err := os.WriteFile(cfg.ConflictsFile, held, 0o600); err != nil {
+		t.Fatal(err)
 	}
+	// Nobody dials for this session, so it comes up when the hold-downs from the file would end.
+	clock := session(w.router6(n))
+	clock.Peer = "clock"
+	clock.Key.V4 = true
+	clock.Timers.Connect = time.Second
+	d, _ := speakWith(t, cfg)
+	d.Set(desired(clock, w.session()))
+	awaitState(t, d, "clock", inConflict)
+	awaitState(t, d, "clock", established)
+
+	// A new session with the same router checks again.
+	again := w.session()
+	again.Peer = "again"
+	d.Set(desired(again))
+	awaitState(t, d, "again", inConflict)
 }

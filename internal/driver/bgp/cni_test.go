@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,10 +18,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/testing/netns"
-	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// In these tests, BIRD or FRR on the node stands for a CNI. It announces podRoute, with graceful restart.
+// In these tests, BIRD on the node stands for a CNI. It announces podRoute, with graceful restart.
 const podRoute = "10.244.1.0/24"
 
 // cniWorld is a world in which the CNI and the speaker want the same session.
@@ -100,27 +98,11 @@ func (w *cniWorld) startRouter(daemon string) (hasPodRoute func() bool) {
 	return func() bool { return strings.Contains(b.Show("show", "route"), podRoute) }
 }
 
-// startCNI starts "FRR" or "BIRD" on the node, and returns a function that kills it.
-func (w *cniWorld) startCNI(daemon string) (kill func()) {
+// startCNI starts BIRD on the node, and returns a function that kills it.
+func (w *cniWorld) startCNI() (kill func()) {
 	w.t.Helper()
-	if daemon == "FRR" {
-		network := " address-family ipv4 unicast\n  network " + podRoute + "\n"
-		return router.StartBGPD(w.t, w.node, 0, frrSession(w.peer, 64512, 64600, w.routerDials)+network).Stop
-	}
 	static := "router id 10.9.9.13;\nprotocol static { ipv4; route " + podRoute + " blackhole; }\n"
 	return startBIRD(w.t, w.node, static+birdSession(w.local, w.peer, 64512, 64600, w.nic, w.routerDials)).Stop
-}
-
-// slowDownRouter makes the router take 30 ms or more to close a connection. A router on the same machine can do that
-// before the speaker gets a CPU.
-func (w *cniWorld) slowDownRouter() {
-	w.t.Helper()
-	if _, err := exec.LookPath("tc"); err != nil {
-		netns.Skip(w.t, "the program tc is missing")
-	}
-	// Each packet counts as so large that the bucket holds only one. Not every kernel has netem.
-	args := strings.Fields("qdisc add dev eth0 root tbf rate 250kbit burst 4000 overhead 2400 limit 100000")
-	w.router.Do(w.t, exec.CommandContext(w.t.Context(), "tc", args...).Run)
 }
 
 // session returns the speaker's session. It looks for the CNI ten times a second.
@@ -161,11 +143,12 @@ func TestCNIIsFirst(t *testing.T) {
 			w := newCNIWorld(t, 120+i, tt.addresses)
 			w.routerDials = tt.routerDials
 			hasPodRoute := w.startRouter(tt.router)
-			kill := w.startCNI("BIRD")
+			kill := w.startCNI()
 			await(t, "the router has the Pod route", hasPodRoute)
 
 			const holdDown = 2 * time.Second
 			d, _ := speakWith(t, bgpdriver.Config{HoldDown: holdDown})
+			beforeFirstCheck := time.Now()
 			d.Set(desired(w.session()))
 			s := awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.Conflict || established(s) })
 			expectOpens(t, d, 0)
@@ -173,45 +156,11 @@ func TestCNIIsFirst(t *testing.T) {
 				t.Errorf("error %q, want %q", s.LastError, want)
 			}
 
-			killedAt := time.Now()
 			kill()
 			s = awaitState(t, d, "tor", established)
-			if waited := s.Since.Sub(killedAt); waited < holdDown || s.Conflict {
-				t.Errorf("%s after the CNI has ended, the session is %+v", waited, s)
+			if waited := s.Since.Sub(beforeFirstCheck); waited < holdDown || s.Conflict {
+				t.Errorf("%s after the speaker saw the CNI, the session is %+v", waited, s)
 			}
-		})
-	}
-}
-
-// TestCNIComesLater: the speaker gives up its session, and does not take it back. Without the speaker's graceful
-// restart, the router refuses the CNI. With it, the router drops the speaker.
-func TestCNIComesLater(t *testing.T) {
-	t.Parallel()
-	for i, tt := range []struct {
-		router, cni, addresses string
-		gracefulRestart        bool
-	}{
-		{"FRR", "BIRD", "IPv4", false}, {"FRR", "BIRD", "IPv4", true}, {"FRR", "FRR", "IPv4", false},
-		{"BIRD", "BIRD", "IPv6", false}, {"BIRD", "BIRD", "IPv4", true}, {"BIRD", "FRR", "IPv4", false},
-		{"BIRD", "BIRD", "link-local", false},
-	} {
-		t.Run(fmt.Sprint(tt), func(t *testing.T) {
-			t.Parallel()
-			w := newCNIWorld(t, 130+i, tt.addresses)
-			hasPodRoute := w.startRouter(tt.router)
-			s := w.session()
-			s.Key.GracefulRestart = tt.gracefulRestart
-			d := speak(t)
-			d.Set(desired(s))
-			awaitState(t, d, "tor", established)
-
-			if tt.cni == "FRR" {
-				w.slowDownRouter() // FRR doubles its pause after each attempt, so the speaker must not miss many
-			}
-			w.startCNI(tt.cni)
-			opens := awaitState(t, d, "tor", inConflict).Sent[bgp.TypeOpen]
-			await(t, "the router has the Pod route", hasPodRoute)
-			expectOpens(t, d, opens)
 		})
 	}
 }
@@ -222,7 +171,7 @@ func TestNodeReboots(t *testing.T) {
 	w := newCNIWorld(t, 140, "IPv4")
 	w.routerDials = true
 	hasPodRoute := w.startRouter("BIRD")
-	kill := w.startCNI("BIRD")
+	kill := w.startCNI()
 	await(t, "the router has the Pod route", hasPodRoute)
 	cfg := bgpdriver.Config{HoldDown: bgp.DefaultHoldDown, ConflictsFile: filepath.Join(t.TempDir(), "conflicts")}
 	before, stop := speakWith(t, cfg)
@@ -250,17 +199,6 @@ func connect(t *testing.T, ns *netns.NS, from netip.Addr, to netip.AddrPort, sen
 	})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
-}
-
-// dialAsDaemon sends OPENs as root, each on a new connection, until the speaker gives up its session with a peer.
-func (w *cniWorld) dialAsDaemon(d *bgpdriver.Driver, peer string, from netip.Addr, to netip.AddrPort) {
-	w.t.Helper()
-	await(w.t, "the speaker gives way", func() bool {
-		c := connect(w.t, w.node, from, to, open(90))
-		_ = skip(c, 1)
-		_ = c.Close()
-		return stateOf(d, peer).Conflict
-	})
 }
 
 // acceptAll plays a router that accepts any number of sessions at a port.
@@ -304,40 +242,18 @@ func TestMappedSocket(t *testing.T) {
 	awaitState(t, d, "tor", inConflict)
 }
 
-// TestNoReasonToGiveWay: other connections with the router do not end the session.
-func TestNoReasonToGiveWay(t *testing.T) {
+// TestPreviousSpeaker: a speaker that ends after the new one has started causes no hold-down.
+func TestPreviousSpeaker(t *testing.T) {
 	t.Parallel()
-	const n = 142
-	w := newCNIWorld(t, n, "IPv4")
+	w := newCNIWorld(t, 142, "IPv4")
 	acceptAll(t, w.router, bgp.WellKnownPort)
-	tor := netip.AddrPortFrom(w.peer, bgp.WellKnownPort)
-	secondIP := w.local.Next()
-	w.node.AddAddr(t, w.nic, netip.PrefixFrom(secondIP, 24))
-	startBIRD(t, w.node, "router id 10.9.9.13;\n"+birdSession(w.local, w.peer.Prev(), 64512, 64512, w.nic, true))
-
-	// The previous speaker ends after the new one has started.
 	previous, stopPrevious := speakUntil(t)
 	previous.Set(desired(w.session()))
 	awaitState(t, previous, "tor", established)
-	last := session(w.router6(n))
-	last.Peer = "last"
-	last.Key.V4 = true
 	d := speak(t)
-	d.Set(desired(last, w.session()))
+	d.Set(desired(w.session()))
 	awaitState(t, d, "tor", inConflict)
 	stopPrevious()
 	awaitState(t, d, "tor", established)
-	awaitState(t, d, "last", established)
-
-	_ = connect(t, w.node, w.local, tor, nil).Close()       // a port check
-	_ = connect(t, w.node, secondIP, tor, open(90)).Close() // a CNI that peers from another IP
-	// The router tries to connect, and reaches a CNI that peers only with other nodes.
-	_, _ = io.Copy(io.Discard, connect(t, w.router, w.peer, netip.AddrPortFrom(w.local, bgp.WellKnownPort), open(90)))
-
-	// When the speaker has seen a later connection, it has seen those above.
-	w.dialAsDaemon(d, "last", w.node6(n), netip.AddrPortFrom(w.router6(n), bgp.WellKnownPort))
-	if s := stateOf(d, "tor"); !established(s) {
-		t.Errorf("the session is %+v", s)
-	}
 	expectOpens(t, d, 1)
 }

@@ -61,22 +61,6 @@ func (c *conflicts) check(a bgp.Adjacency) *bgp.Conflict {
 	return conflict
 }
 
-// socketClosed reports whether a socket that has been closed suggests that a BGP daemon wants a session.
-func (c *conflicts) socketClosed(a bgp.Adjacency, s bgp.Socket) (suspected bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.state.SocketClosed(a, s, time.Now())
-}
-
-// openSent returns why the node must give up a session now that this socket has sent an OPEN, or nil.
-func (c *conflicts) openSent(a bgp.Adjacency, s bgp.Socket) *bgp.Conflict {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	conflict := c.state.OpenSent(a, s, time.Now())
-	c.save()
-	return conflict
-}
-
 // save writes the file if a hold-down has begun or ended. The caller holds mu.
 func (c *conflicts) save() {
 	held := c.state.Held(time.Now())

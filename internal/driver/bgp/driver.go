@@ -11,8 +11,8 @@
 // GoBGP's codec, and is the only package that imports GoBGP. It does not use GoBGP's server, which costs every node
 // 9 MB of memory (docs/decisions/0007).
 //
-// The node always dials. It listens on no port. It does not dial a router that another program on the node peers with,
-// and gives up a session that a privileged BGP daemon wants (bgp.Conflicts).
+// The node always dials. It listens on no port. It does not dial a router that another program on the node peers with
+// (bgp.Conflicts).
 //
 // Each session has its own goroutines, connection and memory. A router that misbehaves affects only its own session.
 package bgp
@@ -45,14 +45,10 @@ type Driver struct {
 	desired   latest.Value[bgp.Desired] // from Set to Run
 	changed   latest.Signal             // see Changed
 
-	// Only the goroutine of Run uses these.
-	watch        *closeWatch // nil if there are no watchedPorts
-	watchedPorts []uint16
-
 	mu       sync.Mutex          // guards sessions
 	sessions map[string]*session // by bgp.Session.Peer
 
-	running sync.WaitGroup // the goroutines of the sessions and of watch
+	running sync.WaitGroup // the goroutines of the sessions
 }
 
 // New returns a Driver that does nothing until Run.
@@ -108,56 +104,11 @@ func (d *Driver) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			d.watch.close()
 			d.stopAll()
 			return nil
 		case desired := <-d.desired:
-			d.watchPorts(d.portsToWatch(desired))
 			d.apply(ctx, desired)
 		}
-	}
-}
-
-// portsToWatch returns the TCP ports at which another program may want one of the desired sessions, sorted.
-func (d *Driver) portsToWatch(desired bgp.Desired) []uint16 {
-	if d.cfg.HoldDown == 0 || len(desired.Sessions) == 0 {
-		return nil
-	}
-	const afterFailedConnect = 0 // Linux clears the remote port when connect(2) returns an error
-	ports := []uint16{afterFailedConnect, bgp.WellKnownPort}
-	for i := range desired.Sessions {
-		ports = append(ports, desired.Sessions[i].Key.Port)
-	}
-	slices.Sort(ports)
-	return slices.Compact(ports)
-}
-
-// watchPorts makes the sessions learn of each socket with one of these ports that is closed.
-func (d *Driver) watchPorts(ports []uint16) {
-	if slices.Equal(ports, d.watchedPorts) {
-		return
-	}
-	defer d.watch.close() // after the new one has begun, so that no socket is missed
-	d.watch = nil
-	d.watchedPorts = ports
-	if len(ports) == 0 {
-		return
-	}
-	watch, err := watchClosedSockets(ports)
-	if err != nil {
-		d.cfg.Logger.Warn("cannot watch for BGP connections from other programs", "error", err)
-		return
-	}
-	d.watch = watch
-	d.running.Go(func() { watch.run(d.socketClosed) })
-}
-
-// socketClosed passes a socket that has been closed to all sessions.
-func (d *Driver) socketClosed(socket bgp.Socket) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.sessions {
-		s.socketClosed(socket)
 	}
 }
 
@@ -209,7 +160,6 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 	s := newSession(desired, d.conflicts, d.cfg.Logger, d.changed.Notify)
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.sessions[desired.Peer] = s
-	d.running.Go(func() { s.followSuspicions(ctx, d.cfg.HoldDown) })
 	d.running.Go(func() {
 		if previous != nil {
 			<-previous.done

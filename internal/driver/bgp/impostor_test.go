@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -29,25 +30,20 @@ func ownedBy(t *testing.T, uid int) func(_, _ string, raw syscall.RawConn) error
 	}
 }
 
-// TestWhoGetsTheSession: a program connects to the router again and again, and leaves every second connection open.
-// Meanwhile, a daemon listens on the node's BGP port, like a CNI with a full mesh.
-func TestWhoGetsTheSession(t *testing.T) {
+// TestWhoStartsAHoldDown: a program has a session with the router when the speaker starts. Meanwhile, a daemon listens
+// on the node's BGP port, like a CNI with a full mesh.
+func TestWhoStartsAHoldDown(t *testing.T) {
 	t.Parallel()
 	const root, daemon, nobody = 0, 101, 65534
-	request := []byte("GET / HTTP/1.1\r\nHost: router:179\r\nUser-Agent: curl\r\nAccept: */*\r\n\r\n")
 	for i, tt := range []struct {
 		name, addresses string
 		uid             int
-		send            []byte
-		givesWay        bool
+		holdDown        bool
 	}{
-		{"nc as root", "IPv4", root, nil, false},
-		{"curl as root", "IPv4", root, request, false},
-		{"curl as root with IPv6", "IPv6", root, request, false},
-		{"an OPEN without privileges", "IPv4", nobody, open(90), false},
-		{"an OPEN without privileges with IPv6", "IPv6", nobody, open(90), false},
-		{"an OPEN as root", "IPv4", root, open(90), true},
-		{"an OPEN as the daemon's user", "IPv6", daemon, open(90), true},
+		{"an unprivileged user", "IPv4", nobody, false},
+		{"an unprivileged user with IPv6", "IPv6", nobody, false},
+		{"root", "IPv4", root, true},
+		{"the daemon's user", "IPv6", daemon, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -63,30 +59,23 @@ func TestWhoGetsTheSession(t *testing.T) {
 				}
 				return err
 			})
+			other := w.peerWithRouter(&dialer)
 			d := speak(t)
 			d.Set(desired(w.session()))
-			awaitState(t, d, "tor", established)
-
-			const enoughAttempts = 100
-			attempts := 0
-			await(t, "the attempts are over", func() bool {
-				attempts++
-				c := w.dialRouter(&dialer, tt.send)
-				if attempts%2 == 1 {
-					_ = c.Close()
-				}
-				return stateOf(d, "tor").Conflict || (!tt.givesWay && attempts == enoughAttempts)
-			})
-			if s := stateOf(d, "tor"); established(s) == tt.givesWay {
-				t.Errorf("after %d attempts, the session is %+v", attempts, s)
+			s := awaitState(t, d, "tor", inConflict)
+			if strings.Contains(s.LastError, "such as the CNI") != tt.holdDown {
+				t.Fatalf("the session is %+v", s)
 			}
-			expectOpens(t, d, 1)
+			if !tt.holdDown {
+				_ = other.Close()
+				awaitState(t, d, "tor", established)
+			}
 		})
 	}
 }
 
-// dialRouter connects from the node to the router's BGP port, sends some bytes, and waits for the router's OPEN.
-func (w *cniWorld) dialRouter(dialer *net.Dialer, send []byte) (c net.Conn) {
+// peerWithRouter connects from the node to the router, sends an OPEN, and waits for its OPEN and KEEPALIVE.
+func (w *cniWorld) peerWithRouter(dialer *net.Dialer) (c net.Conn) {
 	w.t.Helper()
 	w.node.Do(w.t, func() (err error) {
 		c, err = dialer.DialContext(w.t.Context(), "tcp", netip.AddrPortFrom(w.peer, bgp.WellKnownPort).String())
@@ -94,8 +83,8 @@ func (w *cniWorld) dialRouter(dialer *net.Dialer, send []byte) (c net.Conn) {
 			return err
 		}
 		w.t.Cleanup(func() { _ = c.Close() })
-		_, err = c.Write(send)
-		return errors.Join(err, skip(c, 1))
+		_, err = c.Write(open(90))
+		return errors.Join(err, skip(c, 1, 4))
 	})
 	return c
 }

@@ -29,8 +29,6 @@ type session struct {
 	done             chan struct{}           // closed when run has returned
 	wake             latest.Signal           // desired has changed
 	addressesChanged latest.Signal           // the addresses of the node have changed
-	// suspected has the adjacency to which another program has sent data.
-	suspected latest.Value[bgp.Adjacency]
 
 	// Only the goroutine of run uses these.
 	lastErrorAt     time.Time // when state.LastError was set
@@ -39,8 +37,6 @@ type session struct {
 	mu         sync.Mutex // guards all below
 	desired    bgp.Session
 	disconnect context.CancelCauseFunc // ends the current connection; nil before the first
-	endAttempt context.CancelCauseFunc // ends the current attempt, connected or not; nil before the first
-	adjacency  bgp.Adjacency           // of the latest attempt that knew the router's address
 	state      bgp.SessionState
 }
 
@@ -54,7 +50,6 @@ func newSession(desired *bgp.Session, conflicts *conflicts, log *slog.Logger, on
 		done:             make(chan struct{}),
 		wake:             latest.NewSignal(),
 		addressesChanged: latest.NewSignal(),
-		suspected:        latest.New[bgp.Adjacency](),
 		desired:          *desired,
 		state: bgp.SessionState{
 			Peer:      desired.Peer,
@@ -87,46 +82,6 @@ func (s *session) bfdDown() {
 	defer s.mu.Unlock()
 	if s.disconnect != nil {
 		s.disconnect(bgp.End{Send: bgp.BFDDown(), Text: "BFD detected that the router is down"})
-	}
-}
-
-// socketClosed takes a socket of the node that has been closed.
-func (s *session) socketClosed(socket bgp.Socket) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.conflicts.socketClosed(s.adjacency, socket) {
-		s.suspected.Put(s.adjacency)
-	}
-}
-
-// followSuspicions watches for a BGP daemon after another program has sent data to the router, until ctx ends. The
-// hold-down limits each watch, because it exceeds a daemon's time between two attempts.
-func (s *session) followSuspicions(ctx context.Context, holdDown time.Duration) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case a := <-s.suspected:
-			s.log.Info("another program on this node has connected to the router's BGP port; "+
-				"the session stays unless that is a privileged BGP daemon", "ip", a.Router.Addr())
-			watchCtx, cancel := context.WithTimeout(ctx, holdDown)
-			if err := watchOpens(watchCtx, a.Router, s.openSent); err != nil {
-				s.log.Warn("cannot watch for other programs connecting to this peer", "error", err)
-				<-watchCtx.Done() // one message for each hold-down
-			}
-			cancel()
-		}
-	}
-}
-
-// openSent takes a socket of the node that has sent an OPEN. If that shows that a daemon wants this session, it ends
-// the current attempt. The next one reports the conflict.
-func (s *session) openSent(socket bgp.Socket) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	conflict := s.conflicts.openSent(s.adjacency, socket)
-	if conflict != nil {
-		s.endAttempt(bgp.End{Send: bgp.Shutdown("another program on this node wants the session"), Text: conflict.Text})
 	}
 }
 
@@ -251,12 +206,6 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 			st.State = bgp.Connect // later attempts stay in Active
 		}
 	})
-	ctx, endAttempt := context.WithCancelCause(ctx)
-	defer endAttempt(nil)
-	s.mu.Lock()
-	s.endAttempt = endAttempt
-	s.mu.Unlock()
-
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := dial(dialCtx, s.key.Endpoint, func(router netip.Addr) *bgp.Conflict { return s.check(ctx, router) })
@@ -284,9 +233,6 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 // check returns why the session must not connect to the router now, or nil. It records that in the session's state.
 func (s *session) check(ctx context.Context, router netip.Addr) *bgp.Conflict {
 	adjacency := adjacencyOf(s.key.Endpoint, sourceFor(ctx, s.key.Endpoint, router), router)
-	s.mu.Lock()
-	s.adjacency = adjacency
-	s.mu.Unlock()
 	conflict := s.conflicts.check(adjacency)
 	if conflict == nil {
 		s.updateState(func(st *bgp.SessionState) { st.Conflict = false })
@@ -310,11 +256,9 @@ func (s *session) serve(ctx context.Context, conn *conn) bgp.End {
 		st.State = bgp.OpenSent
 		st.Address = conn.local.Remote
 	})
-	adjacency := adjacencyOf(s.key.Endpoint, conn.local.Address, conn.local.Remote)
 	ctx, disconnect := context.WithCancelCause(ctx)
 	defer disconnect(nil)
 	s.mu.Lock()
-	s.adjacency = adjacency
 	s.disconnect = disconnect
 	s.mu.Unlock()
 	return newPeering(s, conn).run(ctx)

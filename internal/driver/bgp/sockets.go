@@ -7,11 +7,8 @@ package bgp
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net/netip"
-	"os"
 	"slices"
-	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -21,14 +18,12 @@ import (
 )
 
 // This file reads the TCP sockets of all processes on the node with sock_diag(7), which needs no capability. The
-// netlink library can neither filter such a list in the kernel, nor report sockets that are closed.
+// netlink library cannot filter such a list in the kernel.
 
-// Constants of linux/inet_diag.h and linux/sock_diag.h.
+// Constants of linux/inet_diag.h.
 const (
-	attrBytecode     = 1 // INET_DIAG_REQ_BYTECODE
-	opDestination    = 8 // INET_DIAG_BC_D_COND
-	groupTCP4Destroy = 1 // SKNLGRP_INET_TCP_DESTROY
-	groupTCP6Destroy = 3 // SKNLGRP_INET6_TCP_DESTROY
+	attrBytecode  = 1 // INET_DIAG_REQ_BYTECODE
+	opDestination = 8 // INET_DIAG_BC_D_COND
 )
 
 // Offsets in struct inet_diag_msg, and its size.
@@ -53,8 +48,7 @@ const (
 )
 
 // heraldTag is the SO_MAX_PACING_RATE by which Herald recognises the sockets of all its processes, also of those that
-// have ended. Unlike SO_MARK, that option needs no capability, and the kernel still reports it when the socket is
-// closed. As a rate, 1.2 GB/s, it limits nothing.
+// have ended. Unlike SO_MARK, that option needs no capability. As a rate, 1.2 GB/s, it limits nothing.
 const heraldTag = 0x48524c44 // "HRLD"
 
 // tagSocket sets heraldTag.
@@ -77,7 +71,10 @@ func openSockets(remote netip.Addr) ([]bgp.Socket, error) {
 func dump(states uint32, bytecode []byte) (all [][]byte, errs error) {
 	const sizeofSocketID = 48
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		request := newRequest(unix.NLM_F_DUMP, family, states)
+		// A struct inet_diag_req_v2 that asks for TCP sockets with their tcp_info.
+		request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
+		request.AddRawData([]byte{family, unix.IPPROTO_TCP, 1 << (netlink.INET_DIAG_INFO - 1), 0})
+		request.AddRawData(binary.NativeEndian.AppendUint32(nil, states))
 		request.AddRawData(make([]byte, sizeofSocketID))
 		if bytecode != nil {
 			request.AddRawData(nl.NewRtAttr(attrBytecode, bytecode).Serialize())
@@ -87,40 +84,6 @@ func dump(states uint32, bytecode []byte) (all [][]byte, errs error) {
 		errs = errors.Join(errs, err)
 	}
 	return all, errs
-}
-
-// findSocket returns the TCP socket with these ends that sends through an interface, or the zero Socket. It uses a
-// sock_diag socket that is already open, and so takes only microseconds.
-func findSocket(diag int, local, remote netip.AddrPort, interfaceIndex int) bgp.Socket {
-	const anyState, anyCookie = 1<<32 - 1, 1<<64 - 1
-	var ips [2][16]byte
-	copy(ips[0][:], local.Addr().AsSlice())
-	copy(ips[1][:], remote.Addr().AsSlice())
-	id := binary.BigEndian.AppendUint16(nil, local.Port()) // a struct inet_diag_sockid
-	id = binary.BigEndian.AppendUint16(id, remote.Port())
-	id = slices.Concat(id, ips[0][:], ips[1][:])
-	id = binary.NativeEndian.AppendUint32(id, uint32(interfaceIndex))
-	id = binary.NativeEndian.AppendUint64(id, anyCookie)
-	request := newRequest(0, familyOf(remote.Addr()), anyState)
-	request.AddRawData(id)
-	if _, err := unix.Write(diag, request.Serialize()); err != nil {
-		return bgp.Socket{}
-	}
-	buf := make([]byte, os.Getpagesize())
-	n, _ := unix.Read(diag, buf) // the kernel has answered before Write returns
-	messages, _ := syscall.ParseNetlinkMessage(buf[:max(n, 0)])
-	if len(messages) == 0 || messages[0].Header.Type != nl.SOCK_DIAG_BY_FAMILY {
-		return bgp.Socket{}
-	}
-	return parseSocket(messages[0].Data)
-}
-
-// newRequest begins a struct inet_diag_req_v2 that asks for TCP sockets with their tcp_info. The socket ID follows.
-func newRequest(flags int, family uint8, states uint32) *nl.NetlinkRequest {
-	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, flags)
-	request.AddRawData([]byte{family, unix.IPPROTO_TCP, 1 << (netlink.INET_DIAG_INFO - 1), 0})
-	request.AddRawData(binary.NativeEndian.AppendUint32(nil, states))
-	return request
 }
 
 func familyOf(ip netip.Addr) uint8 {
@@ -235,77 +198,4 @@ func vrfOf(link netlink.Link, byIndex func(int) (netlink.Link, error)) string {
 		return ""
 	}
 	return vrfOf(master, byIndex)
-}
-
-// openDiag returns a non-blocking sock_diag socket.
-func openDiag() (int, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return 0, fmt.Errorf("open sock_diag: %w", err)
-	}
-	return fd, nil
-}
-
-// closeWatch reports TCP sockets of the node when they are closed.
-type closeWatch struct{ file *os.File }
-
-// watchClosedSockets begins to watch the sockets whose local or remote port is one of these.
-func watchClosedSockets(ports []uint16) (*closeWatch, error) {
-	fd, err := openDiag()
-	if err != nil {
-		return nil, err
-	}
-	filter := portFilter(ports)
-	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	const groups = 1<<(groupTCP4Destroy-1) | 1<<(groupTCP6Destroy-1)
-	err = errors.Join(
-		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, program),
-		unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups}))
-	if err != nil {
-		_ = unix.Close(fd)
-		return nil, fmt.Errorf("subscribe to sock_diag: %w", err)
-	}
-	return &closeWatch{file: os.NewFile(uintptr(fd), "sock_diag")}, nil
-}
-
-// portFilter returns a classic BPF program that accepts the message about a socket if that has one of these ports. So
-// other connections of the node do not wake the speaker.
-func portFilter(ports []uint16) []unix.SockFilter {
-	const wholeMessage = 1<<32 - 1
-	var program []unix.SockFilter
-	for _, offset := range []uint32{offsetLocalPort, offsetRemotePort} {
-		load := unix.SockFilter{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: unix.SizeofNlMsghdr + offset}
-		program = append(program, load)
-		for _, port := range ports {
-			program = append(program,
-				unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(port), Jf: 1},
-				unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: wholeMessage})
-		}
-	}
-	return append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 0})
-}
-
-// run calls onClosed for each socket, until the watch is closed.
-func (w *closeWatch) run(onClosed func(bgp.Socket)) {
-	buf := make([]byte, os.Getpagesize())
-	for {
-		n, err := w.file.Read(buf)
-		if errors.Is(err, unix.ENOBUFS) {
-			continue // messages were lost; a program that wants a session will connect again
-		}
-		if err != nil {
-			return
-		}
-		messages, _ := syscall.ParseNetlinkMessage(buf[:n])
-		for _, message := range messages {
-			onClosed(parseSocket(message.Data))
-		}
-	}
-}
-
-// close ends run. It does nothing if w is nil.
-func (w *closeWatch) close() {
-	if w != nil {
-		_ = w.file.Close()
-	}
 }
