@@ -93,10 +93,11 @@ func (h *featureHost) addKernelRules() {
 	rulesChanged := latest.NewSignal()
 	rules := datapath.New(datapath.Config{
 		Node:              model.NodeName(o.NodeName),
+		Addr:              o.bind().Addr(),
 		Lease:             o.rulesLease(),
 		DrainTimeout:      o.drainTimeout(),
 		ForwardRate:       o.ConnectionHandoffRate,
-		Tunnel:            netlink.Tunnel{Local: o.tunnelAddr(), Secret: h.key},
+		Secret:            h.key,
 		Announceable:      h.routes.SetAnnounceable,
 		Interfaces:        h.watcher.Snapshot,
 		InterfacesChanged: h.watcher.Subscribe(),

@@ -20,13 +20,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Defaults of connection handoff.
-const (
-	// DefaultDrainRate is in packets per second: 1.2 Gbit/s at 1,500 bytes, and more where the NIC merges them (GRO).
-	DefaultDrainRate = 100_000
-	// DefaultDrainPort is not one of VXLAN's usual ports, which a CNI may use.
-	DefaultDrainPort = 7949
-)
+// DefaultDrainRate is the default of ConnectionHandoffRate: 1.2 Gbit/s at 1,500 bytes, and more where the NIC merges
+// packets (GRO).
+const DefaultDrainRate = 100_000
 
 // Options are the settings of a speaker. cmd/speaker fills them from flags.
 type Options struct {
@@ -79,8 +75,6 @@ type Options struct {
 	ConnectionHandoffTimeout time.Duration
 	// ConnectionHandoffRate is the most packets per second that a node forwards to others for that.
 	ConnectionHandoffRate uint32
-	// ConnectionHandoffPort is the UDP port of the tunnel that carries them between subnets.
-	ConnectionHandoffPort uint16
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
@@ -197,9 +191,6 @@ func (o *Options) validateDraining(v *validation) {
 	v.require(o.ConnectionHandoffRate >= minDrainRate,
 		"--connection-handoff-rate %d is less than %d (chart: speaker.connectionHandoffRate)",
 		o.ConnectionHandoffRate, minDrainRate)
-	v.require(o.ConnectionHandoffPort != 0 && int(o.ConnectionHandoffPort) != o.GossipBindPort,
-		"--connection-handoff-port %d must differ from 0 and from --ml-bindport (chart: speaker.connectionHandoffPort)",
-		o.ConnectionHandoffPort)
 }
 
 // drainTimeout returns ConnectionHandoffTimeout, or 0 if the speaker cannot drain connections.
@@ -208,11 +199,6 @@ func (o *Options) drainTimeout() time.Duration {
 		return 0
 	}
 	return o.ConnectionHandoffTimeout
-}
-
-// tunnelAddr returns this node's end of the tunnel for connection handoff. The options must be valid.
-func (o *Options) tunnelAddr() netip.AddrPort {
-	return netip.AddrPortFrom(o.bind().Addr(), o.ConnectionHandoffPort)
 }
 
 // stateFile returns the path of a file next to the saved plan, with this extension; empty if nothing is saved.

@@ -258,9 +258,10 @@ type RulesStatus struct {
 	// +optional
 	LongestChain int32 `json:"longestChain,omitempty"`
 
-	// tunnel means connection handoff uses VXLAN.
+	// nodesInOtherSubnets lists nodes that prevent BGP handoff by being in another subnet, one per affected VIP.
 	// +optional
-	Tunnel bool `json:"tunnel,omitempty"`
+	// +listType=atomic
+	NodesInOtherSubnets []string `json:"nodesInOtherSubnets,omitempty"`
 
 	// limits lists handoff limits reached in the last ten minutes.
 	// +optional
@@ -293,7 +294,7 @@ type RulesStatus struct {
 
 // HandoffLimit is a connection handoff limit that a node has reached.
 type HandoffLimit struct {
-	// limit is ChainLength, Timeout or Rate.
+	// limit is ChainLength, Subnets, Timeout or Rate.
 	Limit string `json:"limit"`
 
 	// problem describes the impact and fix.

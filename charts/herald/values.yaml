@@ -360,8 +360,6 @@ speaker:
   connectionHandoffTimeout: ""
   # -- Maximum packets per second that a node forwards for handoff. Null: 100000.
   connectionHandoffRate: null
-  # -- VXLAN port for handoff between subnets. Null: 7949.
-  connectionHandoffPort: null
   # -- Pod CIDRs to exempt from egress SNAT, if they differ from the Nodes' `podCIDRs`.
   clusterNetworks: []
   # -- Maximum ARP packets per second, at least 15. Slows failover. Null: off.

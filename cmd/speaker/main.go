@@ -122,8 +122,6 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 		"how long to keep serving connections after a VIP moves; 0 disables handoff")
 	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultDrainRate,
 		"maximum handoff packets forwarded per second")
-	f.Uint16Var(&o.ConnectionHandoffPort, "connection-handoff-port", speaker.DefaultDrainPort,
-		"VXLAN UDP port for handoff between subnets")
 	const clusterNetworkHelp = "additional Pod CIDR for --net-admin; repeatable"
 	f.Func("cluster-network", clusterNetworkHelp, func(text string) error {
 		p, err := netip.ParsePrefix(text)

@@ -237,16 +237,10 @@ func groups() []group {
 			run:   ecmpBroken("bgp_ecmp_broken_connections"),
 		},
 		{
-			title: "chains in one subnet",
-			names: append(chainNames(directPrefix), costName, noiseName),
+			title: "chains",
+			names: chainNames(),
 			lab:   ecmpLab(1),
-			run:   chains(directPrefix),
-		},
-		{
-			title: "chains through the tunnel",
-			names: chainNames(tunnelPrefix),
-			lab:   ecmpLab(1),
-			run:   chains(tunnelPrefix),
+			run:   chains,
 		},
 		{
 			title: "10 speakers of MetalLB at rest",

@@ -32,53 +32,40 @@ const (
 	deathRequests     = 100
 	deathRequestEvery = 50 * time.Millisecond
 
-	directPrefix = "bgp_chain_"
-	tunnelPrefix = "bgp_tunnel_"
-	costName     = "bgp_rules_cost_percent"
-	noiseName    = "bgp_rules_cost_noise_percent"
+	deathName = "bgp_chain_dead_node_s_max"
+	costName  = "bgp_rules_cost_percent"
+	noiseName = "bgp_rules_cost_noise_percent"
 )
 
-func throughputName(prefix string, length int) string {
-	return fmt.Sprintf("%s%d_throughput_ratio", prefix, length)
-}
+func throughputName(length int) string { return fmt.Sprintf("bgp_chain_%d_throughput_ratio", length) }
 
-func latencyName(prefix string, length int) string {
-	return fmt.Sprintf("%s%d_added_latency_us", prefix, length)
-}
+func latencyName(length int) string { return fmt.Sprintf("bgp_chain_%d_added_latency_us", length) }
 
-func deathName(prefix string) string { return prefix + "dead_node_s_max" }
-
-// chainNames returns the names of the values that are measured both with and without the tunnel.
-func chainNames(prefix string) []string {
+// chainNames returns the names of the values that chains measures.
+func chainNames() []string {
 	return []string{
-		throughputName(prefix, shortChain), latencyName(prefix, shortChain),
-		throughputName(prefix, longChain), latencyName(prefix, longChain),
-		deathName(prefix),
+		throughputName(shortChain), latencyName(shortChain),
+		throughputName(longChain), latencyName(longChain),
+		deathName, costName, noiseName,
 	}
 }
 
-// chains returns the measurements of connection handoff with BGP: within one subnet for directPrefix, and between
-// subnets for tunnelPrefix.
-func chains(prefix string) func(context.Context, *cluster) ([]Result, error) {
-	return func(ctx context.Context, c *cluster) ([]Result, error) {
-		l, err := c.newChainLab(ctx, prefix == tunnelPrefix)
-		if err != nil {
-			return nil, err
-		}
-		forwarding := func(length int) measurement {
-			wanted := c.wantsAny(throughputName(prefix, length), latencyName(prefix, length))
-			return measurement{wanted, func(ctx context.Context) ([]Result, error) {
-				return l.forwarding(ctx, prefix, length)
-			}}
-		}
-		death := func(ctx context.Context) ([]Result, error) { return l.deaths(ctx, deathName(prefix)) }
-		return c.measureAll(ctx, []measurement{
-			forwarding(shortChain),
-			forwarding(longChain),
-			{prefix == directPrefix && c.wantsAny(costName, noiseName), l.rulesCost},
-			{c.wantsAny(deathName(prefix)), death},
-		})
+// chains measures connection handoff with BGP.
+func chains(ctx context.Context, c *cluster) ([]Result, error) {
+	l, err := c.newChainLab(ctx)
+	if err != nil {
+		return nil, err
 	}
+	forwarding := func(length int) measurement {
+		wanted := c.wantsAny(throughputName(length), latencyName(length))
+		return measurement{wanted, func(ctx context.Context) ([]Result, error) { return l.forwarding(ctx, length) }}
+	}
+	return c.measureAll(ctx, []measurement{
+		forwarding(shortChain),
+		forwarding(longChain),
+		{c.wantsAny(costName, noiseName), l.rulesCost},
+		{c.wantsAny(deathName), l.deaths},
+	})
 }
 
 // entry is the node to which the router sends the packets. They go from there to the first node, and pass it again.
@@ -137,7 +124,7 @@ func combine(as, bs []float64, f func(a, b float64) float64) (out []float64) {
 func median(values []float64) float64 { return probe.Percentile(values, 50) }
 
 // forwarding compares a connection that takes the longest path through a chain with a direct one.
-func (l *chainLab) forwarding(ctx context.Context, prefix string, length int) ([]Result, error) {
+func (l *chainLab) forwarding(ctx context.Context, length int) ([]Result, error) {
 	if err := l.grow(ctx, length); err != nil {
 		return nil, err
 	}
@@ -166,8 +153,8 @@ func (l *chainLab) forwarding(ctx context.Context, prefix string, length int) ([
 	ratios := combine(forwardedRates, directRates, func(a, b float64) float64 { return a / b })
 	added := combine(forwardedTimes, directTimes, func(a, b float64) float64 { return a - b })
 	return []Result{
-		{throughputName(prefix, length), median(ratios), "ratio"},
-		{latencyName(prefix, length), median(added), "µs"},
+		{throughputName(length), median(ratios), "ratio"},
+		{latencyName(length), median(added), "µs"},
 	}, nil
 }
 
@@ -226,7 +213,7 @@ func medianError(values []float64) float64 {
 }
 
 // deaths cuts the cable of the first node and of one in the middle, in turn.
-func (l *chainLab) deaths(ctx context.Context, name string) ([]Result, error) {
+func (l *chainLab) deaths(ctx context.Context) ([]Result, error) {
 	if err := l.grow(ctx, longChain); err != nil {
 		return nil, err
 	}
@@ -240,7 +227,7 @@ func (l *chainLab) deaths(ctx context.Context, name string) ([]Result, error) {
 		l.say("node %d of the chain dies: it is skipped after %.2f s", position+1, outage.Seconds())
 		all = append(all, outage.Seconds())
 	}
-	return []Result{{name, slices.Max(all), "s"}}, nil
+	return []Result{{deathName, slices.Max(all), "s"}}, nil
 }
 
 // death returns for how long the connections of the last node are interrupted by the death of a node before it. The

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// chainSubnets contains the subnets of the nodes of a chainLab.
-	chainSubnets = "10.61.0.0/16"
+	// chainSubnet is the subnet of the nodes of a chainLab.
+	chainSubnet = "10.61.0.0/24"
 	// traceSize is the size of an upload that shows the path of a connection. It is much more than a node receives
 	// otherwise in that time.
 	traceSize = 512 << 10
@@ -34,8 +34,8 @@ type chainLab struct {
 	chain []fleetNode
 }
 
-// newChainLab starts longChain speakers, of which none announces yet. With tunnel, each has a subnet of its own.
-func (c *cluster) newChainLab(ctx context.Context, tunnel bool) (*chainLab, error) {
+// newChainLab starts longChain speakers, of which none announces yet.
+func (c *cluster) newChainLab(ctx context.Context) (*chainLab, error) {
 	if err := c.allowSpeakers(ctx, false); err != nil {
 		return nil, err
 	}
@@ -45,11 +45,7 @@ func (c *cluster) newChainLab(ctx context.Context, tunnel bool) (*chainLab, erro
 	}
 	l := &chainLab{routed: r, fleet: &fleet{cluster: c}}
 	for i := range longChain {
-		subnet := 0
-		if tunnel {
-			subnet = i
-		}
-		l.fleet.nodes = append(l.fleet.nodes, newFleetNode(i, fmt.Sprintf("10.61.%d.%d", subnet, 10+i), 24))
+		l.fleet.nodes = append(l.fleet.nodes, newFleetNode(i, fmt.Sprintf("10.61.0.%d", 10+i), 24))
 	}
 	if err := l.fleet.addNodes(ctx, "--net-admin"); err != nil {
 		return nil, err
@@ -65,25 +61,25 @@ func (c *cluster) newChainLab(ctx context.Context, tunnel bool) (*chainLab, erro
 	return l, nil
 }
 
-// chainNodeScript configures a node of a chainLab. $1 is its IP, $2 the VIP, and $3 the IP of a Pod. The NAT rules are
+// chainNodeScript configures a node of a chainLab. $1 is the VIP, and $2 the IP of a Pod. The NAT rules are
 // what kube-proxy does with externalTrafficPolicy Cluster. Conntrack forgets a closed connection before the client may
 // use its port again: the entry would stop the packets of a later measurement on their way through the chain.
 const chainNodeScript = `
 sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.rp_filter=2 net.ipv4.conf.all.send_redirects=0 \
 	net.ipv4.conf.eth0.send_redirects=0 net.netfilter.nf_conntrack_tcp_timeout_time_wait=30
-ip route add default via "${1%.*}.1"
+ip route add default via 10.61.0.1
 ip route add ` + lab.PodRange4 + ` via 192.168.2.11 dev eth0 onlink
 nft -f - <<END
 table ip service {
-	chain pre { type nat hook prerouting priority dstnat; ip daddr $2 tcp dport 80 dnat to $3; }
+	chain pre { type nat hook prerouting priority dstnat; ip daddr $1 tcp dport 80 dnat to $2; }
 	chain post { type nat hook postrouting priority srcnat; ct status dnat masquerade; }
 }
 END`
 
-// chainRouterScript makes the router the gateway of the nodes with the IPs in its arguments. See also chainLab.steer.
+// chainRouterScript makes the router the gateway of the nodes. See also chainLab.steer.
 const chainRouterScript = `
 sysctl -qw net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0
-for node; do ip address replace "${node%.*}.1/24" dev eth0; done
+ip address replace 10.61.0.1/24 dev eth0
 ip rule add to ` + bgpRoutes + ` lookup 100`
 
 // configureHosts connects the nodes with the router, the API server and a Pod.
@@ -97,15 +93,15 @@ func (l *chainLab) configureHosts(ctx context.Context) error {
 		_, err := l.Exec(ctx, host, append([]string{"sh", "-ec", script, "sh"}, args...)...)
 		errs = append(errs, err)
 	}
-	run(bgpRouter, chainRouterScript, ipsOf(l.fleet.nodes)...)
-	run("cp", "ip route add "+chainSubnets+" via 192.168.2.200")
-	run("node1", "ip route add "+chainSubnets+" dev eth0")
+	run(bgpRouter, chainRouterScript)
+	run("cp", "ip route add "+chainSubnet+" via 192.168.2.200")
+	run("node1", "ip route add "+chainSubnet+" dev eth0")
 	// Otherwise a veth pair carries 64 KB as one packet, which would hide the cost per packet.
 	run("client1", "ip link set eth0 gso_max_segs 1")
 	// The host's default may be BBR, whose pacing would be part of what is measured.
 	run("client1", "sysctl -qw net.ipv4.tcp_congestion_control=reno")
 	for _, n := range l.fleet.nodes {
-		run(n.name, chainNodeScript, n.ip, l.address.String(), pods.Items[0].Status.PodIP)
+		run(n.name, chainNodeScript, l.address.String(), pods.Items[0].Status.PodIP)
 	}
 	return errors.Join(errs...)
 }

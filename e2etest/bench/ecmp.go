@@ -36,7 +36,7 @@ const ecmpRouter = `router bgp 64600
  neighbor nodes peer-group
  neighbor nodes remote-as 64512
  bgp listen range 192.168.2.0/25 peer-group nodes
- bgp listen range ` + chainSubnets + ` peer-group nodes
+ bgp listen range ` + chainSubnet + ` peer-group nodes
 `
 
 // ecmpManifests: the nodes with the label edge announce everything.

@@ -91,7 +91,6 @@ func Targets() []Target {
 		{"bgp_ecmp_broken_connections", 0},
 		{"bgp_rules_cost_percent", 3},
 		{"bgp_chain_dead_node_s_max", 3},
-		{"bgp_tunnel_dead_node_s_max", 3},
 		{"speaker_cpu_percent_idle", 1},
 		{"speaker_cpu_percent_arp_storm", 5},
 		{"fleet_cold_start_ratio", 0.5},

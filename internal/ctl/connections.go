@@ -79,17 +79,8 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 // drainedConnections describes the connections of a Service whose announcing nodes all drain connections.
 func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
 	c := &BGPConnections{Draining: true}
-	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s",
+	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s.",
 		plural(len(nodes), "node"))
-	hasTunnel := func(node model.NodeName) bool { return d.view.speakerState(string(node)).Rules.Tunnel }
-	switch {
-	case len(nodes) == 1:
-		text += "."
-	case slices.ContainsFunc(nodes, hasTunnel):
-		text += ", which reach other subnets through a VXLAN tunnel."
-	default:
-		text += ", which forward to each other without a tunnel."
-	}
 	c.Notes = append(c.Notes, text)
 
 	var others []string
@@ -145,20 +136,37 @@ func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
 		return fmt.Sprintf("more than %d nodes advertise the Service: select fewer in the BGPAdvertisement",
 			chain.MaxLength)
 	}
+	if why := d.whySubnetsDiffer(nodes); why != "" {
+		return why
+	}
 	return firstReason(nodes, func(node model.NodeName) string {
 		if d.view.speakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
 		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionHandoffTimeout: 0s", node)
-		return cmp.Or(d.whyChainTooLong(node), off)
+		return cmp.Or(d.whyVIPsLackChain(node), off)
 	})
 }
 
-// whyChainTooLong says which VIPs of a node have too many nodes for connection handoff, or returns "". The node must
-// report its rules.
-func (d connectionDraining) whyChainTooLong(node model.NodeName) string {
+// whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". The nodes must report their
+// rules.
+func (d connectionDraining) whySubnetsDiffer(nodes []model.NodeName) string {
+	for _, node := range nodes {
+		for _, other := range d.view.speakerState(string(node)).Rules.NodesInOtherSubnets {
+			if slices.Contains(nodes, model.NodeName(other)) {
+				return fmt.Sprintf("nodes %q and %q are in different subnets: "+
+					"select nodes of one subnet in the BGPAdvertisement", node, other)
+			}
+		}
+	}
+	return ""
+}
+
+// whyVIPsLackChain says which VIPs of a node have no connection handoff because their nodes are too many or span
+// subnets, or returns "". The node must report its rules.
+func (d connectionDraining) whyVIPsLackChain(node model.NodeName) string {
 	for _, l := range d.view.speakerState(string(node)).Rules.Limits {
-		if l.Limit == string(ruleset.LimitChainLength) {
+		if l.Limit == string(ruleset.LimitChainLength) || l.Limit == string(ruleset.LimitSubnets) {
 			return fmt.Sprintf("node %q: %s", node, l.Problem)
 		}
 	}

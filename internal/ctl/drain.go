@@ -71,7 +71,7 @@ func (d Drain) Check(wait bool) error {
 	if err := checkSuccessors(d.node, handovers); err != nil || !wait {
 		return err
 	}
-	if why := d.view.connectionDraining().whyChainTooLong(d.node); why != "" {
+	if why := d.view.connectionDraining().whyVIPsLackChain(d.node); why != "" {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, h := range handovers {

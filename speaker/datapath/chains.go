@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -36,15 +37,16 @@ type chains struct {
 }
 
 func newChains(cfg *Config) *chains {
-	prober := &ruleset.Prober{}
-	tracker := chain.NewTracker(chain.Config{
-		Self:        cfg.Node,
-		Addr:        cfg.Tunnel.Local.Addr(),
-		Unreachable: prober.IsUnreachable,
-		Timeout:     cfg.DrainTimeout,
-		Lease:       cfg.Lease,
+	c := &chains{cfg: cfg, timer: stoppedTimer(), prober: &ruleset.Prober{}, probeTimer: stoppedTimer()}
+	c.tracker = chain.NewTracker(chain.Config{
+		Self:         cfg.Node,
+		Addr:         cfg.Addr,
+		Unreachable:  c.prober.IsUnreachable,
+		SharesSubnet: func(node chain.Node, family model.Family) bool { return c.network.SharesSubnet(node, family) },
+		Timeout:      cfg.DrainTimeout,
+		Lease:        cfg.Lease,
 	})
-	return &chains{cfg: cfg, tracker: tracker, timer: stoppedTimer(), prober: prober, probeTimer: stoppedTimer()}
+	return c
 }
 
 func stoppedTimer() *time.Timer {
@@ -118,6 +120,9 @@ func (c *chains) probePaths(tables nft.Written) (changed bool) {
 
 func (c *chains) addStatus(status *v1beta1.RulesStatus) {
 	status.LongestChain = int32(c.ready.Longest)
+	for _, node := range c.ready.InOtherSubnets {
+		status.NodesInOtherSubnets = append(status.NodesInOtherSubnets, string(node))
+	}
 	if problem := c.prober.Problem(); problem != "" {
 		status.Firewall = append(status.Firewall, problem)
 		status.HandoffBlocked = true

@@ -4,7 +4,7 @@
 
 // Package datapath keeps the packet rules of a speaker that has NET_ADMIN. core/ruleset and core/chain decide.
 //
-//	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing, tunnel
+//	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing
 //	engine -----assignments, network--->  | Reconciler | <--- conntrack
 //	engine <----Applied, Extension------  |            | <--> other nodes: probes
 //	BGP <-------Announceable------------  +------------+
@@ -36,8 +36,9 @@ func LeaseFor(vipsStay time.Duration) time.Duration { return vipsStay + 2*renewI
 
 // Config configures a Reconciler. All fields are required, and no function but Probe may block.
 type Config struct {
-	// Node is the name of this node.
+	// Node is the name of this node, and Addr is the IP of its speaker.
 	Node model.NodeName
+	Addr netip.Addr
 	// Lease is how long the rules work after they were last written; see LeaseFor.
 	Lease time.Duration
 	// DrainTimeout is how long the node drains the connections of a VIP that it no longer announces. With 0, BGP has no
@@ -45,8 +46,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// ForwardRate is the most packets per second that connection handoff forwards.
 	ForwardRate uint32
-	// Tunnel keeps the device for connection handoff between subnets.
-	Tunnel netlink.Tunnel
+	// Secret is the same on all nodes, and unknown to clients. The token in path probes derives from it.
+	Secret []byte
 	// Announceable is called when chain.Ready.Announceable has changed. It must not modify the map.
 	Announceable func(vips map[netip.Addr]bool)
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.

@@ -6,6 +6,9 @@ package datapath
 
 import (
 	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
 	"reflect"
 	"time"
 
@@ -20,7 +23,7 @@ import (
 // with another program costs little.
 const restoreBurst = 10
 
-// kernel keeps the nftables tables, the policy routes and the tunnel as desired: it writes, renews and restores them.
+// kernel keeps the nftables tables and the policy routes as desired: it writes, renews and restores them.
 type kernel struct {
 	cfg     *Config
 	desired ruleset.Desired
@@ -31,10 +34,6 @@ type kernel struct {
 	tables    nft.Written
 	tablesErr error
 	writeErr  error // tablesErr, or that of the policy routes
-	// tunnelIndex is the kernel's index of the tunnel's device, or 0 if there is none. tunnelErr is the error of the
-	// last attempt to set it up. The other rules work without it, so only the next write tries again.
-	tunnelIndex int
-	tunnelErr   error
 
 	// damaged means that another program has removed rules, and they are not restored yet.
 	damaged bool
@@ -50,7 +49,7 @@ func newKernel(cfg *Config) *kernel {
 	return &kernel{cfg: cfg, restores: pace.TokenBucket{Rate: 1, Size: restoreBurst}}
 }
 
-// set writes the policy routes and the tunnel, and then the rules that send packets there, unless nothing has changed.
+// set writes the policy routes, and then the rules that send packets there, unless nothing has changed.
 func (k *kernel) set(desired ruleset.Desired) {
 	if !k.rewrite && !k.written.IsZero() && reflect.DeepEqual(k.desired, desired) {
 		return
@@ -58,13 +57,10 @@ func (k *kernel) set(desired ruleset.Desired) {
 	k.desired = desired
 	k.limits.ObserveDrops(time.Now(), k.tables.OverRate())
 	routesErr := netlink.SetPolicyRoutes(desired.Gateways)
-	k.tunnelIndex, k.tunnelErr = k.cfg.Tunnel.Set(&desired.Tunnel)
 	k.tables, k.tablesErr = k.tables.Update(&desired, nft.Settings{
 		Lease:       k.cfg.Lease,
 		ForwardRate: k.cfg.ForwardRate,
-		TunnelPort:  k.cfg.Tunnel.Local.Port(),
-		TunnelIndex: k.tunnelIndex,
-		ProbeToken:  k.cfg.Tunnel.ProbeToken(),
+		ProbeToken:  probeToken(k.cfg.Secret),
 	})
 	k.writeErr = cmp.Or(k.tablesErr, routesErr)
 	k.written = time.Now()
@@ -75,6 +71,13 @@ func (k *kernel) set(desired ruleset.Desired) {
 	}
 }
 
+// probeToken returns the number by which the nodes recognize each other's path probes.
+func probeToken(secret []byte) uint32 {
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte("herald path probe"))
+	return binary.BigEndian.Uint32(mac.Sum(nil))
+}
+
 // lacksRules reports whether the desired rules may not be in effect.
 func (k *kernel) lacksRules() bool {
 	return k.damaged || k.writeErr != nil || nft.LeaseAge(k.written) >= k.cfg.Lease
@@ -82,13 +85,12 @@ func (k *kernel) lacksRules() bool {
 
 // tick asks for a rewrite after damage, after an error, or to renew the lease.
 func (k *kernel) tick() {
-	needsRenewal := k.tables.Tables() > 0 || k.tunnelErr != nil
 	switch {
 	case k.damaged:
 		k.restore()
 	case k.writeErr != nil:
 		k.rewrite = true
-	case needsRenewal && nft.LeaseAge(k.written) >= renewInterval:
+	case k.tables.Tables() > 0 && nft.LeaseAge(k.written) >= renewInterval:
 		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
 		k.firewall.Observe(k.tables.Counts())
 		k.rewrite = true
@@ -97,11 +99,8 @@ func (k *kernel) tick() {
 
 // interfacesChanged asks for a rewrite if routes may be missing: an interface that was down has lost them.
 func (k *kernel) interfacesChanged() {
-	switch {
-	case len(k.desired.Gateways) > 0:
+	if len(k.desired.Gateways) > 0 {
 		k.rewrite = true
-	case k.desired.Tunnel.Needed():
-		k.inspect()
 	}
 }
 
@@ -111,8 +110,7 @@ func (k *kernel) inspect() {
 	if k.written.IsZero() || k.writeErr != nil || k.damaged {
 		return
 	}
-	tunnelDamaged := k.tunnelErr == nil && !k.cfg.Tunnel.Intact(&k.desired.Tunnel, k.tunnelIndex)
-	if tunnelDamaged || !k.tables.Intact() || !netlink.HasPolicyRoutes(k.desired.Gateways) {
+	if !k.tables.Intact() || !netlink.HasPolicyRoutes(k.desired.Gateways) {
 		k.damaged = true
 		k.restore()
 	}
@@ -135,14 +133,13 @@ func (k *kernel) inFight() bool { return time.Since(k.lastThrottled) < k.cfg.Lea
 
 // addStatus adds what keeps written rules from working.
 func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
-	status.Tunnel = k.tunnelIndex != 0
 	status.Firewall = k.firewall.Problems()
 	for _, met := range k.limits.Met(time.Now()) {
 		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(met.Limit), Problem: met.Problem})
 	}
 	if k.inFight() {
 		status.Problem = "another program keeps removing Herald's rules: configure it to preserve the herald-speaker " +
-			"nftables table and the routing rules with priorities 32000 to 32002"
+			"nftables table and the routing rules with priorities 32000 and 32001"
 		status.Firewall = append(status.Firewall, status.Problem)
 	}
 }

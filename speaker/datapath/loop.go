@@ -201,7 +201,7 @@ func (l *loop) publish() {
 	l.kernel.addStatus(&status)
 	l.chains.addStatus(&status)
 	scanErr := cmp.Or(l.connections.scanner.err, l.egress.scanner.err)
-	if err := errors.Join(l.kernel.writeErr, l.kernel.tunnelErr, scanErr); err != nil {
+	if err := errors.Join(l.kernel.writeErr, scanErr); err != nil {
 		status.Problem = err.Error()
 	}
 	l.mu.Lock()

@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/core/tcpip"
@@ -26,13 +25,12 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// racks is a router with a client and three nodes, each in a subnet of its own, with an MTU of 1500. The nodes form a
-// chain in this order. Each has the VIP, and a server on it that counts the bytes of a connection.
-type racks struct {
+// rack is a router with a client in one subnet, and three nodes on a bridge in another. The nodes form a chain in this
+// order. Each has the VIP, and a server on it that counts the bytes of a connection.
+type rack struct {
 	t              *testing.T
 	router, client *netns.NS
 	nodes          []*netns.NS
-	underlay       model.Family // of the speakers' IPs
 	vip            netip.Addr
 	settings       nft.Settings
 	written        []nft.Written // by node
@@ -46,59 +44,73 @@ func hostIn(family model.Family, subnet, host int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("fd00:%d::%d", subnet, host))
 }
 
-// clientSubnet is the number of the client's subnet. That of a node is its index.
-const clientSubnet = 9
+// The numbers of the subnets.
+const (
+	nodeSubnet   = 1
+	clientSubnet = 9
+)
 
-// inAllFamilies runs a test with each family of the VIP in a tunnel of each family.
-func inAllFamilies(t *testing.T, test func(*racks)) {
+// nodeIP returns an IP of the node with an index.
+func nodeIP(family model.Family, node int) netip.Addr { return hostIn(family, nodeSubnet, 10+node) }
+
+// inAllFamilies runs a test with a VIP of each family.
+func inAllFamilies(t *testing.T, test func(*rack)) {
 	t.Helper()
 	needRoot(t)
-	for _, underlay := range []model.Family{model.IPv4, model.IPv6} {
-		for _, vip := range []string{"198.51.100.1", "2001:db8::1"} {
-			t.Run(fmt.Sprint(vip, " over ", underlay), func(t *testing.T) {
-				t.Parallel()
-				test(newRacks(t, underlay, netip.MustParseAddr(vip)))
-			})
-		}
+	for _, vip := range []string{"198.51.100.1", "2001:db8::1"} {
+		t.Run(vip, func(t *testing.T) {
+			t.Parallel()
+			test(newRack(t, netip.MustParseAddr(vip)))
+		})
 	}
 }
 
-func newRacks(t *testing.T, underlay model.Family, vip netip.Addr) *racks {
+func newRack(t *testing.T, vip netip.Addr) *rack {
 	t.Helper()
-	r := &racks{t: t, router: netns.New(t), underlay: underlay, vip: vip, written: make([]nft.Written, 3)}
-	r.settings = nft.Settings{Lease: time.Hour, ForwardRate: 1e6, TunnelPort: 7949}
+	r := &rack{t: t, router: netns.New(t), client: netns.New(t), vip: vip, written: make([]nft.Written, 3)}
+	r.settings = nft.Settings{Lease: time.Hour, ForwardRate: 1e6}
 	r.router.Sysctl(t, "net/ipv4/ip_forward", "1")
 	r.router.Sysctl(t, "net/ipv6/conf/all/forwarding", "1")
-	r.client = r.addHost(clientSubnet)
+	netns.Veth(t, r.client, "eth0", r.router, "client")
+	r.addAddrs(r.router, "client", clientSubnet, 1)
+	r.configureHost(r.client, clientSubnet, 2)
+	var ports []string
 	for i := range r.written {
-		node := r.addHost(i)
+		node := netns.New(t)
+		ports = append(ports, fmt.Sprint("port", i))
+		netns.Veth(t, node, "eth0", r.router, ports[i])
+		r.configureHost(node, nodeSubnet, 10+i)
 		node.Sysctl(t, "net/ipv4/conf/all/rp_filter", "1")
 		node.AddAddr(t, "lo", netip.PrefixFrom(vip, vip.BitLen()))
 		r.serve(node)
 		r.nodes = append(r.nodes, node)
 	}
+	r.router.Bridge(t, "nodes", ports...)
+	r.addAddrs(r.router, "nodes", nodeSubnet, 1)
 	for i := range r.nodes {
 		r.write(i, true)
 	}
 	return r
 }
 
-func (r *racks) addHost(subnet int) *netns.NS {
-	t := r.t
-	host := netns.New(t)
-	port := fmt.Sprint("port", subnet)
-	netns.Veth(t, host, "eth0", r.router, port)
+// addAddrs gives an interface the IPs of a host in a subnet.
+func (r *rack) addAddrs(ns *netns.NS, nic string, subnet, host int) {
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		gateway := hostIn(family, subnet, 1)
-		bits := gateway.BitLen() - 8
-		r.router.AddAddr(t, port, netip.PrefixFrom(gateway, bits))
-		host.AddAddr(t, "eth0", netip.PrefixFrom(hostIn(family, subnet, 2), bits))
-		host.AddRoute(t, "eth0", netip.PrefixFrom(gateway, 0).Masked(), gateway)
+		ip := hostIn(family, subnet, host)
+		ns.AddAddr(r.t, nic, netip.PrefixFrom(ip, ip.BitLen()-8))
 	}
-	return host
 }
 
-func (r *racks) serve(node *netns.NS) {
+// configureHost gives a host its IPs, and default routes through the router.
+func (r *rack) configureHost(ns *netns.NS, subnet, host int) {
+	r.addAddrs(ns, "eth0", subnet, host)
+	for _, family := range []model.Family{model.IPv4, model.IPv6} {
+		gateway := hostIn(family, subnet, 1)
+		ns.AddRoute(r.t, "eth0", netip.PrefixFrom(gateway, 0).Masked(), gateway)
+	}
+}
+
+func (r *rack) serve(node *netns.NS) {
 	var listener net.Listener
 	node.Do(r.t, func() (err error) {
 		listener, err = new(net.ListenConfig).Listen(r.t.Context(), "tcp", ":80")
@@ -116,49 +128,41 @@ func (r *racks) serve(node *netns.NS) {
 	}()
 }
 
-// tunnel returns the driver of a node's tunnel.
-func (r *racks) tunnel(node int) *netlink.Tunnel {
-	local := netip.AddrPortFrom(hostIn(r.underlay, node, 2), 7949)
-	return &netlink.Tunnel{Local: local, Secret: []byte("secret")}
-}
-
 // roles returns the role of a node.
-func (r *racks) roles(node int, settled bool) []ruleset.Role {
-	c := chain.Chain{VIP: r.vip, Settled: settled}
-	for i := range r.written {
-		c.Nodes = append(c.Nodes, chain.Node{Name: model.NodeName(strconv.Itoa(i)), Addr: hostIn(r.underlay, i, 2)})
+func (r *rack) roles(node int, settled bool) []ruleset.Role {
+	family := model.FamilyOf(r.vip)
+	nic := r.nodes[node].Link(r.t, "eth0").Attrs().Index
+	var members []ruleset.Member
+	for i := range r.nodes {
+		hop := ruleset.Hop{Interface: nic, Addr: nodeIP(family, i)}
+		members = append(members, ruleset.Member{Hop: hop, ReplyTo: nodeIP(family, node)})
 	}
-	self := c.Nodes[node]
-	return ruleset.WithChains(nil, []chain.Chain{c}, &ruleset.Network{Self: self.Name, Addr: self.Addr})
+	return []ruleset.Role{{VIP: r.vip, Before: members[:node], After: members[node+1:], Unsettled: !settled}}
 }
 
 // desired returns the rules of a node.
-func (r *racks) desired(node int, settled bool) ruleset.Desired {
+func (r *rack) desired(node int, settled bool) ruleset.Desired {
 	desired, _ := ruleset.Plan(&ruleset.Inputs{Draining: true}, r.roles(node, settled), nil)
 	return desired
 }
 
-// write gives a node its tunnel and its rules.
-func (r *racks) write(node int, settled bool) {
+// write gives a node its rules.
+func (r *rack) write(node int, settled bool) {
 	desired := r.desired(node, settled)
 	r.nodes[node].Do(r.t, func() (err error) {
-		settings := r.settings
-		if settings.TunnelIndex, err = r.tunnel(node).Set(&desired.Tunnel); err != nil {
-			return err
-		}
-		r.written[node], err = r.written[node].Update(&desired, settings)
+		r.written[node], err = r.written[node].Update(&desired, r.settings)
 		return err
 	})
 }
 
 // routeTo makes the router send all packets for the VIP to a node.
-func (r *racks) routeTo(node int) {
+func (r *rack) routeTo(node int) {
 	to := netip.PrefixFrom(r.vip, r.vip.BitLen())
-	r.router.AddRoute(r.t, fmt.Sprint("port", node), to, hostIn(model.FamilyOf(r.vip), node, 2))
+	r.router.AddRoute(r.t, "nodes", to, nodeIP(model.FamilyOf(r.vip), node))
 }
 
 // connect opens a connection to a node.
-func (r *racks) connect(node int) *net.TCPConn {
+func (r *rack) connect(node int) *net.TCPConn {
 	r.routeTo(node)
 	var conn net.Conn
 	r.client.Do(r.t, func() (err error) {
@@ -185,7 +189,7 @@ func upload(conn *net.TCPConn) error {
 }
 
 // sendStrays sends TCP ACKs that belong to no connection.
-func (r *racks) sendStrays(count int) {
+func (r *rack) sendStrays(count int) {
 	client := hostIn(model.FamilyOf(r.vip), clientSubnet, 2)
 	strays := make([]tcpip.Segment, count)
 	for i := range strays {
@@ -196,7 +200,7 @@ func (r *racks) sendStrays(count int) {
 }
 
 // send sends segments from the client to port 80 of the VIP.
-func (r *racks) send(segments ...tcpip.Segment) {
+func (r *rack) send(segments ...tcpip.Segment) {
 	const tcpHeaderSize = 20
 	var conn net.Conn
 	r.client.Do(r.t, func() (err error) {
@@ -212,7 +216,7 @@ func (r *racks) send(segments ...tcpip.Segment) {
 }
 
 // count adds a counter for the packets that match at a hook, and returns a function that reads it.
-func (r *racks) count(ns *netns.NS, hook, match string) func() int {
+func (r *rack) count(ns *netns.NS, hook, match string) func() int {
 	table := "table inet " + strings.Fields(hook)[0] + "-count"
 	ns.NFT(r.t, table+" { chain c { type filter hook "+hook+"; "+match+" counter; }; }")
 	return func() int {
@@ -222,8 +226,22 @@ func (r *racks) count(ns *netns.NS, hook, match string) func() int {
 	}
 }
 
+// countHops returns a function that counts the packets for the VIP that the nodes have sent to each other.
+func (r *rack) countHops() func() int {
+	var counters []func() int
+	for _, node := range r.nodes {
+		counters = append(counters, r.count(node, "postrouting priority 0", "tcp dport 80"))
+	}
+	return func() (hops int) {
+		for _, counter := range counters {
+			hops += counter()
+		}
+		return hops
+	}
+}
+
 // expect waits until a counter has a value.
-func (r *racks) expect(what string, counter func() int, want int) {
+func (r *rack) expect(what string, counter func() int, want int) {
 	r.t.Helper()
 	netns.Eventually(r.t, func() error {
 		if got := counter(); got != want {
@@ -237,7 +255,7 @@ func (r *racks) expect(what string, counter func() int, want int) {
 // reverse path filtering.
 func TestConnectionsSurviveRehash(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		for server := range r.nodes {
 			for entry := range r.nodes {
 				conn := r.connect(server)
@@ -253,9 +271,9 @@ func TestConnectionsSurviveRehash(t *testing.T) {
 // TestStrayIsResetOnce: it passes the chain once, and returns to its entry node only if the chain is settled.
 func TestStrayIsResetOnce(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		resets := r.count(r.client, "input priority 0", "tcp flags rst")
-		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
+		hops := r.countHops()
 		r.routeTo(1)
 		r.write(2, false)
 		r.sendStrays(5)
@@ -269,9 +287,9 @@ func TestStrayIsResetOnce(t *testing.T) {
 
 func TestFloodIsLimited(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		const sent = 5000
-		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
+		hops := r.countHops()
 		r.routeTo(1)
 		r.sendStrays(1)
 		r.expect("hops of a packet that resolves all neighbours", hops, 5)
@@ -297,7 +315,7 @@ func TestFloodIsLimited(t *testing.T) {
 // TestConntrackFlush: the node at which a connection enters picks it up again, as it would without Herald.
 func TestConntrackFlush(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		for i, node := range r.nodes {
 			conn := r.connect(i)
 			node.Do(r.t, func() error {
@@ -311,10 +329,10 @@ func TestConntrackFlush(t *testing.T) {
 	})
 }
 
-// TestReusedPort: a connection passes a node that still tracks an earlier one with the same ports.
+// TestReusedPort: a connection passes a node that still track an earlier one with the same ports.
 func TestReusedPort(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		r.client.Sysctl(r.t, "net/ipv4/tcp_max_tw_buckets", "0")
 		for entry := range 2 {
 			r.client.Sysctl(r.t, "net/ipv4/ip_local_port_range", fmt.Sprint(40000+entry, 40000+entry))
@@ -335,7 +353,7 @@ func TestReusedPort(t *testing.T) {
 // TestLateDuplicateIsNotReturned: at its entry node, it would get a working connection reset.
 func TestLateDuplicateIsNotReturned(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		conn := r.connect(1)
 		r.routeTo(0)
 		atEnd := r.count(r.nodes[2], "prerouting priority -300", "tcp dport 80")
@@ -354,7 +372,7 @@ func TestLateDuplicateIsNotReturned(t *testing.T) {
 // TestFloodSparesForwardedConnections: they lose no packet, also if the rules are renewed meanwhile.
 func TestFloodSparesForwardedConnections(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		r.settings.ForwardRate = 1000
 		conn := r.connect(2)
 		r.routeTo(0)
@@ -373,7 +391,7 @@ func TestFloodSparesForwardedConnections(t *testing.T) {
 // TestProbe: a probe comes back unless forwarded packets would be lost in either direction.
 func TestProbe(t *testing.T) {
 	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
+	inAllFamilies(t, func(r *rack) {
 		probe := ruleset.Probe{VIP: r.vip, To: r.roles(0, true)[0].After[0]}
 		send := func() {
 			probe.ID++
@@ -410,7 +428,7 @@ func TestRewriteLetsNothingPass(t *testing.T) {
 		t.Skip("needs two CPUs: one replaces the rules while the other handles a packet")
 	}
 	needRoot(t)
-	r := newRacks(t, model.IPv4, netip.MustParseAddr("198.51.100.1"))
+	r := newRack(t, netip.MustParseAddr("198.51.100.1"))
 	r.routeTo(2)
 	r.nodes[2].NFT(t, "table ip sink { chain c { type filter hook output priority 0; drop; }; }")
 	passed := r.count(r.nodes[2], "prerouting priority -100", "tcp dport 80")
@@ -431,102 +449,4 @@ func TestRewriteLetsNothingPass(t *testing.T) {
 			r.write(2, true)
 		}
 	}
-}
-
-// TestTunnelIsGuarded: only nodes can send into it, and they cannot open a connection through it.
-func TestTunnelIsGuarded(t *testing.T) {
-	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
-		t := r.t
-		// The client knows the secret, and is no node. Node 0 sends all packets for the VIP through the tunnel.
-		arrived := r.count(r.nodes[1], "prerouting priority -300", "iifname herald-handoff tcp dport 80")
-		accepted := r.count(r.nodes[1], "input priority 0", "tcp dport 80")
-		atPort := r.count(r.router, "forward priority 0", "udp dport 7949")
-		sendSYN := func(from *netns.NS, subnet int) {
-			peer := hostIn(r.underlay, 1, 2)
-			from.Do(t, func() error {
-				_, err := r.tunnel(subnet).Set(&ruleset.Tunnel{Peers: []netip.Addr{peer}, VIPs: []netip.Addr{r.vip}})
-				return err
-			})
-			family := map[bool]string{true: "ip", false: "ip6"}[r.vip.Is4()]
-			from.NFT(t, fmt.Sprintf("table %s attack { chain c { type filter hook output priority 0; "+
-				"tcp dport 80 ct state new dup to %s device herald-handoff drop; }; }",
-				family, ruleset.TunnelNextHop(peer, model.FamilyOf(r.vip))))
-			from.Do(t, func() error {
-				dialer := net.Dialer{Timeout: 100 * time.Millisecond} // less than one retransmission
-				_, _ = dialer.DialContext(t.Context(), "tcp", netip.AddrPortFrom(r.vip, 80).String())
-				return nil
-			})
-		}
-		r.client.NFT(t, "table inet track { chain c { type filter hook output priority 1; ct state new; }; }")
-		sendSYN(r.client, clientSubnet)
-		r.expect("packets to the port", atPort, 1)
-		sendSYN(r.nodes[0], 0)
-		r.expect("packets to the port", atPort, 2)
-		r.expect("packets out of the tunnel", arrived, 1)
-		r.expect("packets that pass the rules", accepted, 0)
-	})
-}
-
-// TestPeerReturns: a peer leaves the tunnel a moment before it leaves the rules. For a packet in between, the kernel
-// makes a neighbour entry that leads nowhere. It must be replaced when the peer returns.
-func TestPeerReturns(t *testing.T) {
-	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
-		conn := r.connect(2)
-		r.routeTo(1)
-		withoutFirst := r.desired(1, true).Tunnel
-		withoutFirst.Peers = withoutFirst.Peers[1:]
-		r.nodes[1].Do(r.t, func() error {
-			_, err := r.tunnel(1).Set(&withoutFirst)
-			return err
-		})
-		forwarded := r.count(r.nodes[1], "postrouting priority 0", "oifname "+ruleset.TunnelName+" tcp dport 80")
-		r.sendStrays(1)
-		r.expect("forwarded packets", forwarded, 1)
-		r.write(1, true)
-		if err := upload(conn); err != nil {
-			r.t.Error(err)
-		}
-	})
-}
-
-// TestTunnelIsRestored: Intact notices damage, Set repairs it, and nothing is left of a tunnel that is not needed.
-func TestTunnelIsRestored(t *testing.T) {
-	t.Parallel()
-	inAllFamilies(t, func(r *racks) {
-		t := r.t
-		node := r.nodes[0]
-		desired := r.desired(0, true).Tunnel
-		intact := func() (is bool) {
-			index := node.Link(t, ruleset.TunnelName).Attrs().Index
-			node.Do(t, func() error {
-				is = r.tunnel(0).Intact(&desired, index)
-				return nil
-			})
-			return is
-		}
-		for name, damage := range map[string]func(){
-			"strict rp_filter": func() { node.Sysctl(t, "net/ipv4/conf/herald-handoff/rp_filter", "1") },
-			"link down":        func() { node.Down(t, ruleset.TunnelName) },
-		} {
-			damage()
-			noticed := !intact()
-			r.write(0, true)
-			conn := r.connect(2)
-			r.routeTo(1)
-			if err := upload(conn); err != nil || !noticed || !intact() {
-				t.Errorf("%s: noticed: %v, repaired: %v, %v", name, noticed, intact(), err)
-			}
-		}
-		node.Do(t, func() error {
-			_, err := r.tunnel(0).Set(&ruleset.Tunnel{})
-			return err
-		})
-		links, linksErr := node.Handle.LinkList()
-		rules, rulesErr := node.Handle.RuleList(0)
-		if left := fmt.Sprint(rules); len(links) != 2 || strings.Contains(left, "32002") {
-			t.Errorf("%d devices and the rules %s are left: %v", len(links), left, errors.Join(linksErr, rulesErr))
-		}
-	})
 }

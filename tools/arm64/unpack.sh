@@ -47,7 +47,7 @@ kmod() (LD_LIBRARY_PATH=$new/host/lib/$(uname -m)-linux-gnu exec -a "$1" "$new/h
 pack_guest() (
 	cd "$new/guest"
 	tar -cf "$1" --exclude={./boot,doc,man,locale,gconv,'linux-image-*'} --exclude=kernel/{drivers,fs,sound} .
-	tar -rf "$1" "./usr/lib/modules/$version"/kernel/drivers/net/{*.ko*,bonding,ipvlan,vxlan}
+	tar -rf "$1" "./usr/lib/modules/$version"/kernel/drivers/net/{*.ko*,bonding,ipvlan}
 )
 
 make_initrd() {

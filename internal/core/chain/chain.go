@@ -39,6 +39,9 @@ type Config struct {
 	Addr netip.Addr
 	// Unreachable reports whether forwarded packets fail to pass between this node and another one.
 	Unreachable func(model.NodeName) bool
+	// SharesSubnet reports whether this node can send packets of an IP family straight to another one. A router
+	// between them would hash each packet again, so a VIP whose nodes span subnets has no connection handoff.
+	SharesSubnet func(Node, model.Family) bool
 	// Timeout is how long a node with connections stays a member after it has withdrawn a VIP.
 	Timeout time.Duration
 	// Lease is how long the rules of a node work after its speaker has last written them.
@@ -115,6 +118,10 @@ type Ready struct {
 	Longest int
 	// TooLong are the VIPs of this node whose chains would have more than MaxLength members, sorted.
 	TooLong []netip.Addr
+	// AcrossSubnets are the VIPs of this node that have no chain because a member is in another subnet, sorted.
+	// InOtherSubnets names one such member for each of them, sorted and without duplicates.
+	AcrossSubnets  []netip.Addr
+	InOtherSubnets []model.NodeName
 	// TimedOut are the VIPs whose chains this node has left in this step although it still has connections, sorted.
 	TimedOut []netip.Addr
 }

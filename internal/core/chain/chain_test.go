@@ -33,6 +33,7 @@ type node struct {
 
 	announces   func(vip int) bool
 	connections int // to each VIP
+	subnet      int
 	// speakerDown and dead are seen by the others at once. A dead node is unreachable.
 	speakerDown, dead bool
 }
@@ -83,7 +84,13 @@ func newCluster(t *testing.T, size int) *cluster {
 // start gives a node a new speaker.
 func (c *cluster) start(n *node) {
 	isDead := func(name model.NodeName) bool { return c.nodes[c.indexOf(name)].dead }
-	n.tracker = chain.NewTracker(chain.Config{Self: n.name, Unreachable: isDead, Timeout: timeout, Lease: lease})
+	n.tracker = chain.NewTracker(chain.Config{
+		Self:         n.name,
+		Unreachable:  isDead,
+		SharesSubnet: func(with chain.Node, _ model.Family) bool { return c.nodes[c.indexOf(with.Name)].subnet == n.subnet },
+		Timeout:      timeout,
+		Lease:        lease,
+	})
 	n.published = chain.Membership{}
 	n.speakerDown = false
 	n.dead = false
@@ -334,6 +341,35 @@ func TestTooLong(t *testing.T) {
 	c.run(2 * time.Second)
 	if len(first.ready.TooLong) > 0 || first.ready.Longest != chain.MaxLength {
 		t.Errorf("with the most nodes: %+v", first.ready)
+	}
+}
+
+// TestAcrossSubnets: only the VIP whose nodes span subnets has no chain, and its route does not wait for one.
+func TestAcrossSubnets(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	first, far := c.nodes[0], c.nodes[2]
+	far.subnet = 1
+	far.announces = func(i int) bool { return i == 0 }
+	c.vips = 2
+	c.run(chain.SettleTime + time.Second)
+	for i, n := range c.nodes {
+		isReported := slices.Equal(n.ready.AcrossSubnets, []netip.Addr{vip(0)})
+		if got := c.chainOf(i, 0); got != "none" || !isReported || !n.ready.Announceable[vip(0)] {
+			t.Errorf("node %d has the chain %s: %+v", i, got, n.ready)
+		}
+	}
+	if got := first.ready.InOtherSubnets; !slices.Equal(got, []model.NodeName{far.name}) {
+		t.Errorf("in other subnets: %v, want %s", got, far.name)
+	}
+	if got := c.chainOf(0, 1); got != "[0 1] settled" {
+		t.Errorf("a VIP within one subnet has the chain %s", got)
+	}
+
+	far.speakerDown = true
+	c.run(chain.SettleTime + time.Second)
+	if got := c.chainOf(0, 0); got != "[0 1] settled" || len(first.ready.AcrossSubnets) > 0 {
+		t.Errorf("without the other subnet, the chain is %s: %+v", got, first.ready)
 	}
 }
 

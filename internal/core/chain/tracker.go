@@ -69,13 +69,18 @@ func (t *Tracker) passed(deadline time.Time) bool {
 // wakeAt makes Next return this time at the latest.
 func (t *Tracker) wakeAt(at time.Time) { t.next = pace.Earlier(t.next, at) }
 
-// members is the chain of all VIPs between two bounds of the peers' VIPSets.
+// members is the chain of all VIPs of one IP family between two bounds of the peers' VIPSets.
 type members struct {
+	family model.Family
+	// inOtherSubnet is a member that this node cannot forward to, or empty. The lists below leave out such members.
+	inOtherSubnet model.NodeName
 	// all has them with this node, and reachable leaves out those that packets skip.
 	all, reachable []Node
 	// inDoubt means that the nodes may disagree about them: a speaker is down, or has not been seen yet.
 	inDoubt bool
 }
+
+func (m *members) spansSubnets() bool { return m.inOtherSubnet != "" }
 
 // stepChains fills in the parts of Ready that depend on the members of the chains.
 func (t *Tracker) stepChains(ready *Ready) {
@@ -91,9 +96,9 @@ func (t *Tracker) stepChains(ready *Ready) {
 			v.nodes = nil
 			continue
 		}
-		if current == nil {
+		if current == nil || current.family != model.FamilyOf(v.addr) {
 			current = t.membersOf(v.addr)
-			t.addMonitored(monitored, current.reachable)
+			t.addMonitored(monitored, current)
 		}
 		t.addChain(ready, v, current)
 	}
@@ -113,7 +118,7 @@ func (t *Tracker) failedMonitored() map[model.NodeName]bool {
 	return nodes
 }
 
-// addChain adds the chain of a VIP to Ready, unless it is too long.
+// addChain adds the chain of a VIP to Ready, unless it is too long or spans subnets.
 func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	nodes := m.reachable
 	// The SettleTime also begins again at the first step after the doubt has ended.
@@ -122,6 +127,12 @@ func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	}
 	v.nodes = nodes
 	v.inDoubt = m.inDoubt
+	if m.spansSubnets() {
+		if v.mayHaveConnections() {
+			ready.addAcrossSubnets(v.addr, m.inOtherSubnet)
+		}
+		return
+	}
 	if len(nodes) > MaxLength {
 		if v.mayHaveConnections() {
 			ready.TooLong = append(ready.TooLong, v.addr)
@@ -132,6 +143,14 @@ func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: m.all, Left: !v.member, Settled: settled})
 	if v.mayHaveConnections() {
 		ready.Longest = max(ready.Longest, len(nodes))
+	}
+}
+
+// addAcrossSubnets records a VIP that has no chain, and a member of it in another subnet.
+func (r *Ready) addAcrossSubnets(vip netip.Addr, member model.NodeName) {
+	r.AcrossSubnets = append(r.AcrossSubnets, vip)
+	if i, found := slices.BinarySearch(r.InOtherSubnets, member); !found {
+		r.InOtherSubnets = slices.Insert(r.InOtherSubnets, i, member)
 	}
 }
 
@@ -154,13 +173,20 @@ func (t *Tracker) peerBounds() (bounds []netip.Addr) {
 
 // membersOf returns the chain of a VIP.
 func (t *Tracker) membersOf(vip netip.Addr) *members {
-	m := &members{inDoubt: t.awaitsSpeakers()}
+	m := &members{family: model.FamilyOf(vip), inDoubt: t.awaitsSpeakers()}
 	before := 0 // how many come before this node
 	for _, p := range t.peers {
 		if !p.membership.VIPs.Contains(vip) {
 			continue
 		}
-		m.all = append(m.all, Node{Name: p.position.Node, Addr: p.membership.Addr})
+		node := Node{Name: p.position.Node, Addr: p.membership.Addr}
+		if !t.cfg.SharesSubnet(node, m.family) {
+			if p.current { // it is not probed, so a dead node would prevent the chain for ever
+				m.inOtherSubnet = node.Name
+			}
+			continue
+		}
+		m.all = append(m.all, node)
 		if !p.current && !t.cfg.Unreachable(p.position.Node) {
 			m.inDoubt = true
 		}
@@ -178,8 +204,9 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 
 // addMonitored adds the nodes of a chain that this node forwards to: the first and the next one. The last node monitors
 // all of them, so that it notices a failure, and stops returning packets, before another node skips the node.
-func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, nodes []Node) {
-	if len(nodes) > MaxLength {
+func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, m *members) {
+	nodes := m.reachable
+	if len(nodes) > MaxLength || m.spansSubnets() {
 		return
 	}
 	self := slices.Index(nodes, Node{Name: t.cfg.Self})

@@ -97,25 +97,25 @@ func newChainHops(c chain.Chain, network *Network) chainHops {
 			side = &h.after
 			continue
 		}
-		*side = append(*side, bgpMember(network, node, h.family))
+		if member, ok := network.member(node, h.family); ok {
+			*side = append(*side, member)
+		}
 	}
 	return h
 }
 
-// bgpMember returns the way to another node: on the subnet of both speakers, or else through the tunnel. No other
-// subnet counts, so that two nodes agree on whether they need the tunnel.
-func bgpMember(network *Network, to chain.Node, family model.Family) Member {
-	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
-		return !nic.OnSubnet(network.Addr)
+// SharesSubnet implements chain.Config.SharesSubnet.
+func (n *Network) SharesSubnet(with chain.Node, family model.Family) bool {
+	_, ok := n.member(with, family)
+	return ok
+}
+
+// member returns the way to another node on the subnet of both speakers. It reports false if there is none. No other
+// subnet counts, so that all nodes of a chain agree on whether they can reach each other.
+func (n *Network) member(to chain.Node, family model.Family) (Member, bool) {
+	nics := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic election.Interface) bool {
+		return !nic.OnSubnet(n.Addr)
 	})
-	peer := election.Peer{SpeakerAddr: to.Addr, Interfaces: network.PeerInterfaces[to.Name]}
-	if member, ok := memberOnSubnet(nics, to.Name, peer, to.Addr, family); ok {
-		return member
-	}
-	return Member{
-		Node:        to.Name,
-		SpeakerAddr: to.Addr,
-		Hop:         Hop{Interface: TunnelInterface, Addr: TunnelNextHop(to.Addr, family)},
-		ReplyTo:     TunnelNextHop(network.Addr, family),
-	}
+	peer := election.Peer{SpeakerAddr: to.Addr, Interfaces: n.PeerInterfaces[to.Name]}
+	return memberOnSubnet(nics, to.Name, peer, to.Addr, family)
 }

@@ -24,23 +24,45 @@ func nicWith(addrs ...string) (nic replication.Interface) {
 	return nic
 }
 
-func TestChainsOfBGP(t *testing.T) {
-	t.Parallel()
-	self := chain.Node{Name: "self"}
-	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
-	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
-	network := &ruleset.Network{
+// twoSubnets returns the network of a node whose speaker is in 192.0.2.0/24.
+func twoSubnets() *ruleset.Network {
+	return &ruleset.Network{
 		Self: "self",
 		Addr: addr("192.0.2.11"),
 		Interfaces: []election.Interface{
 			{Index: 1, Interface: nicWith("192.0.2.11/24", "fe80::1/64")},
-			{Index: 2, Interface: nicWith("192.0.3.9/24", "fe80::1/64")}, // "far" does not take this for a direct way
+			{Index: 2, Interface: nicWith("192.0.3.9/24", "fe80::1/64")},
 		},
 		PeerInterfaces: map[model.NodeName][]replication.Interface{
-			"near": {nicWith("192.0.2.12/24", "fe80::2/64")},
-			"far":  {nicWith("192.0.3.11/24", "fe80::3/64")},
+			"near":      {nicWith("192.0.2.12/24", "fe80::2/64")},
+			"dead":      {nicWith("192.0.2.13/24", "fe80::3/64")},
+			"ipv4-only": {nicWith("192.0.2.14/24")},
+			"far":       {nicWith("192.0.3.11/24", "fe80::4/64")},
 		},
 	}
+}
+
+func TestSharesSubnet(t *testing.T) {
+	t.Parallel()
+	for node, want := range map[chain.Node][2]bool{
+		{Name: "near", Addr: addr("192.0.2.12")}:      {model.IPv4: true, model.IPv6: true},
+		{Name: "ipv4-only", Addr: addr("192.0.2.14")}: {model.IPv4: true},
+		{Name: "far", Addr: addr("192.0.3.11")}:       {}, // only the speakers' subnet counts
+	} {
+		for _, family := range []model.Family{model.IPv4, model.IPv6} {
+			if got := twoSubnets().SharesSubnet(node, family); got != want[family] {
+				t.Errorf("%s, %s: got %t", node.Name, family, got)
+			}
+		}
+	}
+}
+
+func TestChainsOfBGP(t *testing.T) {
+	t.Parallel()
+	self := chain.Node{Name: "self"}
+	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
+	dead := chain.Node{Name: "dead", Addr: addr("192.0.2.13")}
+	network := twoSubnets()
 	six := addr("2001:db8::80")
 	settled := func(vip netip.Addr, nodes ...chain.Node) chain.Chain {
 		return chain.Chain{VIP: vip, Nodes: nodes, Settled: true}
@@ -49,9 +71,6 @@ func TestChainsOfBGP(t *testing.T) {
 		return []ruleset.Forward{{To: ruleset.Hop{Interface: 1, Addr: addr(to)}, VIPs: vips}}
 	}
 	toNear := []ruleset.Return{{To: []ruleset.Hop{{Interface: 1, Addr: near.Addr}}, VIPs: list(first)}}
-	tunnelHop := ruleset.Hop{Interface: ruleset.TunnelInterface, Addr: ruleset.TunnelNextHop(far.Addr, model.IPv6)}
-	tunnel := ruleset.Tunnel{Peers: list(far.Addr), Senders: list(far.Addr), VIPs: list(six)}
-	tunnel.Filtered = [2]bool{model.IPv4: true, model.IPv6: true}
 	for name, tc := range map[string]struct {
 		l2          []ruleset.Role
 		chains      []chain.Chain
@@ -71,22 +90,10 @@ func TestChainsOfBGP(t *testing.T) {
 			chains: []chain.Chain{{VIP: first, Nodes: []chain.Node{near, self}}},
 			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Drop: list(first)},
 		},
-		"another subnet": {
-			chains: []chain.Chain{settled(six, near, self, far)},
-			want: ruleset.Desired{
-				ToHead: direct("fe80::2", six),
-				ToNext: []ruleset.Forward{{To: tunnelHop, VIPs: list(six)}},
-				Tunnel: tunnel,
-			},
-		},
-		"the tunnel is there before a failure makes it necessary": {
-			chains: []chain.Chain{settled(six, self, near, far)},
-			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
-		},
-		"an unreachable node is skipped, and the tunnel stays for the probes": {
-			chains:      []chain.Chain{settled(six, self, far, near)},
-			unreachable: []model.NodeName{"far"},
-			want:        ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		"an unreachable node is skipped": {
+			chains:      []chain.Chain{settled(six, self, dead, near)},
+			unreachable: []model.NodeName{"dead"},
+			want:        ruleset.Desired{ToNext: direct("fe80::2", six)},
 		},
 		"a node that reaches no other has no rules": {
 			chains:      []chain.Chain{settled(first, near, self)},
@@ -153,6 +160,8 @@ func TestLimits(t *testing.T) {
 	}
 	limits.ObserveDrops(now, 0)
 	expect(0)
+	limits.ObserveChains(now, &chain.Ready{AcrossSubnets: list(first)})
+	expect(0, "select nodes of one subnet")
 	limits.ObserveChains(now, &chain.Ready{TooLong: list(first, second), TimedOut: list(second)})
 	limits.ObserveDrops(now, 1)
 	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were dropped", "connectionHandoffRate")

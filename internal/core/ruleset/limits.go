@@ -19,6 +19,7 @@ type Limit string
 // The limits, as a ConfigurationState names them.
 const (
 	LimitChainLength Limit = "ChainLength"
+	LimitSubnets     Limit = "Subnets"
 	LimitTimeout     Limit = "Timeout"
 	LimitRate        Limit = "Rate"
 )
@@ -32,7 +33,8 @@ type MetLimit struct {
 
 // Limits remembers which limits a node has met. The zero value has met none.
 type Limits struct {
-	tooLong []netip.Addr
+	tooLong       []netip.Addr
+	acrossSubnets []netip.Addr
 	// timedOut are the VIPs of the last timeout.
 	timedOut    []netip.Addr
 	lastTimeout time.Time
@@ -42,6 +44,7 @@ type Limits struct {
 // ObserveChains takes the output of a step of the chains.
 func (l *Limits) ObserveChains(now time.Time, ready *chain.Ready) {
 	l.tooLong = ready.TooLong
+	l.acrossSubnets = ready.AcrossSubnets
 	if len(ready.TimedOut) > 0 {
 		l.timedOut = ready.TimedOut
 		l.lastTimeout = now
@@ -62,6 +65,12 @@ func (l *Limits) Met(now time.Time) (met []MetLimit) {
 			"it or still serve its connections: select fewer nodes in the BGPAdvertisement",
 			someOf(l.tooLong), chain.MaxLength)
 		met = append(met, MetLimit{Limit: LimitChainLength, Problem: problem})
+	}
+	if len(l.acrossSubnets) > 0 {
+		problem := fmt.Sprintf("connections to %s break when a route changes, because connection handoff does not "+
+			"work between subnets: select nodes of one subnet in the BGPAdvertisement, or turn on resilient hashing "+
+			"on the router", someOf(l.acrossSubnets))
+		met = append(met, MetLimit{Limit: LimitSubnets, Problem: problem})
 	}
 	if now.Sub(l.lastTimeout) < limitReportTime {
 		problem := fmt.Sprintf("connections to %s were dropped because the handoff timed out: "+

@@ -204,13 +204,9 @@ func (p *Prober) Problem() string {
 		if n.blocked == nil {
 			continue
 		}
-		fix := "allow foreign source IPs on their hypervisor or switch ports"
-		if n.blocked.To.Hop.Interface == TunnelInterface {
-			fix = "open UDP port 7949 (speaker.connectionHandoffPort) between them"
-		}
 		return fmt.Sprintf("connection handoff is disabled between this node and node %s, because forwarded %s "+
-			"packets are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and %s",
-			name, model.FamilyOf(n.blocked.VIP), fix)
+			"packets are dropped: accept untracked TCP packets to the pools in the firewalls of both nodes, and "+
+			"allow foreign source IPs on their hypervisor or switch ports", name, model.FamilyOf(n.blocked.VIP))
 	}
 	return ""
 }

@@ -48,8 +48,6 @@ type Role struct {
 // Member is another node in a chain.
 type Member struct {
 	Node model.NodeName
-	// SpeakerAddr is the IP of its speaker.
-	SpeakerAddr netip.Addr
 	// Hop leads to it, and ReplyTo is the next hop that leads from there back to this node.
 	Hop     Hop
 	ReplyTo netip.Addr
@@ -71,7 +69,7 @@ func firstHop(members []Member) Hop {
 // members returns the other nodes of the chain.
 func (r *Role) members() []Member { return slices.Concat(r.Before, r.After) }
 
-// Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it, or TunnelInterface.
+// Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it.
 type Hop struct {
 	Interface int
 	Addr      netip.Addr
@@ -129,7 +127,7 @@ func memberOnSubnet(
 		own := slices.IndexFunc(nic.Addrs, func(p netip.Prefix) bool { return p.Contains(addr) })
 		if ok && own >= 0 {
 			hop := Hop{Interface: nic.Index, Addr: addr}
-			return Member{Node: node, SpeakerAddr: peer.SpeakerAddr, Hop: hop, ReplyTo: nic.Addrs[own].Addr()}, true
+			return Member{Node: node, Hop: hop, ReplyTo: nic.Addrs[own].Addr()}, true
 		}
 	}
 	return Member{}, false

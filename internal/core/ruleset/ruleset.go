@@ -3,7 +3,7 @@
 // Package ruleset decides which packet rules a node needs beside those of kube-proxy. All of them need NET_ADMIN.
 //
 //	announce.Plan --NewInputs--> Inputs --+
-//	core/election, core/chain -> Roles ---+--Plan--> Desired --> nftables, policy routing, tunnel
+//	core/election, core/chain -> Roles ---+--Plan--> Desired --> nftables, policy routing
 //	the node's interfaces ----------------+
 //
 // The rules serve three features:
@@ -64,9 +64,7 @@ type Desired struct {
 	// nodes still send to it.
 	Left []netip.Addr
 	// Echo says for each model.Family whether the node sends and echoes each Probe.
-	Echo [2]bool
-	// Tunnel carries those of them whose Hop has the TunnelInterface. It is zero if the node needs none.
-	Tunnel   Tunnel
+	Echo     [2]bool
 	Gateways []Gateway
 	Egress   []Egress
 	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
@@ -111,7 +109,6 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionHandoff, family)
 	}
-	d.Tunnel = newTunnel(in, roles)
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
 	for _, path := range in.ReturnPaths {

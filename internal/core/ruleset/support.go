@@ -69,7 +69,6 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	drained := owned.Next()
 	nic := Interface{Index: 1, Addrs: []netip.Prefix{subnet}}
 	near := []Member{{Hop: Hop{Interface: nic.Index, Addr: neighbour}}}
-	far := []Member{{SpeakerAddr: neighbour, Hop: Hop{Interface: TunnelInterface, Addr: neighbour}}}
 	ad := &model.L2Advertisement{}
 	ad.Gateways[family] = neighbour
 	in := &Inputs{
@@ -83,7 +82,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	roles := []Role{
 		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
 		{VIP: drained, Before: near},
-		{VIP: drained.Next(), Before: far, Left: true, Unsettled: true},
+		{VIP: drained.Next(), Before: near, Left: true, Unsettled: true},
 	}
 	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
 	return desired

@@ -26,7 +26,7 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionHandoff: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo", "Tunnel"},
+		model.ConnectionHandoff: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo"},
 		model.PolicyRouting:     {"Gateways"},
 		model.Egress:            {"Egress", "Nodes", "Inside"},
 	}

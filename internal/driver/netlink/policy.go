@@ -244,3 +244,11 @@ func deleteRule(family int, listed rtnl.Rule) error {
 	}
 	return rtnl.RuleDel(&rule)
 }
+
+// addressFamily returns the kernel's number of an IP family.
+func addressFamily(family model.Family) int {
+	if family == model.IPv4 {
+		return unix.AF_INET
+	}
+	return unix.AF_INET6
+}

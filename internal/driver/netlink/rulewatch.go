@@ -33,7 +33,7 @@ const (
 // WatchRules notifies changed whenever Herald's rules in the kernel may have been removed or changed:
 //
 //   - any program, this one too, has committed an nftables transaction,
-//   - a routing rule ("ip rule") has changed, or a route outside the main table, or rp_filter of an interface,
+//   - a routing rule ("ip rule") has changed, or a route outside the main table,
 //   - it has just subscribed, or the kernel has dropped notifications.
 //
 // The receiver must find out whether its rules are still there. Signals are at least minRuleSignalInterval apart. IPv4
@@ -63,8 +63,7 @@ func watchRules(ctx context.Context, changed latest.Signal) error {
 	}
 	defer tables.Close()
 	routing, err := subscribe(unix.NETLINK_ROUTE, exceptMainRoutes(),
-		unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
-		unix.RTNLGRP_IPV4_NETCONF)
+		unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
 	if err != nil {
 		return fmt.Errorf("subscribe to routes and routing rules: %w", err)
 	}

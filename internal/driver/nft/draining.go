@@ -15,7 +15,6 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -123,7 +122,7 @@ func (d *drainingRules) addForwards(toHead, toNext []ruleset.Forward) {
 	beginSearch := slices.Concat(d.fromClient(), d.setTTL(searchTTL))
 	for i, forward := range toHead {
 		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
-		d.unknown.addRule(toVIPs, beginSearch, d.duplicate(forward.To), drop())
+		d.unknown.addRule(toVIPs, beginSearch, duplicateTo(forward.To), drop())
 	}
 	// Without a conntrack entry, a FIN or RST is invalid too. It resets nothing when it returns.
 	outsideWindow := slices.Concat(hasState(expr.CtStateBitINVALID), matchTCP(), noFlag(fin|rst))
@@ -132,7 +131,7 @@ func (d *drainingRules) addForwards(toHead, toNext []ruleset.Forward) {
 	for i, forward := range toNext {
 		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("next", i), forward.VIPs))
 		for _, stage := range []byte{searchTTL, noReturnTTL} {
-			d.unknown.addRule(toVIPs, d.inStage(stage), d.duplicate(forward.To), drop())
+			d.unknown.addRule(toVIPs, d.inStage(stage), duplicateTo(forward.To), drop())
 		}
 	}
 }
@@ -150,7 +149,7 @@ func (d *drainingRules) addReturns(returns []ruleset.Return) {
 		copies := d.addChain(fmt.Sprint("copies", i), "", nil, 0)
 		d.unknown.addRule(unknownToAll, matchTCP(), d.setTTL(returnTTL), goTo(copies))
 		for _, hop := range r.To {
-			copies.addRule(toVIPs, d.duplicate(hop))
+			copies.addRule(toVIPs, duplicateTo(hop))
 		}
 		copies.addRule(drop())
 	}
@@ -187,17 +186,6 @@ func (t *speakerTable) addLoopGuard(toChains exprs) {
 	}
 }
 
-// duplicate sends a copy of the packet to a hop. It does nothing if that needs the tunnel, and there is no device.
-func (t *speakerTable) duplicate(to ruleset.Hop) exprs {
-	if to.Interface == ruleset.TunnelInterface {
-		to.Interface = t.settings.TunnelIndex
-	}
-	if to.Interface == 0 {
-		return nil
-	}
-	return duplicateTo(to)
-}
-
 // filterForwards returns the forwards of this IP family.
 func (t *speakerTable) filterForwards(all []ruleset.Forward) []ruleset.Forward {
 	return slices.DeleteFunc(slices.Clone(all), func(f ruleset.Forward) bool { return !t.has(f.To.Addr) })
@@ -210,36 +198,6 @@ func vipsOf(forwards []ruleset.Forward) (vips []netip.Addr) {
 	}
 	slices.SortFunc(vips, netip.Addr.Compare)
 	return slices.Compact(vips)
-}
-
-// addTunnelGuard adds the rules that let only nodes send into the tunnel. Only packets of established connections, and
-// those that this node has taken back, come out of it. So the tunnel cannot open a connection past a firewall. The
-// device outlives the lease, so these rules drop everything when that is over. toChains is the result of addDraining.
-func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel, toChains exprs) {
-	if !tunnel.Needed() || !tunnel.Filtered[t.family()] {
-		return
-	}
-	inner := t.addFilter("tunnel-inner", nftables.ChainHookPrerouting, afterDraining)
-	fromTunnel := arrivesOn(ruleset.TunnelName)
-	if vips := t.filter(tunnel.VIPs); len(vips) > 0 {
-		known := hasState(expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED)
-		inner.addRule(fromTunnel, known, t.destinationIn(t.addLeasedSet("tunneled", vips)), accept())
-	}
-	if toChains != nil {
-		// The chain unknown has dropped the others.
-		inner.addRule(fromTunnel, toChains, t.wasForwarded(), matchTCP(), noFlag(syn), accept())
-	}
-	inner.addRule(fromTunnel, drop())
-
-	if t.settings.TunnelIndex == 0 || !t.has(tunnel.Peers[0]) {
-		return // the device has no socket in this family, so the port may be another program's
-	}
-	port := model.PortRange{First: t.settings.TunnelPort, Last: t.settings.TunnelPort}
-	toTunnel := slices.Concat(matchProtocol(unix.IPPROTO_UDP), toPorts(port))
-	fromNodes := t.sourceIn(t.addLeasedSet("senders", t.filter(tunnel.Senders)))
-	outer := t.addFilter("tunnel-outer", nftables.ChainHookInput, beforeFirewalls)
-	outer.addRule(toTunnel, fromNodes, accept())
-	outer.addRule(toTunnel, drop())
 }
 
 // duplicateTo sends a copy of the packet to a neighbour. The copy gets a new checksum for its IPv4 header.

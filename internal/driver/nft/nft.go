@@ -26,7 +26,6 @@ const (
 	beforeTracking   = -300
 	beforeFirewalls  = -290
 	beforeMangle     = -160
-	afterDraining    = -155
 	beforeNAT        = -150
 	beforeKubeProxy  = -110
 	afterNAT         = -10

@@ -6,7 +6,6 @@ package nft
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -72,12 +71,6 @@ func (t *speakerTable) addEcho() {
 // SendProbe sends a probe through this node's firewall, without blocking. It needs CAP_NET_RAW.
 func (w Written) SendProbe(probe ruleset.Probe) error {
 	hop := probe.To.Hop
-	if hop.Interface == ruleset.TunnelInterface {
-		hop.Interface = w.settings.TunnelIndex
-	}
-	if hop.Interface == 0 {
-		return errors.New("there is no tunnel device")
-	}
 	// A raw socket takes the address that it sends to as the next hop, whatever the IP header says.
 	family := unix.AF_INET6
 	var nextHop unix.Sockaddr = &unix.SockaddrInet6{Addr: hop.Addr.As16()}

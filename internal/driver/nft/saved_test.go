@@ -59,7 +59,7 @@ func TestSavedSpeakerTablesLoad(t *testing.T) {
 					t.Fatal(err)
 				}
 				ns.Do(t, func() error {
-					settings := nft.Settings{Lease: time.Minute, ForwardRate: 1000, TunnelPort: 7949, TunnelIndex: 1}
+					settings := nft.Settings{Lease: time.Minute, ForwardRate: 1000}
 					_, err := nft.Write(new(ruleset.Example(feature, family)), settings)
 					return err
 				})

@@ -31,10 +31,6 @@ type Settings struct {
 	Lease time.Duration
 	// ForwardRate is the most packets per second that connection handoff forwards in each IP family: not 0.
 	ForwardRate uint32
-	// TunnelPort is the UDP port of the ruleset.Tunnel, and TunnelIndex is the kernel's index of its device. That is 0
-	// if there is no device: packets for the tunnel are dropped then.
-	TunnelPort  uint16
-	TunnelIndex int
 	// ProbeToken is the same on all nodes, and unknown to clients. Only probes that have it are echoed.
 	ProbeToken uint32
 }
@@ -159,7 +155,6 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	}
 	toChains := t.addDraining(desired)
 	t.addLoopGuard(toChains)
-	t.addTunnelGuard(&desired.Tunnel, toChains)
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
 }
@@ -266,7 +261,7 @@ func setMark(mark uint32) exprs {
 // support them, the error says what it needs. After any other failure it is ErrInconclusive.
 func Probe(feature model.Feature, family model.Family) error {
 	t := newSpeakerTables()[family]
-	t.settings = Settings{Lease: time.Second, ForwardRate: 1, TunnelIndex: 1}
+	t.settings = Settings{Lease: time.Second, ForwardRate: 1}
 	t.build(new(ruleset.Example(feature, family)))
 	return t.probe(t.setDefinitions(), speakerNeeds(feature, family))
 }

@@ -422,7 +422,7 @@ spec:
                         a node has reached.
                       properties:
                         limit:
-                          description: limit is ChainLength, Timeout or Rate.
+                          description: limit is ChainLength, Subnets, Timeout or Rate.
                           type: string
                         problem:
                           description: problem describes the impact and fix.
@@ -438,12 +438,16 @@ spec:
                       BGP handoff chain.
                     format: int32
                     type: integer
+                  nodesInOtherSubnets:
+                    description: nodesInOtherSubnets lists nodes that prevent BGP
+                      handoff by being in another subnet, one per affected VIP.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   problem:
                     description: problem describes failing rules.
                     type: string
-                  tunnel:
-                    description: tunnel means connection handoff uses VXLAN.
-                    type: boolean
                   unsupported:
                     description: unsupported lists features the kernel lacked at startup,
                       per IP family.

@@ -117,9 +117,6 @@ spec:
             {{- with $s.connectionHandoffRate }}
             - --connection-handoff-rate={{ int . }}
             {{- end }}
-            {{- with $s.connectionHandoffPort }}
-            - --connection-handoff-port={{ int . }}
-            {{- end }}
             {{- range $s.clusterNetworks }}
             - --cluster-network={{ . }}
             {{- end }}
