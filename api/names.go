@@ -130,9 +130,6 @@ const (
 const (
 	// ConditionValid is set on every configuration object.
 	ConditionValid = "Valid"
-	// ConditionAPIPortBlocked is set on a pool with spec.controlPlane if the API port was blocked while a Service
-	// shared the VIP. No Service gets or keeps the VIP until the pool's generation changes.
-	ConditionAPIPortBlocked = "APIPortBlocked"
 	// ConditionAllocated is set on a Service by the controller.
 	ConditionAllocated = GroupHerald + "/Allocated"
 	// ConditionAnnounced is set on a Service by the controller, from what the
@@ -188,8 +185,6 @@ const (
 	EventOverwritten = "Overwritten"
 	// EventHealthCheckFailover says that a Service has moved away from a node that fails a health check.
 	EventHealthCheckFailover = "HealthCheckFailover"
-	// EventAPIPortBlocked is sent, as a warning, about a pool that gets ConditionAPIPortBlocked.
-	EventAPIPortBlocked = "APIPortBlocked"
 	// EventInvalid is sent, as a warning, about a configuration object that
 	// became invalid.
 	EventInvalid = "Invalid"

@@ -72,8 +72,6 @@ type reportReconciler struct {
 	metrics *telemetry.Metrics
 	// sysctls is the reading that the last report was made from. It holds nil before the first one.
 	sysctls atomic.Pointer[netlink.Sysctls]
-	// apiPortBlocked is the verdict of speaker.watchAPIPort.
-	apiPortBlocked atomic.Bool
 	// budget limits the writes of the ConfigurationState. One token is a second; see stateCost.
 	budget pace.TokenBucket
 }
@@ -139,9 +137,6 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n := report.Node{Interfaces: r.drivers.Interfaces.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
 	n.State.Port = int32(r.opts.GossipBindPort)
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
-	if n.State.ControlPlane != nil {
-		n.State.ControlPlane.APIPortBlocked = r.apiPortBlocked.Load()
-	}
 	ok := r.engine.Query(func(m *election.Machine) {
 		n.Status = m.Status()
 		n.State.Interfaces, n.State.Subnets = interfacesUp(m.Interfaces())

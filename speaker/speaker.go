@@ -162,9 +162,6 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := mgr.Add(manager.RunnableFunc(s.followControlPlane)); err != nil {
 		return err
 	}
-	if err := mgr.Add(manager.RunnableFunc(s.watchAPIPort)); err != nil {
-		return err
-	}
 	var page telemetry.PlanPage
 	page.Set(s.view)
 	err = kube.AddServers(ctx, mgr, cfg, o.Ports, kube.Endpoints{

@@ -150,10 +150,6 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Rules *RulesStatus `json:"rules,omitempty"`
 
-	// ipvs means kube-ipvs0 exists, so no new Service can share the control-plane VIP.
-	// +optional
-	IPVS bool `json:"ipvs,omitempty"`
-
 	// controlPlane is set on control-plane VIP candidates.
 	// +optional
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
@@ -326,22 +322,6 @@ type ControlPlaneStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	Addresses []string `json:"addresses"`
-
-	// apiPort is the API server port.
-	// +optional
-	APIPort int32 `json:"apiPort,omitempty"`
-
-	// apiPortBlocked means apiPort is unreachable on a shared VIP although the API server is up.
-	// +optional
-	APIPortBlocked bool `json:"apiPortBlocked,omitempty"`
-
-	// firstNodePort starts the VIP's NodePort range.
-	// +optional
-	FirstNodePort int32 `json:"firstNodePort,omitempty"`
-
-	// lastNodePort ends that range.
-	// +optional
-	LastNodePort int32 `json:"lastNodePort,omitempty"`
 
 	// serving means this node announces the VIPs.
 	// +optional

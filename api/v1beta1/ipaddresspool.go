@@ -45,7 +45,6 @@ type IPAddressPool struct {
 // may get them.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x, x)",message="a pool needs exactly one of addresses, ipv6Prefix and dhcp"
-// +kubebuilder:validation:XValidation:rule="!has(self.controlPlane) || has(self.addresses)",message="controlPlane needs addresses: list the control-plane VIP there"
 type IPAddressPoolSpec struct {
 	// addresses lists IPv4 or IPv6 CIDRs (192.0.2.0/24) or ranges (192.0.2.10-192.0.2.20). They must not overlap,
 	// even across pools.
@@ -98,29 +97,6 @@ type IPAddressPoolSpec struct {
 	// allowEgress permits the heraldlb.io/egress annotation (SNAT to the LoadBalancer IP).
 	// +optional
 	AllowEgress bool `json:"allowEgress,omitempty"`
-
-	// controlPlane marks the addresses as control-plane VIPs. Services with externalTrafficPolicy Cluster can share
-	// them on explicit request. Advertisements do not apply.
-	// +optional
-	ControlPlane *ControlPlanePool `json:"controlPlane,omitempty"`
-}
-
-// ControlPlanePool says how Services can share the control-plane VIP with the API servers.
-type ControlPlanePool struct {
-	// reservedPorts lists control-plane TCP ports that Services cannot use.
-	// +optional
-	// +listType=set
-	// +kubebuilder:default={6443}
-	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:MaxItems=32
-	// +kubebuilder:validation:items:Minimum=1
-	// +kubebuilder:validation:items:Maximum=65535
-	ReservedPorts []int32 `json:"reservedPorts,omitempty"`
-
-	// allowEBPF allows sharing with an eBPF or unknown data plane. First set Cilium's defaultLBServiceIPAM Helm
-	// value to none, or it blocks the API port.
-	// +optional
-	AllowEBPF bool `json:"allowEBPF,omitempty"`
 }
 
 // Sharing is the scope within which Services can share an IP.
@@ -232,7 +208,7 @@ type IPAddressPoolStatus struct {
 	// +optional
 	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
-	// conditions contains Valid and, with spec.controlPlane, possibly APIPortBlocked.
+	// conditions contains Valid.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

@@ -157,12 +157,6 @@ func (l *addressLister) address(svc *model.Service, ip netip.Addr, pool string, 
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
-	if slices.Contains(l.view.announce.ControlPlaneVIPs(svc.Key), ip) {
-		for _, node := range l.view.live.ControlPlaneNodes(ip) {
-			a.Nodes = append(a.Nodes, string(node))
-		}
-		return a
-	}
 	// A node reports whole Services. If advertisements cover only one IP of a Service, it answers only for that one.
 	if g, ok := l.view.announce.Group(svc.Key); ok && !g.Has(ip) {
 		return a

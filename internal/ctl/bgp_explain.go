@@ -107,9 +107,6 @@ func (t pathTracer) bgpFix(key model.ServiceKey, code reason.Code) string {
 	if code != reason.NoAdvertisement {
 		return fixOf(code)
 	}
-	if t.view.announce.FollowsControlPlane(key) {
-		return "See heraldctl explain service, and heraldctl vip status on a control-plane node."
-	}
 	// The standard advice for this reason is about L2.
 	if _, hasL2 := t.view.announce.Group(key); hasL2 {
 		return "If the Service needs only layer 2, see heraldctl explain service. " +

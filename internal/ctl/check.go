@@ -161,8 +161,6 @@ func (c *checker) checkStatus(announced bool) {
 		c.fail(name, why.Text, "heraldctl explain service "+key.String())
 	case c.owner != "":
 		c.pass(name, fmt.Sprintf("reports that %s answers", c.owner))
-	case slices.Contains(c.view.announce.ControlPlaneVIPs(key), c.Address):
-		c.pass(name, "reports that the control-plane VIP is on "+enumerate(c.view.live.ControlPlaneNodes(c.Address), 5))
 	case announced:
 		c.pass(name, "reports that routers have a route")
 	default:

@@ -28,9 +28,6 @@ func (e *explanation) announcement() announcement {
 	if len(e.svc.Assigned) == 0 {
 		return announcement{code: reason.NoAddress}
 	}
-	if state, ok := e.view.controlPlane[e.key]; ok {
-		return e.controlPlaneAnnouncement(state)
-	}
 	if !e.view.announce.CoveredByBGP(e.key) {
 		return e.l2Announcement()
 	}
@@ -50,16 +47,6 @@ func (e *explanation) announcement() announcement {
 		a.summary = routed.summary
 	}
 	return a
-}
-
-// controlPlaneAnnouncement describes a Service whose only IPs are control-plane VIPs.
-func (e *explanation) controlPlaneAnnouncement(state reason.Reason) announcement {
-	if !state.Good() {
-		e.adviseFor(state.Code)
-		return announcement{code: state.Code, causes: []string{state.Text}}
-	}
-	nodes := e.view.live.ControlPlaneNodes(e.svc.Assigned[0])
-	return announcement{code: state.Code, summary: "It uses the control-plane VIP, which is on " + enumerate(nodes, 5)}
 }
 
 // l2Announcement compares the L2 plan with the nodes' reports and with the condition heraldlb.io/Announced.

@@ -78,9 +78,6 @@ func (l L2) groupToMove(key model.ServiceKey) (*announce.Group, error) {
 		//nolint:staticcheck // a kind has a capital letter
 		return nil, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %[1]s", key)
 	}
-	if l.view.announce.FollowsControlPlane(key) {
-		return nil, fmt.Errorf("the Service %s uses the control-plane VIP, which follows the API servers", key)
-	}
 	g, ok := l.view.announce.Group(key)
 	if !ok {
 		return nil, fmt.Errorf("no L2Advertisement covers Service %s, so no node answers ARP or NDP requests for it",

@@ -260,16 +260,11 @@ func describeProxy(proxy model.NodeName) string {
 	return fmt.Sprintf("the node keeps its addresses, and %s answers on its behalf", proxy)
 }
 
-// checkKubeProxy finds settings of kube-proxy that break L2 announcements or the control-plane VIP.
+// checkKubeProxy finds settings of kube-proxy that break L2 announcements.
 func (s *Status) checkKubeProxy(v *View) {
 	p := v.cluster.KubeProxy
 	if p == nil || p.Mode != "ipvs" {
 		return
-	}
-	if v.hasControlPlanePool() {
-		s.problem(whole("kube-proxy"), "",
-			"it runs in IPVS mode, so a Service with the control-plane VIP cuts the workers off from the API server: "+
-				"delete the pool with spec.controlPlane, or use another mode")
 	}
 	if len(v.snap.L2Advertisements) > 0 && !p.StrictARP {
 		s.problem(whole("kube-proxy"), "",
@@ -402,9 +397,6 @@ func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Re
 	}
 	if len(svc.Assigned) == 0 {
 		return v.whyNoIP(d), true
-	}
-	if state, ok := v.controlPlane[svc.Key]; ok {
-		return state, !state.Good()
 	}
 	if failure := failureOf(condition(v.objects[svc.Key], api.ConditionAnnounced)); failure.Code != "" {
 		return failure, true

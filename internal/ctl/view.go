@@ -17,7 +17,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -32,10 +31,6 @@ type View struct {
 	// What the speakers report.
 	bgpPaths map[model.ServiceKey][]announce.Path // the nodes that may announce each Service with BGP
 	speakers map[model.NodeName]*announce.Speaker
-	// live has the speakers that are not dead, and no other reports.
-	live announce.Reports
-	// controlPlane has the state of each Service whose only IPs are control-plane VIPs.
-	controlPlane map[model.ServiceKey]reason.Reason
 	// dead are the nodes that other speakers report as unreachable. Their last reports still exist.
 	dead map[model.NodeName]bool
 	// proxies maps a node whose speaker is down to the node that answers ARP and NDP on its behalf.
@@ -110,10 +105,9 @@ func (v *View) addReports(reports announce.Reports) {
 	v.speakers = reports.Speakers
 	v.dead = reports.Dead()
 	v.faults = v.currentFaults(&reports)
-	v.live = announce.Reports{Speakers: maps.Clone(reports.Speakers)}
-	v.live.Forget(v.dead)
-	v.proxies = v.live.Proxies()
-	v.controlPlane = v.controlPlaneServices()
+	live := announce.Reports{Speakers: maps.Clone(reports.Speakers)}
+	live.Forget(v.dead)
+	v.proxies = live.Proxies()
 
 	v.proxiedOwners = map[model.ServiceKey]model.NodeName{}
 	for i := range v.snap.Services {
@@ -127,25 +121,6 @@ func (v *View) addReports(reports announce.Reports) {
 		return v.whyStale(node) != ""
 	})
 	v.bgpPaths = v.announce.Paths(&reports)
-}
-
-// controlPlaneServices returns the value for the field controlPlane.
-func (v *View) controlPlaneServices() map[model.ServiceKey]reason.Reason {
-	out := map[model.ServiceKey]reason.Reason{}
-	if !v.hasControlPlanePool() {
-		return out
-	}
-	outcomes := v.announce.Outcomes(&v.live)
-	for i := range v.snap.Services {
-		if key := v.snap.Services[i].Key; v.announce.FollowsControlPlane(key) {
-			out[key] = outcomes.Outcome(key, announce.Announcer{}).Reason
-		}
-	}
-	return out
-}
-
-func (v *View) hasControlPlanePool() bool {
-	return slices.ContainsFunc(v.snap.Pools, func(p model.Pool) bool { return p.ControlPlane != nil })
 }
 
 func keyOf(s *corev1.Service) model.ServiceKey {

@@ -89,7 +89,6 @@ func Writes(
 	}
 	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
-	state.IPVS = n.hasIPVS()
 	state.Drained = isDrained(p.Snapshot, self.Node) && n.announcesNothing()
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions

@@ -182,17 +182,6 @@ func summariseL2Status(t *testing.T, writes []status.Write, wantConflict, wantNo
 	return summary, message
 }
 
-func TestReportsIPVS(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]bool{"kube-ipvs0": true, "eth0": false} {
-		n := &report.Node{Interfaces: []netlink.Interface{{Name: name}}}
-		writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
-		if patch := string(writes[0].Patch); strings.Contains(patch, `"ipvs":true`) != want {
-			t.Errorf("with the interface %s, the report is %s", name, patch)
-		}
-	}
-}
-
 // TestReportsDrained: a node reports that it is drained only when it has seen the annotation, and announces nothing.
 func TestReportsDrained(t *testing.T) {
 	t.Parallel()

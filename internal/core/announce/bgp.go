@@ -107,7 +107,7 @@ func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 // any. The first of the Services that have the IP decides for all.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
 	svc := &r.snapshot.Services[r.users[ip][0]]
-	pools := r.selection.advertisablePools(ip, svc)
+	pools := r.selection.poolsOf(ip, svc)
 	var ads []int
 	for i := range r.snapshot.BGPAdvertisements {
 		ad := &r.snapshot.BGPAdvertisements[i]

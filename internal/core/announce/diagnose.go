@@ -60,9 +60,6 @@ func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Rea
 // notRouted explains why an IP for which no node answers ARP and NDP is not announced with BGP either. It returns the
 // zero Reason if it is. inGroup means that an L2Advertisement covers the IP.
 func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) reason.Reason {
-	if svc := r.service(key); r.selection.isControlPlaneVIP(ip, svc) {
-		return r.notServedByControlPlane(svc, ip)
-	}
 	paths := r.paths[key]
 	family := model.FamilyOf(ip)
 	sessionUp := func(p Path) bool { return p.Reached[family] && r.hasLiveSpeaker(p.Node) }

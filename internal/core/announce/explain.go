@@ -73,9 +73,7 @@ func (r *Result) notCovered(kinds string, svc *model.Service) reason.Reason {
 	var texts []string
 	for _, ip := range svc.Assigned {
 		text := fmt.Sprintf("no %s covers %s, which is in no known pool", kinds, ip)
-		if r.selection.isControlPlaneVIP(ip, svc) {
-			text = fmt.Sprintf("no %s applies to %s, because speaker vip announces the control-plane VIP", kinds, ip)
-		} else if pools := r.selection.poolsOf(ip, svc); len(pools) > 0 {
+		if pools := r.selection.poolsOf(ip, svc); len(pools) > 0 {
 			text = fmt.Sprintf("no %s covers both this Service and pool %s, which contains %s", kinds, list(pools), ip)
 		}
 		texts = append(texts, text)

@@ -118,14 +118,6 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 
 // Outcome returns who announces a Service, or why nobody does. previous is the Announcer that was recorded last.
 func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
-	if r.FollowsControlPlane(key) {
-		return r.atControlPlane(r.service(key))
-	}
-	return r.advertised(key, previous)
-}
-
-// advertised is the Outcome of a Service that the speakers are to announce.
-func (r *Outcomes) advertised(key model.ServiceKey, previous Announcer) Outcome {
 	owners := r.reports.current(key)
 	last := previous.LastOwner
 	answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed })

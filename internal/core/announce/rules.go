@@ -20,7 +20,7 @@ func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Nod
 		if !ad.Gateways[model.FamilyOf(ip)].IsValid() || !ad.SelectsNode(node.Labels) {
 			continue
 		}
-		if svc := r.service(key); covers(&ad.Scope, svc, r.selection.advertisablePools(ip, svc)) {
+		if svc := r.service(key); covers(&ad.Scope, svc, r.selection.poolsOf(ip, svc)) {
 			return ad
 		}
 	}
@@ -64,9 +64,6 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 	switch {
 	case svc.Rules.Invalid != "":
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
-	case r.FollowsControlPlane(svc.Key):
-		return reason.New(reason.RulesRefused,
-			"egress does not work on the control-plane VIP: give the Service a dedicated IP")
 	case !hasGroup:
 		return reason.New(reason.RulesRefused,
 			"egress needs an L2Advertisement: with BGP, no single node owns the address")

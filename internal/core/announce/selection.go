@@ -51,7 +51,7 @@ func newSelection(snapshot *model.Snapshot) *selection {
 func (s *selection) setsOf(svc *model.Service) []adSet {
 	sets := make([]adSet, 0, len(svc.Assigned))
 	for _, ip := range svc.Assigned {
-		sets = append(sets, s.setFor(svc, s.advertisablePools(ip, svc)))
+		sets = append(sets, s.setFor(svc, s.poolsOf(ip, svc)))
 	}
 	return sets
 }
@@ -168,26 +168,6 @@ func intersect(a, b []Candidate) []Candidate {
 		}
 	}
 	return both
-}
-
-// advertisablePools is poolsOf for matching advertisements. None covers the control-plane VIP: it would get a second
-// owner.
-func (s *selection) advertisablePools(ip netip.Addr, svc *model.Service) []string {
-	pools := s.poolsOf(ip, svc)
-	if slices.Contains(svc.ControlPlaneVIPs, ip) || slices.ContainsFunc(pools, s.isControlPlanePool) {
-		return nil
-	}
-	return pools
-}
-
-// isControlPlaneVIP reports whether a Service has an IP from a pool that has spec.controlPlane, or had it.
-func (s *selection) isControlPlaneVIP(ip netip.Addr, svc *model.Service) bool {
-	return slices.Contains(svc.ControlPlaneVIPs, ip) || slices.ContainsFunc(s.poolsOf(ip, svc), s.isControlPlanePool)
-}
-
-func (s *selection) isControlPlanePool(name string) bool {
-	pool := s.pools[name]
-	return pool != nil && pool.ControlPlane != nil
 }
 
 // poolsOf returns the name of the pool of a Service's IP. An IP from a pool that is frozen now still belongs to that

@@ -49,8 +49,6 @@ type Speaker struct {
 	RulesProblem string
 	// Unsupported has the features that its kernel lacks, each with what it needs.
 	Unsupported map[model.Feature]string
-	// ControlPlane is the state of "speaker vip" on its node. It is zero if that does not run there.
-	ControlPlane ControlPlane
 	// Egress has the Services whose Pods on its node use their egress IP. The value says which of their connections
 	// are dropped all the same, or is empty.
 	Egress map[model.ServiceKey]string

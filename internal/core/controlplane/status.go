@@ -7,7 +7,6 @@ import (
 	"net/netip"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Node is the state that a node reports of itself, in its hellos and in its Status.
@@ -50,9 +49,6 @@ func (n *Node) score(health Health) int {
 type Status struct {
 	// Addresses are the VIPs.
 	Addresses []netip.Addr `json:"addresses"`
-	// APIPort and NodePorts are the ports of the VIPs that a serving node translates to its own IP.
-	APIPort   uint16          `json:"apiPort,omitempty"`
-	NodePorts model.PortRange `json:"nodePorts,omitzero"`
 	// Nodes has this node first, then the others sorted by IP.
 	Nodes []Node `json:"nodes"`
 	// Routers is empty without BGP.
@@ -100,8 +96,6 @@ func (s *Status) Routes() bgp.ControlPlane {
 func (m *Machine) Status() Status {
 	s := Status{
 		Addresses: m.vips,
-		APIPort:   m.cfg.APIPort,
-		NodePorts: m.cfg.NodePorts,
 		Nodes:     []Node{m.self},
 		Standby:   m.resets.tracker.Standby(),
 	}

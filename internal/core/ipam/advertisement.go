@@ -28,7 +28,7 @@ func (x *poolIndex) addAdvertisements(s *model.Snapshot) {
 	ads = appendClassified(ads, s.BGPAdvertisements, bgpScope, (*model.BGPAdvertisement).CompareAnnouncement)
 	for _, p := range x.all {
 		for _, ad := range ads {
-			if p.ControlPlane == nil && ad.SelectsPool(p.Name) {
+			if ad.SelectsPool(p.Name) {
 				p.ads = append(p.ads, ad)
 			}
 		}

@@ -286,7 +286,7 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
-	if why := p.whyHarmsCluster(svc); why != "" {
+	if why := p.whyAnyNodePortTaken(svc); why != "" {
 		return because(reason.AddressOccupied, why)
 	}
 	return reason.Reason{}
@@ -296,9 +296,6 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 func (p *pool) whyNoCandidate(svc *service) string {
 	if why := p.whyIneligible(svc); why.Code != "" {
 		return why.Text
-	}
-	if p.ControlPlane != nil {
-		return fmt.Sprintf("pool %q must be requested explicitly (controlPlane)", p.Name)
 	}
 	return fmt.Sprintf("pool %q must be requested explicitly (autoAssign: false)", p.Name)
 }

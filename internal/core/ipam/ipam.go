@@ -123,8 +123,6 @@ type Decision struct {
 	// Pools is the desired annotation ip-allocated-from-pool: the pool of each IP,
 	// in the same order, or one name if all have the same pool. Empty means no annotation.
 	Pools []string
-	// ControlPlaneVIPs are those of Addresses that only "speaker vip" may announce. They are recorded in the status.
-	ControlPlaneVIPs []netip.Addr `json:",omitempty"`
 	// PendingLease is set if the Service's IPv4 address has yet to be leased from a DHCP server.
 	PendingLease *PendingLease `json:",omitempty"`
 	// SharingProperties are the sharing key, ports and other properties with which the Service has its IPs.

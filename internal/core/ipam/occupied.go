@@ -3,7 +3,6 @@
 package ipam
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -17,9 +16,6 @@ func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
 		overlaps := func(r model.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }
 		if !slices.ContainsFunc(p.Ranges, overlaps) {
-			continue
-		}
-		if o.Kind == model.ControlPlaneAddress && p.ControlPlane != nil {
 			continue
 		}
 		if o.Node && p.listsExactly(o.Range) {
@@ -69,7 +65,7 @@ func (p *pool) whyExcluded(ip netip.Addr) string {
 	}
 	why := fmt.Sprintf("pool %q excludes %s, because it belongs to %s", p.Name, ip, o.By)
 	if o.Kind == model.ControlPlaneAddress {
-		why += "; to share it, move it to a dedicated pool with spec.controlPlane"
+		why += "; a Service cannot share the control-plane VIP, so use another IP"
 	}
 	return why
 }
@@ -82,7 +78,7 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 	case p.avoids(ip):
 		return p.whyExcluded(ip)
 	case o == nil:
-		return cmp.Or(p.whyNotBesideControlPlane(svc), p.whyNodePortTaken(svc, ip))
+		return p.whyNodePortTaken(svc, ip)
 	case svc.yieldsTo(o, ip):
 		return p.whyExcluded(ip)
 	}
@@ -104,99 +100,7 @@ func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 // eligible reports whether svc may get an IP from the pool. A pool that lists a node's IP is not
 // eligible for a Service with a port on which that node serves the cluster.
 func (p *pool) eligible(svc *service) bool {
-	return p.admits(svc) && p.whyHarmsCluster(svc) == ""
-}
-
-// whyHarmsCluster says what would break in the cluster if svc got an IP from the pool. It returns "" if nothing would.
-func (p *pool) whyHarmsCluster(svc *service) string {
-	return cmp.Or(p.whyNotBesideControlPlane(svc), p.whyReportsForbid(svc), p.whyAnyNodePortTaken(svc))
-}
-
-// whyReportsForbid says why svc must not get the control-plane VIP according to the speakers, or returns "". Only new
-// allocations depend on it: these reports show a risk, not a fault.
-func (p *pool) whyReportsForbid(svc *service) string {
-	if p.ControlPlane == nil {
-		return ""
-	}
-	if node := p.ControlPlane.IPVSNode; node != "" {
-		return fmt.Sprintf("pool %q contains the control-plane VIP, and kube-proxy in IPVS mode would cut node %q "+
-			"off from the API server: use another pool, "+
-			"or switch kube-proxy to another mode and delete the %s interface",
-			p.Name, node, model.IPVSInterface)
-	}
-	for _, port := range svc.spec.Ports {
-		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.APIPorts, port.Number) {
-			return fmt.Sprintf("port %d/TCP of the VIP in pool %q leads to the API server: "+
-				"use a different Service port, and add this one to spec.controlPlane.reservedPorts",
-				port.Number, p.Name)
-		}
-	}
-	return p.whyDataPlaneForbids()
-}
-
-// ebpfFix tells the user how to share the control-plane VIP on an eBPF data plane.
-const ebpfFix = "with Cilium, set its defaultLBServiceIPAM Helm value to none and restart its agents; " +
-	"then set the pool's spec.controlPlane.allowEBPF to true"
-
-// APIPortBlockedText explains why a pool with model.ControlPlanePool.APIPortBlocked assigns no IP, and how to fix that.
-const APIPortBlockedText = "the API port was blocked while a Service shared the VIP: " + ebpfFix +
-	" (if it is already true, set it to false first)"
-
-// whyDataPlaneForbids says why the data plane might block the API port if a Service got the pool's control-plane VIP.
-// It returns "" if there is no such risk.
-func (p *pool) whyDataPlaneForbids() string {
-	switch {
-	case p.ControlPlane.AllowEBPF:
-		return ""
-	case p.ControlPlane.DataPlaneUnknown:
-		return fmt.Sprintf("pool %q contains the control-plane VIP, and is waiting for a speaker to identify the "+
-			"data plane: if none does, and you do not run Cilium, set the pool's spec.controlPlane.allowEBPF to true",
-			p.Name)
-	case p.ControlPlane.EBPFNode != "":
-		return fmt.Sprintf("pool %q contains the control-plane VIP, "+
-			"and the eBPF data plane of node %q may block the API port of a LoadBalancer IP: %s",
-			p.Name, p.ControlPlane.EBPFNode, ebpfFix)
-	}
-	return ""
-}
-
-// isControlPlaneVIP reports whether an IP that svc has from the pool is the control-plane VIP. The pool may be nil. An
-// IP that is recorded as such becomes an ordinary one only in a valid pool, and when no speaker reports it as the VIP.
-func (p *pool) isControlPlaneVIP(svc *service, ip netip.Addr) bool {
-	recorded := slices.Contains(svc.spec.ControlPlaneVIPs, ip)
-	if p.frozen() {
-		return recorded
-	}
-	if p.ControlPlane != nil {
-		return true
-	}
-	if !recorded {
-		return false
-	}
-	o := p.occupant(ip)
-	return o != nil && o.Kind == model.ControlPlaneAddress
-}
-
-// whyNotBesideControlPlane says why svc cannot use the control-plane VIP, if the pool has that. It returns "" if svc
-// can, or if this is another pool.
-func (p *pool) whyNotBesideControlPlane(svc *service) string {
-	if p.ControlPlane == nil {
-		return ""
-	}
-	if p.ControlPlane.APIPortBlocked {
-		return fmt.Sprintf("pool %q contains the control-plane VIP, and %s", p.Name, APIPortBlockedText)
-	}
-	if svc.spec.Local {
-		return fmt.Sprintf("pool %q contains the control-plane VIP, which follows the API servers and not the Pods: "+
-			"set externalTrafficPolicy to Cluster", p.Name)
-	}
-	for _, port := range svc.spec.Ports {
-		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.ReservedPorts, port.Number) {
-			return fmt.Sprintf("pool %q reserves port %d/TCP for the control plane: use a different Service port",
-				p.Name, port.Number)
-		}
-	}
-	return ""
+	return p.admits(svc) && p.whyAnyNodePortTaken(svc) == ""
 }
 
 // whyNodePortTaken says which port of svc a node needs itself, if ip is one of the pool's nodeIPs.

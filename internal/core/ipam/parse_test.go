@@ -22,7 +22,7 @@ import (
 //	    autoassign=no  buggy=avoid  frozen  pin  priority=N
 //	    namespaces=a,b  nswith=LABELS  with=LABELS     (LABELS: k=v or k)
 //	    quota=a,b:IPV4:IPV6  quota={LABELS}:IPV4:IPV6  quota=*:IPV4:-
-//	    sharing=namespace  control-plane
+//	    sharing=namespace
 //	advertise NAME OPTION...                           (with ARP and NDP)
 //	    pools=a,b  with=LABELS  nodes=LABELS
 //	namespace NAME LABEL...
@@ -355,9 +355,6 @@ func parsePool(name string, options []string) (model.Pool, error) {
 			p.AvoidBuggyIPs = true
 		case "frozen":
 			p.Frozen = true
-		case "control-plane":
-			p.AutoAssign = false
-			p.ControlPlane = &model.ControlPlanePool{ReservedPorts: []uint16{6443}}
 		case "quota":
 			var q model.Quota
 			q, err = parseQuota(value)

@@ -39,7 +39,6 @@ func (p *planner) decision(svc *service) Decision {
 	if svc.untouched {
 		d.Addresses = slices.Clone(svc.spec.Assigned)
 		d.Pools = slices.Clone(svc.spec.AssignedPools)
-		d.ControlPlaneVIPs = slices.Clone(svc.spec.ControlPlaneVIPs)
 		d.SharingProperties = svc.spec.SharingProperties
 		return d
 	}
@@ -62,9 +61,6 @@ func (d *Decision) addIPs(svc *service) {
 			continue
 		}
 		d.Addresses = append(d.Addresses, a.ip)
-		if a.pool.isControlPlaneVIP(svc, a.ip) {
-			d.ControlPlaneVIPs = append(d.ControlPlaneVIPs, a.ip)
-		}
 		switch {
 		case a.added && slices.Contains(svc.spec.Assigned, a.ip):
 			// It lost the IP to a Service that then released it.

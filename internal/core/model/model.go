@@ -102,8 +102,6 @@ type Pool struct {
 	NamespaceSharing bool
 	// AllowEgress lets Pods use the pool's IPs as their source IP (SNAT).
 	AllowEgress bool `json:",omitempty"`
-	// ControlPlane is set if the pool's IPs are the control-plane VIPs. AutoAssign is false then.
-	ControlPlane *ControlPlanePool `json:",omitempty"`
 	// If Prefix or DHCP is set, Ranges follow from the IPv6 prefixes or the leases (package ipam/dynamic).
 	Prefix *PrefixSource `json:",omitempty"`
 	DHCP   *DHCPSource   `json:",omitempty"`
@@ -123,32 +121,6 @@ func (p *Pool) Contains(a netip.Addr) bool {
 		}
 	}
 	return false
-}
-
-// ControlPlanePool is a pool's spec.controlPlane. "speaker vip" announces the IPs of such a pool, wherever the
-// healthiest API server is. The speakers hold no election for them.
-type ControlPlanePool struct {
-	// ReservedPorts are the TCP ports that no Service may use.
-	ReservedPorts []uint16
-	// AllowEBPF means that the administrator vouches for the data plane: EBPFNode and DataPlaneUnknown do not apply.
-	AllowEBPF bool
-	// APIPortBlocked means that the pool's status records a blocked API port. No Service gets or keeps the VIP.
-	APIPortBlocked bool
-
-	// The other fields are from the reports of speakers. So they keep Services from getting the VIP,
-	// but take it from none.
-
-	// APIPorts are the TCP ports of the VIP that lead to the API server, sorted.
-	APIPorts []uint16
-	// IPVSNode is the first node by name that has the IPVSInterface, or empty.
-	IPVSNode NodeName
-	// EBPFNode is the first node by name that has an eBPF data plane, or empty.
-	EBPFNode NodeName
-	// DataPlaneUnknown means that no speaker has identified its data plane.
-	DataPlaneUnknown bool
-	// BlockReported means that all backups report a blocked API port. The controller records that in the pool's status
-	// before it acts, because the reports end as soon as no Service has the VIP.
-	BlockReported bool
 }
 
 // IPVSInterface is where kube-proxy in IPVS mode puts the IPs of Services, on all nodes.
@@ -304,9 +276,6 @@ type Service struct {
 	// Tentative are the IPs in Assigned that were never announced for the Service. No node announces
 	// such an IP while another host uses it.
 	Tentative []netip.Addr
-	// ControlPlaneVIPs are the IPs that the Service is recorded to have from a pool with Pool.ControlPlane.
-	// The speakers do not announce them, whatever has become of the pool.
-	ControlPlaneVIPs []netip.Addr `json:",omitempty"`
 	// Owner is the node that answers ARP and NDP for the VIPs according to the Service's status.
 	// It is empty if the status names none.
 	Owner NodeName
@@ -363,6 +332,3 @@ type NodeEndpoints struct {
 
 // PortRange is an inclusive range of port numbers. The zero value is empty.
 type PortRange struct{ First, Last uint16 }
-
-// Contains reports whether a port lies in the range.
-func (r PortRange) Contains(port uint16) bool { return port != 0 && r.First <= port && port <= r.Last }

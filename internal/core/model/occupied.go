@@ -25,6 +25,6 @@ const (
 	// could not reach the API server.
 	APIAddress
 	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
-	// Service loses it only if the IP is tentative. A pool with Pool.ControlPlane does allocate it.
+	// Service loses it only if the IP is tentative.
 	ControlPlaneAddress
 )

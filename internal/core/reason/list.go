@@ -36,12 +36,11 @@ const (
 
 // Reasons of the conditions in which the controller records facts about a Service.
 const (
-	NeverAnnounced  Code = "NeverAnnounced"
-	IPEstablished   Code = "IPEstablished"
-	ControlPlaneVIP Code = "ControlPlaneVIP"
-	SharingEnabled  Code = "SharingEnabled"
-	CurrentNode     Code = "CurrentNode"
-	LastNode        Code = "LastNode"
+	NeverAnnounced Code = "NeverAnnounced"
+	IPEstablished  Code = "IPEstablished"
+	SharingEnabled Code = "SharingEnabled"
+	CurrentNode    Code = "CurrentNode"
+	LastNode       Code = "LastNode"
 )
 
 // Reasons of the Service condition heraldlb.io/Announced.
@@ -56,8 +55,6 @@ const (
 	ProxyNotReady     Code = "ProxyNotReady"
 	AddressConflict   Code = "AddressConflict"
 	ReversePathFilter Code = "ReversePathFilter"
-
-	ControlPlaneNotServing Code = "ControlPlaneNotServing"
 )
 
 // Reasons of the Service condition heraldlb.io/Announced that come from health checks. All but ConnectionsUnanswered
@@ -276,9 +273,8 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressOccupied, Subject: Allocated,
-			Meaning: "The cluster itself uses the requested IP or port, " +
-				"or the Service cannot safely share the control-plane VIP.",
-			Fix: "Request another IP, or change the reported port, policy or setting.",
+			Meaning: "The cluster itself uses the requested IP or port. That includes the control-plane VIP.",
+			Fix:     "Request another IP, or change the reported port.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,
@@ -291,10 +287,6 @@ func allocationReasons() []Info {
 		{
 			Code: IPEstablished, Subject: Record, Good: true,
 			Meaning: "The IP has been announced, or predates Herald.",
-		},
-		{
-			Code: ControlPlaneVIP, Subject: Record, Good: true,
-			Meaning: "The Service shares the control-plane VIP.",
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,
@@ -359,12 +351,6 @@ func announcementReasons() []Info {
 			Code: AddressConflict, Subject: Announced,
 			Meaning: "Another host uses the IP.",
 			Fix:     "Find the host by its MAC address, or remove the IP from the pool.",
-		},
-		{
-			Code: ControlPlaneNotServing, Subject: Announced,
-			Meaning: "No speaker reports serving this control-plane VIP, or a Service port conflicts with it.",
-			Fix: "Change any reported port. Otherwise compare the pool with heraldctl vip status, " +
-				"and check that control-plane nodes run speakers.",
 		},
 		{
 			Code: ReversePathFilter, Subject: Announced,

@@ -137,11 +137,3 @@ func TestOnlyProgressExtendsTheTimeout(t *testing.T) {
 		}
 	})
 }
-
-func TestControlPlanePoolIsNotProbed(t *testing.T) {
-	t.Parallel()
-	const values = `{"ipAddressPools": [{"spec": {"addresses": ["192.0.2.9/32"], "controlPlane": {}}}]}`
-	if ranges, _, err := parsePools([]byte(values)); err != nil || len(ranges) != 0 {
-		t.Errorf("got %v, %v", ranges, err)
-	}
-}

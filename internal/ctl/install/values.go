@@ -18,8 +18,7 @@ type poolValues struct {
 	DHCP      bool `json:"dhcp"`
 	Pools     []struct {
 		Spec struct {
-			Addresses    []string  `json:"addresses"`
-			ControlPlane *struct{} `json:"controlPlane"`
+			Addresses []string `json:"addresses"`
 		} `json:"spec"`
 	} `json:"ipAddressPools"`
 	L2Advertisements  []struct{} `json:"l2Advertisements"`
@@ -44,9 +43,6 @@ func parsePools(values []byte) (ranges []poolRange, createsPool bool, err error)
 	}
 	onlyL2 := len(v.L2Advertisements) > 0 && len(v.BGPAdvertisements) == 0
 	for i, pool := range v.Pools {
-		if pool.Spec.ControlPlane != nil {
-			continue // its VIP is in use by design
-		}
 		more, err := parseRanges(pool.Spec.Addresses, onlyL2)
 		if err != nil {
 			return nil, false, fmt.Errorf("ipAddressPools[%d].spec.addresses: %w", i, err)

@@ -90,8 +90,7 @@ func (in *Installer) awaitPools(ctx context.Context, p *Plan) ([]v1beta1.IPAddre
 }
 
 func servesAnyService(pool v1beta1.IPAddressPool) bool {
-	restricted := pool.Spec.AllocateTo != nil || pool.Spec.ControlPlane != nil
-	return !restricted && ptr.Deref(pool.Spec.AutoAssign, true)
+	return pool.Spec.AllocateTo == nil && ptr.Deref(pool.Spec.AutoAssign, true)
 }
 
 // testService exposes the controller's health port, so that the test needs no other image.

@@ -113,8 +113,8 @@ func (c *converter) excludeControlPlaneVIPs(x *kubeVIPContainer) {
 			c.note("The control-plane VIP of kube-vip, %q, is no IP. Check that no new pool contains its IP.", text)
 			continue
 		}
-		c.lost[ip] = "it is the control-plane VIP. " +
-			"Once Herald serves that VIP, a pool with spec.controlPlane can give it to the Service again"
+		c.lost[ip] = "it is the control-plane VIP, which a Service cannot share. " +
+			"Give the Service a second IP from a pool, and point its clients there"
 		c.excluded.Add(ip)
 	}
 }

@@ -7,7 +7,6 @@
 //	DataPlane   /livez of this node's kube-proxy      whether the node has Service rules, and they are up to date
 //	NodePorts   a Service's health check node port    whether this node's kube-proxy serves that Service yet
 //	APIServer   /readyz of this node's API server     whether it is ready
-//	APIPort     the control-plane VIP and its owner   whether the API port is blocked at the VIP only
 //	UserSpace   daemons of other nodes                whether any process runs there
 //	DataPath    a VIP through one node, with a SYN    whether that node forwards the traffic of clients
 package healthcheck

@@ -70,9 +70,6 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
-	for i := range s.Pools {
-		addControlPlaneReports(&s.Pools[i], o)
-	}
 	s.Occupied = occupied(o, s.Pools)
 	s.Reservations = reservations(o.Reservations)
 	s.BFDProfiles = bfdProfiles(profiles)

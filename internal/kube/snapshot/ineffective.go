@@ -121,7 +121,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		}
 		return
 	}
-	unchecked := p.Frozen || p.Prefix != nil || p.ControlPlane != nil
+	unchecked := p.Frozen || p.Prefix != nil
 	if unchecked || !hasL2(s, p.Name) || hasBGP(s, p.Name) {
 		return
 	}
@@ -138,7 +138,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 // all clients are behind the router, or if the router does proxy ARP.
 func (v *validator) checkBGPOnly(p *model.Pool, s *model.Snapshot, facts *nodeFacts) {
 	dynamic := p.DHCP != nil || p.Prefix != nil
-	unchecked := dynamic || p.Frozen || p.ControlPlane != nil
+	unchecked := dynamic || p.Frozen
 	if unchecked || hasL2(s, p.Name) || !hasBGP(s, p.Name) {
 		return
 	}

@@ -10,12 +10,9 @@ import (
 	"strings"
 
 	"go4.org/netipx"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
@@ -68,8 +65,6 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 		p.AvoidBuggyIPs = false
 	default:
 		p.Ranges = v.staticRanges(obj.Spec.Addresses, claimed)
-		p.ControlPlane = controlPlanePool(obj)
-		p.AutoAssign = p.AutoAssign && p.ControlPlane == nil
 	}
 	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	if to := obj.Spec.AllocateTo; to != nil {
@@ -84,28 +79,6 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 	// A pool that is being deleted allocates no new IPs either.
 	p.Frozen = v.invalid || obj.DeletionTimestamp != nil
 	return p
-}
-
-// controlPlanePool converts spec.controlPlane, which may be nil.
-func controlPlanePool(obj *v1beta1.IPAddressPool) *model.ControlPlanePool {
-	spec := obj.Spec.ControlPlane
-	if spec == nil {
-		return nil
-	}
-	out := &model.ControlPlanePool{AllowEBPF: spec.AllowEBPF, APIPortBlocked: APIPortBlocked(obj)}
-	if len(spec.ReservedPorts) == 0 { // the object has not passed an API server
-		out.ReservedPorts = []uint16{controlplane.DefaultAPIPort}
-	}
-	for _, port := range spec.ReservedPorts {
-		out.ReservedPorts = append(out.ReservedPorts, uint16(port))
-	}
-	return out
-}
-
-// APIPortBlocked reports whether a pool has the APIPortBlocked condition, and its spec has not changed since.
-func APIPortBlocked(pool *v1beta1.IPAddressPool) bool {
-	c := meta.FindStatusCondition(pool.Status.Conditions, api.ConditionAPIPortBlocked)
-	return c != nil && c.ObservedGeneration == pool.Generation
 }
 
 // rangeExamples tells the user what an entry of spec.addresses looks like.

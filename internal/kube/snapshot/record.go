@@ -29,9 +29,6 @@ type Record struct {
 	IPs []netip.Addr
 	// Tentative are the IPs that no speaker has ever announced. None does while another host uses them.
 	Tentative []netip.Addr
-	// ControlPlaneVIPs are the IPs from a pool with spec.controlPlane. The pool may be deleted or changed while the
-	// Service still has them, and the speakers must not announce them then either. They always stay tentative.
-	ControlPlaneVIPs []netip.Addr
 	// SharingDigest identifies the sharing properties under which the Service got or kept the IPs, if it had any.
 	SharingDigest string
 	// Announcer is who announced the Service last. It outlives a change of IP, as the speakers' reports do.
@@ -69,11 +66,8 @@ func (r *Record) addIP(name string, state reason.Code) {
 		return
 	}
 	r.IPs = append(r.IPs, ip)
-	if state == reason.NeverAnnounced || state == reason.ControlPlaneVIP {
+	if state == reason.NeverAnnounced {
 		r.Tentative = append(r.Tentative, ip)
-	}
-	if state == reason.ControlPlaneVIP {
-		r.ControlPlaneVIPs = append(r.ControlPlaneVIPs, ip)
 	}
 }
 
@@ -128,7 +122,6 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 	r := RecordOf(obj)
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })
 	s.Tentative = r.TentativeOf(s.Assigned)
-	s.ControlPlaneVIPs = r.ControlPlaneVIPs
 	s.Owner = r.Announcer.LastOwner
 	if slices.ContainsFunc(s.Assigned, r.Covers) {
 		s.SharingProperties.Digest = r.SharingDigest

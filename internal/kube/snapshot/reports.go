@@ -47,7 +47,6 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Hung:        nodeNames(sorted.Set(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),
 		}
-		speaker.ControlPlane = controlPlaneReport(s.Status.ControlPlane)
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem
@@ -74,59 +73,6 @@ func unsupportedReports(all []v1beta1.UnsupportedFeature) map[model.Feature]stri
 		problems[model.Feature(u.Feature)] = u.Problem
 	}
 	return problems
-}
-
-// controlPlaneReport converts the state of the control-plane VIP on a node, which may be nil.
-func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
-	if s == nil {
-		return announce.ControlPlane{}
-	}
-	out := announce.ControlPlane{
-		Serving:        s.Serving,
-		APIPort:        uint16(s.APIPort),
-		NodePorts:      model.PortRange{First: uint16(s.FirstNodePort), Last: uint16(s.LastNodePort)},
-		APIPortBlocked: s.APIPortBlocked,
-	}
-	for _, text := range s.Addresses {
-		if ip, err := netip.ParseAddr(text); err == nil {
-			out.VIPs = append(out.VIPs, ip)
-		}
-	}
-	return out
-}
-
-// addControlPlaneReports fills in what the speakers report about a pool, if it has spec.controlPlane.
-func addControlPlaneReports(p *model.Pool, o Objects) {
-	if p.ControlPlane == nil {
-		return
-	}
-	var apiPorts []uint16
-	var ipvsNodes []model.NodeName
-	for _, s := range o.ConfigurationStates {
-		report := controlPlaneReport(s.Status.ControlPlane)
-		if slices.ContainsFunc(report.VIPs, p.Contains) {
-			apiPorts = append(apiPorts, report.APIPort)
-		}
-		if s.Status.IPVS {
-			ipvsNodes = append(ipvsNodes, model.NodeName(s.Labels[api.LabelNodeName]))
-		}
-	}
-	slices.Sort(apiPorts)
-	p.ControlPlane.APIPorts = slices.Compact(apiPorts)
-	if len(ipvsNodes) > 0 {
-		p.ControlPlane.IPVSNode = slices.Min(ipvsNodes)
-	}
-	reports := announce.Reports{Speakers: speakerReports(o.ConfigurationStates, o.Nodes)}
-	p.ControlPlane.BlockReported = reports.APIPortBlocked(p)
-	p.ControlPlane.DataPlaneUnknown = true
-	for node, speaker := range reports.Speakers { // the result does not depend on the order
-		if speaker.DataPlane != "" && speaker.DataPlane != model.DataPlaneUnknown {
-			p.ControlPlane.DataPlaneUnknown = false
-		}
-		if speaker.DataPlane.BypassesNetfilter() {
-			p.ControlPlane.EBPFNode = min(cmp.Or(p.ControlPlane.EBPFNode, node), node)
-		}
-	}
 }
 
 // egressReports converts the list of a speaker to announce.Speaker.Egress.

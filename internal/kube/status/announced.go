@@ -72,7 +72,7 @@ func servedByOtherLB(svc *corev1.Service) bool {
 // stillTentative returns the IPs of a Service that remain tentative after an outcome.
 func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, inUse []netip.Addr) []netip.Addr {
 	if outcome.Announcer.Active() {
-		return r.ControlPlaneVIPs
+		return nil
 	}
 	if len(inUse) > 0 && slices.Contains(snapshot.Assigned(svc), inUse[0]) { // else the report is about previous IPs
 		return r.TentativeOf(inUse)

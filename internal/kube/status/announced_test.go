@@ -44,15 +44,3 @@ func TestNewIPWhileFalse(t *testing.T) {
 		t.Error("the new IP counts as announced")
 	}
 }
-
-func TestControlPlaneVIPStaysTentative(t *testing.T) {
-	t.Parallel()
-	o := askingForVIP()
-	o = apply(t, o, reconcile(o, opt))
-	outcome := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.Announcing, "text")}
-	w, _ := writeOutcome(o.Services[0], outcome, opt.Now)
-	o = apply(t, o, []status.Write{w})
-	if got := tentative(o.Services[0]); len(got) != 1 {
-		t.Errorf("the tentative IPs are %v, want the VIP", got)
-	}
-}

@@ -19,12 +19,11 @@ import (
 // TestEachFactHasACondition: the types and reasons alone are enough to read a Record back.
 func TestEachFactHasACondition(t *testing.T) {
 	t.Parallel()
-	shared := []netip.Addr{netip.MustParseAddr("192.0.2.9")}
+	tentative := []netip.Addr{netip.MustParseAddr("192.0.2.9")}
 	record := snapshot.Record{
-		IPs:              []netip.Addr{shared[0], netip.MustParseAddr("192.0.2.10")},
-		Tentative:        shared,
-		ControlPlaneVIPs: shared,
-		Announcer:        announce.Announcer{LastOwner: "node1"},
+		IPs:       []netip.Addr{tentative[0], netip.MustParseAddr("192.0.2.10")},
+		Tentative: tentative,
+		Announcer: announce.Announcer{LastOwner: "node1"},
 	}
 	var svc corev1.Service
 	setRecord(&svc, record, time.Unix(1e9, 0))
@@ -35,7 +34,7 @@ func TestEachFactHasACondition(t *testing.T) {
 		svc.Status.Conditions[i].Message = ""
 	}
 	want := map[string]reason.Code{
-		"ip.heraldlb.io/192.0.2.9":  reason.ControlPlaneVIP,
+		"ip.heraldlb.io/192.0.2.9":  reason.NeverAnnounced,
 		"ip.heraldlb.io/192.0.2.10": reason.IPEstablished,
 		"l2.heraldlb.io/node1":      reason.LastNode,
 	}

@@ -135,10 +135,8 @@ func poolWrite(
 	pool *v1beta1.IPAddressPool, problems []snapshot.Problem, usage ipam.Usage, opt ControllerOptions,
 ) (Write, bool) {
 	desired := pool.Status
-	var controlPlane *model.ControlPlanePool
 	if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
 		desired = withSources(desired, &opt.Pools[i])
-		controlPlane = opt.Pools[i].ControlPlane
 	}
 	sourcesChanged := len(mergePatch(jsonFields(pool.Status), jsonFields(desired))) > 0
 
@@ -146,37 +144,11 @@ func poolWrite(
 	why := validity(problems, occupiedRemark(usage.Occupied))
 	validityChanged := setReason(&desired.Conditions, api.ConditionValid, why, pool, opt.Now)
 	setCounters(&desired, usage)
-	newlyBlocked := recordBlockedAPIPort(&desired.Conditions, pool, controlPlane, opt.Now)
 
 	w, needed := statusPatch(pool, pool.Status, desired)
 	w.Minor = !validityChanged && !sourcesChanged // Services wait for new prefixes and leases
 	w.Events = invalidEvents(pool.Status.Conditions, desired.Conditions)
-	if newlyBlocked {
-		w.Minor = false
-		w.Events = append(w.Events, warning(api.EventAPIPortBlocked, ipam.APIPortBlockedText))
-	}
 	return w, needed
-}
-
-// recordBlockedAPIPort adds the APIPortBlocked condition when the speakers report a block, and removes it when the
-// pool's spec has changed. It reports whether it added the condition. reported may be nil.
-func recordBlockedAPIPort(
-	conditions *[]metav1.Condition, pool *v1beta1.IPAddressPool, reported *model.ControlPlanePool, now time.Time,
-) bool {
-	if snapshot.APIPortBlocked(pool) {
-		return false
-	}
-	meta.RemoveStatusCondition(conditions, api.ConditionAPIPortBlocked)
-	if reported == nil || !reported.BlockReported {
-		return false
-	}
-	return setCondition(conditions, metav1.Condition{
-		Type:               api.ConditionAPIPortBlocked,
-		Status:             metav1.ConditionTrue,
-		Reason:             string(reason.AddressOccupied),
-		Message:            ipam.APIPortBlockedText,
-		ObservedGeneration: pool.Generation,
-	}, now)
 }
 
 // ineffectiveFields says which fields of a valid object have no effect. The result is empty or begins with a space.

@@ -34,20 +34,13 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 			next.Tentative = append(next.Tentative, ip)
 		}
 	}
-	next.ControlPlaneVIPs = controlPlaneVIPs(d)
 	return next
-}
-
-// controlPlaneVIPs returns the control-plane VIPs of a decision, without those that it holds back.
-func controlPlaneVIPs(d *ipam.Decision) []netip.Addr {
-	heldBack := func(ip netip.Addr) bool { return !slices.Contains(d.Addresses, ip) }
-	return slices.DeleteFunc(slices.Clone(d.ControlPlaneVIPs), heldBack)
 }
 
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
 	sameSharing := r.SharingDigest == d.SharingProperties.Digest
-	return sameSharing && sameIPs(r.IPs, d.Addresses) && sameIPs(r.ControlPlaneVIPs, controlPlaneVIPs(d))
+	return sameSharing && sameIPs(r.IPs, d.Addresses)
 }
 
 // sameIPs compares two lists without duplicates, and ignores their order.
@@ -84,10 +77,7 @@ func setRecord(svc *corev1.Service, r snapshot.Record, now time.Time) {
 }
 
 func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
-	switch {
-	case slices.Contains(r.ControlPlaneVIPs, ip):
-		return reason.New(reason.ControlPlaneVIP, "%s is the control-plane VIP", ip)
-	case slices.Contains(r.Tentative, ip):
+	if slices.Contains(r.Tentative, ip) {
 		return reason.New(reason.NeverAnnounced, "no node has announced %s yet", ip)
 	}
 	return reason.New(reason.IPEstablished, "the Service uses %s", ip)

@@ -50,13 +50,7 @@ func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 		return nil
 	}
 	self := s.Nodes[0]
-	out := &v1beta1.ControlPlaneStatus{
-		APIPort:       int32(s.APIPort),
-		FirstNodePort: int32(s.NodePorts.First),
-		LastNodePort:  int32(s.NodePorts.Last),
-		Serving:       self.Serving,
-		Problem:       s.Problem(),
-	}
+	out := &v1beta1.ControlPlaneStatus{Serving: self.Serving, Problem: s.Problem()}
 	if self.Addr.IsValid() {
 		out.APIServer = self.Best.String()
 	}
@@ -106,7 +100,6 @@ func SpeakerState(
 	desired.ControlPlane = observed.ControlPlane
 	desired.SecondarySubnets = observed.SecondarySubnets
 	desired.StrictRPFSubnets = observed.StrictRPFSubnets
-	desired.IPVS = observed.IPVS
 	desired.Drained = observed.Drained
 	desired.DataPlane = observed.DataPlane
 	desired.Rules = observed.Rules

@@ -152,26 +152,10 @@ spec:
                     maxItems: 2
                     type: array
                     x-kubernetes-list-type: atomic
-                  apiPort:
-                    description: apiPort is the API server port.
-                    format: int32
-                    type: integer
-                  apiPortBlocked:
-                    description: apiPortBlocked means apiPort is unreachable on a
-                      shared VIP although the API server is up.
-                    type: boolean
                   apiServer:
                     description: 'apiServer is the /readyz result: Ready, Responding
                       (not 200), NotResponding or NotListening.'
                     type: string
-                  firstNodePort:
-                    description: firstNodePort starts the VIP's NodePort range.
-                    format: int32
-                    type: integer
-                  lastNodePort:
-                    description: lastNodePort ends that range.
-                    format: int32
-                    type: integer
                   problem:
                     description: problem describes any error.
                     type: string
@@ -305,10 +289,6 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
-              ipvs:
-                description: ipvs means kube-ipvs0 exists, so no new Service can share
-                  the control-plane VIP.
-                type: boolean
               leases:
                 additionalProperties:
                   items:
@@ -456,8 +436,8 @@ spec:
                         of a node lacks.
                       properties:
                         feature:
-                          description: feature is ConnectionHandoff, PolicyRouting or
-                            Egress.
+                          description: feature is ConnectionHandoff, PolicyRouting
+                            or Egress.
                           type: string
                         problem:
                           description: problem names the required kernel version or

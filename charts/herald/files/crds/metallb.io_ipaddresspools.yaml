@@ -118,31 +118,6 @@ spec:
                 default: false
                 description: avoidBuggyIPs skips IPv4 addresses ending in .0 or .255.
                 type: boolean
-              controlPlane:
-                description: |-
-                  controlPlane marks the addresses as control-plane VIPs. Services with externalTrafficPolicy Cluster can share
-                  them on explicit request. Advertisements do not apply.
-                properties:
-                  allowEBPF:
-                    description: |-
-                      allowEBPF allows sharing with an eBPF or unknown data plane. First set Cilium's defaultLBServiceIPAM Helm
-                      value to none, or it blocks the API port.
-                    type: boolean
-                  reservedPorts:
-                    default:
-                    - 6443
-                    description: reservedPorts lists control-plane TCP ports that
-                      Services cannot use.
-                    items:
-                      format: int32
-                      maximum: 65535
-                      minimum: 1
-                      type: integer
-                    maxItems: 32
-                    minItems: 1
-                    type: array
-                    x-kubernetes-list-type: set
-                type: object
               dhcp:
                 description: dhcp leases IPv4 addresses instead of using addresses.
                 properties:
@@ -481,8 +456,6 @@ spec:
             - message: a pool needs exactly one of addresses, ipv6Prefix and dhcp
               rule: '[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x,
                 x)'
-            - message: 'controlPlane needs addresses: list the control-plane VIP there'
-              rule: '!has(self.controlPlane) || has(self.addresses)'
           status:
             description: status is the observed state.
             properties:
@@ -503,8 +476,7 @@ spec:
                 format: int64
                 type: integer
               conditions:
-                description: conditions contains Valid and, with spec.controlPlane,
-                  possibly APIPortBlocked.
+                description: conditions contains Valid.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
