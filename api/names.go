@@ -52,7 +52,7 @@ const (
 	AnnotationWithoutEndpoints = GroupHerald + "/announce-without-endpoints"
 
 	// AnnotationHealthChecks, if "false", turns the health checks off for the Service: its clients are not watched, and
-	// no health check moves its VIPs or withdraws its routes.
+	// its VIPs stay on a hung node.
 	AnnotationHealthChecks = GroupHerald + "/health-checks"
 )
 
@@ -135,6 +135,9 @@ const (
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"
+	// ConditionClientsAnswered is set by the controller, as False, while most new connections to a Service get no
+	// answer on a node that announces it. Otherwise the Service does not have this condition.
+	ConditionClientsAnswered = GroupHerald + "/ClientsAnswered"
 	// ConditionRules is set by the controller on a Service with AnnotationEgress.
 	ConditionRules = GroupHerald + "/Rules"
 	// ConditionPoolReconcilerValid is set on the controller's
@@ -183,7 +186,7 @@ const (
 	EventMisspeltAnnotation     = "misspeltAnnotation"
 	// EventOverwritten is a warning about a Service on which another controller keeps reverting Herald's changes.
 	EventOverwritten = "Overwritten"
-	// EventHealthCheckFailover says that a Service has moved away from a node that fails a health check.
+	// EventHealthCheckFailover says that a Service has moved away from a hung node.
 	EventHealthCheckFailover = "HealthCheckFailover"
 	// EventInvalid is sent, as a warning, about a configuration object that
 	// became invalid.

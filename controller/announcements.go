@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/tools/record"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -85,10 +86,11 @@ func (r *announcementReconciler) Reconcile(ctx context.Context, _ ctrl.Request) 
 // reportHealth sends the events about the health of nodes that decide has found, and updates the metrics.
 func (r *announcementReconciler) reportHealth() {
 	r.metrics.UnhealthyNodes.Set(r.health.unhealthyNodes())
+	r.metrics.Unanswered.Set(r.health.unansweredServices())
 	for _, e := range r.health.takeEvents() {
 		r.events.Event(e.about, e.Type, e.Reason, e.Message)
-		if e.failover != "" {
-			r.metrics.HealthFailovers.WithLabelValues(string(e.failover)).Inc()
+		if e.Reason == api.EventHealthCheckFailover {
+			r.metrics.HealthFailovers.Inc()
 		}
 	}
 }
@@ -115,8 +117,11 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	writes := deleteSupersededReports(objs.L2Statuses, &reports)
 	writes = append(writes, dropDeadNodes(objs, &reports, debounce)...)
 
+	outcomes := plan.Outcomes(&reports)
+	r.health.unanswered = outcomes.Unanswered()
 	conditions := conditionPlanner{
-		outcomes:       plan.Outcomes(&reports),
+		outcomes:       outcomes,
+		unanswered:     r.health.unanswered,
 		speakers:       reports.Speakers,
 		conflictingIPs: partialConflicts(objs.L2Statuses),
 		debounce:       debounce,
@@ -137,10 +142,12 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	return writes, debounce.requeueAfter
 }
 
-// conditionPlanner decides on the conditions heraldlb.io/Announced and heraldlb.io/Rules during one reconcile.
+// conditionPlanner decides on the Announced, ClientsAnswered and Rules conditions during one reconcile.
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
+	// unanswered is the result of outcomes.Unanswered.
+	unanswered map[model.ServiceKey]announce.Unanswered
 	// conflictingIPs is the result of partialConflicts.
 	conflictingIPs map[model.ServiceKey][]netip.Addr
 	debounce       *debouncer
@@ -152,12 +159,16 @@ func (p *conditionPlanner) nextWrite(svc *model.Service, obj *corev1.Service, no
 	if write, due := p.announcedWrite(svc.Key, obj, now); due {
 		return write, true
 	}
+	if write, due := p.clientsWrite(svc.Key, obj, now); due {
+		return write, true
+	}
 	why := p.outcomes.Rules(svc, p.speakers)
 	write, needed := status.Rules(obj, why, now)
 	if !needed {
 		return status.Write{}, false
 	}
-	return write, p.debounce.observe(subject{service: svc.Key, rules: true}, why.Code, announce.Debounce)
+	id := subject{service: svc.Key, condition: api.ConditionRules}
+	return write, p.debounce.observe(id, why.Code, announce.Debounce)
 }
 
 // announcedWrite returns the write that updates a Service's condition heraldlb.io/Announced. It reports false if the
@@ -180,7 +191,23 @@ func (p *conditionPlanner) announcedWrite(
 	if delay == 0 {
 		return write, true
 	}
-	return write, p.debounce.observe(subject{service: key}, outcome.Reason.Code, delay)
+	id := subject{service: key, condition: api.ConditionAnnounced}
+	return write, p.debounce.observe(id, outcome.Reason.Code, delay)
+}
+
+// clientsWrite is announcedWrite for the condition heraldlb.io/ClientsAnswered. The condition appears and disappears
+// without delay. A new message waits, so that the reports of many nodes cause one write.
+func (p *conditionPlanner) clientsWrite(key model.ServiceKey, obj *corev1.Service, now time.Time) (status.Write, bool) {
+	why := p.unanswered[key].Reason
+	write, needed := status.ClientsAnswered(obj, why, now)
+	if !needed {
+		return status.Write{}, false
+	}
+	if why.Code == "" || !meta.IsStatusConditionFalse(obj.Status.Conditions, api.ConditionClientsAnswered) {
+		return write, true
+	}
+	id := subject{service: key, condition: api.ConditionClientsAnswered}
+	return write, p.debounce.observe(id, why.Code, announce.Debounce)
 }
 
 // dropDeadNodes removes the dead nodes from reports. It returns the writes that delete their report objects, once they

@@ -13,9 +13,9 @@ import (
 // subject is something whose state is debounced: a condition of a Service, or the liveness of a node.
 type subject struct {
 	service model.ServiceKey
-	// rules selects the Service's condition heraldlb.io/Rules instead of heraldlb.io/Announced.
-	rules bool
-	node  model.NodeName
+	// condition is the type of the Service's condition.
+	condition string
+	node      model.NodeName
 }
 
 // observation is the state of a subject, and when it entered that state.

@@ -28,6 +28,8 @@ const faultReportDelay = 10 * time.Second
 type healthWatcher struct {
 	// faults has the nodes that failed a health check in the last reconcile.
 	faults map[model.NodeName]announce.Fault
+	// unanswered has the Services whose clients got no answer in the last reconcile.
+	unanswered map[model.ServiceKey]announce.Unanswered
 	// reported has the reason of the last event about each node that has not recovered since.
 	reported map[model.NodeName]reason.Code
 	// owners has the last owner of each Service, as of the last reconcile.
@@ -48,8 +50,6 @@ type ownerChange struct {
 type healthEvent struct {
 	about snapshot.Object
 	status.Event
-	// failover is the fault that has moved the Service. It is empty for a Node.
-	failover reason.Code
 }
 
 // observeNodes adds an event for each node that has got another fault, or has recovered.
@@ -83,8 +83,7 @@ func (h *healthWatcher) addNodeEvent(node *corev1.Node, eventType string, why re
 	})
 }
 
-// observeServices adds an event for each Service that has just left a node whose fault moves VIPs. It must follow
-// observeNodes.
+// observeServices adds an event for each Service that has just left a hung node. It must follow observeNodes.
 func (h *healthWatcher) observeServices(
 	services []model.Service, objects map[model.ServiceKey]*corev1.Service, plan *announce.Result, now time.Time,
 ) {
@@ -101,7 +100,7 @@ func (h *healthWatcher) observeServices(
 			change = ownerChange{to: svc.Owner, from: change.to, at: now}
 		}
 		fault := h.faults[change.from]
-		if now.Sub(change.at) <= faultReportDelay && fault.MovesVIPs() {
+		if now.Sub(change.at) <= faultReportDelay && fault.Code == reason.NodeHung {
 			h.events = append(h.events, failoverEvent(objects[svc.Key], change, fault))
 			change.from = ""
 		}
@@ -109,15 +108,13 @@ func (h *healthWatcher) observeServices(
 	}
 }
 
-// failoverEvent returns the event about a move. It is Normal, so it is rate-limited when a thousand Services move. It
-// has only the code of the fault: the text names Services of other namespaces.
+// failoverEvent returns the event about a move. It is Normal, so it is rate-limited when a thousand Services move.
 func failoverEvent(svc *corev1.Service, change ownerChange, fault announce.Fault) healthEvent {
 	message := fmt.Sprintf("moved to node %q, because node %q fails a health check (%s): see the events of that Node",
 		change.to, change.from, fault.Code)
 	return healthEvent{
-		about:    svc,
-		Event:    status.Event{Type: corev1.EventTypeNormal, Reason: api.EventHealthCheckFailover, Message: message},
-		failover: fault.Code,
+		about: svc,
+		Event: status.Event{Type: corev1.EventTypeNormal, Reason: api.EventHealthCheckFailover, Message: message},
 	}
 }
 
@@ -133,6 +130,17 @@ func (h *healthWatcher) unhealthyNodes() []telemetry.UnhealthyNode {
 	var out []telemetry.UnhealthyNode
 	for _, node := range slices.Sorted(maps.Keys(h.faults)) {
 		out = append(out, telemetry.UnhealthyNode{Node: string(node), Reason: string(h.faults[node].Code)})
+	}
+	return out
+}
+
+// unansweredServices lists each Service and node with unanswered clients, for the metrics.
+func (h *healthWatcher) unansweredServices() []telemetry.Unanswered {
+	var out []telemetry.Unanswered
+	for _, key := range slices.SortedFunc(maps.Keys(h.unanswered), model.ServiceKey.Compare) {
+		for _, node := range h.unanswered[key].Nodes {
+			out = append(out, telemetry.Unanswered{Service: key.String(), Node: string(node)})
+		}
 	}
 	return out
 }

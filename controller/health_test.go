@@ -8,10 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // ownedByA returns a stage on which node a has announced the Service for a while.
@@ -38,57 +42,70 @@ func (s *stage) healthEvents() (out []string) {
 	return out
 }
 
-// failing returns a health with one failed VIP. Unless change says otherwise, it is a fault of the owner.
-func failing(change func(*v1beta1.FailedVIP)) *v1beta1.HealthStatus {
-	p := v1beta1.FailedVIP{
-		Service: "shop/web", Target: "192.0.2.1:80", Announced: true, PassesThrough: "b",
-	}
-	if change != nil {
-		change(&p)
-	}
-	return &v1beta1.HealthStatus{FailedVIPs: []v1beta1.FailedVIP{p}, FailedVIPCount: 1}
-}
-
-// What the owner reports about its health decides the reasons of the Service and of the Node's event.
+// A fault that the owner reports causes events on its Node, and does not change the Service.
 func TestHealthOfOwner(t *testing.T) {
 	t.Parallel()
-	type failure = v1beta1.FailedVIP
-	sharerFails := func(p *failure) { p.Service = "shop/other" }
-	podsOfSharerFail := func(p *failure) {
-		sharerFails(p)
-		p.PassesThrough = ""
-	}
 	for _, tt := range []struct {
-		name          string
-		health        *v1beta1.HealthStatus
-		service, node string
+		name   string
+		health *v1beta1.HealthStatus
+		want   string
 	}{
-		{"on this node", failing(nil), "DataPathFailed", "DataPathFailed"},
-		{"everywhere", failing(func(p *failure) { p.PassesThrough = "" }), "ConnectionsUnanswered", ""},
-		{"a Service with the same VIP, on this node", failing(sharerFails), "DataPathFailed", "DataPathFailed"},
-		{"a Service with the same VIP, everywhere", failing(podsOfSharerFail), "", ""},
-		{"another VIP", failing(func(p *failure) { p.Target = "192.0.2.2:80" }), "", "DataPathFailed"},
-		{"given up", failing(func(p *failure) { p.Announced = false }), "", "DataPathFailed"},
-		{"kube-proxy restarts", &v1beta1.HealthStatus{KubeProxy: "Down"}, "", "KubeProxyDown"},
-		{"kube-proxy hangs", &v1beta1.HealthStatus{KubeProxy: "Hung"}, "", "KubeProxyDown"},
-		{"a sysctl", &v1beta1.HealthStatus{ForwardingOff: []string{"net.ipv4.ip_forward"}}, "", "ForwardingOff"},
+		{"kube-proxy restarts", &v1beta1.HealthStatus{KubeProxy: "Down"}, "KubeProxyDown"},
+		{"kube-proxy hangs", &v1beta1.HealthStatus{KubeProxy: "Hung"}, "KubeProxyDown"},
+		{"a sysctl", &v1beta1.HealthStatus{ForwardingOff: []string{"net.ipv4.ip_forward"}}, "ForwardingOff"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			s := ownedByA(t)
 			s.state("a").Health = tt.health
-			s.wantFailure(tt.service)
+			s.wantFailure("")
 			s.state("a").Health = nil
-			if recovered := s.after(0); tt.service != "" {
-				s.want("it has recovered", recovered, fromA, api.EventNodeAssigned)
-			}
-			var want []string
-			if tt.node != "" {
-				want = []string{"a Warning " + tt.node, "a Normal NodeHealthy"}
-			}
-			s.want("events", s.healthEvents(), want...)
+			s.after(0)
+			s.want("events", s.healthEvents(), "a Warning "+tt.want, "a Normal NodeHealthy")
 		})
 	}
+}
+
+// unansweredAt returns the health of a node on which clients get no answer at some ports of the Service.
+func unansweredAt(targets ...string) *v1beta1.HealthStatus {
+	h := &v1beta1.HealthStatus{}
+	for _, target := range targets {
+		h.Unanswered = append(h.Unanswered, v1beta1.UnansweredPort{Service: "shop/web", Target: target})
+	}
+	return h
+}
+
+// Unanswered clients get a condition of their own for as long as their node announces the Service. It stays announced.
+func TestUnansweredClients(t *testing.T) {
+	t.Parallel()
+	s := ownedByA(t)
+	clients := func() *metav1.Condition {
+		return meta.FindStatusCondition(s.objs.Services[0].Status.Conditions, api.ConditionClientsAnswered)
+	}
+	s.state("a").Health = unansweredAt("192.0.2.2:80")
+	s.state("b").Health = unansweredAt("192.0.2.1:80")
+	s.want("another IP, and another node", s.after(0))
+
+	s.state("a").Health = unansweredAt("192.0.2.1:80")
+	s.want("on the owner", s.after(0), fromA, "ClientsUnanswered")
+	if c := clients(); c == nil || c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, `node "a"`) {
+		t.Errorf("the condition is %+v", c)
+	}
+	want := []telemetry.Unanswered{{Service: "shop/web", Node: "a"}}
+	if got := s.a.health.unansweredServices(); !slices.Equal(got, want) {
+		t.Errorf("the metric has %v, want %v", got, want)
+	}
+
+	s.state("a").Health = unansweredAt("192.0.2.1:80", "192.0.2.1:443")
+	s.want("a second port", s.after(0))
+	s.want("the message changes, without an event", s.after(announce.Debounce), fromA)
+
+	s.state("a").Health = nil
+	s.want("it has ended", s.after(0), fromA)
+	if c := clients(); c != nil {
+		t.Errorf("the condition stays: %+v", c)
+	}
+	s.want("events about nodes", s.healthEvents())
 }
 
 // wantFailure expects that the condition becomes False with a reason after a delay, or stays if that is empty. The
@@ -138,23 +155,22 @@ func TestHungOwner(t *testing.T) {
 	s.want("it is back", s.healthEvents(), "a Normal NodeHealthy")
 }
 
-// A Service gets one event if it leaves a node about when that reports a fault, whichever is reported first.
+// A Service gets one event if it leaves a node about when that is found hung, whichever is reported first.
 func TestHealthCheckFailoverEvent(t *testing.T) {
 	t.Parallel()
-	const fault, moved = "a Warning DataPathFailed", "web Normal HealthCheckFailover"
+	const fault, moved = "a Warning NodeHung", "web Normal HealthCheckFailover"
 	for lag, want := range map[time.Duration][]string{
 		0:               {fault, moved},
 		2 * time.Second: {fault, moved},
 		time.Minute:     {fault},
 	} {
 		s := ownedByA(t)
-		givenUp := failing(func(p *v1beta1.FailedVIP) { p.Announced = false })
 		if lag == 0 {
-			s.state("a").Health = givenUp
+			s.state("b").Hung = []string{"a"}
 		}
 		s.answers("b")
 		s.want("b answers", s.after(0), fromB, api.EventNodeAssigned)
-		s.state("a").Health = givenUp
+		s.state("b").Hung = []string{"a"}
 		s.after(lag)
 		s.after(time.Second)
 		s.want("the fault is reported after "+lag.String(), s.healthEvents(), want...)

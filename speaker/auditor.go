@@ -38,10 +38,9 @@ func (s *speaker) runAudit(ctx context.Context) error {
 func (s *speaker) updateAudit() {
 	routed := s.drivers.router.State()
 	state := audit.State{
-		VIPs:      s.drivers.Responder.State().Addresses,
-		Routes:    routed.Desired,
-		Sessions:  routed.Sessions,
-		Withdrawn: routed.Withdrawn,
+		VIPs:     s.drivers.Responder.State().Addresses,
+		Routes:   routed.Desired,
+		Sessions: routed.Sessions,
 	}
 	running := s.engine.Query(func(m *election.Machine) {
 		for _, nic := range m.Interfaces() {

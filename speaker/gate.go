@@ -121,11 +121,11 @@ func (g *gate) setNode(node readiness.Node) {
 // apply passes the state of the gate on.
 func (g *gate) apply(p *planned, state *readiness.State) {
 	g.drivers.nodePorts.Set(healthCheckHosts(p.snapshot, p.plan.Self), state.Ports)
-	g.engine.SetReadiness(*state)
+	g.engine.SetOpenVIPs(state.Open)
 	open, _ := announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return state.Open[vip] })
 	g.drivers.router.Set(p.snapshot, open)
 
-	status := &gateStatus{node: state.Node, kubeProxyFault: state.Fault}
+	status := &gateStatus{node: g.status.Load().node, kubeProxyFault: state.Fault}
 	if len(state.Waiting) > 0 {
 		_, status.waiting = announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return !state.Waiting[vip] })
 	}

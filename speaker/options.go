@@ -52,8 +52,8 @@ type Options struct {
 	// liveness.DefaultDeadInterval to liveness.MaxDeadInterval.
 	FailoverAfter time.Duration
 
-	// HealthChecks makes the speaker watch its clients and check other nodes' user space, and lets the results move
-	// VIPs and withdraw routes. It does not affect the readiness gate.
+	// HealthChecks makes the speaker report clients that get no answer, and take over the VIPs of hung nodes.
+	// It does not affect the readiness gate.
 	HealthChecks bool
 
 	// L2 holds the timers and the rate limit of ARP and NDP. Start from l2.DefaultConfig.

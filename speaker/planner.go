@@ -209,9 +209,10 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 	}
 	vips := p.plan.LocalVIPs()
 	r.engine.SetPlan(failover.Plan{
-		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers, Directory: &p.plan},
-		Leaving: input.Leaving,
-		VIPs:    slices.Collect(maps.Keys(vips)),
+		Plan:      election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
+		Directory: &p.plan,
+		Leaving:   input.Leaving,
+		VIPs:      slices.Collect(maps.Keys(vips)),
 	})
 	r.planned.Store(p)
 	r.gate.set(p, vips)

@@ -107,8 +107,6 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.Set = owners(objs.SpeakerPods, r.opts.PodName)
 	plan := report.Plan{Snapshot: p.snapshot, Problems: p.problems, Plan: &p.plan}
-	forwardingOff := len(report.ForwardingOff(plan, &node)) > 0
-	r.engine.Query(func(m *election.Machine) { m.SetForwardingOff(forwardingOff) })
 	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
 	r.metrics.Announced.Set(announced)
 	writes, retryAfter := r.rateLimit(writes)
@@ -143,6 +141,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	})
 	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
+	n.Unanswered = r.engine.Clients().Unanswered
 	gated := r.gate.status.Load()
 	n.HasKubeProxy = gated.node.HasKubeProxy()
 	n.State.DataPlane = string(gated.node.DataPlane)
@@ -165,7 +164,6 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	bgpState := r.drivers.router.State()
 	n.Routes = bgpState.Desired
 	n.Sessions = status.Sessions{States: bgpState.Sessions, BFD: bgpState.BFD, Waiting: gated.waiting}
-	n.Sessions.Withdrawn = bgpState.Withdrawn
 	return n, ok
 }
 

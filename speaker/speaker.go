@@ -277,13 +277,10 @@ func newDrivers(
 	)
 	if o.HealthChecks {
 		userSpace := healthcheck.NewUserSpace(healthcheck.NodeDaemons())
-		dataPath := healthcheck.NewDataPath(withComponent(log, "health"))
 		tap := healthcheck.NewTap(withComponent(log, "health"))
 		d.UserSpace = userSpace
 		d.Tap = tap
-		d.DataPath = dataPath
-		d.Routes = routers
-		d.tasks = append(d.tasks, userSpace.Run, tap.Run, dataPath.Run)
+		d.tasks = append(d.tasks, userSpace.Run, tap.Run)
 	}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
@@ -375,7 +372,6 @@ func newEngine(
 			ProxyTimeout: o.L2ProxyTimeout,
 			Rules:        o.NetAdmin,
 			DrainTimeout: o.drainTimeout(),
-			HealthChecks: o.HealthChecks,
 			Gated:        true,
 			Liveness: liveness.Config{
 				DeadInterval:   o.FailoverAfter,
@@ -396,10 +392,8 @@ func newMetrics(objects *kube.Cache, d drivers, engine *failover.Engine) *teleme
 		engine.Query(func(m *election.Machine) { views = append(views, m.Liveness()) })
 		return views
 	}
-	sources.Clients = func() (counts []health.Counts) {
-		engine.Query(func(m *election.Machine) { counts = m.ClientCounts() })
-		return counts
-	}
+	sources.Clients = func() []health.Counts { return engine.Clients().Counts }
+	sources.SkippedSYNs = func() []uint64 { return []uint64{engine.Clients().Skipped} }
 	sources.Stale = objects.Stale
 	return telemetry.NewSpeakerMetrics(sources)
 }
@@ -491,7 +485,7 @@ func (s *speaker) view() telemetry.PlanView {
 	s.engine.Query(func(m *election.Machine) {
 		state["claims"] = m.Claims()
 		state["speakers"] = m.Liveness()
-		state["failures"] = m.Status().Failures
 	})
+	state["unanswered"] = s.engine.Clients().Unanswered
 	return telemetry.PlanView{At: p.at, Snapshot: p.snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

@@ -94,12 +94,6 @@ type BGPSessionStatus struct {
 	// +kubebuilder:validation:MaxItems=1000
 	Waiting []string `json:"waiting,omitempty"`
 
-	// withdrawn lists Services withdrawn because client connections fail here.
-	// +optional
-	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=1000
-	Withdrawn []string `json:"withdrawn,omitempty"`
-
 	// bfdState is empty without BFD.
 	// +optional
 	BFDState BFDState `json:"bfdState,omitempty"`

@@ -19,7 +19,7 @@ import (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Hung",type=string,JSONPath=`.status.hung`,priority=1
 // +kubebuilder:printcolumn:name="KubeProxy",type=string,JSONPath=`.status.health.kubeProxy`,priority=1
-// +kubebuilder:printcolumn:name="FailedVIPs",type=integer,JSONPath=`.status.health.failedVIPCount`,priority=1
+// +kubebuilder:printcolumn:name="Unanswered",type=integer,JSONPath=`.status.health.unansweredCount`,priority=1
 type ConfigurationState struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard metadata of an object.
@@ -155,8 +155,8 @@ type ConfigurationStateStatus struct {
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
 }
 
-// MaxFailedVIPs is the most entries that HealthStatus.FailedVIPs has.
-const MaxFailedVIPs = 100
+// MaxUnansweredPorts is the most entries that HealthStatus.Unanswered has.
+const MaxUnansweredPorts = 100
 
 // FailoverStatus has the parts of a node's failover time.
 type FailoverStatus struct {
@@ -203,41 +203,33 @@ type HealthStatus struct {
 	// +optional
 	KubeProxy string `json:"kubeProxy,omitempty"`
 
-	// failedVIPs lists VIPs with failing connections, announced ones first.
+	// unanswered lists ports where most new TCP connections get no answer.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=100
-	FailedVIPs []FailedVIP `json:"failedVIPs,omitempty"`
+	Unanswered []UnansweredPort `json:"unanswered,omitempty"`
 
-	// failedVIPCount is the total, even if failedVIPs is truncated.
+	// unansweredCount is the total, even if unanswered is truncated.
 	// +optional
-	FailedVIPCount int32 `json:"failedVIPCount,omitempty"`
+	UnansweredCount int32 `json:"unansweredCount,omitempty"`
 
 	// forwardingOff lists forwarding sysctls that must be set to 1.
 	// +optional
 	// +listType=atomic
 	ForwardingOff []string `json:"forwardingOff,omitempty"`
 
-	// conntrackFull means nf_conntrack_max was reached. Only set with failedVIPs.
+	// conntrackFull means nf_conntrack_max was reached. Only set with unanswered.
 	// +optional
 	ConntrackFull bool `json:"conntrackFull,omitempty"`
 }
 
-// FailedVIP is a VIP whose clients get no answer through one node.
-type FailedVIP struct {
+// UnansweredPort is a port of a VIP whose clients get no answer on one node.
+type UnansweredPort struct {
 	// service is namespace/name.
 	Service string `json:"service"`
 
-	// target is the failing IP:port.
+	// target is IP:port.
 	Target string `json:"target"`
-
-	// announced means this node still announces the VIP.
-	// +optional
-	Announced bool `json:"announced,omitempty"`
-
-	// passesThrough is a node where probes succeed, if any.
-	// +optional
-	PassesThrough string `json:"passesThrough,omitempty"`
 }
 
 // RulesStatus is the state of the nftables and routing rules of one node.

@@ -131,12 +131,17 @@ prometheus:
       enabled: true
       labels:
         severity: warning
-    # -- A Service has no IP, is not announced, or fails health checks.
+    # -- A Service has no IP, is not announced, or is on a hung node.
     serviceUnreachable:
       enabled: true
       labels:
         severity: critical
-    # -- A node hangs or drops client traffic.
+    # -- Most new connections to a Service get no answer on a node.
+    clientsUnanswered:
+      enabled: true
+      labels:
+        severity: warning
+    # -- A node hangs, has IP forwarding off, or has a broken kube-proxy.
     nodeUnhealthy:
       enabled: true
       labels:
@@ -348,7 +353,7 @@ speaker:
   l2ProbeMaxBackoff: ""
   # -- Interval between gratuitous ARP and NDP announcements. `0s` disables them. Empty: 1m.
   l2Refresh: ""
-  # -- Move traffic off nodes that hang or do not answer TCP clients.
+  # -- Move VIPs off hung nodes, and report TCP clients that get no answer.
   healthChecks: true
   # -- How long a healthy node keeps its VIPs while its speaker is down. Empty: 2m.
   l2ProxyTimeout: ""

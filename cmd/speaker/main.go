@@ -67,7 +67,7 @@ func command() *cobra.Command {
 	f.DurationVar(&o.SavedPlanMaxAge, "saved-plan-max-age", 24*time.Hour,
 		"maximum age of a usable saved plan; 0 disables")
 	f.BoolVar(&o.HealthChecks, "health-checks", true,
-		"fail over when a node hangs or drops TCP clients; must match on all nodes")
+		"fail over from hung nodes, and report unanswered TCP clients; must match on all nodes")
 	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
 		"minimum wait for kube-proxy before announcing a new VIP")
 	addGossipFlags(f, &o)

@@ -82,7 +82,7 @@ func TestAlertValues(t *testing.T) {
 	for _, name := range []string{
 		"serviceUnreachable", "controlPlane", "multipleOwners", "speakerIsolated", "frequentFailovers", "objectInvalid",
 		"staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown", "nodeUnhealthy",
-		"controllerDown", "speakersAbsent", "speakerDown",
+		"controllerDown", "speakersAbsent", "speakerDown", "clientsUnanswered",
 	} {
 		off = append(off, "prometheus.prometheusRule."+name+".enabled=false")
 	}

@@ -46,7 +46,7 @@ func newPath(node model.NodeName, peer string, why reason.Reason, fix string) Pa
 // configured reports whether the configuration has the node announce the Service to the router, whether or not that
 // works now.
 func (p Path) configured() bool {
-	temporary := []reason.Code{reason.NoSession, reason.ProxyNotReady, reason.NodeWithdrawn}
+	temporary := []reason.Code{reason.NoSession, reason.ProxyNotReady}
 	return p.Announced || slices.Contains(temporary, p.Reason)
 }
 
@@ -201,10 +201,6 @@ func (t pathTracer) explainSession(
 		return why, t.view.BGP().sessionFix(node.Name)
 	case len(sendable) == 0:
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
-	case t.hasWithdrawn(node.Name, svc.Key):
-		why = reason.New(reason.NodeWithdrawn,
-			"the session is up, but the routes were withdrawn because client connections fail on the node")
-		return why, fixOf(why.Code)
 	case t.holdsBack(node.Name, svc.Key):
 		return t.whyHeldBack(svc)
 	case t.routesMissing(&s, desired, plan):
@@ -244,18 +240,12 @@ func (t pathTracer) holdsBack(node model.NodeName, key model.ServiceKey) bool {
 	return p != nil && p.Waiting
 }
 
-// hasWithdrawn reports whether a node has withdrawn routes of a Service because its clients fail there.
-func (t pathTracer) hasWithdrawn(node model.NodeName, key model.ServiceKey) bool {
-	p := announce.PathOf(t.view.bgpPaths[key], node)
-	return p != nil && p.Withdrawn
-}
-
 // routesMissing reports whether the router has been sent fewer routes than it should have by now. Routes that the
-// session cannot carry, or that the node holds back or has withdrawn, are not expected.
+// session cannot carry, or that the node holds back, are not expected.
 func (t pathTracer) routesMissing(reported *Session, desired *bgp.Session, plan *bgp.Desired) bool {
 	services := servicesByPrefix(desired, plan)
 	node := model.NodeName(reported.Node)
-	released := func(key model.ServiceKey) bool { return !t.holdsBack(node, key) && !t.hasWithdrawn(node, key) }
+	released := func(key model.ServiceKey) bool { return !t.holdsBack(node, key) }
 	expected := 0
 	for _, r := range desired.Routes {
 		if reported.canSend(r.Prefix) && slices.ContainsFunc(services[r.Prefix], released) {

@@ -14,7 +14,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -261,6 +260,11 @@ func (e *explanation) explainAnnouncement() {
 		e.adviseFor(reason.Code(c.Reason))
 	}
 
+	if why := unansweredClients(e.obj); why.Code != "" {
+		e.causes = append(e.causes, why.Text)
+		e.adviseFor(why.Code)
+	}
+
 	if a.summary == "" { // no node announces it, and the lines of the nodes say why
 		e.causes = append(e.causes, a.nodes...)
 	} else {
@@ -282,14 +286,16 @@ func (e *explanation) describeState(a announcement) string {
 	}
 	ips := enumerate(e.svc.Assigned, 2)
 	switch {
+	case a.code == reason.Announcing && unansweredClients(e.obj).Code != "":
+		return fmt.Sprintf("has %s. %s, but clients get no answer: %s", ips, a.summary, reason.ClientsUnanswered)
 	case a.code == reason.Announcing:
 		return fmt.Sprintf("has %s. %s", ips, a.summary)
 	case a.code == reason.AddressConflict && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but another host answers too: %s", ips, a.summary, a.code)
 	case a.code == reason.ReversePathFilter && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but drops the requests: %s", ips, a.summary, a.code)
-	case announce.FailsHealthCheck(a.code) && a.summary != "":
-		return fmt.Sprintf("has %s. %s, but client connections fail: %s", ips, a.summary, a.code)
+	case a.code == reason.NodeHung && a.summary != "":
+		return fmt.Sprintf("has %s. %s, but is hung: %s", ips, a.summary, a.code)
 	case a.code == "":
 		return fmt.Sprintf("has %s, but no node reports announcing it", ips)
 	}

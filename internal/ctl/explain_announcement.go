@@ -95,7 +95,7 @@ func (e *explanation) l2WithOwners(owners []owner) announcement {
 
 // despiteOwner reports whether a reason says that clients do not reach a Service although its owner answers.
 func despiteOwner(code reason.Code) bool {
-	return code == reason.AddressConflict || code == reason.ReversePathFilter || announce.FailsHealthCheck(code)
+	return code == reason.AddressConflict || code == reason.ReversePathFilter || code == reason.NodeHung
 }
 
 // l2WithoutOwner finds out why no node answers for the Service.

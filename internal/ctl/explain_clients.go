@@ -11,11 +11,13 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
@@ -29,8 +31,15 @@ type clientReport struct {
 	node                 model.NodeName
 	answered, unanswered int64
 	lastAnswered         time.Time
+	// skipped counts the SYNs, for any Service, that the speaker has not examined.
+	skipped int64
 	// err says why the speaker could not be asked. The counts are not valid then.
 	err error
+}
+
+// unansweredClients returns the reason of a Service's heraldlb.io/ClientsAnswered condition, or the zero Reason.
+func unansweredClients(svc *corev1.Service) reason.Reason {
+	return failureOf(condition(svc, api.ConditionClientsAnswered))
 }
 
 // AskSpeakers reads what the nodes that announce a Service have seen of its clients, so that Explain can show it. That
@@ -50,15 +59,17 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 	ctx, cancel := context.WithTimeout(ctx, BestEffortTimeout) // a firewall may drop the API server's connections
 	defer cancel()
 	v.clients = make([]clientReport, len(speakers))
+	labels := fmt.Sprintf("{service=%q}", key)
 	var requests sync.WaitGroup
 	for i, pod := range speakers {
 		requests.Go(func() {
 			metrics, err := read(ctx, pod.Pod)
 			v.clients[i] = clientReport{
 				node:         model.NodeName(pod.Node),
-				answered:     sample(metrics, health.MetricAnswered, key),
-				unanswered:   sample(metrics, health.MetricUnanswered, key),
-				lastAnswered: time.Unix(sample(metrics, health.MetricLastAnswered, key), 0),
+				answered:     sample(metrics, health.MetricAnswered+labels),
+				unanswered:   sample(metrics, health.MetricUnanswered+labels),
+				lastAnswered: time.Unix(sample(metrics, health.MetricLastAnswered+labels), 0),
+				skipped:      sample(metrics, health.MetricSkipped),
 				err:          err,
 			}
 		})
@@ -66,27 +77,27 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 	requests.Wait()
 }
 
-// announcingNodes returns the nodes that answer for a Service, advertise it, or have withdrawn its route.
+// announcingNodes returns the nodes that answer for a Service or advertise it.
 func (v *View) announcingNodes(key model.ServiceKey) map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for _, o := range v.owners(key) {
 		nodes[model.NodeName(o.node)] = true
 	}
 	for _, p := range v.bgpPaths[key] {
-		nodes[p.Node] = nodes[p.Node] || p.Announces() || p.Withdrawn
+		nodes[p.Node] = nodes[p.Node] || p.Announces()
 	}
 	return nodes
 }
 
-// sample returns the value of a metric for a Service, or 0 if there is none.
-func sample(metrics []byte, name string, key model.ServiceKey) int64 {
-	_, rest, _ := bytes.Cut(metrics, fmt.Appendf(nil, "\n%s{service=%q} ", name, key))
+// sample returns the value of a series, which is the name of a metric with its labels, or 0 if there is none.
+func sample(metrics []byte, series string) int64 {
+	_, rest, _ := bytes.Cut(metrics, []byte("\n"+series+" "))
 	text, _, _ := bytes.Cut(rest, []byte("\n"))
 	value, _ := strconv.ParseFloat(string(text), 64)
 	return int64(value)
 }
 
-// clientLines describes the TCP connections that the speakers have seen.
+// clientLines describes the TCP connection attempts that the speakers have seen.
 func (e *explanation) clientLines() (lines []string) {
 	var total, latest clientReport
 	var asked []model.NodeName
@@ -99,20 +110,24 @@ func (e *explanation) clientLines() (lines []string) {
 		asked = append(asked, r.node)
 		total.answered += r.answered
 		total.unanswered += r.unanswered
+		total.skipped += r.skipped
 		if r.answered > 0 && r.lastAnswered.After(latest.lastAnswered) {
 			latest = r
 		}
 	}
-	counts := fmt.Sprintf("%d connections answered and %d unanswered on %s, since the speaker started",
+	counts := fmt.Sprintf("%d attempts answered and %d unanswered on %s, since the speaker started",
 		total.answered, total.unanswered, enumerate(asked, 5))
 	switch {
 	case total.answered > 0:
 		age := max(0, e.view.cluster.Taken.Sub(latest.lastAnswered))
-		last := fmt.Sprintf("clients last connected %s ago, through %s", duration.HumanDuration(age), latest.node)
-		lines = append(lines, last, counts)
+		last := fmt.Sprintf("a connection attempt was last answered %s ago, through %s",
+			duration.HumanDuration(age), latest.node)
+		lines = append(lines, last, counts, "answered means that the SYN was not retransmitted: "+
+			"the connection was accepted or refused, or the client gave up")
 	case total.unanswered > 0:
-		lines = append(lines, "client packets arrive, but get no response: "+
-			"the fault is in the cluster or on the return path", counts)
+		lines = append(lines, "client packets arrive, but get no answer", counts)
+	case len(asked) > 0 && total.skipped > 0:
+		lines = append(lines, counts)
 	case len(asked) > 0:
 		lines = append(lines,
 			fmt.Sprintf("no client packets have arrived on %s since the speaker started", enumerate(asked, 5)),
@@ -120,6 +135,10 @@ func (e *explanation) clientLines() (lines []string) {
 		if len(e.svc.SourceRanges) > 0 {
 			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
 		}
+	}
+	if total.skipped > 0 {
+		lines = append(lines, fmt.Sprintf(
+			"the counts are incomplete: %d SYNs for all Services arrived too fast to be examined", total.skipped))
 	}
 	if total.err != nil {
 		lines = append(lines, fmt.Sprintf("unknown for %s: cannot read its speaker's metrics: %v",

@@ -17,7 +17,7 @@ import (
 
 func TestExplainClients(t *testing.T) {
 	t.Parallel()
-	archive, err := txtar.ParseFile("testdata/health-moved.txtar")
+	archive, err := txtar.ParseFile("testdata/health-nodes.txtar")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,9 +33,10 @@ func TestExplainClients(t *testing.T) {
 		{
 			metrics: metric(health.MetricAnswered, "shop/web", 7) +
 				metric(health.MetricLastAnswered, "shop/web", float64(now.Unix()-2)),
-			want: "clients last connected 2s ago, through node1\n  7 connections answered and 0 unanswered on node1",
+			want: "last answered 2s ago, through node1\n  7 attempts answered and 0 unanswered on node1",
 		},
-		{metrics: metric(health.MetricUnanswered, "shop/web", 3), want: "arrive, but get no response"},
+		{metrics: metric(health.MetricUnanswered, "shop/web", 3), want: "arrive, but get no answer"},
+		{metrics: "\n" + health.MetricSkipped + " 9\n", want: "the counts are incomplete: 9 SYNs"},
 		{metrics: metric(health.MetricAnswered, "shop/other", 7), want: "no client packets have arrived on node1"},
 		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read its speaker's metrics"},
 	} {

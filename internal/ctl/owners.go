@@ -26,7 +26,7 @@ type Ownership struct {
 	// Others are the nodes that could take over, sorted by name.
 	Others []string `json:"others,omitempty"`
 	// Reason is the code of the reason why Nodes is empty, if that is known. If Nodes is not empty, it is
-	// AddressConflict if another host answers as well, ReversePathFilter, or the reason of a health check that fails.
+	// AddressConflict if another host answers as well, ReversePathFilter, or NodeHung.
 	Reason string `json:"reason,omitempty"`
 
 	key   model.ServiceKey // the oldest Service of the group

@@ -355,6 +355,9 @@ func (s *Status) checkServices(v *View) {
 		if why := v.announce.Rules(svc, v.speakers); why.Code != "" && !why.Good() {
 			s.warning(about, why.Code, "%s", why.Text)
 		}
+		if why := unansweredClients(v.objects[svc.Key]); why.Code != "" {
+			s.warning(about, why.Code, "%s", why.Text)
+		}
 		if why := v.decision(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem(about, why.Code, "%s", why.Text)
 		} else if !why.Good() && len(svc.Assigned) > 0 { // it keeps an IP, but not the one that it requests

@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/controlplane"
@@ -32,19 +31,24 @@ type Metrics struct {
 	Unreachable Latest[Unreachable]
 	// UnhealthyNodes lists the nodes that fail a health check; set by the controller.
 	UnhealthyNodes Latest[UnhealthyNode]
-	// HealthFailovers counts the Services that have left such a node, by reason; nil in a speaker.
-	HealthFailovers *prometheus.CounterVec
+	// HealthFailovers counts the Services that have left a hung node; nil in a speaker.
+	HealthFailovers prometheus.Counter
+	// Unanswered lists where clients get no answer; set by the controller.
+	Unanswered Latest[Unanswered]
 	// Invalid lists the configuration objects whose condition Valid is False; set by the controller.
 	Invalid Latest[Invalid]
 	// Announced lists the IPs that this node announces; set by the speaker.
 	Announced Latest[Announcement]
 }
 
-// Unreachable is a Service that has no LoadBalancer IP, that no node announces, or that fails a health check.
+// Unreachable is a Service that has no LoadBalancer IP, that no node announces, or whose node is hung.
 type Unreachable struct{ Service, Reason string }
 
 // UnhealthyNode is a node that fails a health check.
 type UnhealthyNode struct{ Node, Reason string }
+
+// Unanswered is a Service whose clients get no answer on a node that announces it.
+type Unanswered struct{ Service, Node string }
 
 // Invalid is a configuration object with an error.
 type Invalid struct{ Kind, Name, Reason string }
@@ -62,6 +66,8 @@ type Sources struct {
 	Speakers func() []liveness.View
 	// Clients returns the connections that clients have opened through this node.
 	Clients func() []health.Counts
+	// SkippedSYNs returns one element: how many SYNs of clients were not examined.
+	SkippedSYNs func() []uint64
 	// Takeovers returns one element: how often this node has taken over VIPs.
 	Takeovers func() []uint64
 	// LongestStep returns one element: the duration of the longest iteration of the failover loop.
@@ -126,7 +132,7 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		metrics: []metric[Unreachable]{
 			{
 				name: "herald_service_unreachable", kind: gauge,
-				help:  "1 per Service that is unallocated, unannounced or not responding.",
+				help:  "1 per Service that is unallocated, unannounced or on a hung node.",
 				value: func(*Unreachable) float64 { return 1 },
 			},
 		},
@@ -160,11 +166,20 @@ func addHealth(m *Metrics) {
 			},
 		},
 	})
-	m.HealthFailovers = m.counter("herald_health_check_failovers_total",
-		"Services moved after a failed health check.", "reason")
-	for _, code := range announce.FailoverCodes() {
-		m.HealthFailovers.WithLabelValues(string(code)) // increase() misses the first one unless the series was 0
-	}
+	addGroup(m, &group[Unanswered]{
+		state:  m.Unanswered.Get,
+		labels: []string{"service", "node"},
+		values: func(u *Unanswered) []string { return []string{u.Service, u.Node} },
+		metrics: []metric[Unanswered]{
+			{
+				name: "herald_service_clients_unanswered", kind: gauge,
+				help:  "1 per Service and announcing node where most new TCP connections get no answer.",
+				value: func(*Unanswered) float64 { return 1 },
+			},
+		},
+	})
+	failovers := m.counter("herald_health_check_failovers_total", "Services moved off a hung node.")
+	m.HealthFailovers = failovers.WithLabelValues()
 }
 
 // NewSpeakerMetrics returns the metrics of a speaker.
@@ -204,7 +219,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 			},
 		},
 	})
-	addClients(m, from.Clients)
+	addClients(m, from.Clients, from.SkippedSYNs)
 	addL2(m, from.L2)
 	addBGP(m, from.BGP)
 	addBFD(m, from.BFD)
@@ -213,7 +228,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 	return m
 }
 
-func addClients(m *Metrics, state func() []health.Counts) {
+func addClients(m *Metrics, state func() []health.Counts, skipped func() []uint64) {
 	type counts = health.Counts
 	addGroup(m, &group[counts]{
 		state:  state,
@@ -222,18 +237,30 @@ func addClients(m *Metrics, state func() []health.Counts) {
 		metrics: []metric[counts]{
 			{
 				name: health.MetricAnswered, kind: counter,
-				help:  "Client connections without a SYN retransmit. Counts up to 1,000 SYNs per second per NIC.",
+				help:  "Connection attempts without a SYN retransmit: accepted, refused or abandoned.",
 				value: func(c *counts) float64 { return float64(c.Answered) },
 			},
 			{
 				name: health.MetricUnanswered, kind: counter,
-				help:  "Client connections whose first SYN went unanswered.",
+				help:  "Connection attempts whose SYN was retransmitted.",
 				value: func(c *counts) float64 { return float64(c.Unanswered) },
 			},
 			{
 				name: health.MetricLastAnswered, kind: gauge,
-				help:  "Unix time of the last answered connection, or 0.",
+				help:  "Unix time of the last answered attempt, or 0.",
 				value: func(c *counts) float64 { return float64(max(0, c.LastAnswered.Unix())) },
+			},
+		},
+	})
+	addGroup(m, &group[uint64]{
+		state:  skipped,
+		values: func(*uint64) []string { return nil },
+		metrics: []metric[uint64]{
+			{
+				name: health.MetricSkipped, kind: counter,
+				help: "SYNs not examined: over 1,000 per second per NIC, or over 10,000 pending attempts. " +
+					"While it grows, the other client metrics are incomplete.",
+				value: func(n *uint64) float64 { return float64(*n) },
 			},
 		},
 	})

@@ -37,8 +37,6 @@ type State struct {
 	Interfaces []string
 	Routes     bgp.Desired
 	Sessions   []bgp.SessionState
-	// Withdrawn are the Services whose routes are left to healthy nodes, sorted.
-	Withdrawn []model.ServiceKey
 }
 
 // announcement is one IP of one Service, announced with one protocol.
@@ -181,9 +179,6 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 		return why.Code
 	}
 	if a.protocol == announce.ProtocolBGP {
-		if _, failing := slices.BinarySearchFunc(s.Withdrawn, a.service, model.ServiceKey.Compare); failing {
-			return reason.NodeWithdrawn
-		}
 		return reason.NoSession
 	}
 	if !slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(s.Interfaces, name) }) {

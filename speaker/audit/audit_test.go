@@ -113,13 +113,6 @@ func TestWithdrawals(t *testing.T) {
 			node: func(s *audit.State) { s.Sessions[0].Unsent[model.IPv6] = true },
 			want: line("withdrew", "bgp", "NoSession"),
 		},
-		"clients fail": {
-			node: func(s *audit.State) {
-				s.Routes.Services = nil
-				s.Withdrawn = []model.ServiceKey{web}
-			},
-			want: line("withdrew", "bgp", "RoutesWithdrawn"),
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -4,6 +4,7 @@ package failover
 
 import (
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -13,8 +14,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
@@ -25,7 +24,7 @@ import (
 type Engine struct {
 	cfg         Config
 	plans       latest.Value[Plan]
-	readiness   latest.Value[readiness.State]
+	openVIPs    latest.Value[map[netip.Addr]bool]
 	queries     chan func(*election.Machine)
 	ended       chan struct{} // closed when Run returns
 	takeovers   atomic.Uint64
@@ -36,27 +35,28 @@ type Engine struct {
 	machine *election.Machine
 	plan    Plan
 	drain   election.EndpointDrain
-	// tap is what Config.Tap has got last.
-	tap healthcheck.TapConfig
+	// clients watches the clients, and tap is what Config.Tap has got last (clients.go).
+	clients *health.Monitor
+	tap     healthcheck.TapConfig
 	// planIsNew means that the machine has not got plan yet.
 	planIsNew bool
 	// drainEnds is when drain changes the present plan for the machine next. It is zero if it never does.
 	drainEnds time.Time
-	// loggedPeers and loggedFailures are what logPeers and logFailures have logged last.
-	loggedPeers    []any
-	loggedFailures []health.Failure
+	// loggedPeers is what logPeers has logged last.
+	loggedPeers []any
 }
 
 // New returns an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg:       cfg,
-		plans:     latest.New[Plan](),
-		queries:   make(chan func(*election.Machine)),
-		ended:     make(chan struct{}),
-		machine:   election.New(cfg.Election),
-		drain:     election.EndpointDrain{Limit: cfg.Drain},
-		readiness: latest.New[readiness.State](),
+		cfg:      cfg,
+		plans:    latest.New[Plan](),
+		queries:  make(chan func(*election.Machine)),
+		ended:    make(chan struct{}),
+		machine:  election.New(cfg.Election),
+		drain:    election.EndpointDrain{Limit: cfg.Drain},
+		openVIPs: latest.New[map[netip.Addr]bool](),
+		clients:  health.NewMonitor(),
 	}
 }
 
@@ -67,8 +67,8 @@ func (e *Engine) SetPlan(p Plan) {
 	e.plans.Put(p)
 }
 
-// SetReadiness gives the newest state of the readiness gate. It does not block.
-func (e *Engine) SetReadiness(s readiness.State) { e.readiness.Put(s) }
+// SetOpenVIPs gives the VIPs for which the readiness gate is open. It does not block.
+func (e *Engine) SetOpenVIPs(vips map[netip.Addr]bool) { e.openVIPs.Put(vips) }
 
 // Query runs fn in the goroutine of Run, and waits for it. It returns false without running fn if Run has ended.
 func (e *Engine) Query(fn func(*election.Machine)) bool {
@@ -111,20 +111,16 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(func() { e.receive(event) })
 		case packet := <-e.cfg.Responder.Received():
 			e.step(func() { e.machine.ReceivePacket(packet) })
-		case state := <-e.readiness:
-			e.step(func() { e.machine.SetReadiness(state) })
+		case vips := <-e.openVIPs:
+			e.step(func() { e.machine.SetOpenVIPs(vips) })
 		case checked := <-optional.userSpaceResults:
 			e.step(func() { e.machine.ReceiveUserSpaceResult(checked.Node, checked.Result) })
-		case outcome := <-optional.outcomes:
-			e.step(func() { e.machine.ReceiveOutcome(outcome) })
 		case <-e.cfg.Interfaces.Changed():
 			e.step(e.updateInterfaces)
 		case version := <-optional.rulesApplied:
 			e.step(func() { e.machine.SetRulesApplied(version) })
 		case extension := <-optional.extension:
 			e.step(func() { e.machine.SetExtension(extension) })
-		case peers := <-optional.bgpPeers:
-			e.step(func() { e.machine.SetBGPPeers(peers) })
 		case query := <-e.queries:
 			e.step(func() { query(e.machine) })
 		case <-timer.C:
@@ -140,8 +136,6 @@ type optionalInputs struct {
 	rulesApplied     <-chan uint64
 	extension        <-chan election.Extension
 	userSpaceResults <-chan healthcheck.UserSpaceResult
-	outcomes         <-chan health.Outcome
-	bgpPeers         <-chan model.EstablishedPeers
 }
 
 func (e *Engine) optionalInputs() (in optionalInputs) {
@@ -151,12 +145,6 @@ func (e *Engine) optionalInputs() (in optionalInputs) {
 	}
 	if e.cfg.UserSpace != nil {
 		in.userSpaceResults = e.cfg.UserSpace.Results()
-	}
-	if e.cfg.DataPath != nil {
-		in.outcomes = e.cfg.DataPath.Outcomes()
-	}
-	if e.cfg.Routes != nil {
-		in.bgpPeers = e.cfg.Routes.EstablishedPeers()
 	}
 	return in
 }
@@ -177,6 +165,7 @@ func (e *Engine) step(input func()) {
 	ready := e.machine.Ready()
 	e.execute(&ready)
 	e.report(&ready)
+	e.watchClients(now)
 	e.longestStep.Store(max(e.longestStep.Load(), int64(time.Since(now))))
 }
 
@@ -191,22 +180,15 @@ func (e *Engine) receiveQueued() {
 	for range len(packets) {
 		e.machine.ReceivePacket(<-packets)
 	}
-	if e.cfg.Tap != nil {
-		traffic := e.cfg.Tap.Take()
-		e.machine.ReceiveTraffic(&traffic)
-	}
 }
 
 func (e *Engine) receive(event gossip.Event) {
-	switch {
-	case event.Message != nil:
+	if event.Message != nil {
 		e.machine.Receive(event.Message)
-	case event.Health != nil:
-		e.machine.ReceiveHealthMessage(event.Health)
-	default:
-		e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, event.Node, "alive", event.Alive)
-		e.machine.SetMember(event.Node, event.Alive)
+		return
 	}
+	e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, event.Node, "alive", event.Alive)
+	e.machine.SetMember(event.Node, event.Alive)
 }
 
 // stop begins the shutdown of the machine.
@@ -223,8 +205,7 @@ func (e *Engine) setPlan(p Plan) {
 	e.plan = p
 	e.planIsNew = true
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	e.tap.VIPs = p.VIPs
-	e.updateTap()
+	e.setWatchedVIPs(p.VIPs, p.Directory)
 	if namesChanged || e.machine.Interfaces() == nil {
 		e.updateInterfaces()
 	}
@@ -257,16 +238,8 @@ func (e *Engine) updateInterfaces() {
 	usable := selector.usable(all)
 	e.machine.SetInterfaces(usable)
 	e.setBonds(bondsBelow(usable, all))
-	e.tap.NICs = tappedNICs(usable, all)
-	e.updateTap()
+	e.setWatchedNICs(tappedNICs(usable, all))
 	e.cfg.Changed()
-}
-
-// updateTap passes a change of e.tap on to the driver.
-func (e *Engine) updateTap() {
-	if e.cfg.Tap != nil {
-		e.cfg.Tap.Set(e.tap)
-	}
 }
 
 // execute carries out a batch of work, in the order that election.Ready requires.
@@ -287,28 +260,10 @@ func (e *Engine) execute(r *election.Ready) {
 	for i := range r.Send {
 		e.cfg.Gossip.Send(r.Send[i].To, &r.Send[i].Message)
 	}
-	e.sendHealthChecks(r)
-}
-
-// sendHealthChecks carries out the health checks of a batch of work.
-func (e *Engine) sendHealthChecks(r *election.Ready) {
 	for _, node := range r.UserSpaceChecks {
 		if addr := e.plan.Speakers[node].Addr(); addr.IsValid() {
 			e.cfg.UserSpace.Check(node, addr)
 		}
-	}
-	for _, syn := range r.SYNs {
-		e.cfg.DataPath.Send(syn)
-	}
-	for i := range r.HealthMessages {
-		e.cfg.Gossip.SendHealth(r.HealthMessages[i].To, &r.HealthMessages[i].Message)
-	}
-	if r.Watch != nil {
-		e.tap.Watch = *r.Watch
-		e.updateTap()
-	}
-	if r.Withdrawn != nil {
-		e.cfg.Routes.SetWithdrawn(r.Withdrawn)
 	}
 }
 
@@ -337,7 +292,6 @@ func (e *Engine) report(r *election.Ready) {
 	if r.Changed {
 		s := e.machine.Status()
 		e.logPeers(&s)
-		e.logFailures(s.Failures)
 		e.cfg.Changed()
 	}
 	if r.Alarm {
@@ -378,19 +332,4 @@ func (e *Engine) setBonds(bonds []bond.Bond) {
 		}
 	}
 	e.bonds.Store(&bonds)
-}
-
-// logFailures logs the VIPs whose clients fail on this node, if they have changed.
-func (e *Engine) logFailures(failures []health.Failure) {
-	if slices.Equal(failures, e.loggedFailures) {
-		return
-	}
-	e.loggedFailures = failures
-	if len(failures) == 0 {
-		e.cfg.Logger.Info("client connections have recovered on this node")
-		return
-	}
-	first := &failures[0]
-	e.cfg.Logger.Warn("client connections are failing on this node", "count", len(failures),
-		"first", first.Target, "announced", first.Announced, "passesThrough", first.PassesThrough)
 }

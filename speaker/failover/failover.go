@@ -4,7 +4,7 @@
 //
 //	plan loop ---SetPlan-->  +--------+ <--Set, SendProbe, Received--> ARP and NDP (driver/arpndp)
 //	driver/netlink ------->  | Engine | <--Send, Events--------------> other speakers (driver/gossip)
-//	gate --SetReadiness--->  |        | <--Check, Send, results------> health checks (driver/healthcheck)
+//	gate --SetOpenVIPs---->  |        | <--Check, results, SYNs------> health checks (driver/healthcheck)
 //	                         +--------+ ---Changed-------------------> report loop
 //
 // core/election decides. The Engine gives it the time and its inputs, and carries out its work. The API server takes
@@ -46,8 +46,6 @@ type Gossip interface {
 	SetPeers(map[model.NodeName]netip.AddrPort)
 	// Send sends a message to some speakers. It may get lost. Send keeps no reference to its arguments.
 	Send(to []model.NodeName, msg *replication.Message)
-	// SendHealth is Send for a message about a data path probe.
-	SendHealth(to model.NodeName, msg *health.Message)
 	// Events is where the messages of other speakers and the changes of membership arrive.
 	Events() <-chan gossip.Event
 	// RoutineHeartbeats returns the heartbeats that have arrived without an event since the last call.
@@ -70,15 +68,7 @@ type UserSpace interface {
 	Results() <-chan healthcheck.UserSpaceResult
 }
 
-// DataPath sends data path probes (internal/driver/healthcheck).
-type DataPath interface {
-	// Send sends a probe. It does not block.
-	Send(health.SYN)
-	// Outcomes is where their outcomes arrive.
-	Outcomes() <-chan health.Outcome
-}
-
-// Tap watches the traffic of clients (internal/driver/healthcheck). None of its methods blocks.
+// Tap reads the SYNs of clients (internal/driver/healthcheck). None of its methods blocks.
 type Tap interface {
 	// Set gives the whole desired state.
 	Set(healthcheck.TapConfig)
@@ -98,14 +88,6 @@ type Rules interface {
 	Extension() <-chan election.Extension
 }
 
-// Routes announces VIPs with BGP (speaker/routes). None of its methods blocks.
-type Routes interface {
-	// SetWithdrawn gives the VIPs whose routes to leave to healthy nodes.
-	SetWithdrawn(map[netip.Addr]bool)
-	// EstablishedPeers receives the routers with which this node has a session.
-	EstablishedPeers() <-chan model.EstablishedPeers
-}
-
 // Drivers are what an Engine works with.
 type Drivers struct {
 	Responder  Responder
@@ -114,10 +96,8 @@ type Drivers struct {
 	// Rules is nil unless election.Config has Rules set, and UserSpace unless it has Liveness.CheckUserSpace.
 	Rules     Rules
 	UserSpace UserSpace
-	// These are nil unless it has HealthChecks.
-	Tap      Tap
-	DataPath DataPath
-	Routes   Routes
+	// Tap is nil if clients are not watched.
+	Tap Tap
 }
 
 // Config configures an Engine. All fields but Excluded, TookOver and Drain are required.
@@ -129,7 +109,7 @@ type Config struct {
 	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
 	// Changed is called when this node answers for other VIPs, has other interfaces, or has another view of the other
-	// nodes. It must not block.
+	// nodes or of its clients. It must not block.
 	Changed func()
 	// Alarm is called when another speaker has failed, or is back after that. It must not block.
 	Alarm func()
@@ -143,8 +123,9 @@ type Plan struct {
 	election.Plan
 	// Leaving means that this node is about to leave the cluster. If its speaker stops now, it hands over its VIPs.
 	Leaving bool
-	// VIPs are those whose clients to watch.
-	VIPs []netip.Addr
+	// VIPs are those whose clients to watch, and Directory has their Services. They matter only with Drivers.Tap.
+	VIPs      []netip.Addr
+	Directory health.Directory
 
 	namedInterfaces []string // those of this node that an advertisement names, sorted
 }

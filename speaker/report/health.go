@@ -18,23 +18,23 @@ func healthStatus(p Plan, n *Node) *v1beta1.HealthStatus {
 	if !n.HealthChecks {
 		return nil
 	}
-	sysctls := ForwardingOff(p, n)
-	if len(n.Failures) == 0 && len(sysctls) == 0 && n.KubeProxyFault == "" {
+	sysctls := forwardingOff(p, n)
+	if len(n.Unanswered) == 0 && len(sysctls) == 0 && n.KubeProxyFault == "" {
 		return nil
 	}
 	return &v1beta1.HealthStatus{
-		KubeProxy:      string(n.KubeProxyFault),
-		FailedVIPs:     failedVIPs(n.Failures),
-		FailedVIPCount: int32(len(n.Failures)),
-		ForwardingOff:  sysctls,
-		ConntrackFull:  n.Sysctls.ConntrackFull && len(n.Failures) > 0,
+		KubeProxy:       string(n.KubeProxyFault),
+		Unanswered:      unansweredPorts(n.Unanswered),
+		UnansweredCount: int32(len(n.Unanswered)),
+		ForwardingOff:   sysctls,
+		ConntrackFull:   n.Sysctls.ConntrackFull && len(n.Unanswered) > 0,
 	}
 }
 
-// ForwardingOff returns the sysctls that keep the node from forwarding the traffic of a VIP that it may get, sorted.
+// forwardingOff returns the sysctls that keep the node from forwarding the traffic of a VIP that it may get, sorted.
 // Without kube-proxy there are none: an eBPF data path may not need the kernel's forwarding.
-func ForwardingOff(p Plan, n *Node) []string {
-	if !n.HealthChecks || !n.HasKubeProxy {
+func forwardingOff(p Plan, n *Node) []string {
+	if !n.HasKubeProxy {
 		return nil
 	}
 	// off says for each family whether any interface has forwarding off. It spares most VIPs the search.
@@ -110,23 +110,10 @@ func receivingInterfaces(usable []netlink.Interface, vip netip.Addr, named []str
 	return fallback
 }
 
-// failedVIPs converts at most v1beta1.MaxFailedVIPs failures. Those that affect clients now come first.
-func failedVIPs(failures []health.Failure) []v1beta1.FailedVIP {
-	var urgent, others []v1beta1.FailedVIP
-	for i := range failures {
-		f := &failures[i]
-		vip := v1beta1.FailedVIP{
-			Service:       f.Service.String(),
-			Target:        f.Target.String(),
-			Announced:     f.Announced,
-			PassesThrough: string(f.PassesThrough),
-		}
-		if f.Announced {
-			urgent = append(urgent, vip)
-		} else {
-			others = append(others, vip)
-		}
+// unansweredPorts converts the first v1beta1.MaxUnansweredPorts ports.
+func unansweredPorts(ports []health.Port) (out []v1beta1.UnansweredPort) {
+	for _, port := range ports[:min(len(ports), v1beta1.MaxUnansweredPorts)] {
+		out = append(out, v1beta1.UnansweredPort{Service: port.Service.String(), Target: port.Target.String()})
 	}
-	all := slices.Concat(urgent, others)
-	return all[:min(len(all), v1beta1.MaxFailedVIPs)]
+	return out
 }

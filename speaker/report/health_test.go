@@ -41,25 +41,21 @@ func TestHungNodeIsUrgent(t *testing.T) {
 	}
 }
 
-// The list of failed VIPs is bounded, and keeps those that affect clients.
-func TestFailedVIPs(t *testing.T) {
+// The list of unanswered ports is bounded.
+func TestUnansweredPorts(t *testing.T) {
 	t.Parallel()
 	n := &report.Node{HealthChecks: true, Sysctls: netlink.Sysctls{ConntrackFull: true}}
 	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {
 		t.Errorf("without a failure, it reports %+v", state.Health)
 	}
-	const last = v1beta1.MaxFailedVIPs + 1
-	for port := range uint16(last) {
-		failure := health.Failure{Target: netip.AddrPortFrom(ip, port+1), Announced: port+1 == last}
-		n.Failures = append(n.Failures, failure)
+	const count = v1beta1.MaxUnansweredPorts + 1
+	for port := range uint16(count) {
+		n.Unanswered = append(n.Unanswered, health.Port{Target: netip.AddrPortFrom(ip, port+1)})
 	}
 	state, _ := stateOf(t, planOf("a"), n)
 	h := state.Health
-	if len(h.FailedVIPs) != v1beta1.MaxFailedVIPs || h.FailedVIPCount != last || !h.ConntrackFull {
-		t.Errorf("%d of %d VIPs, conntrack full: %t", len(h.FailedVIPs), h.FailedVIPCount, h.ConntrackFull)
-	}
-	if !h.FailedVIPs[0].Announced {
-		t.Errorf("the first is %+v", h.FailedVIPs[0])
+	if len(h.Unanswered) != v1beta1.MaxUnansweredPorts || h.UnansweredCount != count || !h.ConntrackFull {
+		t.Errorf("%d of %d ports, conntrack full: %t", len(h.Unanswered), h.UnansweredCount, h.ConntrackFull)
 	}
 	n.HealthChecks = false
 	if state, _ := stateOf(t, planOf("a"), n); state.Health != nil {

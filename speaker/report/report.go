@@ -19,6 +19,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
@@ -45,6 +46,8 @@ type Node struct {
 
 	// HealthChecks means that the health checks are on. Otherwise the node's health is not reported.
 	HealthChecks bool
+	// Unanswered are the ports at which most clients get no answer.
+	Unanswered []health.Port
 	// HasKubeProxy means that kube-proxy runs on the node, or has run there.
 	HasKubeProxy bool
 	// KubeProxyFault is readiness.State.Fault.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -41,8 +40,6 @@ func (r *Routes) loop(ctx context.Context) {
 			dirty = true
 		case c := <-r.controlPlanes:
 			dirty = r.updateControlPlane(c)
-		case r.failedVIPs = <-r.withdrawals:
-			dirty = true
 		case r.announceable = <-r.announceables:
 			dirty = true
 		case <-dueTimer.C:
@@ -50,7 +47,6 @@ func (r *Routes) loop(ctx context.Context) {
 		case <-r.cfg.InterfacesChanged:
 			r.updateAddresses()
 		case <-r.sessions.Changed():
-			r.established.Put(bgp.EstablishedPeers(r.sessions.State()))
 			r.syncBFD()
 		case <-r.detector.startTimer.C:
 			r.syncBFD()
@@ -128,15 +124,12 @@ func (r *Routes) reconcile() time.Duration {
 		return nextDue
 	}
 	r.started = true
-	due, withdrawn := r.withoutFailed(due)
-	r.logWithdrawal(withdrawn)
 	r.peers.resolve(r.plan.snapshot, r.sessions.State())
 	inputs := bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}
 	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
 
 	r.mu.Lock()
 	r.desired = desired
-	r.withdrawn = withdrawn
 	r.mu.Unlock()
 	r.sessions.Set(desired)
 	r.syncBFD()
@@ -150,23 +143,6 @@ func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 		return r.plan.announcements, 0
 	}
 	return r.drainGate.Step(r.plan.announcements, r.announceable, time.Now())
-}
-
-// withoutFailed removes the announcements that are left to healthy nodes, and returns their Services too.
-func (r *Routes) withoutFailed(all []announce.Announcement) ([]announce.Announcement, []model.ServiceKey) {
-	return announce.Partition(all, func(vip netip.Addr) bool { return !r.failedVIPs[vip] })
-}
-
-// logWithdrawal logs a change of the Services whose routes are left to healthy nodes.
-func (r *Routes) logWithdrawal(withdrawn []model.ServiceKey) {
-	switch {
-	case slices.Equal(withdrawn, r.withdrawn):
-	case len(withdrawn) == 0:
-		r.cfg.Logger.Info("advertising all routes again")
-	default:
-		r.cfg.Logger.Warn("client connections are failing on this node: withdrawing the affected routes",
-			"count", len(withdrawn), "first", withdrawn[0])
-	}
 }
 
 // syncBFD updates the BFD sessions from the BGP sessions, and calls Config.Changed.
@@ -184,7 +160,6 @@ func (r *Routes) drain() {
 		return
 	}
 	due, _ := r.dueAnnouncements()
-	due, _ = r.withoutFailed(due)
 	inputs := bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane}
 	draining := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
 	needsDrain := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }

@@ -6,8 +6,8 @@
 //
 //	readiness gate --Set----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
-//	engine ---SetWithdrawn--> |        | --Set--> driver/bfd: is each router alive?
-//	datapath ---------------> +--------+ --EstablishedPeers--> engine, and so the other speakers
+//	datapath ---------------> |        | --Set--> driver/bfd: is each router alive?
+//	                          +--------+
 //	                              | changed
 //	report loop <-----State-------+
 //
@@ -88,18 +88,15 @@ type Routes struct {
 	sessions      bgpSessions
 	detector      *detector
 	passwords     *passwords
-	plans         latest.Value[plan]                   // from Set to loop
-	controlPlanes latest.Value[bgp.ControlPlane]       // from SetControlPlane to loop
-	withdrawals   latest.Value[map[netip.Addr]bool]    // from SetWithdrawn to loop
-	announceables latest.Value[map[netip.Addr]bool]    // from SetAnnounceable to loop
-	established   latest.Value[model.EstablishedPeers] // from loop to EstablishedPeers
+	plans         latest.Value[plan]                // from Set to loop
+	controlPlanes latest.Value[bgp.ControlPlane]    // from SetControlPlane to loop
+	announceables latest.Value[map[netip.Addr]bool] // from SetAnnounceable to loop
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
 	drainGate    bgp.DrainGate
 	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
 	started      bool                  // the sessions have got a desired state
-	failedVIPs   map[netip.Addr]bool   // the argument of SetWithdrawn
 	plan         plan                  // the newest plan; its snapshot is nil before the first
 	secretNames  []string              // the Secrets that passwords polls
 	secrets      secrets               // their newest contents
@@ -107,9 +104,8 @@ type Routes struct {
 	addresses    []netip.Prefix        // the node's addresses when they last changed
 	polledBFD    map[string]status.BFD // the BFD status at the last poll
 
-	mu        sync.Mutex // guards all below; only loop writes them
-	desired   bgp.Desired
-	withdrawn []model.ServiceKey
+	mu      sync.Mutex // guards desired, which only loop writes
+	desired bgp.Desired
 }
 
 // plan holds the arguments of Set.
@@ -124,8 +120,6 @@ type State struct {
 	Sessions []bgp.SessionState // sorted by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
-	// Withdrawn are the Services whose routes are left to healthy nodes, sorted.
-	Withdrawn []model.ServiceKey
 }
 
 // New returns Routes that do nothing until Run.
@@ -149,9 +143,7 @@ func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions) *Routes {
 		passwords:     &passwords{read: cfg.ReadSecret, names: latest.New[[]string](), found: latest.New[secrets]()},
 		plans:         latest.New[plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),
-		withdrawals:   latest.New[map[netip.Addr]bool](),
 		announceables: latest.New[map[netip.Addr]bool](),
-		established:   latest.New[model.EstablishedPeers](),
 		peers:         newPeers(cfg),
 	}
 }
@@ -170,25 +162,17 @@ func (r *Routes) Set(s *model.Snapshot, announcements []announce.Announcement) {
 // SetControlPlane takes the control-plane VIPs to announce, and their routers. It does not block.
 func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 
-// SetWithdrawn takes the VIPs whose routes to leave to healthy nodes. It does not block.
-func (r *Routes) SetWithdrawn(vips map[netip.Addr]bool) { r.withdrawals.Put(vips) }
-
 // SetAnnounceable takes the VIPs for which connection handoff is ready on this node. It does not block.
 func (r *Routes) SetAnnounceable(vips map[netip.Addr]bool) { r.announceables.Put(vips) }
-
-// EstablishedPeers receives the routers with which this node has a session, whenever a session has changed. It has one
-// reader.
-func (r *Routes) EstablishedPeers() <-chan model.EstablishedPeers { return r.established }
 
 // State returns the current desired and observed state.
 func (r *Routes) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return State{
-		Desired:   r.desired,
-		Sessions:  r.sessions.State(),
-		BFD:       r.detector.state(),
-		Withdrawn: r.withdrawn,
+		Desired:  r.desired,
+		Sessions: r.sessions.State(),
+		BFD:      r.detector.state(),
 	}
 }
 

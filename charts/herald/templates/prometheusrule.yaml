@@ -62,6 +62,18 @@ spec:
             description: '{{`For the cause and the fix, run: heraldctl explain service {{ $labels.service }}`}}'
             runbook_url: '{{ $runbook }}#heraldserviceunreachable'
         {{- end }}
+        {{- if ($r.clientsUnanswered).enabled }}
+        - alert: HeraldClientsUnanswered
+          # The speakers have already waited for several seconds of unanswered connections.
+          expr: |-
+            max by (service, node) (herald_service_clients_unanswered) == 1
+            or {{ printf $stillFiring "service, node" "HeraldClientsUnanswered" }}
+          {{- include "herald.alertLabels" $r.clientsUnanswered | nindent 10 }}
+          annotations:
+            summary: '{{`Most new connections to Service {{ $labels.service }} get no answer on node {{ $labels.node }}`}}'
+            description: '{{`The cause may be a Pod, a policy or the node. Run: heraldctl explain service {{ $labels.service }}`}}'
+            runbook_url: '{{ $runbook }}#heraldclientsunanswered'
+        {{- end }}
         {{- if ($r.nodeUnhealthy).enabled }}
         - alert: HeraldNodeUnhealthy
           expr: |-
@@ -71,7 +83,7 @@ spec:
           {{- include "herald.alertLabels" $r.nodeUnhealthy | nindent 10 }}
           annotations:
             summary: '{{`Node {{ $labels.node }} is failing a health check: {{ $labels.reason }}`}}'
-            description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
+            description: 'For the cause and the fix, run: heraldctl status'
             runbook_url: '{{ $runbook }}#heraldnodeunhealthy'
         {{- end }}
         {{- if ($r.controlPlane).enabled }}

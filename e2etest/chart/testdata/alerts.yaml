@@ -23,10 +23,23 @@ tests:
             exp_annotations:
               summary: 'Service shop/web is unreachable: NoSpeaker'
               description: 'For the cause and the fix, run: heraldctl explain service shop/web'
+  - name: unanswered clients raise a warning without delay
+    interval: 1m
+    input_series:
+      - series: 'herald_service_clients_unanswered{service="shop/web",node="n1",pod="controller-0"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 0s
+        alertname: HeraldClientsUnanswered
+        exp_alerts:
+          - exp_labels: {severity: warning, service: shop/web, node: n1}
+            exp_annotations:
+              summary: 'Most new connections to Service shop/web get no answer on node n1'
+              description: 'The cause may be a Pod, a policy or the node. Run: heraldctl explain service shop/web'
   - name: a node that does not forward, one without kube-proxy, and one that recovers at once
     interval: 1m
     input_series:
-      - series: 'herald_node_unhealthy{node="n1",reason="DataPathFailed",pod="controller-0"}'
+      - series: 'herald_node_unhealthy{node="n1",reason="ForwardingOff",pod="controller-0"}'
         values: '1x10'
       - series: 'herald_node_unhealthy{node="n2",reason="KubeProxyDown",pod="controller-0"}'
         values: '1x10'
@@ -38,14 +51,14 @@ tests:
       - eval_time: 2m
         alertname: HeraldNodeUnhealthy
         exp_alerts:
-          - exp_labels: {severity: warning, node: n1, reason: DataPathFailed}
+          - exp_labels: {severity: warning, node: n1, reason: ForwardingOff}
             exp_annotations:
-              summary: 'Node n1 is failing a health check: DataPathFailed'
-              description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
+              summary: 'Node n1 is failing a health check: ForwardingOff'
+              description: 'For the cause and the fix, run: heraldctl status'
           - exp_labels: {severity: warning, node: n2, reason: KubeProxyDown}
             exp_annotations:
               summary: 'Node n2 is failing a health check: KubeProxyDown'
-              description: 'The node is not assigned new VIPs. For the cause and the fix, run: heraldctl status'
+              description: 'For the cause and the fix, run: heraldctl status'
   - name: two owners; a shared address, a handover, and BGP are no problem
     interval: 1m
     input_series:

@@ -81,21 +81,6 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 	}
 }
 
-// Advertises reports whether a node advertises an IP to one of the routers with which it has a session.
-func (r *Result) Advertises(name model.NodeName, peers model.EstablishedPeers, ip netip.Addr) bool {
-	family := model.FamilyOf(ip)
-	if len(peers[family]) == 0 {
-		return false
-	}
-	node, _ := r.eligibleNode(name)
-	served := func(i int) bool { return servesOn(&r.snapshot.Services[i], name) }
-	if node == nil || !slices.ContainsFunc(r.users[ip], served) {
-		return false
-	}
-	path, _ := r.path([]netip.Addr{ip}, node, Sessions{Up: peers[family]})
-	return path.Reached[family]
-}
-
 // sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of
 // them to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {

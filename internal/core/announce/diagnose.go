@@ -174,8 +174,6 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 	case len(p.Up) == 0:
 		return fmt.Sprintf("node %q is eligible to advertise the Service, but has no session with %s; "+
 			"see BGPSession objects", p.Node, list(p.Peers))
-	case p.Withdrawn:
-		return fmt.Sprintf("node %q has withdrawn the routes because client connections are failing", p.Node)
 	case svc.HealthPort != 0:
 		return fmt.Sprintf("node %q does not advertise the Service yet: %s does not report it as healthy on port %d",
 			p.Node, r.reports.Speakers[p.Node].ServiceProxy(), svc.HealthPort)

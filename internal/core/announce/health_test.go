@@ -14,48 +14,72 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Each result of the health checks on the owner says what to do, in the fault of the node or in the Service's outcome.
-func TestHealthTexts(t *testing.T) {
+func TestFaults(t *testing.T) {
 	t.Parallel()
-	plan, key := outcomes(func(*model.Snapshot) {})
-	failing := func(passesThrough model.NodeName) []health.Failure {
-		target := netip.MustParseAddrPort("192.0.2.1:80")
-		return []health.Failure{{Target: target, Service: key, Announced: true, PassesThrough: passesThrough}}
-	}
-	off := []string{"net.ipv4.ip_forward"}
 	for _, tt := range []struct {
-		health        announce.Health
-		node, service reason.Code
-		says          string
+		health announce.Health
+		want   reason.Code
+		says   string
 	}{
-		{announce.Health{Failures: failing("b")}, reason.DataPathFailed, reason.DataPathFailed, "FORWARD policy"},
-		{
-			announce.Health{Failures: failing("b"), ConntrackFull: true},
-			reason.DataPathFailed, reason.DataPathFailed, "raise net.netfilter.nf_conntrack_max",
-		},
-		{announce.Health{Failures: failing("")}, "", reason.ConnectionsUnanswered, "NetworkPolicy"},
-		{
-			announce.Health{Failures: failing(""), ForwardingOff: off},
-			reason.ForwardingOff, reason.ConnectionsUnanswered, "set net.ipv4.ip_forward=1",
-		},
-		{announce.Health{KubeProxy: readiness.KubeProxyDown}, reason.KubeProxyDown, reason.Announcing, "not running"},
+		{announce.Health{Unanswered: []health.Port{{}}, ConntrackFull: true}, "", ""},
+		{announce.Health{ForwardingOff: []string{"ip_forward"}}, reason.ForwardingOff, "set ip_forward=1"},
+		{announce.Health{KubeProxy: readiness.KubeProxyDown}, reason.KubeProxyDown, "not running"},
 	} {
-		reports := &announce.Reports{
-			Speakers: speakers("a:", "b:"),
-			Services: map[model.ServiceKey][]announce.Report{key: {{Node: "a"}}},
-		}
+		reports := &announce.Reports{Speakers: speakers("a:", "b:")}
 		reports.Speakers["a"].Health = tt.health
-		fault := reports.Faults()["a"]
-		if fault.Code != tt.node || (tt.node != "" && !strings.Contains(fault.Text, tt.says)) {
-			t.Errorf("the node has %v, want %s with %q", fault, tt.node, tt.says)
-		}
-		why := plan.Outcomes(reports).Outcome(key, answeredBy("a")).Reason
-		advises := strings.Contains(why.Text, tt.says)
-		if why.Code != tt.service || advises == why.Good() {
-			t.Errorf("the Service has %v, want %s with %q", why, tt.service, tt.says)
+		if fault := reports.Faults()["a"]; fault.Code != tt.want || !strings.Contains(fault.Text, tt.says) {
+			t.Errorf("the node has %v, want %q with %q", fault, tt.want, tt.says)
 		}
 	}
 	if why := announce.Recovered("a"); why.Code != reason.NodeHealthy || !why.Good() {
 		t.Errorf("a node that has recovered has %v", why)
+	}
+}
+
+// Both nodes report unanswered clients. Only those that announce the Service count, and it stays announced.
+func TestUnanswered(t *testing.T) {
+	t.Parallel()
+	const prefix = "most new TCP connections to 192.0.2.1:80 get no answer on "
+	const conntrack = `; on node "b", the conntrack table is full: raise net.netfilter.nf_conntrack_max`
+	up := announce.Sessions{Up: []string{"tor"}}
+	for _, tt := range []struct {
+		name     string
+		change   func(*model.Snapshot)
+		owners   []announce.Report
+		sessions map[model.NodeName]announce.Sessions
+		want     string
+	}{
+		{
+			name: "L2", change: func(*model.Snapshot) {}, owners: []announce.Report{{Node: "a"}},
+			want: prefix + `node "a": clients retransmit their SYNs`,
+		},
+		{
+			name: "BGP", change: byBGP, sessions: map[model.NodeName]announce.Sessions{"a": up, "b": up},
+			want: prefix + `nodes "a", "b": clients retransmit their SYNs` + conntrack,
+		},
+		{
+			name: "BGP with one session", change: byBGP, sessions: map[model.NodeName]announce.Sessions{"b": up},
+			want: prefix + `node "b": clients retransmit their SYNs` + conntrack,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			plan, key := outcomes(tt.change)
+			reports := &announce.Reports{
+				Speakers: speakers("a:", "b:"),
+				Services: map[model.ServiceKey][]announce.Report{key: tt.owners},
+				Sessions: tt.sessions,
+			}
+			ports := []health.Port{{Service: key, Target: netip.MustParseAddrPort("192.0.2.1:80")}}
+			reports.Speakers["a"].Health = announce.Health{Unanswered: ports}
+			reports.Speakers["b"].Health = announce.Health{Unanswered: ports, ConntrackFull: true}
+			all := plan.Outcomes(reports)
+			if got := all.Unanswered()[key].Reason; got.Code != reason.ClientsUnanswered || got.Text != tt.want {
+				t.Errorf("got %v, want %q", got, tt.want)
+			}
+			if why := all.Outcome(key, announce.Announcer{}).Reason; why.Code != reason.Announcing {
+				t.Errorf("the outcome is %v", why)
+			}
+		})
 	}
 }

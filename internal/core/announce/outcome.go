@@ -100,19 +100,16 @@ type Outcomes struct {
 	proxies map[model.NodeName]model.NodeName
 	// faults caches Reports.Faults.
 	faults map[model.NodeName]Fault
-	// failingNodes caches Reports.failingNodes.
-	failingNodes []model.NodeName
 }
 
 // Outcomes combines the plan with reports, which must not change afterwards.
 func (r *Result) Outcomes(reports *Reports) *Outcomes {
 	return &Outcomes{
-		Result:       r,
-		reports:      reports,
-		paths:        r.Paths(reports),
-		proxies:      reports.Proxies(),
-		faults:       reports.Faults(),
-		failingNodes: reports.failingNodes(),
+		Result:  r,
+		reports: reports,
+		paths:   r.Paths(reports),
+		proxies: reports.Proxies(),
+		faults:  reports.Faults(),
 	}
 }
 
@@ -185,7 +182,7 @@ func (r *Outcomes) answeredByOne(key model.ServiceKey, report Report, last model
 	if report.Problem.Code != "" {
 		return out.partial(reason.New(report.Problem.Code, "but %s", report.Problem.Text))
 	}
-	if why := r.failedHealthCheck(key, owner); why.Code != "" {
+	if why := r.hungOwner(key, owner); why.Code != "" {
 		return out.partial(why) // its delay gives the VIP time to move
 	}
 	if other := r.reports.PartitionedPeer(owner); other != "" {
@@ -206,9 +203,6 @@ func (r *Outcomes) routed(key model.ServiceKey, previous model.NodeName) Outcome
 	}
 	out := announcedBy(node, ProtocolBGP)
 	if why := r.unreachableIP(key, false); why.Code != "" {
-		return out.partial(why)
-	}
-	if why := r.failedRoute(key); why.Code != "" {
 		return out.partial(why)
 	}
 	if previous != "" {

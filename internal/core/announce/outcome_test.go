@@ -14,7 +14,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -702,37 +701,4 @@ func TestOutcomeWithReversePathFilter(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	checkTextAgrees(t, out)
-}
-
-func TestOutcomeNamesNoNodeThatHasWithdrawn(t *testing.T) {
-	t.Parallel()
-	plan, key := outcomes(byBGP)
-	reports := announce.Reports{
-		Speakers: speakers("a:", "b:"),
-		Sessions: map[model.NodeName]announce.Sessions{
-			"a": {Up: []string{"tor"}, Withdrawn: []model.ServiceKey{key}},
-			"b": {Up: []string{"tor"}},
-		},
-	}
-	if out := plan.Outcomes(&reports).Outcome(key, routedBy("a")); out.Announcer != routedBy("b") {
-		t.Errorf("got %+v, want node b", out)
-	}
-}
-
-// With BGP, a Service fails while its clients fail on any node that advertises it.
-func TestOutcomeWithFailingRoute(t *testing.T) {
-	t.Parallel()
-	for announced, want := range map[bool]reason.Code{true: reason.DataPathFailed, false: reason.Announcing} {
-		plan, key := outcomes(byBGP)
-		reports := announce.Reports{
-			Speakers: speakers("a:", "b:"),
-			Sessions: map[model.NodeName]announce.Sessions{"a": {Up: []string{"tor"}}, "b": {Up: []string{"tor"}}},
-		}
-		reports.Speakers["b"].Health.Failures = []health.Failure{
-			{Target: netip.MustParseAddrPort("192.0.2.1:80"), Service: key, Announced: announced, PassesThrough: "a"},
-		}
-		if out := plan.Outcomes(&reports).Outcome(key, routedBy("a")); out.Reason.Code != want {
-			t.Errorf("b still advertises it: %t: got %v, want %s", announced, out.Reason, want)
-		}
-	}
 }

@@ -21,8 +21,6 @@ type Sessions struct {
 	Unsent [2][]string
 	// Waiting are the Services whose routes the node holds back until kube-proxy serves them.
 	Waiting []model.ServiceKey
-	// Withdrawn are the Services whose routes the node has withdrawn because their clients fail there.
-	Withdrawn []model.ServiceKey
 }
 
 // Path describes how one node advertises the routes of one Service to its routers.
@@ -38,12 +36,10 @@ type Path struct {
 	Reached [2]bool
 	// Waiting means that the node holds the routes back until kube-proxy serves the Service.
 	Waiting bool
-	// Withdrawn means that the node leaves routes of the Service to healthy nodes, because its clients fail there.
-	Withdrawn bool
 }
 
 // Announces reports whether a router has a route from the node.
-func (p *Path) Announces() bool { return len(p.Up) > 0 && !p.Waiting && !p.Withdrawn }
+func (p *Path) Announces() bool { return len(p.Up) > 0 && !p.Waiting }
 
 // addPeer adds a peer that should get a route of a family.
 func (p *Path) addPeer(name string, family model.Family, sessions Sessions) {
@@ -73,13 +69,9 @@ func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
 		return out
 	}
 	waitingNodes := map[model.ServiceKey][]model.NodeName{}
-	withdrawnNodes := map[model.ServiceKey][]model.NodeName{}
 	for node, sessions := range reports.Sessions { // the order does not reach the result
 		for _, key := range sessions.Waiting {
 			waitingNodes[key] = append(waitingNodes[key], node)
-		}
-		for _, key := range sessions.Withdrawn {
-			withdrawnNodes[key] = append(withdrawnNodes[key], node)
 		}
 	}
 	cache := map[string][]Path{}
@@ -93,21 +85,20 @@ func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
 		if cacheKey != "" {
 			cache[cacheKey] = paths
 		}
-		paths = withChanged(paths, waitingNodes[svc.Key], func(p *Path) { p.Waiting = true })
-		out[svc.Key] = withChanged(paths, withdrawnNodes[svc.Key], func(p *Path) { p.Withdrawn = true })
+		out[svc.Key] = withWaiting(paths, waitingNodes[svc.Key])
 	}
 	return out
 }
 
-// withChanged returns paths with a change to those of the given nodes. It does not change its argument.
-func withChanged(paths []Path, nodes []model.NodeName, change func(*Path)) []Path {
+// withWaiting returns paths in which those of the given nodes are Waiting. It does not change its argument.
+func withWaiting(paths []Path, nodes []model.NodeName) []Path {
 	if len(nodes) == 0 {
 		return paths
 	}
 	paths = slices.Clone(paths)
 	for _, node := range nodes {
 		if p := PathOf(paths, node); p != nil {
-			change(p)
+			p.Waiting = true
 		}
 	}
 	return paths

@@ -215,19 +215,3 @@ type SessionState struct {
 	// Sent and Received count the messages of all connections of the session.
 	Sent, Received MessageCounts
 }
-
-// EstablishedPeers returns the BGPPeers to which some sessions can send routes.
-func EstablishedPeers(states []SessionState) (peers model.EstablishedPeers) {
-	for family := range peers {
-		var names []string
-		for i := range states {
-			if s := &states[i]; s.State == Established && !s.Unsent[family] {
-				name, _ := SplitName(s.Peer)
-				names = append(names, name)
-			}
-		}
-		slices.Sort(names)
-		peers[family] = slices.Compact(names)
-	}
-	return peers
-}

@@ -589,16 +589,3 @@ func TestUncarried(t *testing.T) {
 		}
 	}
 }
-
-func TestEstablishedPeers(t *testing.T) {
-	t.Parallel()
-	got := bgp.EstablishedPeers([]bgp.SessionState{
-		{Peer: "down", State: bgp.Active},
-		{Peer: "four", State: bgp.Established, Unsent: [2]bool{model.IPv6: true}},
-		{Peer: bgp.SessionName("rack", "192.0.2.1%eth0"), State: bgp.Established},
-		{Peer: bgp.SessionName("rack", "192.0.2.2%eth1"), State: bgp.Established},
-	})
-	if want := (model.EstablishedPeers{{"four", "rack"}, {"rack"}}); !got.Equal(want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}

@@ -82,7 +82,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if ownerMayServe {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	if e.health.checkGate(g) {
+	if e.gate.admits(g) {
 		e.takeOver(g, c, f.cause, f.probeFirst)
 	}
 }

@@ -30,7 +30,7 @@
 //	answers.go     what an owner or a proxy answers                             sections 6.5, 6.9
 //	handover.go    offers                                                       section 6.7
 //	conflict.go    two owners, as after a partition                             section 6.8
-//	health.go      handovers because clients do not get through this node       section 6.12
+//	gate.go        the groups that this node is not ready to take               section 6.12
 //	incumbent.go   handovers to a node on which another load balancer answers   section 6.13
 //	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
 //	extension.go   what optional features get of the table and of liveness      section 3.2
@@ -43,7 +43,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -67,10 +66,7 @@ type Config struct {
 	// DrainTimeout is how long after a move the previous owners keep serving their connections. 0 turns connection
 	// draining off, also for BGP. It needs Rules.
 	DrainTimeout time.Duration
-	// HealthChecks lets failing clients move VIPs and withdraw routes (section 6.12). It needs Plan.Directory. The
-	// checks of a peer's user space have their own switch in Liveness.
-	HealthChecks bool
-	// Gated means that the node takes only those VIPs for which SetReadiness has opened the gate.
+	// Gated means that the node takes only those VIPs for which SetOpenVIPs has opened the gate.
 	Gated bool
 }
 
@@ -83,18 +79,6 @@ type Plan struct {
 	// Speakers has the other nodes that should run a speaker, with its gossip address. That is not valid until the Pod
 	// has an IP.
 	Speakers map[model.NodeName]netip.AddrPort
-	// Directory is required if Config.HealthChecks is set.
-	Directory Directory
-}
-
-// Directory describes all VIPs to the health checks, also those that only BGP announces. announce.Result implements it.
-type Directory interface {
-	// HasService reports whether a Service exists.
-	HasService(model.ServiceKey) bool
-	// ServicesAt returns the Services that have a VIP.
-	ServicesAt(vip netip.Addr) []*model.Service
-	// Advertises reports whether a node with these BGP sessions has a route to a VIP in its plan.
-	Advertises(node model.NodeName, peers model.EstablishedPeers, vip netip.Addr) bool
 }
 
 // Interface is a NIC on which this node may answer ARP and NDP.
@@ -125,14 +109,6 @@ type Ready struct {
 	Send []replication.Envelope
 	// UserSpaceChecks are the nodes to check. The results go to ReceiveUserSpaceResult.
 	UserSpaceChecks []model.NodeName
-	// SYNs are the data path probes to send. Their outcomes go to ReceiveOutcome.
-	SYNs []health.SYN
-	// HealthMessages are the messages about data path probes for other speakers.
-	HealthMessages []health.Envelope
-	// Watch says which outgoing packets ReceiveTraffic needs, or is nil if that is unchanged.
-	Watch *health.Watch
-	// Withdrawn has the VIPs whose BGP routes this node leaves to healthy nodes, or is nil if that is unchanged.
-	Withdrawn map[netip.Addr]bool
 	// Takeovers are the announced groups that this node has taken from other nodes, for logs and metrics.
 	Takeovers []Takeover
 	// Changed means that Machine.Status has changed.
@@ -187,6 +163,4 @@ type Status struct {
 	Hung []model.NodeName
 	// ChecksBlocked are the monitored nodes whose speakers run while all user space checks of them fail, sorted.
 	ChecksBlocked []model.NodeName
-	// Failures are the VIPs whose clients fail on this node.
-	Failures []health.Failure
 }

@@ -50,10 +50,7 @@ func (p *offerPacing) resetBackoff() {
 // planHandover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
 // the node is no longer eligible, or is leaving the cluster.
 func (e *elector) planHandover(g *group, c replication.Claim, canKeep bool) handover {
-	targets := e.ranker.handoverTargets(g, c, canKeep)
-	if better := e.health.betterOwner(g, c); canKeep && better != "" {
-		targets = []model.NodeName{better}
-	}
+	targets := e.ranker.handoverTargets(g, canKeep)
 	h := handover{since: e.now}
 	if g.state == Offering {
 		h.since = g.since
@@ -97,7 +94,7 @@ func (e *elector) canAcceptOffer(g *group, c replication.Claim) bool {
 	if c.OfferedTo != e.cfg.Self || e.sync.state == resyncing {
 		return false
 	}
-	return g.hasService(c.ServiceID) && e.ranker.canOwn(g, e.cfg.Self) && e.health.checkGate(g)
+	return g.hasService(c.ServiceID) && e.ranker.canOwn(g, e.cfg.Self) && e.gate.admits(g)
 }
 
 // acceptOffer takes a group that is offered to this node, as soon as it can drain the owner's connections.

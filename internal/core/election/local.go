@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/liveness"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
@@ -28,8 +27,6 @@ type localNode struct {
 	lifecycle lifecycle
 	// interfaces is nil until the first SetInterfaces.
 	interfaces []*localInterface
-	// bgpPeers are the routers with which this node has a session.
-	bgpPeers model.EstablishedPeers
 	// scratch is reused for the interfaces of the record, which is rebuilt in every step.
 	scratch []replication.Interface
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
@@ -32,7 +31,7 @@ type Machine struct {
 	claims    *claimWriter    // writes and sends claims
 	sync      *synchronizer   // whether the table can be trusted
 	responder *responderLink  // what to answer, and the results of VIP probes
-	health    *healthChecks   // whether this node can serve clients
+	gate      *gate           // which groups this node is ready to take
 	draining  *drainer        // previous owners
 	reporter  *statusReporter // the Status
 	elector   *elector        // the rules
@@ -87,17 +86,7 @@ func (m *Machine) addOutputParts() {
 		plan:      m.plan,
 		claims:    m.claims,
 	}
-	m.health = &healthChecks{
-		view:       m.view,
-		cluster:    m.cluster,
-		scheduler:  m.scheduler,
-		local:      m.local,
-		plan:       m.plan,
-		ranker:     m.ranker,
-		ready:      &m.ready,
-		peerBudget: pace.TokenBucket{Rate: health.MaxRate, Size: health.MaxRate},
-	}
-	m.health.checker = health.New(m.cfg.Self, m.health, m.cfg.Liveness.Clock)
+	m.gate = &gate{view: m.view}
 	m.draining = &drainer{
 		view:       m.view,
 		replicator: m.replicator,
@@ -114,7 +103,6 @@ func (m *Machine) addOutputParts() {
 		local:   m.local,
 		plan:    m.plan,
 		sync:    m.sync,
-		health:  m.health,
 	}
 	m.elector = &elector{
 		view:       m.view,
@@ -127,7 +115,7 @@ func (m *Machine) addOutputParts() {
 		claims:     m.claims,
 		sync:       m.sync,
 		responder:  m.responder,
-		health:     m.health,
+		gate:       m.gate,
 		draining:   m.draining,
 		ready:      &m.ready,
 	}
@@ -141,7 +129,6 @@ func (m *Machine) Tick(now time.Time) {
 	m.sync.detectPause(previous)
 	m.sync.expireResync()
 	m.peers.Tick(now)
-	m.health.checker.Tick(now)
 }
 
 // Ready does the work that is due, and returns the output.
@@ -150,7 +137,6 @@ func (m *Machine) Ready() Ready {
 	if !m.running() {
 		return Ready{}
 	}
-	m.health.run()
 	heartbeats := m.converge()
 	m.housekeeping()
 	m.responder.emit(&m.ready)
@@ -198,7 +184,6 @@ func (m *Machine) housekeeping() {
 		m.selectPeers()
 	}
 	m.replicator.Expire()
-	m.health.updateWithdrawn()
 }
 
 // selectPeers tells the failure detector which peers this node depends on, and updates what follows from its choice.
@@ -277,6 +262,11 @@ func (m *Machine) Done() bool {
 	return !slices.ContainsFunc(m.plan.groups, func(g *group) bool { return g.state == Offering })
 }
 
+// ReceiveUserSpaceResult takes the result of one of Ready.UserSpaceChecks.
+func (m *Machine) ReceiveUserSpaceResult(node model.NodeName, result liveness.UserSpaceResult) {
+	m.peers.ReceiveUserSpaceResult(node, result)
+}
+
 // Liveness returns what this node knows of the other nodes.
 func (m *Machine) Liveness() liveness.View { return m.peers.View() }
 
@@ -289,8 +279,7 @@ func (m *Machine) publishRecord() {
 		m.sync.updateIsolation(nic)
 	}
 	nics := m.local.publishedInterfaces()
-	record := replication.NodeRecord{Stage: m.sync.stage(), Unhealthy: !m.health.healthy(), Interfaces: nics}
-	record.BGPPeers = m.local.bgpPeers
+	record := replication.NodeRecord{Stage: m.sync.stage(), Interfaces: nics}
 	record.Extension = m.extension.Data
 	if change, changed := m.replicator.Publish(record); changed {
 		m.cluster.onRecordChanged(change)

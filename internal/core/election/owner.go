@@ -36,7 +36,6 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	}
 	g.invalidClaim.clear()
 	g.conflicts.recordTakeover(e.now, old.Owner, cause)
-	e.health.onTakeover(g, old.Owner, cause)
 	g.becomeProbing(e.claim(g), g.answers) // ends what went before; actAsOwner finds out whether there is any to probe
 	e.actAsOwner(g, e.claim(g))
 }

@@ -44,7 +44,6 @@ func (m *Machine) SetPlan(p Plan) {
 	m.plan.assignRings(nodesChanged)
 	m.ranker.resetScopes(m.plan.groups)
 	m.scheduler.reselectPeers = true
-	m.health.setDirectory(p.Directory)
 	if !nodesChanged {
 		return
 	}
@@ -176,12 +175,4 @@ func (p *groupPlan) assignRings(rebuild bool) {
 		}
 		g.rings = rings
 	}
-}
-
-// groupOf returns the group that has a VIP, or nil if no L2Advertisement covers the VIP.
-func (p *groupPlan) groupOf(vip netip.Addr) *group {
-	if g := p.byVIP[vip]; g != nil && g.Has(vip) {
-		return g
-	}
-	return nil
 }

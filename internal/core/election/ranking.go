@@ -34,7 +34,6 @@ type ranker struct {
 type rank struct {
 	eligible  bool // the node is a candidate with an interface for each VIP, and is not leaving
 	requested bool // a user has asked to move the group to the node
-	healthy   bool // the node passes its health checks
 	score     int  // the preference of the L2Advertisement; see announce.Candidate.Score
 	incumbent bool // another load balancer on the node answers for the group; only the owner knows that
 }
@@ -44,7 +43,6 @@ func (a rank) compare(b rank) int {
 	return cmp.Or(
 		compareBool(a.eligible, b.eligible),
 		compareBool(a.requested, b.requested),
-		compareBool(a.healthy, b.healthy),
 		cmp.Compare(a.score, b.score),
 		compareBool(a.incumbent, b.incumbent),
 	)
@@ -67,7 +65,6 @@ func (rk *ranker) rank(g *group, node model.NodeName) rank {
 	return rank{
 		eligible:  true,
 		requested: node == g.Move.To && rk.movePending(g),
-		healthy:   !rk.unhealthy(node),
 		score:     candidate.Score,
 		incumbent: rk.isIncumbent(g, node),
 	}
@@ -104,29 +101,23 @@ func (rk *ranker) sortByRank(g *group, nodes []model.NodeName) {
 	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b) })
 }
 
-// backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, healthy
-// ones first, then by score, then by their distance from the owner in the ring. Because the ring is the same for all
-// groups, a node has few owners to monitor, however many groups there are.
+// backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, chosen by
+// score, and then by their distance from the owner in the ring. Because the ring is the same for all groups, a node has
+// few owners to monitor, however many groups there are.
 func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
-	healthy := make([]model.NodeName, 0, maxBackups)
-	var unhealthy []model.NodeName
+	backups := make([]model.NodeName, 0, maxBackups)
 	for _, r := range g.rings {
 		for node := range r.Around(owner) {
 			if !rk.canOwn(g, node) {
 				continue
 			}
-			if rk.unhealthy(node) {
-				unhealthy = append(unhealthy, node)
-				continue
-			}
-			healthy = append(healthy, node)
-			if len(healthy) == maxBackups {
-				return healthy
+			backups = append(backups, node)
+			if len(backups) == maxBackups {
+				return backups
 			}
 		}
 	}
-	missing := min(len(unhealthy), maxBackups-len(healthy))
-	return append(healthy, unhealthy[:missing]...)
+	return backups
 }
 
 // fallbackProxy returns the node that proxies for an owner without backups: the nearest ready speaker in the ring that
@@ -186,7 +177,7 @@ func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.Nod
 
 // handoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
 // best node only. The owner wins a tie, so no group moves for the sake of balance.
-func (rk *ranker) handoverTargets(g *group, c replication.Claim, canKeep bool) []model.NodeName {
+func (rk *ranker) handoverTargets(g *group, canKeep bool) []model.NodeName {
 	targets := rk.backups(g, rk.cfg.Self)
 	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
 		if node != rk.cfg.Self && !slices.Contains(targets, node) && rk.canOwn(g, node) {
@@ -194,7 +185,7 @@ func (rk *ranker) handoverTargets(g *group, c replication.Claim, canKeep bool) [
 		}
 	}
 
-	own := rk.rankAsOwner(g, c, canKeep)
+	own := rk.rankAsOwner(g, canKeep)
 	targets = slices.DeleteFunc(targets, func(node model.NodeName) bool { return rk.rank(g, node).compare(own) <= 0 })
 
 	if !canKeep || len(targets) == 0 {
@@ -210,14 +201,11 @@ func (rk *ranker) handoverTargets(g *group, c replication.Claim, canKeep bool) [
 
 // rankAsOwner returns the rank of this node for a group that it owns. An owner has the connections, so it does not lose
 // rank for what only speaks against getting a group.
-func (rk *ranker) rankAsOwner(g *group, c replication.Claim, canKeep bool) rank {
+func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own := rk.rank(g, rk.cfg.Self)
 	own.eligible = canKeep
 	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
-	if c.Announced {
-		own.healthy = true // only healthChecks.betterOwner moves it for the sake of health
-	}
-	if own.score < 0 { // its endpoints are terminating; see EndpointDrain
+	if own.score < 0 {                       // its endpoints are terminating; see EndpointDrain
 		own.score = math.MaxInt
 	}
 	return own

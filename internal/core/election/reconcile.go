@@ -22,7 +22,7 @@ type elector struct {
 	claims     *claimWriter
 	sync       *synchronizer
 	responder  *responderLink
-	health     *healthChecks
+	gate       *gate
 	draining   *drainer
 	ready      *Ready
 }
@@ -90,7 +90,7 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
 // has catchUpTimeWithGrace to claim it first.
 func (e *elector) elect(g *group, c replication.Claim) {
-	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.health.checkGate(g) {
+	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admits(g) {
 		g.becomeUnowned()
 		return
 	}

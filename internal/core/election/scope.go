@@ -127,7 +127,7 @@ func (rk *ranker) scopeLength(g *group, direction int) uint64 {
 		found := 0
 		for distance := 1; distance < min(len(r), maxScopeSearch); distance++ {
 			p := r.At(self + distance*direction)
-			if rk.canOwn(g, p.Node) && !rk.unhealthy(p.Node) {
+			if rk.canOwn(g, p.Node) {
 				found++
 			}
 			if found == maxBackups {

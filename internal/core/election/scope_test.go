@@ -38,12 +38,12 @@ func oneOfForty(rng *rand.Rand) (*Machine, Plan) {
 	return m, p
 }
 
-// randomizeNodes puts each node on one or two subnets, and makes some nodes dead or unhealthy.
+// randomizeNodes puts each node on one or two subnets, and makes some nodes dead.
 func randomizeNodes(rng *rand.Rand, m *Machine) {
 	for i, node := range m.cluster.nodes {
 		before := m.table.Record(node)
 		after := replication.NodeRecord{
-			Node: node, Version: before.Version + 1, Stage: replication.StageReady, Unhealthy: rng.IntN(8) == 0,
+			Node: node, Version: before.Version + 1, Stage: replication.StageReady,
 		}
 		for subnet := range byte(1 + rng.IntN(2)) {
 			own := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, subnet, byte(1 + i)}), 24)

@@ -17,7 +17,6 @@ type statusReporter struct {
 	local   *localNode
 	plan    *groupPlan
 	sync    *synchronizer
-	health  *healthChecks
 
 	status Status
 	// failed are those of status.Unreachable that have not shut down in an orderly way.
@@ -39,7 +38,6 @@ func (r *statusReporter) update(ready *Ready) {
 		ProxyingFor:   r.withoutLatePeers(r.proxiedOwners()),
 		Hung:          r.peers.HungPeers(),
 		ChecksBlocked: r.peers.BlockedPeers(),
-		Failures:      r.health.checker.Failures(),
 	}
 	status.UnmonitoredInterfaces = r.peers.UnmonitoredInterfaces()
 	// A node that is isolated or was paused would blame all others. It keeps its last list.
@@ -100,6 +98,5 @@ func (s *Status) equal(other *Status) bool {
 		slices.Equal(s.DownInterfaces, other.DownInterfaces) &&
 		slices.Equal(s.UnmonitoredInterfaces, other.UnmonitoredInterfaces) &&
 		slices.Equal(s.Hung, other.Hung) &&
-		slices.Equal(s.ChecksBlocked, other.ChecksBlocked) &&
-		slices.Equal(s.Failures, other.Failures)
+		slices.Equal(s.ChecksBlocked, other.ChecksBlocked)
 }

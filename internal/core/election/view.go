@@ -27,9 +27,6 @@ type view struct {
 // alive reports whether a node is this one, or one whose speaker is alive.
 func (v *view) alive(node model.NodeName) bool { return v.peers.Alive(node) || node == v.cfg.Self }
 
-// unhealthy reports whether the record of a node says that it should get no new VIPs.
-func (v *view) unhealthy(node model.NodeName) bool { return v.table.Record(node).Unhealthy }
-
 // claim returns the claim that counts for a group (section 3.1). It is the first of these that exists:
 //
 //  1. the claim on the group's key;

@@ -8,10 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/heraldlb/herald/internal/core/health"
-	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
@@ -19,278 +16,180 @@ import (
 const step = 100 * time.Millisecond
 
 var (
-	web      = netip.MustParseAddrPort("192.0.2.1:80")
-	client   = netip.MustParseAddrPort("198.51.100.1:1234")
-	localMAC = l2.MAC{2, 0, 0, 0, 0, 1}
-	otherMAC = l2.MAC{2, 0, 0, 0, 0, 2}
+	web    = netip.MustParseAddrPort("192.0.2.1:80")
+	client = netip.MustParseAddrPort("198.51.100.1:1234")
 )
 
-// bed runs the Checker of node "a" with one VIP, and plays the clients and the other nodes. By default, clients and
-// probes fail through "a", and probes pass through "b".
-type bed struct {
-	checker  *health.Checker
-	now      time.Time
-	services []*model.Service
-	role     health.Role
-	peers    []health.Peer
+// directory has one Service, which is on all VIPs. The zero value has none.
+type directory struct{ service *model.Service }
 
-	// Each step has a new connection. One in retransmitEvery sends its SYN again a second later; with 0, none does.
-	retransmitEvery uint32
-	// answers and payload say what leaves from the VIP in each step.
-	answers, payload bool
-	// here and there give the result of a probe through "a" and through "b".
-	here, there func(port uint16) health.Result
+func (d directory) HasService(model.ServiceKey) bool       { return d.service != nil }
+func (d directory) ServicesAt(netip.Addr) []*model.Service { return []*model.Service{d.service} }
 
+// fixture runs a Monitor, and plays the clients.
+type fixture struct {
+	monitor *health.Monitor
+	service *model.Service
+	now     time.Time
+	// pending has the SYNs that arrive in the future.
+	pending  map[time.Time][]health.SYN
 	sequence uint32
-	watch    health.Watch
-	probes   int
+	// changes counts the changes of the report.
+	changes int
 }
 
-func passes(from l2.MAC) func(uint16) health.Result {
-	return func(uint16) health.Result { return health.Result{Passed: true, From: from} }
-}
-
-func fails(uint16) health.Result { return health.Result{} }
-
-func service(name string, port uint16) *model.Service {
-	return &model.Service{Key: model.ServiceKey{Name: name}, Ports: []model.Port{{Protocol: "TCP", Number: port}}}
-}
-
-func newBed() *bed {
-	b := &bed{
-		now:             time.Unix(1_000_000, 0),
-		services:        []*model.Service{service("web", 80)},
-		role:            health.Announcing,
-		peers:           []health.Peer{{Node: "b"}},
-		retransmitEvery: 1,
-		here:            fails,
-		there:           passes(otherMAC),
+func newFixture() *fixture {
+	f := &fixture{
+		monitor: health.NewMonitor(),
+		service: &model.Service{Key: model.ServiceKey{Name: "web"}, Ports: []model.Port{{Protocol: "TCP", Number: 80}}},
+		now:     time.Unix(1_000_000, 0),
+		pending: map[time.Time][]health.SYN{},
 	}
-	b.checker = health.New("a", b, 1)
-	b.checker.SetSymmetric(true)
-	return b
+	f.monitor.SetDirectory(directory{f.service})
+	return f
 }
 
-func (b *bed) Services(netip.Addr) []*model.Service { return b.services }
-func (b *bed) Role(netip.Addr) health.Role          { return b.role }
-func (b *bed) Peers(netip.Addr, int) []health.Peer  { return b.peers }
-func (*bed) Unhealthy(model.NodeName) bool          { return false }
-func (*bed) IsLocalMAC(mac l2.MAC) bool             { return mac == localMAC }
-
-func syn(sequence uint32, nic int) health.ClientSYN {
-	return health.ClientSYN{Segment: tcpip.Segment{Source: client, Destination: web, Seq: sequence}, NIC: nic}
+// linuxRetries returns when Linux sends a SYN again that gets no answer, counted from the first one.
+func linuxRetries() []time.Duration {
+	const s = time.Second
+	return []time.Duration{s, 3 * s, 7 * s, 15 * s, 31 * s, 63 * s}
 }
 
-// traffic returns the packets of one step. Each SYN is seen on two stacked interfaces.
-func (b *bed) traffic() *health.Traffic {
-	b.sequence++
-	t := &health.Traffic{SYNs: []health.ClientSYN{syn(b.sequence, 1), syn(b.sequence, 2)}}
-	retransmits := b.retransmitEvery > 0 && b.sequence%b.retransmitEvery == 0
-	if retransmits && b.sequence > 10 {
-		t.SYNs = append(t.SYNs, syn(b.sequence-10, 1), syn(b.sequence-10, 2))
+// connect sends a SYN in the next step, and again after each of retries. Each is seen on two stacked interfaces.
+func (f *fixture) connect(target netip.AddrPort, retries []time.Duration) {
+	f.sequence++
+	segment := tcpip.Segment{Source: client, Destination: target, Seq: f.sequence}
+	for _, delay := range append([]time.Duration{0}, retries...) {
+		at := f.now.Add(step + delay)
+		f.pending[at] = append(f.pending[at], health.SYN{Segment: segment, NIC: 1}, health.SYN{Segment: segment, NIC: 2})
 	}
-	if b.answers && slices.Contains(b.watch.Answers, web.Addr()) {
-		t.Answers = append(t.Answers, tcpip.Segment{Source: web})
-	}
-	if b.payload {
-		t.Payload = b.watch.Payload
-	}
-	return t
 }
 
-func (b *bed) run(d time.Duration) {
+func (f *fixture) run(d time.Duration) {
 	for range d / step {
-		b.now = b.now.Add(step)
-		b.checker.Tick(b.now)
-		b.checker.ReceiveTraffic(b.traffic())
-		ready := b.checker.Ready()
-		if ready.Watch != nil {
-			b.watch = *ready.Watch
-		}
-		for _, r := range ready.Requests {
-			b.probes++
-			result := b.there(r.Target.Port())
-			if r.Through == "a" {
-				result = b.here(r.Target.Port())
-			}
-			result.ID = r.ID
-			b.checker.Receive(result)
+		f.now = f.now.Add(step)
+		if f.monitor.Step(f.now, health.Traffic{SYNs: f.pending[f.now]}) {
+			f.changes++
 		}
 	}
 }
 
-func TestVerdicts(t *testing.T) {
+// load makes five attempts a second.
+func (f *fixture) load(d time.Duration, retries []time.Duration) {
+	for range d / (2 * step) {
+		f.connect(web, retries)
+		f.run(2 * step)
+	}
+}
+
+func TestFaultIsReportedUntilItEnds(t *testing.T) {
 	t.Parallel()
-	type verdict struct{ Probes, Reports, Moves bool }
+	f := newFixture()
+	f.load(time.Minute, nil)
+	f.load(5*time.Second, linuxRetries())
+	want := []health.Port{{Service: f.service.Key, Target: web}}
+	if got := f.monitor.Unanswered(); !slices.Equal(got, want) {
+		t.Fatalf("5 s after the fault: got %v, want %v", got, want)
+	}
+	f.load(5*time.Minute, linuxRetries())
+	f.load(35*time.Second, nil)
+	if got := f.monitor.Unanswered(); len(got) > 0 || f.changes != 2 {
+		t.Errorf("35 s after the fault has ended: %v, after %d changes", got, f.changes)
+	}
+}
+
+func TestWhatIsReported(t *testing.T) {
+	t.Parallel()
+	failing := func(f *fixture) { f.load(time.Second, linuxRetries()) }
 	for _, tt := range []struct {
-		name   string
-		change func(*bed)
-		want   verdict
+		name string
+		// play is repeated for a minute.
+		play func(*fixture)
+		want bool
 	}{
-		{"the node forwards nothing", func(*bed) {}, verdict{Probes: true, Reports: true, Moves: true}},
-		{
-			"the node routes the probes on to another", func(b *bed) { b.here = passes(otherMAC) },
-			verdict{Probes: true, Reports: true, Moves: true},
-		},
-		{"a firewall drops only the probes", func(b *bed) { b.retransmitEvery = 0 }, verdict{}},
-		{"forged duplicates are answered", func(b *bed) { b.answers = true }, verdict{}},
-		{
-			"the SYNs are forged, or the gateway is missing", func(b *bed) { b.here = passes(localMAC) },
-			verdict{Probes: true, Reports: true},
-		},
-		{
-			"answers leave by another node, and a few are lost", func(b *bed) {
-				b.retransmitEvery = 5
-				b.checker.SetSymmetric(false)
-				b.here = passes(otherMAC)
-			},
-			verdict{Probes: true},
-		},
-		{"the server is full", func(b *bed) { b.payload = true }, verdict{Reports: true}},
-		{"the Pods are broken", func(b *bed) { b.there = fails }, verdict{Probes: true, Reports: true}},
-		{"there is no other node", func(b *bed) { b.peers = nil }, verdict{Reports: true}},
-		{"another node owns the VIP", func(b *bed) { b.role = health.Standby }, verdict{}},
-		{"no Service has the port", func(b *bed) { b.services[0].Ports[0].Number = 81 }, verdict{}},
-		{"the Service has opted out", func(b *bed) { b.services[0].NoHealthChecks = true }, verdict{}},
-		{
-			"the client is not admitted",
-			func(b *bed) { b.services[0].SourceRanges = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} },
-			verdict{},
-		},
-		{
-			"a Service with the same VIP works", func(b *bed) {
-				b.services = append(b.services, service("victim", 443))
-				b.here = func(port uint16) health.Result { return health.Result{Passed: port == 443, From: localMAC} }
-			},
-			verdict{Probes: true, Reports: true},
-		},
+		{"all attempts fail", failing, true},
+		{"rare attempts fail", func(f *fixture) {
+			f.connect(web, linuxRetries())
+			f.run(10 * time.Second)
+		}, true},
+		{"a fifth of the SYNs is lost", func(f *fixture) {
+			f.connect(web, []time.Duration{time.Second})
+			f.load(8*step, nil)
+		}, false},
+		{"one client keeps retransmitting", func(f *fixture) {
+			f.connect(web, linuxRetries())
+			f.run(time.Minute)
+		}, false},
+		{"the network duplicates SYNs", func(f *fixture) { f.load(time.Second, []time.Duration{0}) }, false},
+		{"Windows is refused", func(f *fixture) { f.load(time.Second, []time.Duration{5 * step, 10 * step}) }, false},
+		{"no Service has the port", func(f *fixture) {
+			f.service.Ports[0].Number = 81
+			failing(f)
+		}, false},
+		{"the Service has opted out", func(f *fixture) {
+			f.service.NoHealthChecks = true
+			failing(f)
+		}, false},
+		{"the client is not admitted", func(f *fixture) {
+			f.service.SourceRanges = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+			failing(f)
+		}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			b := newBed()
-			tt.change(b)
-			var got verdict
-			for range time.Minute / time.Second {
-				b.run(time.Second)
-				got.Reports = len(b.checker.Failures()) > 0
-				got.Moves = got.Moves || b.checker.BetterNode(web.Addr()) == "b"
+			f := newFixture()
+			for end := f.now.Add(time.Minute); f.now.Before(end); {
+				tt.play(f)
 			}
-			got.Probes = b.probes > 0
-			if diff := cmp.Diff(tt.want, got); diff != "" {
-				t.Errorf("(-want +got):\n%s", diff)
-			}
-			if b.checker.Healthy() == tt.want.Moves {
-				t.Errorf("healthy: %t", b.checker.Healthy())
-			}
-			if b.probes > 3*60 {
-				t.Errorf("%d probes in a minute", b.probes)
+			if reported := f.changes > 0; reported != tt.want {
+				t.Errorf("reported: %t, want %t", reported, tt.want)
 			}
 		})
 	}
 }
 
-// After the move, only a probe shows that the node has recovered. A failure soon after that moves nothing.
-func TestRecovery(t *testing.T) {
+// An attacker makes another VIP fail every second.
+func TestChangesAreRateLimited(t *testing.T) {
 	t.Parallel()
-	b := newBed()
-	b.run(6 * time.Second)
-	b.role = health.Standby
-	b.run(time.Second)
-	b.answers = true // a Pod retransmits an old SYN-ACK
-	b.run(time.Minute)
-	if b.checker.Healthy() {
-		t.Fatal("the node has recovered without a probe")
+	f := newFixture()
+	for i := range byte(200) {
+		target := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 80)
+		for range 3 {
+			f.connect(target, []time.Duration{time.Second})
+		}
+		f.run(time.Second)
 	}
-	b.here = passes(localMAC)
-	b.run(3 * time.Second)
-	if !b.checker.Healthy() || len(b.watch.Answers) > 0 {
-		t.Fatalf("failures %+v, watch %+v", b.checker.Failures(), b.watch)
-	}
-
-	b.role = health.Announcing
-	b.answers = false
-	b.here = fails
-	b.run(5 * time.Minute)
-	if better := b.checker.BetterNode(web.Addr()); better != "" || b.checker.Healthy() {
-		t.Errorf("the VIP moves to %q again; failures %+v", better, b.checker.Failures())
+	if f.changes < 20 || f.changes > 23 {
+		t.Errorf("%d changes in 200 s, want a burst of 3 and then one in 10 s", f.changes)
 	}
 }
 
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	b := newBed()
-	b.answers = true
-	b.retransmitEvery = 0
-	b.run(10 * time.Second)
-	counts := b.checker.Counts()[0]
-	if counts.Answered < 75 || counts.Answered > 80 || counts.Unanswered != 0 {
-		t.Errorf("of 80 connections that are older than 2 s: %+v", counts)
+	f := newFixture()
+	f.load(10*time.Second, nil)
+	want := []health.Counts{{Service: f.service.Key, Answered: 50, Unanswered: 20, LastAnswered: f.now.Add(-step)}}
+	f.load(4*time.Second, linuxRetries())
+	f.run(2 * time.Minute)
+	if got := f.monitor.Counts(); !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if age := b.now.Sub(counts.LastAnswered); age > 2500*time.Millisecond {
-		t.Errorf("the last connection was %v ago", age)
-	}
-	b.retransmitEvery = 1
-	b.run(10 * time.Second)
-	if counts := b.checker.Counts()[0]; counts.Unanswered != 100 {
-		t.Errorf("of 100 retransmitted SYNs: %+v", counts)
-	}
-	b.checker.RetainCounts(func(model.ServiceKey) bool { return false })
-	if counts := b.checker.Counts(); counts != nil {
-		t.Errorf("a deleted Service has %+v", counts)
+	f.monitor.SetDirectory(directory{})
+	if got := f.monitor.Counts(); got != nil {
+		t.Errorf("a deleted Service has %+v", got)
 	}
 }
 
-// Watching outgoing packets slows forwarding down, so steady packet loss must not keep it on.
-func TestLossyNetworkIsRarelyWatched(t *testing.T) {
+func TestFloodIsSkipped(t *testing.T) {
 	t.Parallel()
-	b := newBed()
-	b.answers = true
-	watched := 0
-	for range 100 {
-		b.run(step)
-		watched += len(b.watch.Answers)
+	f := newFixture()
+	flood := health.Traffic{Skipped: 7}
+	for i := range uint32(30_000) {
+		flood.SYNs = append(flood.SYNs, health.SYN{Segment: tcpip.Segment{Source: client, Destination: web, Seq: i}})
 	}
-	if watched == 0 || watched > 10 {
-		t.Errorf("the VIP was watched in %d of 100 steps", watched)
-	}
-}
-
-// While no answer leaves the node, a SYN that is not retransmitted is that of a client which has given up.
-func TestImpatientClientsDoNotCountAsAnswered(t *testing.T) {
-	t.Parallel()
-	b := newBed()
-	b.run(6 * time.Second)
-	before := b.checker.Counts()[0]
-	b.retransmitEvery = 0
-	b.run(5 * time.Second)
-	if after := b.checker.Counts()[0]; after.Answered != before.Answered || after.Unanswered == before.Unanswered {
-		t.Errorf("the counts have gone from %+v to %+v", before, after)
-	}
-}
-
-func TestProbesAreNotClients(t *testing.T) {
-	t.Parallel()
-	b := newBed()
-	probe := syn(health.ProbeMark<<16, 1)
-	b.checker.Tick(b.now)
-	b.checker.ReceiveTraffic(&health.Traffic{SYNs: []health.ClientSYN{probe, probe}})
-	if ready := b.checker.Ready(); ready.Watch != nil || b.checker.Counts() != nil {
-		t.Errorf("watch %+v, counts %+v", ready.Watch, b.checker.Counts())
-	}
-}
-
-func TestFloodTakesBoundedMemory(t *testing.T) {
-	t.Parallel()
-	b := newBed()
-	b.retransmitEvery = 0
-	b.checker.Tick(b.now)
-	var flood health.Traffic
-	for i := range uint32(100_000) {
-		flood.SYNs = append(flood.SYNs, syn(1<<20+i, 1))
-	}
-	b.checker.ReceiveTraffic(&flood)
-	b.run(3 * time.Second)
-	if got := b.checker.Counts()[0].Answered; got != 10_000 {
-		t.Errorf("%d connections were remembered, want 10,000", got)
+	f.monitor.Step(f.now, flood)
+	f.run(3 * time.Second)
+	if counted, skipped := f.monitor.Counts()[0].Answered, f.monitor.Skipped(); counted != 10_000 || skipped != 20_007 {
+		t.Errorf("%d attempts counted and %d SYNs skipped, want 10,000 and 20,007", counted, skipped)
 	}
 }

@@ -4,17 +4,24 @@ package health
 
 import "time"
 
-// The timers of the health checks. docs/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of a Monitor. docs/protocol.md, section 7, has all timers of the protocol in one table.
 const (
-	// ProbeTimeout is how long a prober waits for the SYN-ACK. Only kernels take part, so a busy node is no slower.
-	ProbeTimeout = 500 * time.Millisecond
-	// roundInterval is the time between two rounds of a comparison.
-	roundInterval = 100 * time.Millisecond
-	// quietTime is how long silence must last to mean something: twice the initial retransmission timeout of TCP (RFC
-	// 6298 section 2.1). It applies to retransmissions, to payload and to the results of probes.
-	quietTime = 2 * time.Second
-	// forgetTime is how long a retransmitted SYN counts, and the pause between two comparisons for one VIP.
-	forgetTime = 10 * time.Second
-	// probationTime is how long a VIP must work after a move, until a new failure may move it again.
-	probationTime = 30 * time.Second
+	// minRetransmitGap is the shortest time between a SYN and its retransmission. TCP waits a second (RFC 6298 section
+	// 2.1). A copy that arrives sooner is a duplicate, or comes from Windows, which retries a refused connection.
+	minRetransmitGap = 750 * time.Millisecond
+	// answerTime is how long after its SYN an attempt counts as answered, unless the SYN was retransmitted.
+	answerTime = 2 * time.Second
+	// forgetTime is how long an unanswered attempt is remembered after its last SYN, so that it counts only once. Linux
+	// waits up to 32 seconds between retransmissions.
+	forgetTime = 35 * time.Second
+	// minWindow is the shortest time over which the attempts to a port are compared.
+	minWindow = 3 * time.Second
+	// maxWindow is when a window with too few attempts is discarded.
+	maxWindow = 30 * time.Second
+	// holdTime is how long a port stays reported after a window in which most attempts were unanswered.
+	holdTime = 30 * time.Second
+	// reportInterval is the time between two changes of the report, after a burst of reportBurst.
+	reportInterval = 10 * time.Second
+	// sweepInterval is how often the other timers are checked.
+	sweepInterval = 250 * time.Millisecond
 )

@@ -4,7 +4,6 @@ package model
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -157,13 +156,4 @@ type BFDProfile struct {
 	DetectMultiplier uint8
 	Passive          bool
 	MinimumTTL       uint8
-}
-
-// EstablishedPeers lists for each Family the BGPPeers to which a node can send routes of that family, because it has an
-// established session. The names are sorted, and must not be modified.
-type EstablishedPeers [2][]string
-
-// Equal reports whether two values name the same BGPPeers.
-func (p EstablishedPeers) Equal(other EstablishedPeers) bool {
-	return slices.Equal(p[IPv4], other[IPv4]) && slices.Equal(p[IPv6], other[IPv6])
 }

@@ -251,8 +251,8 @@ type Service struct {
 	// its IPs. The zero value means that nothing was recorded.
 	SharingProperties SharingProperties `json:",omitzero"`
 
-	// NoHealthChecks means that no health check moves the Service's VIPs, or withdraws its routes (annotation
-	// health-checks).
+	// NoHealthChecks means that the Service's clients are not watched, and that its VIPs stay on a hung node
+	// (annotation health-checks).
 	NoHealthChecks bool `json:",omitempty"`
 	// SourceRanges are spec.loadBalancerSourceRanges. If there are none, all clients are admitted.
 	SourceRanges []netip.Prefix `json:",omitempty"`

@@ -86,8 +86,6 @@ type State struct {
 	Waiting map[netip.Addr]bool
 	// Ports are the health check node ports that the caller must poll, sorted.
 	Ports []uint16
-	// Node is the argument of Step.
-	Node Node
 	// Fault is the state of kube-proxy if that has been broken for long enough to report it. Otherwise it is empty.
 	Fault KubeProxyState
 }
@@ -112,8 +110,8 @@ type Gate struct {
 // Step takes the VIPs that the node could announce, each with its health check node port or 0. It returns the state of
 // the gate, and when that may change by itself, or the zero time.
 func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s State, next time.Time) {
-	s = State{Open: make(map[netip.Addr]bool, len(vips)), Waiting: map[netip.Addr]bool{}, Node: node}
-	blocked, next := g.checkNode(now, &s)
+	s = State{Open: make(map[netip.Addr]bool, len(vips)), Waiting: map[netip.Addr]bool{}}
+	blocked, next := g.checkNode(now, node, &s)
 	restarted := g.waitStart == nil && node.HasRules
 	waitStart := make(map[netip.Addr]time.Time, len(vips))
 	for vip, port := range vips { // in any order
@@ -149,10 +147,10 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 }
 
 // checkNode sets State.Fault. It reports whether all new VIPs must wait, and when either changes by itself.
-func (g *Gate) checkNode(now time.Time, s *State) (blocked bool, next time.Time) {
-	if !s.Node.KubeProxy.Broken() {
+func (g *Gate) checkNode(now time.Time, node Node, s *State) (blocked bool, next time.Time) {
+	if !node.KubeProxy.Broken() {
 		g.brokenSince = time.Time{}
-		return !s.Node.HasRules, next
+		return !node.HasRules, next
 	}
 	if g.brokenSince.IsZero() {
 		g.brokenSince = now
@@ -160,11 +158,11 @@ func (g *Gate) checkNode(now time.Time, s *State) (blocked bool, next time.Time)
 	if reportAt := g.brokenSince.Add(patience); now.Before(reportAt) {
 		return true, reportAt
 	}
-	s.Fault = s.Node.KubeProxy
+	s.Fault = node.KubeProxy
 	if removedAt := g.brokenSince.Add(removalTime); now.Before(removedAt) {
 		return true, removedAt
 	}
-	return !s.Node.HasRules || s.Node.KubeProxy == KubeProxyHung, next
+	return !node.HasRules || node.KubeProxy == KubeProxyHung, next
 }
 
 // earliestStart returns when the wait of a VIP can start: now, unless its health check node port may be stale.

@@ -57,16 +57,14 @@ const (
 	ReversePathFilter Code = "ReversePathFilter"
 )
 
-// Reasons of the Service condition heraldlb.io/Announced that come from health checks. All but ConnectionsUnanswered
-// are faults of a node, too.
+// The reason of the Service condition heraldlb.io/ClientsAnswered.
 const (
-	DataPathFailed        Code = "DataPathFailed"
-	ConnectionsUnanswered Code = "ConnectionsUnanswered"
-	NodeHung              Code = "NodeHung"
+	ClientsUnanswered Code = "ClientsUnanswered"
 )
 
-// Further reasons of the events about the health of a node.
+// Reasons of the events about the health of a node. NodeHung is also a reason of the condition heraldlb.io/Announced.
 const (
+	NodeHung      Code = "NodeHung"
 	NodeHealthy   Code = "NodeHealthy"
 	ForwardingOff Code = "ForwardingOff"
 	KubeProxyDown Code = "KubeProxyDown"
@@ -84,7 +82,6 @@ const (
 	NodeNoInterface        Code = "NoInterface"
 	NodeNotAlive           Code = "NoLiveSpeaker"
 	NodeNoPeer             Code = "NoPeer"
-	NodeWithdrawn          Code = "RoutesWithdrawn"
 )
 
 // Reasons of the events about dead nodes. NodeDead is also the reason of the condition Ready of their Pods.
@@ -365,19 +362,15 @@ func announcementReasons() []Info {
 func healthReasons() []Info {
 	return []Info{
 		{
-			Code: DataPathFailed, Subject: Announced,
-			Meaning: "Connections fail through one node but succeed through another. Also a Node event.",
-			Fix:     "Check the node's Service rules, IP forwarding, firewall and Pod network.",
-		},
-		{
-			Code: ConnectionsUnanswered, Subject: Announced,
-			Meaning: "Client SYNs go unanswered, and moving the VIP would not help or would break working connections.",
-			Fix:     "Check the Pods, NetworkPolicies, firewalls and the node's return route.",
-		},
-		{
 			Code: NodeHung, Subject: Announced,
 			Meaning: "The kernel responds, but the speaker, kubelet and kube-proxy do not. Also a Node event.",
 			Fix:     "Check the node's disk and memory, or reboot it.",
+		},
+		{
+			Code: ClientsUnanswered, Subject: ClientsAnswered,
+			Meaning: "Most new TCP connections get no answer on a node. The cause may be a Pod, a policy or the node.",
+			Fix: "Check the Pods, NetworkPolicies and firewalls. If only the node is at fault, " +
+				"run heraldctl drain NODE.",
 		},
 		{
 			Code: NodeHealthy, Subject: NodeHealth, Good: true,
@@ -435,11 +428,6 @@ func nodeReasons() []Info {
 			Code: NodeNoInterface, Subject: Node,
 			Meaning: "The selected interfaces are missing or down.",
 			Fix:     "Fix the L2Advertisement's interfaces, or bring one up.",
-		},
-		{
-			Code: NodeWithdrawn, Subject: Node,
-			Meaning: "The node withdrew its routes because client connections fail.",
-			Fix:     "Fix the node problem shown by heraldctl status.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,

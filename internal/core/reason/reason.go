@@ -47,14 +47,15 @@ type Subject string
 
 // The subjects. Their values are the headings of docs/reference/reasons.md.
 const (
-	Allocated  Subject = "Service condition heraldlb.io/Allocated"
-	Record     Subject = "other Service conditions"
-	Announced  Subject = "Service condition heraldlb.io/Announced"
-	Rules      Subject = "Service condition heraldlb.io/Rules"
-	Node       Subject = "whether one node announces a Service"
-	NodeHealth Subject = "event about the health of a node"
-	DeadNode   Subject = "event about a dead node"
-	Object     Subject = "condition Valid of a configuration object"
+	Allocated       Subject = "Service condition heraldlb.io/Allocated"
+	Record          Subject = "other Service conditions"
+	Announced       Subject = "Service condition heraldlb.io/Announced"
+	ClientsAnswered Subject = "Service condition heraldlb.io/ClientsAnswered"
+	Rules           Subject = "Service condition heraldlb.io/Rules"
+	Node            Subject = "whether one node announces a Service"
+	NodeHealth      Subject = "event about the health of a node"
+	DeadNode        Subject = "event about a dead node"
+	Object          Subject = "condition Valid of a configuration object"
 )
 
 // Info documents one code.

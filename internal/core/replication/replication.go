@@ -120,12 +120,8 @@ type NodeRecord struct {
 	// Version grows with each change of the record. Only the node itself raises it. It is 0 if there is no record.
 	Version uint64
 	Stage   Stage
-	// Unhealthy means that the node should get no new VIPs: it is not ready to forward, or a VIP fails on it alone.
-	Unhealthy bool
 	// Interfaces are the NICs on which the node may answer ARP and NDP: at most MaxInterfaces.
 	Interfaces []Interface
-	// BGPPeers are the routers with which the node has a session: at most MaxBGPPeers for each family.
-	BGPPeers model.EstablishedPeers
 	// Extension is opaque data of an optional feature: at most MaxExtension bytes. The election never reads it.
 	Extension string
 }
@@ -135,7 +131,6 @@ const (
 	MaxInterfaces = 64
 	MaxAddrs      = 8
 	MaxMemberMACs = 7
-	MaxBGPPeers   = 8
 	MaxExtension  = 9000
 )
 
@@ -165,8 +160,6 @@ func (r *NodeRecord) Equal(other *NodeRecord) bool {
 	return r.Node == other.Node &&
 		r.Version == other.Version &&
 		r.Stage == other.Stage &&
-		r.Unhealthy == other.Unhealthy &&
-		r.BGPPeers.Equal(other.BGPPeers) &&
 		r.Extension == other.Extension &&
 		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpip encodes and decodes the IP packets that Herald makes by itself: TCP segments for
-// probes and tickle ACKs, and replies to ping.
+// Package tcpip encodes the IP packets that Herald makes by itself: TCP segments such as tickle ACKs, and
+// replies to ping. It also decodes the SYNs of clients.
 package tcpip
 
 import (
@@ -23,9 +23,8 @@ const (
 
 // Numbers from RFC 791, RFC 8200 and RFC 9293. Sizes and offsets are in bytes.
 const (
-	// ProtocolTCP and ProtocolUDP are values of the protocol field of an IP header.
+	// ProtocolTCP is a value of the protocol field of an IP header.
 	ProtocolTCP = 6
-	ProtocolUDP = 17
 	// IPv4ProtocolOffset and IPv6ProtocolOffset are where that field is.
 	IPv4ProtocolOffset = 9
 	IPv6ProtocolOffset = 6
@@ -34,8 +33,7 @@ const (
 	IPv6SourceOffset = 8
 	// IPv6HeaderSize is the size of an IPv6 header without extension headers.
 	IPv6HeaderSize = 40
-	// AckOffset and FlagsOffset are where the acknowledgment number and the flags are in a TCP header.
-	AckOffset   = 8
+	// FlagsOffset is where the flags are in a TCP header.
 	FlagsOffset = 13
 
 	ipv4HeaderSize = 20
@@ -63,7 +61,7 @@ func (s *Segment) PacketWith(ttl byte, data []byte) []byte {
 	binary.BigEndian.PutUint16(tcp, s.Source.Port())
 	binary.BigEndian.PutUint16(tcp[2:], s.Destination.Port())
 	binary.BigEndian.PutUint32(tcp[4:], s.Seq)
-	binary.BigEndian.PutUint32(tcp[AckOffset:], s.Ack)
+	binary.BigEndian.PutUint32(tcp[8:], s.Ack)
 	tcp[12] = (tcpHeaderSize / 4) << 4 // the data offset, in 32-bit words
 	tcp[FlagsOffset] = byte(s.Flags)
 	binary.BigEndian.PutUint16(tcp[14:], s.Window)
@@ -99,21 +97,10 @@ func Parse(packet []byte) (Segment, bool) {
 		Source:      netip.AddrPortFrom(source, binary.BigEndian.Uint16(tcp)),
 		Destination: netip.AddrPortFrom(destination, binary.BigEndian.Uint16(tcp[2:])),
 		Seq:         binary.BigEndian.Uint32(tcp[4:]),
-		Ack:         binary.BigEndian.Uint32(tcp[AckOffset:]),
+		Ack:         binary.BigEndian.Uint32(tcp[8:]),
 		Flags:       Flags(tcp[FlagsOffset]),
 		Window:      binary.BigEndian.Uint16(tcp[14:]),
 	}, true
-}
-
-// Source returns the source IP of a packet, and reports false if it is neither IPv4 nor IPv6.
-func Source(packet []byte) (netip.Addr, bool) {
-	switch {
-	case len(packet) >= ipv4HeaderSize && packet[0]>>4 == 4:
-		return netip.AddrFrom4([4]byte(packet[IPv4SourceOffset:])), true
-	case len(packet) >= IPv6HeaderSize && packet[0]>>4 == 6:
-		return netip.AddrFrom16([16]byte(packet[IPv6SourceOffset:])), true
-	}
-	return netip.Addr{}, false
 }
 
 // splitIP returns the IPs and the payload of a packet. The payload is nil unless it is TCP.

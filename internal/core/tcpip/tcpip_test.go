@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// That kernels accept the checksums is shown by the tests of driver/healthcheck.
+// That kernels accept the checksums is shown by the tests of speaker/datapath.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, ends := range [][2]string{{"192.0.2.1:40000", "192.0.2.9:80"}, {"[fd00::1]:40000", "[fd00::9]:443"}} {

@@ -14,7 +14,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -67,12 +66,6 @@ func (d *Decoder) Decode(payload []byte) (Event, error) {
 	case typeReplication:
 		msg, err := decodeBody(d.mode, envelope.Body, (*validator).message)
 		return Event{Message: msg}, err
-	case typeProbe:
-		msg, err := decodeBody(d.mode, envelope.Body, (*validator).probe)
-		return Event{Health: msg}, err
-	case typeProbeResult:
-		msg, err := decodeBody(d.mode, envelope.Body, (*validator).probeResult)
-		return Event{Health: msg}, err
 	default:
 		return Event{}, ErrUnknownType
 	}
@@ -165,11 +158,9 @@ func (v *validator) claim(w *wireClaim, sender model.NodeName) replication.Claim
 
 func (v *validator) record(w *wireRecord) replication.NodeRecord {
 	record := replication.NodeRecord{
-		Node:      v.requiredNode(w.Node),
-		Version:   v.counter(w.Version),
-		Stage:     replication.Stage(w.Stage),
-		Unhealthy: w.Unhealthy,
-		BGPPeers:  model.EstablishedPeers{model.IPv4: v.bgpPeers(w.BGPPeers4), model.IPv6: v.bgpPeers(w.BGPPeers6)},
+		Node:    v.requiredNode(w.Node),
+		Version: v.counter(w.Version),
+		Stage:   replication.Stage(w.Stage),
 	}
 	record.Extension = string(w.Extension)
 	v.require(len(w.Extension) <= replication.MaxExtension, "extension too large")
@@ -179,14 +170,6 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 		record.Interfaces = append(record.Interfaces, v.networkInterface(&w.Interfaces[i]))
 	}
 	return record
-}
-
-func (v *validator) bgpPeers(w []string) (names []string) {
-	v.require(len(w) <= replication.MaxBGPPeers, "too many BGP peers")
-	for _, name := range w {
-		names = append(names, v.name(name))
-	}
-	return names
 }
 
 func (v *validator) networkInterface(w *wireInterface) replication.Interface {
@@ -206,19 +189,6 @@ func (v *validator) networkInterface(w *wireInterface) replication.Interface {
 		iface.Addrs = append(iface.Addrs, v.prefix(b))
 	}
 	return iface
-}
-
-func (v *validator) probe(w *wireProbe) *health.Message {
-	probe := &health.Probe{ID: w.ID, Target: v.endpoint(w.Target), Interface: v.name(w.Interface)}
-	return &health.Message{Sender: v.requiredNode(w.Sender), Probe: probe}
-}
-
-func (v *validator) probeResult(w *wireProbeResult) *health.Message {
-	result := &health.Result{ID: w.ID, Passed: w.From != nil}
-	if result.Passed && v.require(len(w.From) == len(l2.MAC{}), "not a MAC address") {
-		result.From = l2.MAC(w.From)
-	}
-	return &health.Message{Sender: v.requiredNode(w.Sender), Result: result}
 }
 
 func (v *validator) page(w *wirePage) connreset.Page {

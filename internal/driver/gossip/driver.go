@@ -17,7 +17,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/latest"
@@ -112,11 +111,6 @@ func (d *Driver) Send(to []model.NodeName, msg *replication.Message) {
 	for _, payload := range EncodeMessage(msg) {
 		d.send(payload, to...)
 	}
-}
-
-// SendHealth sends a message about a data path probe to the speaker of a node at once, or drops it.
-func (d *Driver) SendHealth(to model.NodeName, msg *health.Message) {
-	d.send(EncodeHealthMessage(msg), to)
 }
 
 // send sends one datagram to each node whose address is known. The address from SetPeers takes precedence, because

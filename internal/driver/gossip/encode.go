@@ -10,7 +10,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
@@ -87,19 +86,6 @@ func (p *packer) flush() {
 	p.used = 0
 }
 
-// EncodeHealthMessage returns the payload of one datagram.
-func EncodeHealthMessage(msg *health.Message) []byte {
-	if p := msg.Probe; p != nil {
-		w := &wireProbe{Sender: msg.Sender, ID: p.ID, Target: endpointToWire(p.Target), Interface: p.Interface}
-		return marshalEnvelope(typeProbe, w)
-	}
-	w := &wireProbeResult{Sender: msg.Sender, ID: msg.Result.ID}
-	if msg.Result.Passed {
-		w.From = msg.Result.From[:]
-	}
-	return marshalEnvelope(typeProbeResult, w)
-}
-
 // encodeHello returns the payload of one datagram.
 func encodeHello(hello *controlplane.Hello) []byte {
 	w := &wireHello{
@@ -142,9 +128,7 @@ func claimToWire(c *replication.Claim, sender model.NodeName) *wireClaim {
 }
 
 func recordToWire(r *replication.NodeRecord) *wireRecord {
-	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage), Unhealthy: r.Unhealthy}
-	w.BGPPeers4 = r.BGPPeers[model.IPv4]
-	w.BGPPeers6 = r.BGPPeers[model.IPv6]
+	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage)}
 	w.Extension = []byte(r.Extension)
 	for i := range r.Interfaces {
 		w.Interfaces = append(w.Interfaces, interfaceToWire(&r.Interfaces[i]))

@@ -4,7 +4,7 @@
 // UDP datagrams carry their messages.
 //
 //	SetPeers ----------------------> memberlist ---- Node, Alive ----------------> Events
-//	Send, SendHealth --------------> datagrams ----- Message, Health ------------> Events
+//	Send --------------------------> datagrams ----- Message --------------------> Events
 //	                               \---- routine heartbeats ---------> RoutineHeartbeats
 //
 // Both use one port, so that a firewall needs one rule. The hellos for the control-plane VIP may be broadcast, so they
@@ -19,7 +19,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
@@ -40,13 +39,11 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Event is a message from another speaker, or a change of membership. Exactly one of Message, Health and Node
+// Event is a message from another speaker, or a change of membership. Exactly one of Message and Node
 // is set. The consumer may keep all of it.
 type Event struct {
 	// Message is a heartbeat, or concerns the table of claims.
 	Message *replication.Message
-	// Health asks for a data path probe, or has the result of one.
-	Health *health.Message
 	// Node is the node whose speaker has joined (Alive), or has left or failed.
 	Node  model.NodeName
 	Alive bool

@@ -7,12 +7,10 @@ import "github.com/heraldlb/herald/internal/core/model"
 // This file is the schema of all messages. docs/protocol.md ("Wire format") has the same in CDDL, with the rules for
 // extending it. In short: add keys and message types, and never change or reuse one.
 
-// The message types. A receiver ignores those that it does not know. Type 2 is retired.
+// The message types. A receiver ignores those that it does not know. Types 2, 4 and 5 are retired.
 const (
 	typeReplication = 1
 	typeHello       = 3
-	typeProbe       = 4
-	typeProbeResult = 5
 )
 
 // wireEnvelope is the outermost item of every message.
@@ -52,15 +50,12 @@ type wireClaim struct {
 	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`
 }
 
-// wireRecord is a replication.NodeRecord. Keys 8 to 11 are retired.
+// wireRecord is a replication.NodeRecord. Keys 4 and 6 to 11 are retired.
 type wireRecord struct {
 	Node       model.NodeName  `cbor:"1,keyasint"`
 	Version    uint64          `cbor:"2,keyasint"`
 	Stage      uint8           `cbor:"3,keyasint,omitempty"`
-	Unhealthy  bool            `cbor:"4,keyasint,omitempty"`
 	Interfaces []wireInterface `cbor:"5,keyasint,omitempty"`
-	BGPPeers4  []string        `cbor:"6,keyasint,omitempty"`
-	BGPPeers6  []string        `cbor:"7,keyasint,omitempty"`
 	Extension  []byte          `cbor:"12,keyasint,omitempty"`
 }
 
@@ -75,22 +70,6 @@ type wireInterface struct {
 	// RecoveryTime is in milliseconds.
 	RecoveryTime uint16   `cbor:"6,keyasint,omitempty"`
 	MemberMACs   [][]byte `cbor:"7,keyasint,omitempty"`
-}
-
-// wireProbe is a health.Message with a Probe.
-type wireProbe struct {
-	Sender    model.NodeName `cbor:"1,keyasint"`
-	ID        uint64         `cbor:"2,keyasint"`
-	Target    []byte         `cbor:"3,keyasint"`
-	Interface string         `cbor:"4,keyasint"`
-}
-
-// wireProbeResult is a health.Message with a Result.
-type wireProbeResult struct {
-	Sender model.NodeName `cbor:"1,keyasint"`
-	ID     uint64         `cbor:"2,keyasint"`
-	// From is absent if the probe has failed.
-	From []byte `cbor:"3,keyasint,omitempty"`
 }
 
 // wirePage is a connreset.Page.

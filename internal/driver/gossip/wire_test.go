@@ -19,7 +19,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -49,7 +48,7 @@ func sampleMessage() *replication.Message {
 		Sender: "n1", Clock: 1 << 61, Echo: 7, Monitoring: true, Digest: 1 << 63, SyncReply: true, Forward: true,
 		Checksums: &replication.Checksums{1, 2, 1 << 63},
 		Records: []replication.NodeRecord{
-			{Node: "n1", Version: 1 << 40, Stage: replication.StageReady, Unhealthy: true, Interfaces: interfaces},
+			{Node: "n1", Version: 1 << 40, Stage: replication.StageReady, Interfaces: interfaces},
 			{Node: "n2", Version: 1},
 		},
 		Claims: []replication.Claim{
@@ -90,36 +89,24 @@ func sampleHello() *controlplane.Hello {
 func decodeAny(payload []byte) (any, error) {
 	d := NewDecoder()
 	event, err := d.Decode(payload)
-	switch {
-	case errors.Is(err, ErrUnknownType):
+	if errors.Is(err, ErrUnknownType) {
 		return d.decodeHello(payload)
-	case event.Health != nil:
-		return event.Health, err
-	default:
-		return event.Message, err
 	}
+	return event.Message, err
 }
 
 // encodeAny returns the payloads for a result of decodeAny.
 func encodeAny(msg any) [][]byte {
-	switch msg := msg.(type) {
-	case *health.Message:
-		return [][]byte{EncodeHealthMessage(msg)}
-	case *controlplane.Hello:
-		return [][]byte{encodeHello(msg)}
-	default:
-		return EncodeMessage(msg.(*replication.Message))
+	if hello, ok := msg.(*controlplane.Hello); ok {
+		return [][]byte{encodeHello(hello)}
 	}
+	return EncodeMessage(msg.(*replication.Message))
 }
 
 func samples() []any {
-	probe := &health.Probe{ID: 7, Target: netip.MustParseAddrPort("192.0.2.1:80"), Interface: "eth0"}
 	return []any{
 		sampleMessage(),
 		sampleHello(),
-		&health.Message{Sender: "n1", Probe: probe},
-		&health.Message{Sender: "n1", Result: &health.Result{ID: 7, Passed: true, From: [6]byte{2, 0, 0, 0, 0, 1}}},
-		&health.Message{Sender: "n1", Result: &health.Result{ID: 7}},
 	}
 }
 
@@ -135,13 +122,12 @@ func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	notUTF8 := sampleMessage()
 	notUTF8.Records[0].Interfaces[0].Name = "eth\xff"
-	withBGP := sampleMessage()
-	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
-	withBGP.Records[0].Extension = "\x00\xff"
+	withExtension := sampleMessage()
+	withExtension.Records[0].Extension = "\x00\xff"
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
 	withBond.Records[0].Interfaces[0].MemberMACs = []l2.MAC{{2, 0, 0, 0, 1, 1}}
-	for _, want := range append(samples(), notUTF8, withBGP, withBond) {
+	for _, want := range append(samples(), notUTF8, withExtension, withBond) {
 		expectDecoded(t, want, encodeAny(want)[0])
 	}
 }
@@ -160,9 +146,6 @@ func TestStableEncoding(t *testing.T) {
 		"8203af01636370310244c000020b038244c00002095020010db8000000000000000000000009041b1000000000000000" +
 			"05200603070108f509f50af50bf50c64657468300d646e6f6e650ea30119012c021902590381825220010db800000000" +
 			"00000000000000079c405220010db8000000000000000000000009192b0ff5",
-		"8204a401626e3102070346c00002010050046465746830",
-		"8205a301626e3102070346020000000001",
-		"8205a201626e310207",
 	}
 	for i, want := range samples() {
 		payload, err := hex.DecodeString(released[i])
@@ -234,8 +217,6 @@ func TestDecodeRefuses(t *testing.T) {
 	tooHealthy.Best = controlplane.Ready + 1
 	for name, payload := range map[string][]byte{
 		"trailing bytes":   append(with(func(*message) {}), 0),
-		"a short MAC":      marshal([]any{typeProbeResult, map[int]any{1: "n1", 2: 7, 3: []byte{2}}}),
-		"no target":        marshal([]any{typeProbe, map[int]any{1: "n1", 2: 7, 4: "eth0"}}),
 		"no sender":        with(func(m *message) { m.Sender = "" }),
 		"a long name":      with(func(m *message) { m.Claims[0].Owner = model.NodeName(strings.Repeat("n", 254)) }),
 		"no epoch":         with(func(m *message) { m.Claims[0].Epoch = 0 }),
@@ -247,9 +228,6 @@ func TestDecodeRefuses(t *testing.T) {
 		"an unknown stage": with(func(m *message) { m.Records[0].Stage = replication.StageReady + 1 }),
 		"too many interfaces": with(func(m *message) {
 			m.Records[0].Interfaces = make([]replication.Interface, replication.MaxInterfaces+1)
-		}),
-		"too many BGP peers": with(func(m *message) {
-			m.Records[0].BGPPeers[model.IPv6] = make([]string, replication.MaxBGPPeers+1)
 		}),
 		"an extension that is too large": with(func(m *message) {
 			m.Records[0].Extension = strings.Repeat("x", replication.MaxExtension+1)

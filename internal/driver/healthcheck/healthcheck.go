@@ -3,10 +3,9 @@
 // Package healthcheck sends the health checks of a speaker.
 //
 //	checker     asks                                  tells
-//	Tap         nothing: it reads packets             whether clients get an answer
+//	Tap         nothing: it reads clients' SYNs       whether clients get an answer
 //	DataPlane   /livez of this node's kube-proxy      whether the node has Service rules, and they are up to date
 //	NodePorts   a Service's health check node port    whether this node's kube-proxy serves that Service yet
 //	APIServer   /readyz of this node's API server     whether it is ready
 //	UserSpace   daemons of other nodes                whether any process runs there
-//	DataPath    a VIP through one node, with a SYN    whether that node forwards the traffic of clients
 package healthcheck

@@ -29,8 +29,10 @@ const (
 	// rest, so a flood costs no more than 1,000 packets a second.
 	batchInterval = 50 * time.Millisecond
 	batchSize     = 50
-	// maxQueued is the number of packets of each kind that may wait for Take.
+	// maxQueued is the number of SYNs that may wait for Take.
 	maxQueued = 1024
+	// maxHeaders is how many bytes of a packet are read: enough for the longest IPv4 header, and a TCP header.
+	maxHeaders = 80
 )
 
 // TapConfig is the desired state of a Tap.
@@ -38,12 +40,10 @@ type TapConfig struct {
 	// NICs are the indexes of the NICs on which to watch for SYNs to VIPs.
 	NICs []int
 	VIPs []netip.Addr
-	// Watch applies to all interfaces, because replies may leave by any.
-	Watch health.Watch
 }
 
-// Tap reads the headers of a few packets of clients, with packet sockets whose filters run in the kernel. It sends
-// nothing, and needs CAP_NET_RAW. Its methods are safe for concurrent use.
+// Tap reads the SYNs of clients, with packet sockets whose filters run in the kernel. It sends nothing, and needs
+// CAP_NET_RAW. Its methods are safe for concurrent use.
 type Tap struct {
 	log     *slog.Logger
 	configs latest.Value[TapConfig]
@@ -52,14 +52,8 @@ type Tap struct {
 	traffic health.Traffic
 
 	// The rest belongs to the goroutine of Run.
-	sockets map[tapID]*tapSocket
+	sockets map[int]*tapSocket // by the index of the NIC
 	readers sync.WaitGroup
-}
-
-// tapID names a socket of a Tap: what it reads, and on which NIC. The index 0 stands for all interfaces.
-type tapID struct {
-	kind packetKind
-	nic  int
 }
 
 // tapSocket is a packet socket with its current filter.
@@ -70,7 +64,7 @@ type tapSocket struct {
 
 // NewTap returns a Tap. It does nothing until Run.
 func NewTap(log *slog.Logger) *Tap {
-	return &Tap{log: log, configs: latest.New[TapConfig](), sockets: map[tapID]*tapSocket{}}
+	return &Tap{log: log, configs: latest.New[TapConfig](), sockets: map[int]*tapSocket{}}
 }
 
 // Set gives the whole desired state, which must not change afterwards. It does not block.
@@ -101,33 +95,29 @@ func (t *Tap) Run(ctx context.Context) error {
 
 // apply opens, changes and closes sockets. One that cannot be opened is tried again with the next configuration.
 func (t *Tap) apply(cfg TapConfig) {
-	wanted := map[tapID][]bpf.RawInstruction{}
+	wanted := map[int][]bpf.RawInstruction{}
 	if len(cfg.VIPs) > 0 {
-		filter := tapFilter(incomingSYN, cfg.VIPs)
+		filter := tapFilter(cfg.VIPs)
 		for _, nic := range cfg.NICs {
-			wanted[tapID{kind: incomingSYN, nic: nic}] = filter
+			wanted[nic] = filter
 		}
 	}
-	if len(cfg.Watch.Answers) > 0 {
-		wanted[tapID{kind: outgoingAnswer}] = tapFilter(outgoingAnswer, cfg.Watch.Answers)
-		wanted[tapID{kind: outgoingPayload}] = tapFilter(outgoingPayload, cfg.Watch.Payload)
-	}
-	for id, filter := range wanted { // in any order
-		if err := t.ensure(id, filter); err != nil && !errors.Is(err, unix.ENODEV) {
+	for nic, filter := range wanted { // in any order
+		if err := t.ensure(nic, filter); err != nil && !errors.Is(err, unix.ENODEV) {
 			t.log.Warn("cannot watch clients (the speaker needs the NET_RAW capability)", "error", err)
 		}
 	}
-	for id, socket := range t.sockets { // in any order
-		if wanted[id] == nil {
-			delete(t.sockets, id)
+	for nic, socket := range t.sockets { // in any order
+		if wanted[nic] == nil {
+			delete(t.sockets, nic)
 			_ = socket.Close()
 		}
 	}
 }
 
 // ensure opens a socket, or replaces its filter.
-func (t *Tap) ensure(id tapID, filter []bpf.RawInstruction) error {
-	if socket := t.sockets[id]; socket != nil {
+func (t *Tap) ensure(nic int, filter []bpf.RawInstruction) error {
+	if socket := t.sockets[nic]; socket != nil {
 		if slices.Equal(socket.filter, filter) {
 			return nil
 		}
@@ -135,8 +125,8 @@ func (t *Tap) ensure(id tapID, filter []bpf.RawInstruction) error {
 		return socket.SetBPF(filter)
 	}
 	// ETH_P_ALL sees a packet before tc does, where an eBPF data plane may redirect it.
-	nic := &net.Interface{Index: id.nic}
-	conn, err := packet.Listen(nic, packet.Datagram, unix.ETH_P_ALL, &packet.Config{Filter: filter})
+	iface := &net.Interface{Index: nic}
+	conn, err := packet.Listen(iface, packet.Datagram, unix.ETH_P_ALL, &packet.Config{Filter: filter})
 	if err != nil {
 		return fmt.Errorf("open a packet socket: %w", err)
 	}
@@ -144,16 +134,15 @@ func (t *Tap) ensure(id tapID, filter []bpf.RawInstruction) error {
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	if id.kind == incomingSYN {
-		// The kernel would otherwise clone each outgoing packet for the filter. Linux before 4.20 does so anyway.
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1)
-		})
-	}
-	t.sockets[id] = &tapSocket{Conn: conn, filter: filter}
+	// The kernel would otherwise clone each outgoing packet for the filter. Linux before 4.20 does so anyway.
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1)
+	})
+	t.sockets[nic] = &tapSocket{Conn: conn, filter: filter}
 	t.readers.Go(func() {
-		readBatch := func(fd uintptr) bool { return t.readBatch(id, int(fd)) }
+		readBatch := func(fd uintptr) bool { return t.readBatch(nic, int(fd)) }
 		for raw.Read(readBatch) == nil { // until the socket is closed
+			t.recordDrops(conn)
 			time.Sleep(batchInterval)
 		}
 	})
@@ -161,7 +150,7 @@ func (t *Tap) ensure(id tapID, filter []bpf.RawInstruction) error {
 }
 
 // readBatch reads the packets that are waiting at a socket, and reports whether there were any.
-func (t *Tap) readBatch(id tapID, fd int) bool {
+func (t *Tap) readBatch(nic int, fd int) bool {
 	var buf [maxHeaders]byte
 	for count := range batchSize {
 		n, err := unix.Read(fd, buf[:])
@@ -169,29 +158,34 @@ func (t *Tap) readBatch(id tapID, fd int) bool {
 			return count > 0
 		}
 		if err == nil { // ENETDOWN is reported once each time that the NIC goes down
-			t.record(id, buf[:n])
+			t.record(nic, buf[:n])
 		}
 	}
 	return true
 }
 
-// record queues a packet for Take.
-func (t *Tap) record(id tapID, headers []byte) {
+// record queues a SYN for Take.
+func (t *Tap) record(nic int, headers []byte) {
+	segment, ok := tcpip.Parse(headers)
+	if !ok {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	seen := &t.traffic
-	switch id.kind {
-	case incomingSYN:
-		if segment, ok := tcpip.Parse(headers); ok && len(seen.SYNs) < maxQueued {
-			seen.SYNs = append(seen.SYNs, health.ClientSYN{Segment: segment, NIC: id.nic})
-		}
-	case outgoingAnswer:
-		if segment, ok := tcpip.Parse(headers); ok && len(seen.Answers) < maxQueued {
-			seen.Answers = append(seen.Answers, segment)
-		}
-	case outgoingPayload:
-		if vip, ok := tcpip.Source(headers); ok && len(seen.Payload) < maxQueued {
-			seen.Payload = append(seen.Payload, vip)
-		}
+	if len(t.traffic.SYNs) == maxQueued {
+		t.traffic.Skipped++
+		return
 	}
+	t.traffic.SYNs = append(t.traffic.SYNs, health.SYN{Segment: segment, NIC: nic})
+}
+
+// recordDrops counts the SYNs that the kernel has dropped at a socket since the last call.
+func (t *Tap) recordDrops(conn *packet.Conn) {
+	stats, err := conn.Stats()
+	if err != nil {
+		return // the socket is closed
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.traffic.Skipped += uint64(stats.Drops)
 }

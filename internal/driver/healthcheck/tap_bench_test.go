@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
@@ -23,23 +22,19 @@ import (
 func BenchmarkTapCost(b *testing.B) {
 	vip := netip.MustParseAddr("198.51.100.2")
 	node, client, server := forwardedConnection(b, vip)
-	atRest := TapConfig{NICs: []int{node.Link(b, "eth0").Attrs().Index}, VIPs: []netip.Addr{vip}}
-	suspicious := atRest
-	suspicious.Watch = health.Watch{Answers: []netip.Addr{vip.Next()}, Payload: []netip.Addr{vip.Next()}}
+	cfg := TapConfig{NICs: []int{node.Link(b, "eth0").Attrs().Index}, VIPs: []netip.Addr{vip}}
 	for _, bb := range []struct {
 		name     string
-		cfg      TapConfig
 		from, to net.Conn
 	}{
-		{"upload", atRest, client, server},
-		{"download", atRest, server, client},
-		{"download while another VIP is suspected", suspicious, server, client},
+		{"upload", client, server},
+		{"download", server, client},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			tap := NewTap(slog.Default())
 			defer tap.readers.Wait()
 			defer tap.apply(TapConfig{})
-			configs := [2]TapConfig{{}, bb.cfg}
+			configs := [2]TapConfig{{}, cfg}
 			var costs []float64
 			for b.Loop() {
 				var took [2]time.Duration

@@ -9,9 +9,11 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
+	"os"
 	"testing"
 	"time"
+
+	"go.uber.org/goleak"
 
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/tcpip"
@@ -23,7 +25,6 @@ type tapBed struct {
 	client, server *netns.NS
 	vip, other     netip.Addr
 	tap            *Tap
-	seen           health.Traffic
 }
 
 func newTapBed(t *testing.T, subnet netip.Prefix) *tapBed {
@@ -42,9 +43,9 @@ func newTapBed(t *testing.T, subnet netip.Prefix) *tapBed {
 	return b
 }
 
-func (b *tapBed) set(t *testing.T, watch health.Watch) {
+func (b *tapBed) set(t *testing.T) {
 	t.Helper()
-	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: []netip.Addr{b.vip}, Watch: watch}
+	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: []netip.Addr{b.vip}}
 	b.server.Do(t, func() error {
 		b.tap.apply(cfg)
 		return nil
@@ -76,20 +77,11 @@ func (b *tapBed) exchange(t *testing.T, ip netip.Addr) {
 	})
 }
 
-// expect waits until so many packets of each kind have been seen in all.
-func (b *tapBed) expect(t *testing.T, syns, answers, payload int) {
-	t.Helper()
-	netns.Eventually(t, func() error {
-		more := b.tap.Take()
-		b.seen.SYNs = append(b.seen.SYNs, more.SYNs...)
-		b.seen.Answers = append(b.seen.Answers, more.Answers...)
-		b.seen.Payload = append(b.seen.Payload, more.Payload...)
-		got := []int{len(b.seen.SYNs), len(b.seen.Answers), len(b.seen.Payload)}
-		if !slices.Equal(got, []int{syns, answers, payload}) {
-			return fmt.Errorf("seen %+v", b.seen)
-		}
-		return nil
-	})
+func TestMain(m *testing.M) {
+	if code, done := netns.Enter(); done {
+		os.Exit(code)
+	}
+	goleak.VerifyTestMain(m)
 }
 
 func TestTap(t *testing.T) {
@@ -98,35 +90,34 @@ func TestTap(t *testing.T) {
 		t.Run(subnet, func(t *testing.T) {
 			t.Parallel()
 			b := newTapBed(t, netip.MustParsePrefix(subnet))
-			b.set(t, health.Watch{})
+			b.set(t)
 			b.exchange(t, b.other)
 			b.exchange(t, b.vip)
-			b.expect(t, 1, 0, 0)
-
-			b.set(t, health.Watch{Answers: []netip.Addr{b.vip}})
-			b.exchange(t, b.vip)
-			b.expect(t, 2, 1, 0)
-
-			b.set(t, health.Watch{Answers: []netip.Addr{b.vip}, Payload: []netip.Addr{b.vip}})
-			b.exchange(t, b.other)
-			b.exchange(t, b.vip)
-			b.expect(t, 3, 2, 1)
-			got := []netip.Addr{b.seen.SYNs[0].Destination.Addr(), b.seen.Answers[1].Source.Addr(), b.seen.Payload[0]}
-			if !slices.Equal(got, []netip.Addr{b.vip, b.vip, b.vip}) {
-				t.Errorf("seen %+v", b.seen)
-			}
+			var seen []health.SYN
+			netns.Eventually(t, func() error {
+				seen = append(seen, b.tap.Take().SYNs...)
+				if len(seen) != 1 || seen[0].Destination.Addr() != b.vip || seen[0].Flags != tcpip.SYN {
+					return fmt.Errorf("seen %+v, want one SYN for the VIP", seen)
+				}
+				return nil
+			})
 		})
 	}
 }
 
-// However many SYNs arrive, the Tap reads 1,000 a second.
+// However many SYNs arrive, the Tap reads 1,000 a second. It counts the others as skipped.
 func TestTapUnderFlood(t *testing.T) {
 	t.Parallel()
 	subnet := netip.MustParsePrefix("192.0.2.1/24")
 	b := newTapBed(t, subnet)
-	b.set(t, health.Watch{})
+	b.set(t)
 	const flood = 50_000
-	read := 0
+	var read, skipped int
+	take := func() {
+		traffic := b.tap.Take()
+		read += len(traffic.SYNs)
+		skipped += int(traffic.Skipped)
+	}
 	began := time.Now()
 	b.client.Do(t, func() error {
 		conn, err := net.DialIP("ip4:tcp", nil, &net.IPAddr{IP: b.vip.AsSlice()})
@@ -139,13 +130,20 @@ func TestTapUnderFlood(t *testing.T) {
 		const ipHeaderSize = 20
 		for range flood {
 			_, _ = conn.Write(syn.Packet()[ipHeaderSize:])
-			read += len(b.tap.Take().SYNs)
+			take()
 		}
 		return nil
 	})
 	if limit := batchSize * int(1+time.Since(began)/batchInterval); read == 0 || read > limit {
 		t.Errorf("read %d of %d SYNs, want at most %d", read, flood, limit)
 	}
+	netns.Eventually(t, func() error {
+		take()
+		if skipped == 0 || read+skipped > flood {
+			return fmt.Errorf("read %d and skipped %d of %d SYNs", read, skipped, flood)
+		}
+		return nil
+	})
 }
 
 func TestRangesOfManyVIPs(t *testing.T) {

@@ -16,31 +16,18 @@ import (
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// packetKind is what a socket of a Tap reads.
-type packetKind uint8
-
-const (
-	incomingSYN     packetKind = iota // a SYN to a VIP
-	outgoingAnswer                    // a SYN-ACK from a VIP
-	outgoingPayload                   // a TCP segment with PSH, or a UDP datagram, from a VIP
-)
-
 // maxRanges bounds the size of a filter, which the kernel limits with net.core.optmem_max.
 const maxRanges = 128
 
-// tapFilter returns a classic BPF program that passes the headers of one kind of packet. It compares only the last 32
-// bits of an IP, and joins ranges of VIPs if there are very many, so it may pass the packets of other IPs too.
-func tapFilter(kind packetKind, vips []netip.Addr) []bpf.RawInstruction {
+// tapFilter returns a classic BPF program that passes the headers of incoming SYNs for VIPs. It compares only the last
+// 32 bits of an IP, and joins ranges of VIPs if there are very many, so it may pass the SYNs for other IPs too.
+func tapFilter(vips []netip.Addr) []bpf.RawInstruction {
+	// The offsets of the last 32 bits of the destination IP.
+	const (
+		ipv4Offset = tcpip.IPv4SourceOffset + net.IPv4len
+		ipv6Offset = tcpip.IPv6SourceOffset + 2*net.IPv6len - net.IPv4len
+	)
 	drop := bpf.RetConstant{Val: 0}
-	direction := bpf.JumpEqual
-	// The offsets of the last 32 bits of the source IP.
-	ipv4Offset := uint32(tcpip.IPv4SourceOffset)
-	ipv6Offset := uint32(tcpip.IPv6SourceOffset + net.IPv6len - net.IPv4len)
-	if kind == incomingSYN {
-		direction = bpf.JumpNotEqual
-		ipv4Offset += net.IPv4len
-		ipv6Offset += net.IPv6len
-	}
 	// Each of these puts the VIP into M[0], the size of the IP header into X, and the protocol into A.
 	ipv6 := []bpf.Instruction{
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_IPV6, SkipTrue: 1},
@@ -57,13 +44,20 @@ func tapFilter(kind packetKind, vips []netip.Addr) []bpf.RawInstruction {
 		bpf.LoadAbsolute{Off: tcpip.IPv4ProtocolOffset, Size: 1},
 		bpf.Jump{Skip: uint32(len(ipv6))},
 	}
+	onlySYN := []bpf.Instruction{
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: tcpip.ProtocolTCP, SkipTrue: 3},
+		bpf.LoadIndirect{Off: tcpip.FlagsOffset, Size: 1},
+		bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: uint32(tcpip.SYN | tcpip.ACK | tcpip.RST)},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(tcpip.SYN), SkipTrue: 1},
+		drop,
+	}
 	program := slices.Concat([]bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
-		bpf.JumpIf{Cond: direction, Val: unix.PACKET_OUTGOING, SkipTrue: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 1},
 		drop,
 		bpf.LoadExtension{Num: bpf.ExtProto},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_IP, SkipTrue: uint8(len(ipv4))},
-	}, ipv4, ipv6, transportTest(kind))
+	}, ipv4, ipv6, onlySYN)
 
 	program = append(program, bpf.LoadScratch{Dst: bpf.RegA, N: 0})
 	for _, r := range rangesOf(vips) {
@@ -78,33 +72,6 @@ func tapFilter(kind packetKind, vips []netip.Addr) []bpf.RawInstruction {
 		panic("healthcheck: " + err.Error())
 	}
 	return raw
-}
-
-// transportTest returns the instructions that drop all but one kind of packet. They need the protocol in A, and the
-// size of the IP header in X.
-func transportTest(kind packetKind) []bpf.Instruction {
-	mask := tcpip.SYN | tcpip.ACK | tcpip.RST
-	want := tcpip.SYN
-	switch kind {
-	case incomingSYN:
-	case outgoingAnswer:
-		want = tcpip.SYN | tcpip.ACK
-	case outgoingPayload:
-		mask = tcpip.PSH
-		want = tcpip.PSH
-	}
-	tcp := []bpf.Instruction{
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: tcpip.ProtocolTCP, SkipTrue: 3},
-		bpf.LoadIndirect{Off: tcpip.FlagsOffset, Size: 1},
-		bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: uint32(mask)},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(want), SkipTrue: 1},
-		bpf.RetConstant{Val: 0},
-	}
-	if kind != outgoingPayload {
-		return tcp
-	}
-	passUDP := bpf.JumpIf{Cond: bpf.JumpEqual, Val: tcpip.ProtocolUDP, SkipTrue: uint8(len(tcp))}
-	return slices.Insert(tcp, 0, bpf.Instruction(passUDP))
 }
 
 // addrRange is a range of the last 32 bits of IPs, with both ends included.

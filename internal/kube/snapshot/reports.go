@@ -87,7 +87,7 @@ func egressReports(list []v1beta1.EgressStatus) map[model.ServiceKey]string {
 	return out
 }
 
-// healthReport converts the health of a node, which may be nil. It skips failures whose target it cannot parse.
+// healthReport converts the health of a node, which may be nil. It skips ports whose target it cannot parse.
 func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	if h == nil {
 		return announce.Health{}
@@ -97,17 +97,12 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 		ForwardingOff: h.ForwardingOff,
 		ConntrackFull: h.ConntrackFull,
 	}
-	for _, p := range h.FailedVIPs {
+	for _, p := range h.Unanswered {
 		addr, err := netip.ParseAddrPort(p.Target)
 		if err != nil {
 			continue
 		}
-		out.Failures = append(out.Failures, health.Failure{
-			Target:        addr,
-			Service:       parseServiceKey(p.Service),
-			Announced:     p.Announced,
-			PassesThrough: model.NodeName(p.PassesThrough),
-		})
+		out.Unanswered = append(out.Unanswered, health.Port{Service: parseServiceKey(p.Service), Target: addr})
 	}
 	return out
 }
@@ -170,7 +165,6 @@ func addSession(s *announce.Sessions, session *v1alpha1.BGPSessionStatus) {
 	}
 	s.Up = sorted.Set(append(s.Up, session.Peer))
 	s.Waiting = addServices(s.Waiting, session.Waiting)
-	s.Withdrawn = addServices(s.Withdrawn, session.Withdrawn)
 }
 
 // addServices adds Services that are given as "namespace/name" to a sorted set.

@@ -108,6 +108,26 @@ func announcementEvents(before *metav1.Condition, why reason.Reason) []Event {
 	return []Event{warning(api.EventAnnounceFailed, why.Text)}
 }
 
+// ClientsAnswered returns the write for the condition heraldlb.io/ClientsAnswered of a Service, and whether it is
+// needed. The zero Reason removes the condition. Only a new condition comes with an event.
+func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
+	exists := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionClientsAnswered) != nil
+	if svc.DeletionTimestamp != nil || (why.Code == "" && !exists) {
+		return Write{}, false
+	}
+	next := editableCopy(svc)
+	if why.Code == "" {
+		removeConditions(next, api.ConditionClientsAnswered)
+		return servicePatch(svc, next)
+	}
+	setReason(&next.Status.Conditions, api.ConditionClientsAnswered, why, svc, now)
+	w, needed := servicePatch(svc, next)
+	if !exists {
+		w.Events = []Event{warning(string(why.Code), why.Text)}
+	}
+	return w, needed
+}
+
 // Rules returns the write for the condition heraldlb.io/Rules of a Service, and whether it is needed. The zero Reason
 // removes the condition.
 func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {

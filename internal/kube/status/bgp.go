@@ -27,8 +27,7 @@ type BFD struct {
 	Problem string
 }
 
-// maxListedServices is how many waiting Services a BGPSession lists, and how many withdrawn ones. Any others count as
-// announced.
+// maxListedServices is how many waiting Services a BGPSession lists. Any others count as announced.
 const maxListedServices = 1000
 
 // Sessions is what a speaker reports about its BGP sessions.
@@ -37,8 +36,6 @@ type Sessions struct {
 	BFD    map[string]BFD // by session name
 	// Waiting are the Services whose routes are held back, sorted.
 	Waiting []model.ServiceKey
-	// Withdrawn are the Services whose routes are left to healthy nodes, sorted.
-	Withdrawn []model.ServiceKey
 	// Rough lets the number of sent prefixes be a tenth off. In a large cluster, one more route must not cause a write
 	// from every node.
 	Rough bool
@@ -93,7 +90,6 @@ func BGPSessions(speaker Speaker, current []*v1alpha1.BGPSession, sessions Sessi
 		state := &sessions.States[i]
 		desired := speaker.bgpSession(state, sessions.BFD[state.Peer])
 		desired.Status.Waiting = listedServices(sessions.Waiting)
-		desired.Status.Withdrawn = listedServices(sessions.Withdrawn)
 		obj := unmatched[desired.Name]
 		if obj != nil && !sameOwner(obj.OwnerReferences, desired.OwnerReferences) {
 			continue // it is deleted below, and created again once it is gone

@@ -25,12 +25,7 @@ const (
 // segment. All nodes are candidates, in a slice that all groups share: clone it before changing it.
 func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 	vip := c.address(seg, host)
-	service := &model.Service{
-		Key:      model.ServiceKey{Namespace: "default", Name: vip.String()},
-		Assigned: []netip.Addr{vip},
-		Ports:    []model.Port{{Protocol: "TCP", Number: 80}},
-	}
-	c.Services[vip] = []*model.Service{service}
+	service := model.ServiceKey{Namespace: "default", Name: vip.String()}
 	candidates := c.allCandidates
 	if seg == Second && c.cfg.NoIPOnSecond {
 		candidates = slices.Clone(candidates)
@@ -39,7 +34,7 @@ func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 		}
 	}
 	return announce.Group{
-		Services:   []model.ServiceKey{service.Key},
+		Services:   []model.ServiceKey{service},
 		Key:        vip,
 		Addresses:  []netip.Addr{vip},
 		Tentative:  []netip.Addr{vip},
@@ -106,10 +101,9 @@ func (c *Cluster) deliverPlan(n *node) {
 		return
 	}
 	plan := election.Plan{
-		Groups:    c.groups,
-		Nodes:     c.sortedNames,
-		Directory: c.Services,
-		Speakers:  make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
+		Groups:   c.groups,
+		Nodes:    c.sortedNames,
+		Speakers: make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
 	}
 	for _, peer := range c.nodes {
 		if peer != n && peer.hasPod {

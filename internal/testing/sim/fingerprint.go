@@ -92,10 +92,6 @@ func (f *fingerprint) step(now time.Duration, node model.NodeName, m *election.M
 		f.envelope(&r.Send[i])
 	}
 	f.nodes(r.UserSpaceChecks...)
-	for _, syn := range r.SYNs {
-		f.ips(syn.Target.Addr())
-		f.macs(syn.MAC)
-	}
 	for _, t := range r.Takeovers {
 		f.ips(t.Key)
 		f.nodes(t.From)
@@ -108,10 +104,6 @@ func (f *fingerprint) status(s election.Status) {
 	f.nodes(s.Unreachable...)
 	f.nodes(s.ProxyingFor...)
 	f.nodes(s.Hung...)
-	for _, failure := range s.Failures {
-		f.ips(failure.Target.Addr())
-		f.nodes(failure.PassesThrough)
-	}
 	for _, name := range s.DownInterfaces {
 		f.text(name)
 	}
@@ -139,7 +131,6 @@ func (f *fingerprint) envelope(e *replication.Envelope) {
 	for _, r := range e.Records {
 		f.nodes(r.Node)
 		f.numbers(r.Version, uint64(r.Stage))
-		f.flags(r.Unhealthy)
 		for _, nic := range r.Interfaces {
 			f.flags(nic.Up, nic.Isolated)
 			f.indexes(len(nic.Addrs))

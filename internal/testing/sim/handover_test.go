@@ -150,36 +150,3 @@ func TestNewOwnerFailsAfterHandover(t *testing.T) {
 		return anyMoves
 	})
 }
-
-// A node that turns unhealthy gives up the VIPs that it still probes, and keeps those that it has announced.
-func TestUnhealthyWhileProbing(t *testing.T) {
-	t.Parallel()
-	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
-		var added []announce.Group
-		for i := range uint16(20) {
-			added = append(added, w.NewGroup(sim.LAN, 140+i))
-		}
-		w.addGroups(added...)
-		w.Run(time.Second) // the probing is not over yet
-		w.SetKubeProxyHung(owner, true)
-		w.Run(4 * time.Second)
-		for _, g := range added {
-			if slices.Contains(w.Answering(g.Key), owner) {
-				w.fail("the unhealthy node answers for %v", g.Key)
-			}
-		}
-		return nil
-	})
-}
-
-// The first client has come just after the probing ended. The VIP stays, although the node would not get it now.
-func TestUnhealthyJustAfterProbing(t *testing.T) {
-	t.Parallel()
-	runScenario(t, sim.Config{}, usualSizes, func(w *world, _ model.NodeName) nodeList {
-		g := w.NewGroup(sim.LAN, 140)
-		w.addGroups(g)
-		w.wantServedWithin(2*time.Second, g.Key)
-		w.SetKubeProxyHung(w.Owner(g.Key), true)
-		return nil
-	})
-}

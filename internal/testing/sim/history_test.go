@@ -85,8 +85,6 @@ func TestRegressionHistories(t *testing.T) {
 		20096536, 20125929,
 		// A node did not know that it had announced the VIP when the previous owner came back.
 		50432963,
-		// The same, when its kube-proxy hung just then.
-		60055634,
 		// A node took a VIP back after an outage of its port that was too short for it to notice.
 		80029518,
 		// A new owner yielded to a node that was back, because it had been unavailable itself before it took over.
@@ -144,9 +142,8 @@ type history struct {
 	incidents    []incident
 	faulty       map[model.NodeName]bool // the node has a fault, or has just recovered from one
 	lastFaultEnd time.Duration
-	failure      string         // the first check that has failed
-	met          limitation     // the first known limitation that was met
-	brokenRoutes map[route]bool // see setVIPBroken
+	failure      string     // the first check that has failed
+	met          limitation // the first known limitation that was met
 }
 
 // runHistory is the historyFunc of the short histories: up to six nodes, and faults of up to five seconds.
@@ -304,7 +301,7 @@ func shortFaults() []fault {
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
 		{effects: losesMessages, set: (*history).PauseSpeaker},
 		{effects: losesMessages, set: (*history).SetFirewalled},
-		{set: (*history).SetKubeProxyHung},
+		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
 		{effects: stopsLAN, set: func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) }},
 	}

@@ -5,7 +5,6 @@ package sim_test
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -18,8 +17,6 @@ import (
 const (
 	// toleratedHang is the longest time for which the user space of a node may hang without a move.
 	toleratedHang = 3 * time.Second
-	// toleratedDrops is the same for a data path that drops all connections: a comparison takes longer.
-	toleratedDrops = 2500 * ms
 	// recoveryTime is the longest time after a fault has begun or ended until new clients are served, whatever other
 	// faults go on. In a large cluster, memberlist may take longer.
 	recoveryTime = 6 * time.Second
@@ -27,8 +24,8 @@ const (
 	reportLifetime = 30 * time.Second
 )
 
-// TestLongHistories is TestHistories with partitions, one-way faults, hung nodes and broken data paths, in clusters of
-// up to 30 nodes. It also checks that VIPs leave a broken node in time, and that the larger side wins a partition.
+// TestLongHistories is TestHistories with partitions, one-way faults and hung nodes, in clusters of up to 30 nodes.
+// It also checks that VIPs leave a hung node in time, and that the larger side wins a partition.
 func TestLongHistories(t *testing.T) {
 	t.Parallel()
 	count := max(1, *seedCount/10)
@@ -42,12 +39,7 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 		sizes = []int{12, 18, 30}
 	}
 	h := newHistory(seed, sizes...)
-	h.brokenRoutes = map[route]bool{}
-	h.DropConnection = func(through model.NodeName, vip netip.Addr) bool {
-		return h.brokenRoutes[route{through: through, vip: vip}] || h.brokenRoutes[route{vip: vip}]
-	}
 	h.start()
-	h.StartClients()
 	h.Run(pick(h.rng, 0, verificationTime))
 	limits := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, 25 * time.Second}
 	for range 1 + h.rng.IntN(3) {
@@ -88,28 +80,8 @@ func longFaults() []fault {
 			leftWithin: hungFailoverTime,
 			set:        (*history).HangNode,
 		},
-		{
-			effects:    losesLAN | losesSecond,
-			tolerated:  toleratedDrops,
-			leftWithin: diagnosisTime,
-			set:        (*history).SetRulesFlushed,
-		},
-		{effects: losesVIP, tolerated: toleratedDrops, leftWithin: diagnosisTime, set: (*history).setVIPBroken},
-		{set: (*history).SetKubeProxyHung},
 		{effects: losesMessages, set: (*history).SetRejecting},
-		{set: func(h *history, _ model.NodeName, active bool) { h.setVIPBroken("", active) }},
 	}
-}
-
-// route is the way of connections to a VIP through one node or, if the node is empty, through any.
-type route struct {
-	through model.NodeName
-	vip     netip.Addr
-}
-
-// setVIPBroken sets whether connections to world.vip fail through a node. Without a node, the Pods are broken.
-func (h *history) setVIPBroken(node model.NodeName, broken bool) {
-	h.brokenRoutes[route{through: node, vip: h.vip}] = broken
 }
 
 // injectPartition cuts some nodes without a fault off from the others and the client, unless there is a partition.
@@ -237,16 +209,15 @@ func (h *history) checkIdleClients() {
 	h.wantIdleClientsUpdated()
 }
 
-// wantReportsToEnd waits until no node reports a failed health check or a hung peer, which must be soon after the last
-// fault.
+// wantReportsToEnd waits until no node reports a hung peer, which must be soon after the last fault.
 func (h *history) wantReportsToEnd() {
 	for _, node := range h.Nodes() {
 		for status := h.Status(node); ; status = h.Status(node) {
-			if len(status.Failures) == 0 && len(status.Hung) == 0 {
+			if len(status.Hung) == 0 {
 				break
 			}
 			if h.Now() > h.lastFaultEnd+reportLifetime {
-				h.fail("at %v, %s still reports %+v, and %v as hung", h.Now(), node, status.Failures, status.Hung)
+				h.fail("at %v, %s still reports %v as hung", h.Now(), node, status.Hung)
 				return
 			}
 			h.Run(time.Second)

@@ -31,10 +31,8 @@ type node struct {
 	firewalled bool // a firewall drops the messages between its speaker and all others
 	apiBlocked bool // it cannot reach the API server
 
-	hung          bool // none of its processes runs; it is paused too
-	rejecting     bool // a firewall rejects all connections to it; it is firewalled too
-	kubeProxyHung bool
-	rulesFlushed  bool // it has lost kube-proxy's rules
+	hung      bool // none of its processes runs; it is paused too
+	rejecting bool // a firewall rejects all connections to it; it is firewalled too
 
 	otherLB map[netip.Addr]OtherLB // the VIPs that another load balancer on it answers for
 
@@ -60,10 +58,7 @@ func (c *Cluster) Start(names ...model.NodeName) {
 		n.hasPod = true
 		n.clockSkew = c.upTo(maxClockSkew)
 		n.speaker = c.newSpeaker(n)
-		c.step(n, func(m *election.Machine) {
-			m.SetInterfaces(c.interfaces(n))
-			m.SetReadiness(n.readiness())
-		})
+		c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 	}
 	c.distributePlans()
 }

@@ -299,26 +299,6 @@ func TestNeighboursFail(t *testing.T) {
 	}
 }
 
-// A node whose kube-proxy works again is a backup again.
-func TestBackupRecovers(t *testing.T) {
-	t.Parallel()
-	c := newLargeCluster(t, 12, 1)
-	c.start()
-	g := c.Groups()[0]
-	backups := c.Monitored(g.Owner)
-	for _, unhealthy := range []bool{true, false} {
-		for _, node := range backups {
-			c.SetKubeProxyHung(node, unhealthy)
-		}
-		c.Run(time.Second)
-	}
-	c.PowerOff(g.Owner)
-	c.Run(failoverTime)
-	if got := c.Answering(g.Key); len(got) != 1 || !slices.Contains(backups, got[0]) {
-		t.Errorf("%v answer, want one of %v", got, backups)
-	}
-}
-
 // A node whose neighbours fail checks whether the next ones are alive. It does not go on monitoring those that are.
 func TestSurvivorsAreNotMonitored(t *testing.T) {
 	t.Parallel()

@@ -25,7 +25,7 @@
 //	network.go       switches and kernels
 //	client.go        the clients, and the moves that they see
 //	idleclient.go    clients that send no requests, one for each side of a partition
-//	health.go        hung nodes, broken data paths, and the checks that find them
+//	health.go        hung nodes, and the checks that find them
 //	otherlb.go       another load balancer on the nodes, as during a migration
 //	draining.go      the nftables rules for connection handoff
 //	fingerprint.go   a hash of a whole run, to verify a refactoring
@@ -75,7 +75,7 @@ type Config struct {
 	NoProbe bool
 	// RateLimit is l2.Config.Limit.
 	RateLimit int
-	// NoHealthChecks turns off the checks of user space and of the data path.
+	// NoHealthChecks turns off the checks of user space.
 	NoHealthChecks bool
 	// FixedDelays replaces each random delay by a third of its limit, so that an extra packet shifts no other.
 	FixedDelays bool
@@ -101,13 +101,6 @@ type Cluster struct {
 	DropPacket func(from, to model.NodeName) bool
 	// DropMessage reports whether a message from one speaker to another is lost. Optional.
 	DropMessage func(from, to model.NodeName, msg *replication.Message) bool
-	// DropConnection reports whether a connection to a VIP that enters through a node gets no answer, as when a Pod is
-	// broken. Optional.
-	DropConnection func(through model.NodeName, vip netip.Addr) bool
-	// Services has the Services of each VIP that NewGroup has made. Speakers see a change immediately.
-	Services Directory
-	// OnSYN is called for each data path probe that a node sends. Optional.
-	OnSYN func(from model.NodeName)
 	// FilterNeighbourPacket is called for each ARP or NDP packet that a node or its kernel sends, and reports whether
 	// the switch drops it. Optional.
 	FilterNeighbourPacket func(from model.NodeName, p *l2.Packet) bool
@@ -140,7 +133,6 @@ type Cluster struct {
 // New returns a cluster without running speakers and without Services.
 func New(cfg Config) *Cluster {
 	c := &Cluster{
-		Services:     Directory{},
 		cfg:          cfg,
 		rng:          random(cfg.Seed),
 		byName:       map[model.NodeName]*node{},

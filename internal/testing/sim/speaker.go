@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -30,9 +29,6 @@ type speaker struct {
 	queued  []input            // what has arrived while the speaker was paused
 	routine []routineHeartbeat // what waits for the next step
 	members []member           // in the order of Cluster.nodes
-
-	watch   health.Watch   // see election.Ready.Watch
-	traffic health.Traffic // what the next step gets
 
 	rulesAppliedAt time.Duration // when the kernel will have applied the latest nftables rules
 }
@@ -64,7 +60,6 @@ func (c *Cluster) newSpeaker(n *node) *speaker {
 				Clock:          1 + (c.rng.next() >> 2),
 				CheckUserSpace: !c.cfg.NoHealthChecks,
 			},
-			HealthChecks: !c.cfg.NoHealthChecks,
 			ProxyTimeout: c.cfg.ProxyTimeout,
 			Rules:        c.cfg.DrainTimeout > 0,
 			DrainTimeout: c.cfg.DrainTimeout,
@@ -128,8 +123,6 @@ func (s *speaker) stepElection(now time.Time, in input) election.Ready {
 	}
 	s.routine = s.routine[:0]
 	in(s.election)
-	s.election.ReceiveTraffic(&s.traffic)
-	s.traffic = health.Traffic{}
 	if s.election.NeedsResponderState() {
 		s.election.SetResponderState(s.responder.State())
 	}
@@ -172,7 +165,7 @@ func (c *Cluster) carryOut(n *node, ready *election.Ready) {
 	for i := range ready.Send {
 		c.send(n, &ready.Send[i])
 	}
-	c.sendHealthChecks(n, ready)
+	c.sendUserSpaceChecks(n, ready)
 }
 
 func (c *Cluster) configureResponder(n *node, desired *l2.Desired) {

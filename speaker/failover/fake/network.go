@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/gossip"
@@ -76,11 +75,6 @@ func (m *Member) emit(e gossip.Event) {
 // Send implements failover.Gossip.
 func (m *Member) Send(to []model.NodeName, msg *replication.Message) {
 	m.send(to, gossip.EncodeMessage(msg))
-}
-
-// SendHealth implements failover.Gossip.
-func (m *Member) SendHealth(to model.NodeName, msg *health.Message) {
-	m.send([]model.NodeName{to}, [][]byte{gossip.EncodeHealthMessage(msg)})
 }
 
 func (m *Member) send(to []model.NodeName, payloads [][]byte) {

@@ -129,14 +129,6 @@ spec:
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
-              withdrawn:
-                description: withdrawn lists Services withdrawn because client connections
-                  fail here.
-                items:
-                  type: string
-                maxItems: 1000
-                type: array
-                x-kubernetes-list-type: atomic
             type: object
         type: object
     served: true

@@ -37,8 +37,8 @@ spec:
       name: KubeProxy
       priority: 1
       type: string
-    - jsonPath: .status.health.failedVIPCount
-      name: FailedVIPs
+    - jsonPath: .status.health.unansweredCount
+      name: Unanswered
       priority: 1
       type: integer
     name: v1beta1
@@ -229,41 +229,8 @@ spec:
                 properties:
                   conntrackFull:
                     description: conntrackFull means nf_conntrack_max was reached.
-                      Only set with failedVIPs.
+                      Only set with unanswered.
                     type: boolean
-                  failedVIPCount:
-                    description: failedVIPCount is the total, even if failedVIPs is
-                      truncated.
-                    format: int32
-                    type: integer
-                  failedVIPs:
-                    description: failedVIPs lists VIPs with failing connections, announced
-                      ones first.
-                    items:
-                      description: FailedVIP is a VIP whose clients get no answer
-                        through one node.
-                      properties:
-                        announced:
-                          description: announced means this node still announces the
-                            VIP.
-                          type: boolean
-                        passesThrough:
-                          description: passesThrough is a node where probes succeed,
-                            if any.
-                          type: string
-                        service:
-                          description: service is namespace/name.
-                          type: string
-                        target:
-                          description: target is the failing IP:port.
-                          type: string
-                      required:
-                      - service
-                      - target
-                      type: object
-                    maxItems: 100
-                    type: array
-                    x-kubernetes-list-type: atomic
                   forwardingOff:
                     description: forwardingOff lists forwarding sysctls that must
                       be set to 1.
@@ -275,6 +242,31 @@ spec:
                     description: kubeProxy is Hung (unhealthy) or Down (exited), after
                       ten seconds.
                     type: string
+                  unanswered:
+                    description: unanswered lists ports where most new TCP connections
+                      get no answer.
+                    items:
+                      description: UnansweredPort is a port of a VIP whose clients
+                        get no answer on one node.
+                      properties:
+                        service:
+                          description: service is namespace/name.
+                          type: string
+                        target:
+                          description: target is IP:port.
+                          type: string
+                      required:
+                      - service
+                      - target
+                      type: object
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  unansweredCount:
+                    description: unansweredCount is the total, even if unanswered
+                      is truncated.
+                    format: int32
+                    type: integer
                 type: object
               hung:
                 description: hung lists nodes where only the kernel responds.

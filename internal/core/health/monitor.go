@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+const (
+	// maxAttempts bounds the memory that a SYN flood can take. Further attempts are skipped.
+	maxAttempts = 10_000
+	// minAttempts is how many answered attempts, or how many unanswered ones, a window needs for a result.
+	minAttempts = 3
+	// Anybody can send SYNs that get no answer, and each change of the report causes API writes. So the changes are rate
+	// limited: a burst of reportBurst, and then one per reportInterval. One token of the budget is a second.
+	reportBurst = 3
+	reportCost  = int(reportInterval / time.Second)
+)
+
+// Monitor counts the connection attempts that arrive at one node, and finds the ports at which most get no answer. It
+// is not safe for concurrent use.
+type Monitor struct {
+	directory Directory
+	now       time.Time
+	lastSweep time.Time
+
+	attempts map[attemptID]attempt
+	counts   map[model.ServiceKey]*Counts
+	skipped  uint64
+
+	windows map[Port]*window
+	// failedAt has the end of each port's last window in which most attempts were unanswered, for holdTime.
+	failedAt map[Port]time.Time
+	// reported has the keys of failedAt, sorted. It lags behind while reportBudget is used up.
+	reported     []Port
+	reportBudget pace.TokenBucket
+}
+
+// attemptID identifies an attempt to connect. A retransmitted SYN has the same sequence number.
+type attemptID struct {
+	client, target netip.AddrPort
+	sequence       uint32
+}
+
+// attempt is a recent attempt to connect.
+type attempt struct {
+	service model.ServiceKey
+	// nic is where its first SYN was seen. The same packet also passes the VLAN or the bridge above that NIC.
+	nic           int
+	lastSYN       time.Time
+	retransmitted bool
+}
+
+// window counts the attempts to a port, beginning with an unanswered one.
+type window struct {
+	start                time.Time
+	answered, unanswered int
+}
+
+// NewMonitor returns a Monitor. It ignores all SYNs until SetDirectory.
+func NewMonitor() *Monitor {
+	return &Monitor{
+		attempts:     map[attemptID]attempt{},
+		counts:       map[model.ServiceKey]*Counts{},
+		windows:      map[Port]*window{},
+		failedAt:     map[Port]time.Time{},
+		reportBudget: pace.TokenBucket{Rate: 1, Size: reportBurst * reportCost},
+	}
+}
+
+// SetDirectory sets the current Services, and forgets the counts of those that no longer exist.
+func (m *Monitor) SetDirectory(directory Directory) {
+	m.directory = directory
+	maps.DeleteFunc(m.counts, func(service model.ServiceKey, _ *Counts) bool { return !directory.HasService(service) })
+	maps.DeleteFunc(m.attempts, func(_ attemptID, a attempt) bool { return !directory.HasService(a.service) })
+}
+
+// Step takes the traffic since the last call, and reports whether the result of Unanswered has changed. Call it at
+// least every 100 ms, because the time of the call counts as the arrival of the SYNs.
+func (m *Monitor) Step(now time.Time, traffic Traffic) (changed bool) {
+	if m.directory == nil {
+		return false
+	}
+	m.now = now
+	m.skipped += traffic.Skipped
+	for i := range traffic.SYNs {
+		m.receive(&traffic.SYNs[i])
+	}
+	if now.Sub(m.lastSweep) < sweepInterval {
+		return false
+	}
+	m.lastSweep = now
+	m.expireAttempts()
+	m.closeWindows()
+	return m.updateReport()
+}
+
+// Unanswered returns the ports at which most attempts have recently got no answer, sorted by Target. Callers must not
+// change the result.
+func (m *Monitor) Unanswered() []Port { return m.reported }
+
+// Counts returns the counts of the Services that have had a client on this node, sorted by Service, in new memory.
+func (m *Monitor) Counts() (all []Counts) {
+	for _, service := range slices.SortedFunc(maps.Keys(m.counts), model.ServiceKey.Compare) {
+		all = append(all, *m.counts[service])
+	}
+	return all
+}
+
+// Skipped returns the number of SYNs that arrived too fast to be examined. While it grows, the counts are too low, and
+// an attempt whose retransmission was skipped counts as answered.
+func (m *Monitor) Skipped() uint64 { return m.skipped }
+
+// receive records a new attempt, or counts a known one as unanswered.
+func (m *Monitor) receive(syn *SYN) {
+	id := attemptID{client: syn.Source, target: syn.Destination, sequence: syn.Seq}
+	a, known := m.attempts[id]
+	if !known {
+		m.addAttempt(id, syn.NIC)
+		return
+	}
+	if a.nic != syn.NIC {
+		return
+	}
+	if !a.retransmitted && m.now.Sub(a.lastSYN) >= minRetransmitGap {
+		a.retransmitted = true
+		m.countUnanswered(Port{Service: a.service, Target: id.target})
+	}
+	a.lastSYN = m.now
+	m.attempts[id] = a
+}
+
+// addAttempt records an attempt, if it is for a watched Service that admits the client.
+func (m *Monitor) addAttempt(id attemptID, nic int) {
+	svc := m.serviceAt(id.target)
+	if svc == nil || svc.NoHealthChecks || !svc.Admits(id.client.Addr()) {
+		return
+	}
+	if len(m.attempts) >= maxAttempts {
+		m.skipped++
+		return
+	}
+	m.attempts[id] = attempt{service: svc.Key, nic: nic, lastSYN: m.now}
+}
+
+// serviceAt returns the Service that has a TCP port of a VIP, or nil.
+func (m *Monitor) serviceAt(target netip.AddrPort) *model.Service {
+	for _, svc := range m.directory.ServicesAt(target.Addr()) {
+		if slices.Contains(svc.Ports, model.Port{Protocol: "TCP", Number: target.Port()}) {
+			return svc
+		}
+	}
+	return nil
+}
+
+// expireAttempts counts the attempts whose SYN was not retransmitted in time as answered, and forgets old ones.
+func (m *Monitor) expireAttempts() {
+	for id, a := range m.attempts { // in any order
+		age := m.now.Sub(a.lastSYN)
+		switch {
+		case !a.retransmitted && age >= answerTime:
+			m.countAnswered(Port{Service: a.service, Target: id.target}, a.lastSYN)
+			delete(m.attempts, id)
+		case age >= forgetTime:
+			delete(m.attempts, id)
+		}
+	}
+}
+
+func (m *Monitor) countUnanswered(port Port) {
+	m.countsOf(port.Service).Unanswered++
+	if m.windows[port] == nil {
+		m.windows[port] = &window{start: m.now}
+	}
+	m.windows[port].unanswered++
+}
+
+func (m *Monitor) countAnswered(port Port, at time.Time) {
+	counts := m.countsOf(port.Service)
+	counts.Answered++
+	if at.After(counts.LastAnswered) {
+		counts.LastAnswered = at
+	}
+	if w := m.windows[port]; w != nil {
+		w.answered++
+	}
+}
+
+func (m *Monitor) countsOf(service model.ServiceKey) *Counts {
+	if m.counts[service] == nil {
+		m.counts[service] = &Counts{Service: service}
+	}
+	return m.counts[service]
+}
+
+// closeWindows ends the windows that have a result or are too old, and records the ports that have failed.
+func (m *Monitor) closeWindows() {
+	for port, w := range m.windows { // in any order
+		age := m.now.Sub(w.start)
+		hasResult := age >= minWindow && max(w.answered, w.unanswered) >= minAttempts
+		if hasResult && w.unanswered > w.answered {
+			m.failedAt[port] = m.now
+		}
+		if hasResult || age >= maxWindow {
+			delete(m.windows, port)
+		}
+	}
+}
+
+// updateReport brings the result of Unanswered up to date if the budget allows, and reports whether it has changed.
+func (m *Monitor) updateReport() bool {
+	maps.DeleteFunc(m.failedAt, func(_ Port, at time.Time) bool { return m.now.Sub(at) >= holdTime })
+	ports := slices.SortedFunc(maps.Keys(m.failedAt), func(a, b Port) int {
+		return cmp.Or(a.Target.Compare(b.Target), a.Service.Compare(b.Service))
+	})
+	if slices.Equal(ports, m.reported) || !m.reportBudget.Take(m.now, reportCost) {
+		return false
+	}
+	m.reported = ports
+	return true
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package failover
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/health"
+)
+
+// This file watches the clients of this node. The election never sees the results.
+
+// Clients is what a node has seen of its clients; see health.Monitor.
+type Clients struct {
+	Counts     []health.Counts
+	Skipped    uint64
+	Unanswered []health.Port
+}
+
+// Clients returns what this node has seen of its clients. The result is zero if Run has ended.
+func (e *Engine) Clients() (c Clients) {
+	e.Query(func(*election.Machine) {
+		c = Clients{Counts: e.clients.Counts(), Skipped: e.clients.Skipped(), Unanswered: e.clients.Unanswered()}
+	})
+	return c
+}
+
+func (e *Engine) setWatchedVIPs(vips []netip.Addr, directory health.Directory) {
+	if e.cfg.Tap == nil {
+		return
+	}
+	e.clients.SetDirectory(directory)
+	e.tap.VIPs = vips
+	e.cfg.Tap.Set(e.tap)
+}
+
+func (e *Engine) setWatchedNICs(indexes []int) {
+	if e.cfg.Tap == nil {
+		return
+	}
+	e.tap.NICs = indexes
+	e.cfg.Tap.Set(e.tap)
+}
+
+// watchClients examines the SYNs that have arrived since the last step, and reports a change of the unanswered ports.
+func (e *Engine) watchClients(now time.Time) {
+	if e.cfg.Tap == nil {
+		return
+	}
+	if changed := e.clients.Step(now, e.cfg.Tap.Take()); !changed {
+		return
+	}
+	if ports := e.clients.Unanswered(); len(ports) > 0 {
+		e.cfg.Logger.Warn("most new connections get no answer on this node",
+			"ports", len(ports), "first", ports[0].Target)
+	} else {
+		e.cfg.Logger.Info("no longer seeing unanswered connections on this node")
+	}
+	e.cfg.Changed()
+}
