@@ -137,7 +137,7 @@ func (e *elector) interfaceDown(g *group, owner replication.NodeRecord) failover
 		e.replicator.SendRecord(owner.Node, owner)
 	}
 	g.monitor.setStatus(e.now, ownerInterfaceDown)
-	return failover{cause: CauseInterfaceDown, at: g.monitor.statusSince.Add(e.catchUpTimeWithGrace())}
+	return failover{cause: CauseInterfaceDown, at: g.monitor.statusSince.Add(staleRecordTimeout + e.grace)}
 }
 
 // ownerHangs reports whether the user space of a group's owner hangs, and that is a reason to move the group. Without a
@@ -164,7 +164,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 		timeout = min(timeout, untilPodLeft+podReplacementTimeout)
 	}
 	if !c.Announced { // there are no connections to protect
-		timeout = min(timeout, catchUpTime)
+		timeout = min(timeout, unannouncedProxyTimeout)
 	}
 	timeout = max(timeout, e.grace+e.peers.RecoveryTime(c.Owner))
 	return failover{cause: CauseSpeakerDown, at: downSince.Add(timeout), probeFirst: true}

@@ -115,7 +115,7 @@ func (d *drainer) prepare(g *group, offer replication.Claim) (ready bool) {
 		*incoming = incomingHandover{from: offer.Owner, since: d.now, version: d.version + 1}
 		d.stale = true
 	}
-	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, responseTimeout) {
+	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, rulesTimeout) {
 		return true
 	}
 	if !g.draining.waiting {
@@ -157,7 +157,7 @@ func (d *drainer) unexpiredPreviousOwners(g *group, c replication.Claim) replica
 			return true
 		}
 		failedAt, failed := d.peers.FailedSince(node, d.cluster.localClientInterfaces(g))
-		return failed && d.scheduler.elapsed(g, failedAt, absenceTimeout)
+		return failed && d.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
@@ -187,7 +187,7 @@ func (d *drainer) updateAssignment(g *group) {
 	}
 	c := d.claim(g)
 	incoming := &g.draining.incoming
-	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, absenceTimeout) {
+	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, incomingTTL) {
 		*incoming = incomingHandover{}
 	}
 	next := involvement{handoverFrom: incoming.from}

@@ -34,9 +34,9 @@ type offerPacing struct {
 // backOff begins a pause. It doubles each time for an owner that can keep the group: that handover is not urgent.
 func (p *offerPacing) backOff(now time.Time, canKeep bool) {
 	if canKeep {
-		p.backoff = min(max(responseTimeout, 2*p.backoff), maxOfferBackoff)
+		p.backoff = min(max(minOfferBackoff, 2*p.backoff), maxOfferBackoff)
 	} else {
-		p.backoff = responseTimeout
+		p.backoff = minOfferBackoff
 	}
 	p.notBefore = now.Add(p.backoff)
 	p.couldKeep = canKeep
@@ -76,17 +76,17 @@ func (e *elector) planHandover(g *group, c replication.Claim, canKeep bool) hand
 	return h
 }
 
-// retransmitOffer repeats an offer every pacingInterval. A target that has accepted already replies with its
-// own claim, so this also repairs the loss of that claim.
+// retransmitOffer repeats an offer every offerRetransmitInterval. A target that has accepted already replies with
+// its own claim, so this also repairs the loss of that claim.
 func (e *elector) retransmitOffer(g *group, c replication.Claim, to model.NodeName) {
-	if e.now.Sub(g.offers.lastSent) >= pacingInterval {
+	if e.now.Sub(g.offers.lastSent) >= offerRetransmitInterval {
 		g.offers.lastSent = e.now
 		alreadyWritten := to == c.OfferedTo
 		if alreadyWritten && e.replicator.CanRetransmit() {
 			e.claims.send(g, to)
 		}
 	}
-	e.scheduler.schedule(g, g.offers.lastSent.Add(pacingInterval))
+	e.scheduler.schedule(g, g.offers.lastSent.Add(offerRetransmitInterval))
 }
 
 // canAcceptOffer reports whether a claim offers a group to this node, and this node can own it.

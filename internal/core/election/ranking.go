@@ -212,9 +212,9 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 }
 
 // mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for
-// that or clients use the node already, and otherwise when its speaker has been alive for catchUpTime.
+// that or clients use the node already, and otherwise when its speaker has been alive for preemptDelay.
 func (rk *ranker) mayPreempt(g *group, node model.NodeName) bool {
 	aliveSince, _ := rk.peers.AliveSince(node)
 	r := rk.rank(g, node)
-	return r.requested || r.incumbent || rk.scheduler.elapsed(g, aliveSince, catchUpTime)
+	return r.requested || r.incumbent || rk.scheduler.elapsed(g, aliveSince, preemptDelay)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
@@ -60,7 +59,7 @@ func (e *elector) observe(g *group, c replication.Claim) {
 	e.cluster.locateVIPs(g)
 	if g.allows(c) {
 		g.invalidClaim.clear()
-	} else if e.now.Sub(g.recreatedAt) < liveness.PartitionMemory {
+	} else if e.now.Sub(g.recreatedAt) < recreationWindow {
 		g.invalidClaim.set(e.now) // the claim for the old Service has arrived after the plan with the new one
 	}
 	if c.Owner == g.Move.To {
@@ -88,7 +87,7 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 }
 
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
-// has catchUpTimeWithGrace to claim it first.
+// has claimTimeout plus grace to claim it first.
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admits(g) {
 		g.becomeUnowned()
@@ -103,7 +102,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 		if !goesFirst {
 			continue
 		}
-		turn = turn.Add(e.catchUpTimeWithGrace())
+		turn = turn.Add(claimTimeout + e.grace)
 		if turn.After(e.now) {
 			e.scheduler.schedule(g, turn)
 			return
@@ -135,7 +134,7 @@ func (e *elector) reconcileDueGroups() {
 // The others are spread over time.
 func (e *elector) sweep() {
 	s := e.scheduler
-	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * pacingInterval) }
+	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * sweepPause) }
 	s.sweepNow = false
 	s.sweepLazily = false
 	s.sweepEnd = batchTime(len(e.plan.groups))

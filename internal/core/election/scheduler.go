@@ -16,7 +16,7 @@ const (
 	workPerNode      = 1
 	workPerTieBreak  = 2
 	workPerReconcile = 12
-	// sweepBatch is the number of groups that a sweep makes due at the same time; see pacingInterval.
+	// sweepBatch is the number of groups that a sweep makes due at the same time; see sweepPause.
 	sweepBatch = 200
 )
 

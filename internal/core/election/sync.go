@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// maxJoinWaits is how many times a speaker that starts waits for absenceTimeout while other speakers keep appearing.
+// maxJoinWaits is how many times a speaker that starts waits for joinTimeout while other speakers keep appearing.
 const maxJoinWaits = 5
 
 // syncState tells whether a speaker can trust its table (section 5.1).
@@ -148,11 +148,11 @@ func (s *synchronizer) expireJoin() {
 // arrive before it counts as alive.
 func (s *synchronizer) joinTimedOut() bool {
 	waited := s.now.Sub(s.plan.firstAt)
-	if waited < absenceTimeout+s.grace {
+	if waited < joinTimeout+s.grace {
 		return false
 	}
-	speakersArriving := s.now.Sub(s.lastArrival) < absenceTimeout
-	return !speakersArriving || waited >= maxJoinWaits*absenceTimeout
+	speakersArriving := s.now.Sub(s.lastArrival) < joinTimeout
+	return !speakersArriving || waited >= maxJoinWaits*joinTimeout
 }
 
 // allPeersJoining reports whether all other speakers are alive, and wait for the table too.
@@ -167,7 +167,7 @@ func (s *synchronizer) allPeersJoining() bool {
 
 // expireResync ends the wait for the table after a pause, if it has taken too long.
 func (s *synchronizer) expireResync() {
-	if s.state == resyncing && s.now.Sub(s.resumedAt) >= responseTimeout {
+	if s.state == resyncing && s.now.Sub(s.resumedAt) >= resyncTimeout {
 		s.becomeSynced()
 		s.reprobeAll()
 	}
@@ -218,11 +218,11 @@ func (s *synchronizer) updateIsolation(nic *localInterface) {
 		nic.isolated = true
 		nic.isolatedAt = s.now
 		nic.lastOutage = s.now
-	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= responseTimeout {
+	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= resyncTimeout {
 		nic.isolated = false
 		s.reprobeInterface(nic.Name)
 	}
-	if !s.peers.Verified(nic.Name) && s.now.Sub(s.plan.firstAt) >= absenceTimeout {
+	if !s.peers.Verified(nic.Name) && s.now.Sub(s.plan.firstAt) >= joinTimeout {
 		nic.lastOutage = s.now
 	}
 }

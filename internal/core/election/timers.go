@@ -17,29 +17,58 @@ const (
 // The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a
 // comment says "plus grace", view.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
 const (
-	// pacingInterval spaces work that repeats faster than heartbeats: the copies of an offer, the batches of a sweep.
-	pacingInterval = 20 * time.Millisecond
+	// joinTimeout, plus grace, is how long a speaker that starts waits for its peers and their table. It needs that
+	// long to find the others.
+	joinTimeout = 3 * time.Second
 	// pauseThreshold, plus grace, is the gap between two ticks after which a backup may have taken over. It is shorter
 	// than the dead interval because the gap may begin just before a heartbeat is due.
 	pauseThreshold = 200 * time.Millisecond
+	// resyncTimeout is how long a speaker that was paused, or an interface that was isolated, waits for the table. That
+	// normally takes milliseconds, and nothing is answered meanwhile.
+	resyncTimeout = time.Second
+
+	// claimTimeout, plus grace, is how long a node has to claim an unowned group before the next one does. Its plan may
+	// not have the Service yet.
+	claimTimeout = 2 * time.Second
 	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
 	// node has to accept an offer.
 	takeoverTimeout = 300 * time.Millisecond
-	// responseTimeout is the longest wait for something that normally takes milliseconds: the table after a pause, the
-	// acceptance of an offer, the draining rules. It is also the first pause before offers are repeated.
-	responseTimeout = time.Second
-	// catchUpTime is how far a running node may lag behind: its plan may lack a new Service, its record may be stale,
-	// or it may not reach all Pods yet after an outage.
-	catchUpTime = 2 * time.Second
-	// absenceTimeout is how long a speaker waits for a silent node before it goes on without it: for its peers when it
-	// starts, for a previous owner that fails its probes, and for an owner that has stopped offering a group.
-	absenceTimeout = 3 * time.Second
+	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
+	// That takes a round trip, or a round of anti-entropy if a message is lost.
+	staleRecordTimeout = 2 * time.Second
 	// podReplacementTimeout replaces Config.ProxyTimeout for a node without a speaker Pod. A DaemonSet is faster.
 	podReplacementTimeout = 10 * time.Second
-	// maxOfferBackoff is the longest pause after a series of offers that nobody has accepted.
+	// unannouncedProxyTimeout replaces Config.ProxyTimeout for a group that was never announced, and so has no
+	// connections to protect. It only bridges a stall of the owner's speaker.
+	unannouncedProxyTimeout = 2 * time.Second
+	// recreationWindow is how long after a Service was created again a claim for the old one counts as invalid. Such a
+	// claim comes from a speaker whose plan lags behind.
+	recreationWindow = 10 * time.Second
+
+	// maxOfferTime caps the time that a node has to accept an offer, so that a speaker can shut down in time.
+	maxOfferTime = time.Second
+	// offerRetransmitInterval is the time between two copies of an offer. Many fit in the time to accept it, because
+	// the offer, or the claim that accepts it, may be lost.
+	offerRetransmitInterval = 20 * time.Millisecond
+	// minOfferBackoff is the first pause after a series of offers that nobody has accepted. It is short, because an
+	// owner that cannot keep its group never waits longer.
+	minOfferBackoff = time.Second
+	// maxOfferBackoff is the longest such pause, for an owner that can keep its group.
 	maxOfferBackoff = time.Minute
+	// preemptDelay is how long a speaker must be alive before an owner that could keep a group offers it to that node.
+	// The node may not reach all Pods yet: the kernel repeats ARP requests, and kube-proxy syncs, once a second.
+	preemptDelay = 2 * time.Second
 	// moveRequestTTL is how long a request to move a group counts. The annotation may stay on its Service for ever.
 	moveRequestTTL = time.Minute
+
+	// rulesTimeout is how long a node that is offered a group waits for its handoff rules, which normally take
+	// milliseconds. Then it accepts anyway.
+	rulesTimeout = time.Second
+	// incomingTTL is how long it keeps these rules without becoming the owner. It outlasts minOfferBackoff.
+	incomingTTL = 3 * time.Second
+	// previousOwnerTimeout is how long a previous owner must fail its probes before its connections are given up. They
+	// survive a shorter outage.
+	previousOwnerTimeout = 3 * time.Second
 
 	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent. It is far longer
 	// than a claim takes to arrive, and two conflict checks of the responder span it.
@@ -53,17 +82,17 @@ const (
 	// housekeepingInterval is how often a speaker expires claims, and updates the parts of its status that depend on
 	// time alone.
 	housekeepingInterval = time.Second
+	// sweepPause is the time between two batches of a sweep. It is far below the heartbeat interval, and lets the
+	// speaker handle messages in between.
+	sweepPause = 20 * time.Millisecond
 )
-
-// catchUpTimeWithGrace is catchUpTime plus grace.
-func (v *view) catchUpTimeWithGrace() time.Duration { return catchUpTime + v.grace }
 
 // takeoverTimeoutWithGrace is takeoverTimeout plus grace.
 func (v *view) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + v.grace }
 
 // offerTime is how long a node has to accept an offer.
 func (v *view) offerTime() time.Duration {
-	return min(v.takeoverTimeoutWithGrace(), responseTimeout)
+	return min(v.takeoverTimeoutWithGrace(), maxOfferTime)
 }
 
 // handoverTime is how long an owner makes offers before it backs off.

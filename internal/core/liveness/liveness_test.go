@@ -183,7 +183,7 @@ func TestSpeakerStates(t *testing.T) {
 	expect("after the default dead interval", Suspect)
 	n.run(700 * time.Millisecond)
 	expect("after the configured dead interval", Down)
-	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(heartbeatTTL)})
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(maxEchoAge)})
 	expect("after a replayed heartbeat", Down)
 	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.heartbeats.clock()})
 	expect("after a fresh heartbeat", Up)

@@ -221,7 +221,7 @@ func (d *Detector) CanRelease(node model.NodeName) bool {
 }
 
 // survived reports whether a speaker has sent a heartbeat after all monitored peers that are down sent their last one.
-// That counts only for heartbeatTTL: the node may be the next one to fail.
+// That counts only for survivorTime: the node may be the next one to fail.
 func (s *selector) survived(node model.NodeName) bool {
 	p := s.peers.byName[node]
 	if p == nil || !p.alive() || !p.member {
@@ -230,7 +230,7 @@ func (s *selector) survived(node model.NodeName) bool {
 	failedLater := func(other *peer) bool {
 		return other.monitored && !other.alive() && other.lastHeartbeat.After(p.provenAliveAt)
 	}
-	return s.now.Sub(p.provenAliveAt) < heartbeatTTL && !slices.ContainsFunc(s.peers.active, failedLater)
+	return s.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(s.peers.active, failedLater)
 }
 
 // MonitoredCount returns the number of peers that this node monitors.

@@ -103,18 +103,18 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 // receive takes a heartbeat from a peer; see Detector.ReceiveHeartbeat.
 func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh bool) {
 	// The unsigned differences wrap around, so a value from the future or from another run counts as very old.
-	firstContact := h.Clock-p.lastClock >= uint64(heartbeatTTL)
+	firstContact := h.Clock-p.lastClock >= uint64(maxEchoAge)
 	echoAge := b.clock() - h.Echo
 	p.lastClock = h.Clock
 	p.inSync = false
 	if h.Monitoring {
-		p.subscribedUntil = b.now.Add(heartbeatTTL)
+		p.subscribedUntil = b.now.Add(subscriptionTime)
 		b.peers.activate(p)
 	}
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
 		b.sendHeartbeat(p)
 	}
-	if echoAge >= uint64(heartbeatTTL) {
+	if echoAge >= uint64(maxEchoAge) {
 		return time.Time{}, false
 	}
 	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
@@ -182,10 +182,10 @@ func (b *heartbeats) emit(p *peer) {
 }
 
 // updateResting lets an idle node do without the heartbeats of a peer, much like the Demand mode of BFD (RFC 5880
-// section 6.6). It asks for them again when in doubt, and once per slowProbeInterval to compare the tables.
+// section 6.6). It asks for them again when in doubt, and once per restingSyncInterval to compare the tables.
 func (b *heartbeats) updateResting(p *peer) {
 	healthy := p.member && p.inSync && !b.overdue(p)
-	confirmed := healthy && b.now.Sub(p.provenAliveAt) < slowProbeInterval
+	confirmed := healthy && b.now.Sub(p.provenAliveAt) < restingSyncInterval
 	resting := b.idle && p.monitored && confirmed
 	if resting == p.resting {
 		return
@@ -252,7 +252,7 @@ func (d *Detector) Late(node model.NodeName) bool {
 	if p == nil || p.state == Up || p.userSpace.hung {
 		return false
 	}
-	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+UserSpaceTimeout
+	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+lateTolerance
 	return recent && slices.ContainsFunc(p.paths, func(path *path) bool { return path.carriesHeartbeats && path.up() })
 }
 

@@ -20,9 +20,21 @@ const (
 	// overdueAfter is how long after the last heartbeat of a peer this node starts to probe it. The next heartbeat
 	// comes an interval later, and may wait another one until it is read. So this timer never fires at rest.
 	overdueAfter = 2 * HeartbeatInterval
-	// heartbeatTTL is how long a heartbeat counts: as the Echo in a reply, which bounds replays; as a request for
-	// heartbeats; and as proof that its sender has survived a correlated failure.
-	heartbeatTTL = time.Second
+	// maxEchoAge is the age from which a Heartbeat.Echo is rejected. It bounds how long a heartbeat can be replayed,
+	// and is far longer than a round trip.
+	maxEchoAge = time.Second
+	// subscriptionTime is how long a speaker sends heartbeats to a peer after the peer's last request for them. It
+	// spans ten requests, so that a few may be lost.
+	subscriptionTime = time.Second
+	// survivorTime is how long a heartbeat proves that its sender has survived a correlated failure. It is short,
+	// because the sender may be the next one to fail.
+	survivorTime = time.Second
+	// restingSyncInterval is how often an idle node asks a resting peer for a heartbeat, to compare their tables. An
+	// idle node owns nothing, so a late repair does no harm.
+	restingSyncInterval = 10 * time.Second
+	// lateTolerance is how long beyond the dead interval a silent speaker on a live node counts as merely late. A
+	// process on a busy node may stall for this long.
+	lateTolerance = 2 * time.Second
 	// discoveryTime is how long a speaker that starts needs to find the others. It assumes no partition meanwhile.
 	discoveryTime = 3 * time.Second
 
@@ -30,11 +42,13 @@ const (
 	// has failed. With the misses that follow, the loss of such a segment is noticed within 2.2 s.
 	routineProbeInterval = time.Second
 	// slowProbeInterval is the time between two probes whose answers tell little: on the path of the heartbeats while
-	// they arrive, on a path that has never worked, to a gateway that has never answered, and of the user space of a
-	// peer whose speaker runs.
+	// they arrive, on a path that has never worked, and to a gateway that has never answered.
 	slowProbeInterval = 10 * time.Second
 
-	// UserSpaceTimeout is how long a process on a busy node may stall. A user space check waits this long. A speaker
-	// that is silent for this long beyond the dead interval is no longer just late, and its node may be hung.
+	// UserSpaceTimeout is how long a user space check waits: a process on a busy node may stall for this long. A node
+	// is hung if no process has responded for this long beyond the dead interval.
 	UserSpaceTimeout = 2 * time.Second
+	// routineUserSpaceInterval is the time between two user space checks of a peer whose speaker runs. These only show
+	// that the checks work, so they can be rare.
+	routineUserSpaceInterval = 10 * time.Second
 )

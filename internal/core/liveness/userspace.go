@@ -62,7 +62,7 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 	c.setBlocked(p, p.state == Up && p.userSpace.failuresWhileUp >= blockedAfterChecks)
 	// While the speaker runs, so does user space. The checks then only show that they work on this path.
 	// And a hung node accepts no connections, so fast checks would fill its listen queues.
-	interval := slowProbeInterval
+	interval := routineUserSpaceInterval
 	undecided := p.state != Up && !p.userSpace.hung
 	if undecided && p.userSpaceVerified() {
 		interval = UserSpaceTimeout / checksPerTimeout
@@ -81,7 +81,7 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 // Only then does a failed check prove anything.
 func (p *peer) userSpaceVerified() bool {
 	last := p.userSpace.lastResponse
-	return !last.IsZero() && p.lastHeartbeat.Sub(last) < rememberedChecks*slowProbeInterval
+	return !last.IsZero() && p.lastHeartbeat.Sub(last) < rememberedChecks*routineUserSpaceInterval
 }
 
 func (c *hangChecker) setHung(p *peer, hung bool) {

@@ -30,9 +30,11 @@ const (
 	// proxyLag is how far the rules of kube-proxy may be behind the API server. It changes them once a second
 	// (minSyncPeriod), and needs time to do so.
 	proxyLag = 2 * time.Second
-	// patience is how long kube-proxy may be broken before that is reported, and how long a VIP waits for a health
-	// check node port that denies serving it. The port does so for as long as all endpoints are terminating.
-	patience = 10 * time.Second
+	// faultDelay is how long kube-proxy may be broken before that is reported. A restart of kube-proxy takes less.
+	faultDelay = 10 * time.Second
+	// notServingTimeout is how long a VIP waits for a health check node port that denies serving it. The wait must be
+	// bounded, because the port does so for as long as all endpoints are terminating.
+	notServingTimeout = 10 * time.Second
 	// removalTime is how long kube-proxy must be down until VIPs stop waiting for it: it may have been replaced.
 	removalTime = 2 * time.Minute
 	// unreportedDelay is the longest Gate.Delay that alone does not make a VIP appear in State.Waiting.
@@ -155,7 +157,7 @@ func (g *Gate) checkNode(now time.Time, node Node, s *State) (blocked bool, next
 	if g.brokenSince.IsZero() {
 		g.brokenSince = now
 	}
-	if reportAt := g.brokenSince.Add(patience); now.Before(reportAt) {
+	if reportAt := g.brokenSince.Add(faultDelay); now.Before(reportAt) {
 		return true, reportAt
 	}
 	s.Fault = node.KubeProxy
@@ -181,7 +183,7 @@ func (g *Gate) due(now, start time.Time, port uint16) time.Time {
 	case port == 0 || g.Port(port) == Serving:
 		return start.Add(g.Delay)
 	case g.Port(port) == NotServing:
-		return start.Add(max(g.Delay, patience))
+		return start.Add(max(g.Delay, notServingTimeout))
 	}
 	return start.Add(max(g.Delay, proxyLag)) // some replacements of kube-proxy have no such ports
 }
