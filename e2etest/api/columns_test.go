@@ -109,7 +109,7 @@ func (s suite) columns(t *testing.T) {
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: speaker-n1}}`,
-			`{result: Valid, unreachable: [n2], hung: [n2], health: {kubeProxy: Hung, failedVIPCount: 3}}`,
+			`{result: Valid, unreachable: [n2], hung: [n2], health: {kubeProxy: Hung, unansweredCount: 3}}`,
 			"Name, Result, ErrorSummary, Unreachable, Age | Hung, KubeProxy, Unanswered",
 			`speaker-n1, Valid, <nil>, ["n2"], * | ["n2"], Hung, 3`,
 		},

@@ -2,9 +2,9 @@
 
 // Package health finds out whether clients get an answer through this node (docs/protocol.md, section 6.12).
 //
-// It sees only the TCP SYNs that arrive for VIPs. A client that retransmits its SYN has got no answer. That says nothing
-// about the cause: a broken node, a stalled Pod, a NetworkPolicy and forged SYNs all look the same. So the results are
-// only reported, and never move a VIP or withdraw a route.
+// It sees only the TCP SYNs that arrive for VIPs. A client that retransmits its SYN has got no answer. That says
+// nothing about the cause: a broken node, a stalled Pod, a NetworkPolicy and forged SYNs all look the same. So the
+// results are only reported, and never move a VIP or withdraw a route.
 //
 // The package has no I/O and reads no clock.
 package health

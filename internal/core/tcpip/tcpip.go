@@ -41,13 +41,11 @@ const (
 	hopLimit       = 64
 )
 
-// Segment is a TCP segment without options and data. Both ends must be of one IP family.
+// Segment is a TCP segment without options and data, and with a zero window. Both ends must be of one IP family.
 type Segment struct {
 	Source, Destination netip.AddrPort
 	Seq, Ack            uint32
 	Flags               Flags
-	// Window is the receive window, in bytes.
-	Window uint16
 }
 
 // Packet returns the segment in an IP packet, with all checksums.
@@ -64,7 +62,6 @@ func (s *Segment) PacketWith(ttl byte, data []byte) []byte {
 	binary.BigEndian.PutUint32(tcp[8:], s.Ack)
 	tcp[12] = (tcpHeaderSize / 4) << 4 // the data offset, in 32-bit words
 	tcp[FlagsOffset] = byte(s.Flags)
-	binary.BigEndian.PutUint16(tcp[14:], s.Window)
 	pseudoHeader := binary.BigEndian.AppendUint16(append(ips, 0, ProtocolTCP), uint16(len(tcp)))
 	binary.BigEndian.PutUint16(tcp[16:], Checksum(pseudoHeader, tcp))
 
@@ -99,7 +96,6 @@ func Parse(packet []byte) (Segment, bool) {
 		Seq:         binary.BigEndian.Uint32(tcp[4:]),
 		Ack:         binary.BigEndian.Uint32(tcp[8:]),
 		Flags:       Flags(tcp[FlagsOffset]),
-		Window:      binary.BigEndian.Uint16(tcp[14:]),
 	}, true
 }
 

@@ -17,7 +17,6 @@ func TestRoundTrip(t *testing.T) {
 			Seq:         0xfedcba98,
 			Ack:         7,
 			Flags:       SYN | ACK,
-			Window:      1024,
 		}
 		packet := sent.Packet()
 		if got, ok := Parse(packet); !ok || got != sent {

@@ -39,8 +39,8 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Event is a message from another speaker, or a change of membership. Exactly one of Message and Node
-// is set. The consumer may keep all of it.
+// Event is a message from another speaker, or a change of membership. Exactly one of Message and Node is set.
+// The consumer may keep all of it.
 type Event struct {
 	// Message is a heartbeat, or concerns the table of claims.
 	Message *replication.Message
