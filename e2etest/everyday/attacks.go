@@ -30,6 +30,7 @@ func closedPortSYNs(t *trial) { t.forgeRetransmissions(81, usualTTL) }
 func (t *trial) forgeRetransmissions(port uint16, ttl byte) {
 	const flows = 20
 	t.watch()
+	t.watchAlarm("l2-cluster")
 	t.hold(0, allVIPs()...)
 	round := 0
 	t.repeat(time.Second, func() error {

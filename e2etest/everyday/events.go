@@ -28,6 +28,7 @@ func Events() []Event {
 		{Name: "pod-rate-limit", run: podRateLimit},
 		{Name: "network-policy", run: networkPolicy},
 		{Name: "full-server", run: fullServer},
+		{Name: "pod-pause", run: podPause},
 		{Name: "ftp-passive-ports", run: ftpPassivePorts},
 		{Name: "pod-rollout", run: podRollout},
 
@@ -42,6 +43,7 @@ func Events() []Event {
 		{Name: "ufw", run: ufwEnableAndReload},
 		{Name: "ufw-limit", run: ufwLimit},
 		{Name: "firewalld", run: firewalldStartAndReload},
+		{Name: "ipv6-forwarding-blocked", run: ipv6ForwardingBlocked},
 		{Name: "conntrack-flush", run: conntrackFlush},
 		{Name: "conntrack-flush-moved", run: conntrackFlushAfterMove},
 
@@ -52,6 +54,7 @@ func Events() []Event {
 		{Name: "kubelet-restart", run: kubeletRestart},
 		{Name: "proxy-restart", run: proxyRestart},
 		{Name: "proxy-stall", run: proxyStall},
+		{Name: "cni-restart", run: cniRestart},
 		{Name: "controller-restart", run: controllerRestart},
 		{Name: "api-outage", run: apiOutage},
 

@@ -20,8 +20,30 @@ func clientsOnlyFirewall(t *trial) {
 	t.serve()
 	t.change(t.owner(), fmt.Sprintf(`nft 'table inet event { chain prerouting {
 		type filter hook prerouting priority -150; iifname eth0 ip daddr %s ip saddr != { %s } drop; }; }'`,
-		l2Cluster, clientRanges), "nft delete table inet event")
+		l2Cluster, clientRanges), deleteEventTable)
 	t.sleep(learningTime)
+}
+
+// ipv6ForwardingBlocked: the owner of a dual-stack Service stops forwarding IPv6, as when Docker sets the policy of
+// ip6tables. The IPv6 clients fail, and the IPv4 clients must not notice.
+func ipv6ForwardingBlocked(t *trial) {
+	const ipv4, ipv6 vip = "192.168.2.147", "fd00:2::1:2"
+	t.addService("dual", localOnly+"ipFamilyPolicy: RequireDualStack, "+port80, ipv4, ipv6)
+	t.awaitResponse(ipv4, ipv6)
+	owner := t.ownerOf(ipv4)
+	t.serveOnly(ipv4)
+	t.watchAlarm("dual")
+	t.dialUncounted(ipv6)
+	t.sleep(learningTime)
+	t.change(owner, dropForwarded("meta nfproto ipv6"), deleteEventTable)
+	t.sleep(learningTime)
+}
+
+const deleteEventTable = "nft delete table inet event"
+
+// dropForwarded returns a command that makes a node drop the matching packets instead of forwarding them.
+func dropForwarded(match string) string {
+	return "nft 'table inet event { chain forward { type filter hook forward priority -1; " + match + " drop; }; }'"
 }
 
 // conntrackFlush: the conntrack tables of all nodes are flushed. Only connections to a Local Service can survive that,

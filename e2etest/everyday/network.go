@@ -6,7 +6,10 @@ package everyday
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -91,6 +94,28 @@ func arpInspection(t *trial) {
 	t.deletePod(t.speakers()[t.owner()])
 	t.sleep(time.Second)
 	t.sh("client1", "ip -4 neighbour flush dev eth0")
+}
+
+// cniRestart: the CNI restarts on the owner, which cannot reach the Pods of other nodes for 10 s. The Service's only
+// Pod is on another node.
+func cniRestart(t *trial) {
+	const remote vip = "192.168.2.148"
+	t.addService("remote", port80, remote)
+	owner := t.ownerOf(remote)
+	others := slices.DeleteFunc(nodes(), func(node string) bool { return node == owner })
+	label := "kubectl label pod " + t.daemonPods(metav1.NamespaceDefault)[others[0]].Name
+	t.change("cp", label+" event=remote", label+" event-")
+	t.kubectl(`patch service remote -p '{"spec": {"selector": {"event": "remote"}}}'`)
+	t.sleep(learningTime)
+	t.awaitResponse(remote)
+
+	t.watch()
+	t.watchAlarm("remote")
+	t.holdThroughStall(remote)
+	t.dialUncounted(remote)
+	t.sh(owner, dropForwarded("iifname eth0 oifname eth0"))
+	t.sleep(10 * time.Second)
+	t.sh(owner, deleteEventTable)
 }
 
 // portCheck: a user without privileges checks on each node that the router's BGP port is open.

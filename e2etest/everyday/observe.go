@@ -33,6 +33,8 @@ const (
 	// A client opens a new connection every dialEvery. dialTimeout allows for a few retransmissions.
 	dialEvery   = 200 * time.Millisecond
 	dialTimeout = 5 * time.Second
+	// stallTimeout is long enough for TCP, which backs off exponentially, to recover from the longest stall.
+	stallTimeout = 30 * time.Second
 	// arpLimit is the number of ARP packets per second above which Dynamic ARP Inspection disables a port by default.
 	arpLimit = 15
 	// replyWindow is how long a host collects ARP and NDP replies.
@@ -97,6 +99,23 @@ func (t *trial) hold(every time.Duration, vips ...vip) {
 			return nil
 		})
 	}
+}
+
+// holdThroughStall establishes busy connections to a VIP that the event stalls. They wait for up to stallTimeout.
+func (t *trial) holdThroughStall(v vip) {
+	t.hold(requestEvery, v)
+	t.step(func() error {
+		t.held[len(t.held)-1].SetTimeout(stallTimeout)
+		return nil
+	})
+}
+
+// dialUncounted keeps opening new connections to a VIP whose clients fail with any load balancer.
+func (t *trial) dialUncounted(v vip) {
+	t.repeat(dialEvery, func() error {
+		t.observers.Go(func() { _ = t.request(v.client(), v.http()) })
+		return nil
+	})
 }
 
 // dial keeps opening new connections to each VIP, and counts those that fail.
@@ -311,14 +330,14 @@ func busiestSecond(times []time.Time) (most int) {
 	return most
 }
 
-// resolveOwners sends an ARP or NDP request for each L2 VIP. The replies must name exactly one node for each.
-func (t *trial) resolveOwners() (map[vip]string, error) {
+// resolveOwners sends an ARP or NDP request for each VIP. The replies must name exactly one node for each.
+func (t *trial) resolveOwners(vips ...vip) (map[vip]string, error) {
 	socket, err := t.openSocket("client2", "eth0")
 	if err != nil {
 		return nil, err
 	}
 	defer socket.Close()
-	for _, v := range l2VIPs() {
+	for _, v := range vips {
 		sender := netip.MustParseAddr("192.168.2.102")
 		if v.addr().Is6() {
 			sender = wire.LinkLocal(socket.MAC())
@@ -338,7 +357,7 @@ func (t *trial) resolveOwners() (map[vip]string, error) {
 			return nil, err
 		}
 		v := vip(answer.Addr.String())
-		if !slices.Contains(l2VIPs(), v) {
+		if !slices.Contains(vips, v) {
 			continue
 		}
 		node := t.nodeWithMAC(answer.MAC)
@@ -347,7 +366,7 @@ func (t *trial) resolveOwners() (map[vip]string, error) {
 		}
 		owners[v] = node
 	}
-	if len(owners) != len(l2VIPs()) {
+	if len(owners) != len(vips) {
 		return nil, fmt.Errorf("only these VIPs have an owner: %v", owners)
 	}
 	return owners, nil

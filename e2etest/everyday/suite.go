@@ -281,14 +281,14 @@ func ready(pod corev1.Pod) bool {
 
 // ownersStable reads the owners twice, and keeps them for the event if they are the same.
 func (t *trial) ownersStable() error {
-	before, err := t.resolveOwners()
+	before, err := t.resolveOwners(l2VIPs()...)
 	if err != nil {
 		return err
 	}
 	if err := wait.Sleep(t.ctx, stableFor); err != nil {
 		return err
 	}
-	if t.owners, err = t.resolveOwners(); err != nil {
+	if t.owners, err = t.resolveOwners(l2VIPs()...); err != nil {
 		return err
 	}
 	if !maps.Equal(before, t.owners) {

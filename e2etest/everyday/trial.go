@@ -135,8 +135,8 @@ func (t *trial) apply(manifests ...string) {
 }
 
 // addService creates a Service for the duration of the event.
-func (t *trial) addService(name, spec string, ip vip) {
-	t.apply(service(name, spec, ip))
+func (t *trial) addService(name, spec string, ips ...vip) {
+	t.apply(service(name, spec, ips...))
 	t.cleanup(func() { t.kubectl("delete --ignore-not-found service " + name) })
 }
 
@@ -165,6 +165,16 @@ func (t *trial) stall(node, program string, d time.Duration) {
 
 // owner returns the node that owns the l2Cluster VIP.
 func (t *trial) owner() string { return t.owners[l2Cluster] }
+
+// ownerOf waits until exactly one node answers for an L2 VIP, and returns that node.
+func (t *trial) ownerOf(v vip) string {
+	var owners map[vip]string
+	t.await(func() (err error) {
+		owners, err = t.resolveOwners(v)
+		return err
+	})
+	return owners[v]
+}
 
 // bystander returns a node that owns no VIP.
 func (t *trial) bystander() string {

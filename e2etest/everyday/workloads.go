@@ -5,6 +5,7 @@
 package everyday
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -12,12 +13,14 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/net/netutil"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/echo"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/internal/wire"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -97,18 +100,33 @@ func fullServer(t *trial) {
 	t.sleep(learningTime)
 	t.serve()
 	t.hold(requestEvery, full)
-	t.repeat(dialEvery, func() error {
-		// These clients fail with any load balancer.
-		t.observers.Go(func() { _ = t.request(full.client(), full.http()) })
-		return nil
-	})
+	t.dialUncounted(full)
 	t.sleep(learningTime)
+}
+
+// podPause: the owner's Pod pauses for 12 s, as in a long garbage collection, and its backlog fills.
+func podPause(t *trial) {
+	const paused vip = "192.168.2.146"
+	const noLimit = 1000
+	servers := map[string]*podServer{}
+	for _, node := range nodes() {
+		servers[node] = t.listenInPod(node, 8080, noLimit)
+	}
+	t.addService("paused", localOnly+"ports: [{port: 80, targetPort: 8080}]", paused)
+	t.awaitResponse(paused)
+	owner := t.ownerOf(paused)
+	t.serve()
+	t.watchAlarm("paused")
+	t.holdThroughStall(paused)
+	t.dialUncounted(paused)
+	t.sleep(learningTime)
+	t.step(func() error { return servers[owner].pause(t.ctx, 12*time.Second) })
 }
 
 // ftpPassivePorts: a port of a Service listens only during a transfer. The Service still works afterwards.
 func ftpPassivePorts(t *trial) {
 	const ftp vip = "192.168.2.143"
-	var transfers []*http.Server
+	var transfers []*podServer
 	for _, node := range nodes() {
 		transfers = append(transfers, t.listenInPod(node, 30010, heldPerVIP))
 	}
@@ -123,12 +141,31 @@ func ftpPassivePorts(t *trial) {
 	t.sleep(learningTime)
 }
 
+// podServer is an HTTP server that can be paused.
+type podServer struct {
+	http.Server
+	paused sync.Mutex // held during a pause
+}
+
+// pause keeps the server from accepting connections and from responding for a while.
+func (s *podServer) pause(ctx context.Context, d time.Duration) error {
+	s.paused.Lock()
+	defer s.paused.Unlock()
+	return wait.Sleep(ctx, d)
+}
+
+// waitWhilePaused is the ConnState hook, which the server calls in its accept loop and before each request.
+func (s *podServer) waitWhilePaused(net.Conn, http.ConnState) {
+	s.paused.Lock()
+	defer s.paused.Unlock()
+}
+
 // listenInPod serves HTTP on another port of a node's web Pod. The server accepts at most limit connections at a time.
-func (t *trial) listenInPod(node string, port, limit int) *http.Server {
-	server := &http.Server{
-		Handler:           echo.Handler(func() string { return "" }, strconv.Itoa(port)),
-		ReadHeaderTimeout: dialTimeout,
-	}
+func (t *trial) listenInPod(node string, port, limit int) *podServer {
+	server := &podServer{}
+	server.Handler = echo.Handler(func() string { return "" }, strconv.Itoa(port))
+	server.ReadHeaderTimeout = stallTimeout
+	server.ConnState = server.waitWhilePaused
 	netns := t.podNetns(node)
 	t.step(func() error {
 		return wire.Do(netns, func() error {
