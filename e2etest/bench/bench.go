@@ -177,9 +177,9 @@ func groups() []group {
 		},
 		{
 			title: "a node answers ARP, and serves no client",
-			names: []string{"l2_hung_node_s", "l2_hung_node_client_s", "l2_broken_datapath_s"},
+			names: []string{"l2_hung_node_s", "l2_hung_node_client_s"},
 			lab:   &lab.Options{Nodes: 3},
-			run:   unhealthyNodes,
+			run:   hungNodes,
 		},
 		{
 			title: "everyday events with MetalLB",

@@ -74,7 +74,6 @@ func Targets() []Target {
 		{"api_requests_per_failover", 0},
 		{"l2_hung_node_s", 4},
 		{"l2_hung_node_client_s", 6},
-		{"l2_broken_datapath_s", 10},
 		{"node_death_client_s_p50", 2},
 		{"node_death_client_s_max", 3},
 		{"node_death_false", 0},

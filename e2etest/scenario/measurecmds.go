@@ -27,7 +27,7 @@ func measureCommands() map[string]command {
 		"clients": {
 			usage: "[-from WHERE] IP:PORT...",
 			help: "Until the scenario ends, open five connections a second from client1 to each target. Unlike those " +
-				"of measure, they retransmit an unanswered SYN, as the health checks need.",
+				"of measure, they retransmit an unanswered SYN, which is how a speaker notices it.",
 			run: clients,
 		},
 		"wait-accepted": {

@@ -21,11 +21,9 @@ const (
 	// checksPassed is how long an owner is left alone before it hangs. The check of its user space counts only after it
 	// has passed, which takes 10 s (docs/protocol.md, section 4.5).
 	checksPassed = 12 * time.Second
-	// probation is how long a VIP must work after a failure until the next one moves it (section 6.12).
-	probation = 30 * time.Second
 	// responsesInARow is how many requests must get a response one after the other, until none counts as failing.
 	responsesInARow = 100
-	// shortestOutage is less than any health check needs to find a fault.
+	// shortestOutage is less than any failover takes.
 	shortestOutage = 250 * time.Millisecond
 )
 
@@ -38,8 +36,8 @@ type twoPods struct {
 	preferred string
 }
 
-// unhealthyNodes measures for how long clients notice faults that the owner's kernel survives.
-func unhealthyNodes(ctx context.Context, c *cluster) ([]Result, error) {
+// hungNodes measures for how long clients notice that the owner hangs.
+func hungNodes(ctx context.Context, c *cluster) ([]Result, error) {
 	t, err := c.newTwoPods(ctx)
 	if err != nil {
 		return nil, err
@@ -47,7 +45,6 @@ func unhealthyNodes(ctx context.Context, c *cluster) ([]Result, error) {
 	return c.measureAll(ctx, []measurement{
 		c.medianSeconds("l2_hung_node_s", t.hang("Local", 1)),
 		c.medianSeconds("l2_hung_node_client_s", t.hang("Cluster", responsesInARow)),
-		c.medianSeconds("l2_broken_datapath_s", t.flushRules),
 	})
 }
 
@@ -163,35 +160,4 @@ func (c *cluster) whileFrozen(
 	at, err := recovered(limited)
 	took, noOutage := outage(begun, at)
 	return took, errors.Join(err, noOutage, c.Act(ctx, lab.Thaw, node))
-}
-
-// flushRules removes the owner's rules, and returns how long it takes until a request gets a response. A restart of
-// kube-proxy then restores them.
-func (t *twoPods) flushRules(ctx context.Context) (time.Duration, error) {
-	owner, err := t.prepare(ctx, "Cluster")
-	if err != nil {
-		return 0, err
-	}
-	clients, stopClients := context.WithCancel(ctx)
-	defer stopClients()
-	onClient := func(fn func() error) error { return t.Do("client1", fn) }
-	probe.Start(clients, probe.NewClients(netip.AddrPortFrom(t.address, 80), onClient))
-	if err := wait.Sleep(ctx, probation-checksPassed); err != nil {
-		return 0, err
-	}
-	// A node without rules routes packets for the VIP on. It may still know the MAC address of an earlier owner, which
-	// would then serve them.
-	if _, err := t.Exec(ctx, owner, "ip", "neighbour", "flush", "dev", "eth0"); err != nil {
-		return 0, err
-	}
-	begun := time.Now()
-	if _, err := t.Exec(ctx, owner, "nft", "flush", "ruleset"); err != nil {
-		return 0, err
-	}
-	limited, cancel := context.WithTimeout(ctx, deathLimit)
-	defer cancel()
-	at, err := t.client.Responds(limited, 1)
-	took, noOutage := outage(begun, at)
-	_, restartErr := t.Exec(ctx, owner, "pkill", "-KILL", "-x", "kube-proxy")
-	return took, errors.Join(err, noOutage, restartErr)
 }
