@@ -80,11 +80,11 @@ func TestWants(t *testing.T) {
 		o    Options
 		want int
 	}{
-		"all":                      {Options{}, 29},
+		"all":                      {Options{}, 28},
 		"by name":                  {Options{Run: regexp.MustCompile("arp_reply")}, 1},
 		"by several names":         {Options{Run: regexp.MustCompile("arp_reply|cable_cut")}, 2},
 		"only the comparison":      {Options{Run: regexp.MustCompile("events_worse"), NoLabs: true}, 1},
-		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 19},
+		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 18},
 	} {
 		if got := count(tc.o); got != tc.want {
 			t.Errorf("%s: %d groups, want %d", name, got, tc.want)
