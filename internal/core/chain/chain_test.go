@@ -366,11 +366,20 @@ func TestAcrossSubnets(t *testing.T) {
 		t.Errorf("a VIP within one subnet has the chain %s", got)
 	}
 
-	far.speakerDown = true
-	c.run(chain.SettleTime + time.Second)
-	if got := c.chainOf(0, 0); got != "[0 1] settled" || len(first.ready.AcrossSubnets) > 0 {
-		t.Errorf("without the other subnet, the chain is %s: %+v", got, first.ready)
+	expectChain := func(event string) {
+		t.Helper()
+		c.run(chain.SettleTime + time.Second)
+		if got := c.chainOf(0, 0); got != "[0 1] settled" || len(first.ready.AcrossSubnets) > 0 {
+			t.Errorf("after the other subnet %s, the chain is %s: %+v", event, got, first.ready)
+		}
 	}
+	far.connections = 1
+	far.announces = none
+	expectChain("has withdrawn the VIP")
+	far.announces = all
+	c.run(time.Second)
+	far.speakerDown = true
+	expectChain("has lost its speaker")
 }
 
 func TestEachVIPHasItsOwnChain(t *testing.T) {

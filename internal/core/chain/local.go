@@ -50,6 +50,8 @@ type localVIP struct {
 	// nodes are those of the chain at the last step, and inDoubt means that they were uncertain then.
 	nodes   []Node
 	inDoubt bool
+	// acrossSubnets means that a member was in another subnet at the last step.
+	acrossSubnets bool
 	// unsettledUntil is SettleTime after the chain has last changed, or was last in doubt.
 	unsettledUntil time.Time
 }
@@ -176,6 +178,16 @@ func (t *Tracker) expireDraining() (timedOut []netip.Addr) {
 		}
 	}
 	return timedOut
+}
+
+// leaveAcrossSubnets gives up the connections of the withdrawn VIPs whose nodes span subnets. No packet is forwarded to
+// them, and as a member this node would keep the remaining nodes from forming a chain.
+func (t *Tracker) leaveAcrossSubnets() {
+	for _, v := range t.vips {
+		if v.phase == draining && v.acrossSubnets {
+			v.phase = idle
+		}
+	}
 }
 
 // updateMembership returns the VIPs of whose chains this node is a member, and records that in each of them.

@@ -40,6 +40,7 @@ func (t *Tracker) Step(now time.Time) Ready {
 	if t.started.IsZero() {
 		t.started = now
 	}
+	t.leaveAcrossSubnets()
 	ready := Ready{TimedOut: t.expireDraining()}
 	watched, anyUnchecked := t.watched()
 	ready.Watched = watched
@@ -127,7 +128,8 @@ func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	}
 	v.nodes = nodes
 	v.inDoubt = m.inDoubt
-	if m.spansSubnets() {
+	v.acrossSubnets = m.spansSubnets()
+	if v.acrossSubnets {
 		if v.mayHaveConnections() {
 			ready.addAcrossSubnets(v.addr, m.inOtherSubnet)
 		}
