@@ -92,19 +92,19 @@ func (h *featureHost) addKernelRules() {
 	o := h.opts
 	rulesChanged := latest.NewSignal()
 	rules := datapath.New(datapath.Config{
-		Node:              model.NodeName(o.NodeName),
-		Addr:              o.bind().Addr(),
-		Lease:             o.rulesLease(),
-		DrainTimeout:      o.drainTimeout(),
-		ForwardRate:       o.ConnectionHandoffRate,
-		Secret:            h.key,
-		Announceable:      h.routes.SetAnnounceable,
-		Interfaces:        h.watcher.Snapshot,
-		InterfacesChanged: h.watcher.Subscribe(),
-		RulesChanged:      rulesChanged,
-		Probe:             datapath.ProbeKernel,
-		Changed:           h.notify.report.Notify,
-		Logger:            withComponent(h.log, "rules"),
+		Node:                     model.NodeName(o.NodeName),
+		Addr:                     o.bind().Addr(),
+		Lease:                    o.rulesLease(),
+		ConnectionHandoffTimeout: o.connectionHandoffTimeout(),
+		ForwardRate:              o.ConnectionHandoffRate,
+		Secret:                   h.key,
+		Announceable:             h.routes.SetAnnounceable,
+		Interfaces:               h.watcher.Snapshot,
+		InterfacesChanged:        h.watcher.Subscribe(),
+		RulesChanged:             rulesChanged,
+		Probe:                    datapath.ProbeKernel,
+		Changed:                  h.notify.report.Notify,
+		Logger:                   withComponent(h.log, "rules"),
 	})
 	h.dataPlane.Translated = netlink.Translated
 	h.drivers.Rules = rules

@@ -20,9 +20,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// DefaultDrainRate is the default of ConnectionHandoffRate: 1.2 Gbit/s at 1,500 bytes, and more where the NIC merges
-// packets (GRO).
-const DefaultDrainRate = 100_000
+// DefaultConnectionHandoffRate is the default of ConnectionHandoffRate: 1.2 Gbit/s at 1,500 bytes, and more where the
+// NIC merges packets (GRO).
+const DefaultConnectionHandoffRate = 100_000
 
 // Options are the settings of a speaker. cmd/speaker fills them from flags.
 type Options struct {
@@ -104,10 +104,10 @@ const (
 	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7 seconds
 	minRefresh = 5 * time.Second
 
-	minDrainRate = 100 // packets per second
+	minConnectionHandoffRate = 100 // packets per second
 
 	maxAnnounceDelay = time.Minute
-	maxDrainWait     = 20 * time.Second // within the grace period of the Pod
+	maxShutdownDelay = 20 * time.Second // within the grace period of the Pod
 )
 
 // secretKeyName is the key inside the memberlist Secret, as MetalLB names it.
@@ -121,7 +121,7 @@ func (o *Options) Validate() error {
 	o.validateGossip(&v)
 	o.validateL2(&v)
 	o.validateBGP(&v)
-	o.validateDraining(&v)
+	o.validateConnectionHandoff(&v)
 	v.require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
 	return errors.Join(v.errs...)
 }
@@ -170,9 +170,9 @@ func (o *Options) validateL2(v *validation) {
 }
 
 func (o *Options) validateBGP(v *validation) {
-	v.require(o.BGPShutdownDelay >= 0 && o.BGPShutdownDelay <= maxDrainWait,
+	v.require(o.BGPShutdownDelay >= 0 && o.BGPShutdownDelay <= maxShutdownDelay,
 		"--bgp-shutdown-delay %s must be between 0 and %s, to fit within the Pod's grace period",
-		o.BGPShutdownDelay, maxDrainWait)
+		o.BGPShutdownDelay, maxShutdownDelay)
 	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
 		"--announce-delay %v is not between 0 and %v", o.AnnounceDelay, maxAnnounceDelay)
 	v.require(o.BGPConflictHoldDown >= 0,
@@ -181,20 +181,20 @@ func (o *Options) validateBGP(v *validation) {
 		"--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
 }
 
-func (o *Options) validateDraining(v *validation) {
+func (o *Options) validateConnectionHandoff(v *validation) {
 	v.require(o.ConnectionHandoffTimeout >= 0,
 		"--connection-handoff-timeout %v is negative (chart: speaker.connectionHandoffTimeout)",
 		o.ConnectionHandoffTimeout)
-	if o.drainTimeout() <= 0 {
+	if o.connectionHandoffTimeout() <= 0 {
 		return
 	}
-	v.require(o.ConnectionHandoffRate >= minDrainRate,
+	v.require(o.ConnectionHandoffRate >= minConnectionHandoffRate,
 		"--connection-handoff-rate %d is less than %d (chart: speaker.connectionHandoffRate)",
-		o.ConnectionHandoffRate, minDrainRate)
+		o.ConnectionHandoffRate, minConnectionHandoffRate)
 }
 
-// drainTimeout returns ConnectionHandoffTimeout, or 0 if the speaker cannot drain connections.
-func (o *Options) drainTimeout() time.Duration {
+// connectionHandoffTimeout returns ConnectionHandoffTimeout, or 0 if the speaker cannot hand off connections.
+func (o *Options) connectionHandoffTimeout() time.Duration {
 	if !o.NetAdmin {
 		return 0
 	}

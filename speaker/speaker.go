@@ -66,7 +66,7 @@ type task func(context.Context) error
 
 // router advertises Services with BGP. speaker/routes implements it.
 type router interface {
-	// Run works until ctx ends, then drains and closes the sessions.
+	// Run works until ctx ends, then shuts the sessions down gracefully.
 	Run(ctx context.Context) error
 	// Set replaces the announcements of Services. It does not block.
 	Set(*model.Snapshot, []announce.Announcement)
@@ -230,9 +230,9 @@ func newDrivers(
 	ports := healthcheck.NewNodePorts()
 	routers := routes.New(routes.Config{
 		Node:              self,
-		DrainWait:         o.BGPShutdownDelay,
+		ShutdownDelay:     o.BGPShutdownDelay,
 		NoBFD:             o.NoBFD,
-		ConnectionHandoff: o.drainTimeout() > 0,
+		ConnectionHandoff: o.connectionHandoffTimeout() > 0,
 		Interfaces:        watcher.Snapshot,
 		InterfacesChanged: watcher.Subscribe(),
 		Changed:           notify.announcementsChanged,
@@ -356,23 +356,23 @@ func newEngine(
 		return nil, err
 	}
 	return failover.New(failover.Config{
-		Drivers:  d,
-		Drain:    o.L2TerminatingTimeout,
-		Excluded: excluded,
-		Changed:  notify.announcementsChanged,
-		Alarm:    notify.alarm.Notify,
-		Logger:   withComponent(log, "failover"),
+		Drivers:            d,
+		TerminatingTimeout: o.L2TerminatingTimeout,
+		Excluded:           excluded,
+		Changed:            notify.announcementsChanged,
+		Alarm:              notify.alarm.Notify,
+		Logger:             withComponent(log, "failover"),
 		TookOver: func(takeovers []election.Takeover) {
 			auditLog.AddTakeovers(takeovers)
 			notify.audit.Notify()
 		},
 		Election: election.Config{
-			Self:         model.NodeName(o.NodeName),
-			Addr:         o.bind().Addr(),
-			ProxyTimeout: o.L2ProxyTimeout,
-			Rules:        o.NetAdmin,
-			DrainTimeout: o.drainTimeout(),
-			Gated:        true,
+			Self:                     model.NodeName(o.NodeName),
+			Addr:                     o.bind().Addr(),
+			ProxyTimeout:             o.L2ProxyTimeout,
+			Rules:                    o.NetAdmin,
+			ConnectionHandoffTimeout: o.connectionHandoffTimeout(),
+			Gated:                    true,
 			Liveness: liveness.Config{
 				DeadInterval:   o.FailoverAfter,
 				Clock:          1 + rand.Uint64()>>2,

@@ -108,7 +108,7 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 		"answer ping for all L2 VIPs, not only DHCP leases")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down")
-	f.DurationVar(&o.L2TerminatingTimeout, "l2-terminating-timeout", election.DefaultEndpointDrain,
+	f.DurationVar(&o.L2TerminatingTimeout, "l2-terminating-timeout", election.DefaultTerminatingTimeout,
 		"how long terminating endpoints hold a VIP with externalTrafficPolicy Local")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
 		"file of interface patterns to ignore (default: container interfaces)")
@@ -118,9 +118,9 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.BoolVar(&o.NetAdmin, "net-admin", false,
 		"enable connection handoff, policy routing and egress IPs; requires NET_ADMIN")
-	f.DurationVar(&o.ConnectionHandoffTimeout, "connection-handoff-timeout", election.DefaultDrainTimeout,
+	f.DurationVar(&o.ConnectionHandoffTimeout, "connection-handoff-timeout", election.DefaultConnectionHandoffTimeout,
 		"how long to keep serving connections after a VIP moves; 0 disables handoff")
-	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultDrainRate,
+	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultConnectionHandoffRate,
 		"maximum handoff packets forwarded per second")
 	const clusterNetworkHelp = "additional Pod CIDR for --net-admin; repeatable"
 	f.Func("cluster-network", clusterNetworkHelp, func(text string) error {

@@ -135,7 +135,7 @@ func groups() []group {
 			title: "rules in the kernel",
 			names: []string{
 				"l2_move_broken_connections",
-				"drain_throughput_ratio",
+				"connection_handoff_throughput_ratio",
 				"rules_cost_percent",
 			},
 			lab: &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},

@@ -21,8 +21,8 @@ const (
 	uploads, uploadSize = 101, 64 << 20
 )
 
-// drained is a Service whose two Pods are on node1.
-type drained struct {
+// movable is a Service whose two Pods are on node1.
+type movable struct {
 	*cluster
 	address netip.Addr
 }
@@ -36,15 +36,15 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &drained{c, address}
+	r := &movable{c, address}
 	return c.measureAll(ctx, []measurement{
 		{c.wantsAny("l2_move_broken_connections"), r.broken},
-		{c.wantsAny("drain_throughput_ratio", "rules_cost_percent"), r.throughput},
+		{c.wantsAny("connection_handoff_throughput_ratio", "rules_cost_percent"), r.throughput},
 	})
 }
 
 // holdAt moves the address to a node, and opens connections.
-func (r *drained) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Connections, error) {
+func (r *movable) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Connections, error) {
 	if err := await(ctx, func(ctx context.Context) error { return r.move(ctx, node) }); err != nil {
 		return nil, err
 	}
@@ -52,13 +52,13 @@ func (r *drained) holdAt(ctx context.Context, node string, n int, every time.Dur
 		func(fn func() error) error { return r.Do("client1", fn) })
 }
 
-func (r *drained) move(ctx context.Context, to string) error {
+func (r *movable) move(ctx context.Context, to string) error {
 	_, err := r.Exec(ctx, "cp", "heraldctl", "l2", "move", "default/web-0000", "--to", to)
 	return err
 }
 
 // broken opens connections on two nodes, and moves the address forth and back among all three.
-func (r *drained) broken(ctx context.Context) ([]Result, error) {
+func (r *movable) broken(ctx context.Context) ([]Result, error) {
 	var all []*probe.Connections
 	for i, node := range []string{"node2", "node2", "node3", "node3"} {
 		h, err := r.holdAt(ctx, node, movedConnections/4, time.Duration(i%2)*heldEvery)
@@ -82,7 +82,7 @@ func (r *drained) broken(ctx context.Context) ([]Result, error) {
 
 // throughput compares uploads, because only the packets of the client are forwarded. To find the cost of the rules, it
 // switches the table of the owner off. The speaker switches it on again when it renews the rules.
-func (r *drained) throughput(ctx context.Context) ([]Result, error) {
+func (r *movable) throughput(ctx context.Context) ([]Result, error) {
 	old, err := r.holdAt(ctx, "node2", 1, 0)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (r *drained) throughput(ctx context.Context) ([]Result, error) {
 	}
 	r.say("cost of the rules: quartiles %.1f and %.1f %%", probe.Percentile(costs, 25), probe.Percentile(costs, 75))
 	return []Result{
-		{"drain_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
+		{"connection_handoff_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
 		{"rules_cost_percent", probe.Percentile(costs, 50), "%"},
 	}, err
 }

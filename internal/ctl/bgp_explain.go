@@ -69,7 +69,7 @@ func (b BGP) Explain(f BGPFilter) (*BGPExplanation, error) {
 	}
 	return &BGPExplanation{
 		Paths:       b.view.pathTracer().paths(svc, f),
-		Connections: b.view.connectionDraining().bgpConnections(svc),
+		Connections: b.view.connectionHandoff().bgpConnections(svc),
 	}, nil
 }
 

@@ -16,8 +16,8 @@ import (
 
 // BGPConnections says what happens to the established connections of a Service when a router hashes them anew.
 type BGPConnections struct {
-	// Draining means that the nodes forward TCP packets to the node that has their connection.
-	Draining bool `json:"handoff"`
+	// Handoff means that the nodes forward TCP packets to the node that has their connection.
+	Handoff bool `json:"handoff"`
 	// Notes are sentences about the connections that survive, and those that break.
 	Notes []string `json:"notes"`
 	// Remedies say how to keep more connections.
@@ -31,24 +31,24 @@ const (
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
-// connectionDraining predicts whether established connections survive when a VIP or a route moves.
-type connectionDraining struct{ view *View }
+// connectionHandoff predicts whether established connections survive when a VIP or a route moves.
+type connectionHandoff struct{ view *View }
 
-func (v *View) connectionDraining() connectionDraining { return connectionDraining{view: v} }
+func (v *View) connectionHandoff() connectionHandoff { return connectionHandoff{view: v} }
 
 // bgpConnections returns nil if no node announces the Service with BGP.
-func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
-	paths := d.view.bgpPaths[svc.Key]
+func (h connectionHandoff) bgpConnections(svc *model.Service) *BGPConnections {
+	paths := h.view.bgpPaths[svc.Key]
 	nodes := announcers(paths)
 	if len(nodes) == 0 {
 		return nil
 	}
 	why := "it covers only TCP"
 	if hasTCPPort(svc) {
-		why = d.whyNoChain(nodes)
+		why = h.whyNoChain(nodes)
 	}
 	if why == "" {
-		return d.drainedConnections(svc, nodes)
+		return h.handedOffConnections(svc, nodes)
 	}
 
 	c := &BGPConnections{Notes: []string{
@@ -60,14 +60,14 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 		c.Notes = append(c.Notes,
 			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
 	}
-	if peers := d.peersWithoutGracefulRestart(paths); len(peers) > 0 {
+	if peers := h.peersWithoutGracefulRestart(paths); len(peers) > 0 {
 		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
 		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
 			"restart on the router. It keeps connections when a speaker restarts.", enumerate(peers, 3)))
 	}
 	c.Remedies = append(c.Remedies, hashingRemedy)
 	lacksNetAdmin := func(node model.NodeName) bool {
-		speaker := d.view.speakers[node]
+		speaker := h.view.speakers[node]
 		return speaker != nil && !speaker.NetAdmin
 	}
 	if hasTCPPort(svc) && slices.ContainsFunc(nodes, lacksNetAdmin) {
@@ -76,9 +76,9 @@ func (d connectionDraining) bgpConnections(svc *model.Service) *BGPConnections {
 	return c
 }
 
-// drainedConnections describes the connections of a Service whose announcing nodes all drain connections.
-func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
-	c := &BGPConnections{Draining: true}
+// handedOffConnections describes the connections of a Service whose announcing nodes all have connection handoff.
+func (h connectionHandoff) handedOffConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
+	c := &BGPConnections{Handoff: true}
 	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s.",
 		plural(len(nodes), "node"))
 	c.Notes = append(c.Notes, text)
@@ -94,16 +94,16 @@ func (d connectionDraining) drainedConnections(svc *model.Service, nodes []model
 			"and then to another Pod.", enumerate(others, 5)))
 		c.Remedies = append(c.Remedies, hashingRemedy)
 	}
-	c.Notes = append(c.Notes, d.ruleWarnings(nodes)...)
+	c.Notes = append(c.Notes, h.ruleWarnings(nodes)...)
 	return c
 }
 
 // ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have met, and for each
 // problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
-func (d connectionDraining) ruleWarnings(nodes []model.NodeName) (notes []string) {
+func (h connectionHandoff) ruleWarnings(nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		rules := d.view.speakerState(string(node)).Rules
+		rules := h.view.speakerState(string(node)).Rules
 		for _, problem := range slices.Concat(limitProblems(rules), rules.Firewall) {
 			if !seen[problem] {
 				seen[problem] = true
@@ -115,9 +115,9 @@ func (d connectionDraining) ruleWarnings(nodes []model.NodeName) (notes []string
 }
 
 // peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
-func (d connectionDraining) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
-	for i := range d.view.snap.Peers {
-		peer := &d.view.snap.Peers[i]
+func (h connectionHandoff) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
+	for i := range h.view.snap.Peers {
+		peer := &h.view.snap.Peers[i]
 		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
 		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
 			names = append(names, peer.Name)
@@ -128,31 +128,31 @@ func (d connectionDraining) peersWithoutGracefulRestart(paths []announce.Path) (
 
 // whyNoChain says why the nodes that announce a VIP with BGP do not pass its connections on to each other. It returns
 // "" if they do.
-func (d connectionDraining) whyNoChain(nodes []model.NodeName) string {
-	if why := firstReason(nodes, d.whyNoDraining); why != "" {
+func (h connectionHandoff) whyNoChain(nodes []model.NodeName) string {
+	if why := firstReason(nodes, h.whyNoHandoff); why != "" {
 		return why
 	}
 	if len(nodes) > chain.MaxLength {
 		return fmt.Sprintf("more than %d nodes advertise the Service: select fewer in the BGPAdvertisement",
 			chain.MaxLength)
 	}
-	if why := d.whySubnetsDiffer(nodes); why != "" {
+	if why := h.whySubnetsDiffer(nodes); why != "" {
 		return why
 	}
 	return firstReason(nodes, func(node model.NodeName) string {
-		if d.view.speakerState(string(node)).Rules.LongestChain > 0 {
+		if h.view.speakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
 		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionHandoffTimeout: 0s", node)
-		return cmp.Or(d.whyVIPsLackChain(node), off)
+		return cmp.Or(h.whyVIPsLackChain(node), off)
 	})
 }
 
 // whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". The nodes must report their
 // rules.
-func (d connectionDraining) whySubnetsDiffer(nodes []model.NodeName) string {
+func (h connectionHandoff) whySubnetsDiffer(nodes []model.NodeName) string {
 	for _, node := range nodes {
-		for _, other := range d.view.speakerState(string(node)).Rules.NodesInOtherSubnets {
+		for _, other := range h.view.speakerState(string(node)).Rules.NodesInOtherSubnets {
 			if slices.Contains(nodes, model.NodeName(other)) {
 				return fmt.Sprintf("nodes %q and %q are in different subnets: "+
 					"select nodes of one subnet in the BGPAdvertisement", node, other)
@@ -164,8 +164,8 @@ func (d connectionDraining) whySubnetsDiffer(nodes []model.NodeName) string {
 
 // whyVIPsLackChain says which VIPs of a node have no connection handoff because their nodes are too many or span
 // subnets, or returns "". The node must report its rules.
-func (d connectionDraining) whyVIPsLackChain(node model.NodeName) string {
-	for _, l := range d.view.speakerState(string(node)).Rules.Limits {
+func (h connectionHandoff) whyVIPsLackChain(node model.NodeName) string {
+	for _, l := range h.view.speakerState(string(node)).Rules.Limits {
 		if l.Limit == string(ruleset.LimitChainLength) || l.Limit == string(ruleset.LimitSubnets) {
 			return fmt.Sprintf("node %q: %s", node, l.Problem)
 		}
@@ -173,13 +173,13 @@ func (d connectionDraining) whyVIPsLackChain(node model.NodeName) string {
 	return ""
 }
 
-// whyNoDraining says why a node cannot forward packets to the node that has their connection, or returns "".
-func (d connectionDraining) whyNoDraining(node model.NodeName) string {
-	if why := d.whyDataPlaneCannotDrain(node); why != "" {
+// whyNoHandoff says why a node cannot forward packets to the node that has their connection, or returns "".
+func (h connectionHandoff) whyNoHandoff(node model.NodeName) string {
+	if why := h.whyDataPlanePreventsHandoff(node); why != "" {
 		return why
 	}
-	state := d.view.states[string(node)]
-	unsupported := d.view.unsupported(node, model.ConnectionHandoff)
+	state := h.view.states[string(node)]
+	unsupported := h.view.unsupported(node, model.ConnectionHandoff)
 	switch {
 	case state == nil:
 		return fmt.Sprintf("no speaker is reporting from node %q", node)
@@ -219,34 +219,35 @@ func hasTCPPort(svc *model.Service) bool { return slices.ContainsFunc(svc.Ports,
 
 func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
 
-// whyDataPlaneCannotDrain returns "" unless a node's data plane prevents connection handoff, or may do so.
-func (d connectionDraining) whyDataPlaneCannotDrain(node model.NodeName) string {
-	dataPlane := d.view.dataPlane(node)
+// whyDataPlanePreventsHandoff returns "" unless a node's data plane prevents connection handoff, or may do so.
+func (h connectionHandoff) whyDataPlanePreventsHandoff(node model.NodeName) string {
+	dataPlane := h.view.dataPlane(node)
 	if why := dataPlane.Prevents(model.ConnectionHandoff); why != "" {
 		return fmt.Sprintf("node %q: %s", node, why)
 	}
-	if dataPlane == model.DataPlaneUnknown && d.view.speakerState(string(node)).Rules != nil {
+	if dataPlane == model.DataPlaneUnknown && h.view.speakerState(string(node)).Rules != nil {
 		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes through netfilter, "+
 			"which connection handoff requires", node)
 	}
 	return ""
 }
 
-// checkCountsConnections returns an error unless a node's speaker can drain connections, and report how many are left.
-func (d connectionDraining) checkCountsConnections(node string) error {
+// checkCountsConnections returns an error unless a node's speaker can hand off connections, and report how many are
+// left.
+func (h connectionHandoff) checkCountsConnections(node string) error {
 	name := model.NodeName(node)
-	if d.view.states[node] == nil || d.view.dead[name] {
+	if h.view.states[node] == nil || h.view.dead[name] {
 		return fmt.Errorf("no speaker is reporting from node %q, so its connections are unknown: see heraldctl status",
 			node)
 	}
-	if why := d.whyDataPlaneCannotDrain(name); why != "" {
+	if why := h.whyDataPlanePreventsHandoff(name); why != "" {
 		return fmt.Errorf("%s. To drain the node even though connections may break, omit --wait", why)
 	}
-	if d.view.states[node].Rules == nil {
+	if h.view.states[node].Rules == nil {
 		return errors.New("--wait requires speaker.netAdmin: true in the chart values. Without it, " +
 			"draining breaks the node's connections")
 	}
-	if why := d.whyNoDraining(name); why != "" {
+	if why := h.whyNoHandoff(name); why != "" {
 		return errors.New(why)
 	}
 	return nil
@@ -254,11 +255,11 @@ func (d connectionDraining) checkCountsConnections(node string) error {
 
 // resetWarning returns a warning if a node's data plane prevents connection handoff, or if its speaker is known to run
 // without speaker.netAdmin.
-func (d connectionDraining) resetWarning(node string) string {
-	if why := d.whyDataPlaneCannotDrain(model.NodeName(node)); why != "" {
+func (h connectionHandoff) resetWarning(node string) string {
+	if why := h.whyDataPlanePreventsHandoff(model.NodeName(node)); why != "" {
 		return "established connections may be reset: " + why
 	}
-	if state := d.view.states[node]; state == nil || state.Rules != nil {
+	if state := h.view.states[node]; state == nil || state.Rules != nil {
 		return ""
 	}
 	return fmt.Sprintf("established connections will be reset, because connection handoff is disabled on node %q. "+

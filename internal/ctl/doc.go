@@ -16,7 +16,7 @@
 //	BGP                 sessions and routes
 //	pathTracer          why a route does or does not reach a router
 //	Drain               taking one node out of service
-//	connectionDraining  whether established connections survive a move
+//	connectionHandoff   whether established connections survive a move
 //	addressLister       heraldctl addresses
 //	explanation         heraldctl explain
 //	checker             heraldctl check

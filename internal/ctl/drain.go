@@ -60,7 +60,7 @@ func (d Drain) Check(wait bool) error {
 		return fmt.Errorf("there is no node %q", node)
 	}
 	if wait {
-		if err := d.view.connectionDraining().checkCountsConnections(node); err != nil {
+		if err := d.view.connectionHandoff().checkCountsConnections(node); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (d Drain) Check(wait bool) error {
 	if err := checkSuccessors(d.node, handovers); err != nil || !wait {
 		return err
 	}
-	if why := d.view.connectionDraining().whyVIPsLackChain(d.node); why != "" {
+	if why := d.view.connectionHandoff().whyVIPsLackChain(d.node); why != "" {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, h := range handovers {
@@ -88,7 +88,7 @@ type handover struct {
 	service model.ServiceKey
 	// orphaned means that no other node can announce it with that protocol.
 	orphaned bool
-	// whyBreaks says why its established TCP connections would break. It is empty if they would be drained.
+	// whyBreaks says why its established TCP connections would break. It is empty if they would be handed off.
 	whyBreaks string
 }
 
@@ -123,7 +123,7 @@ func (d Drain) l2Handovers() (out []handover) {
 		out = append(out, handover{
 			service:   g.Services[0],
 			orphaned:  len(successors) == 0,
-			whyBreaks: firstReason(successors, d.view.connectionDraining().whyNoDraining),
+			whyBreaks: firstReason(successors, d.view.connectionHandoff().whyNoHandoff),
 		})
 	}
 	return out
@@ -161,7 +161,7 @@ func (d Drain) bgpHandovers() (out []handover) {
 		}
 		h := handover{service: svc.Key, orphaned: isOnlyPath(own, paths)}
 		if hasTCPPort(svc) {
-			h.whyBreaks = d.view.connectionDraining().whyNoChain(announcers(paths))
+			h.whyBreaks = d.view.connectionHandoff().whyNoChain(announcers(paths))
 		}
 		out = append(out, h)
 	}
@@ -198,7 +198,7 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 			node, api.AnnotationDrain)
 	}
 	if wait {
-		if err := d.view.connectionDraining().checkCountsConnections(node); err != nil {
+		if err := d.view.connectionHandoff().checkCountsConnections(node); err != nil {
 			return DrainProgress{}, err
 		}
 	}
@@ -214,7 +214,7 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
 	switch {
-	case state.Rules == nil, d.view.connectionDraining().whyDataPlaneCannotDrain(d.node) != "":
+	case state.Rules == nil, d.view.connectionHandoff().whyDataPlanePreventsHandoff(d.node) != "":
 		// Its connections are not known.
 	case state.Rules.Idle:
 		p.Done = true
@@ -246,5 +246,5 @@ func (d Drain) Warning() string {
 	if len(d.l2Handovers()) == 0 && len(d.bgpHandovers()) == 0 {
 		return ""
 	}
-	return d.view.connectionDraining().resetWarning(string(d.node))
+	return d.view.connectionHandoff().resetWarning(string(d.node))
 }

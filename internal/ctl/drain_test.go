@@ -87,7 +87,7 @@ const announcingNode = `---
   labels: {metallb.io/component-type: speaker, metallb.io/node-name: n%[1]d}}}
 `
 
-// A Service with too many nodes has no connection draining, even if other VIPs of these nodes have it.
+// A Service with too many nodes has no connection handoff, even if other VIPs of these nodes have it.
 func TestChainLength(t *testing.T) {
 	t.Parallel()
 	for nodes, want := range map[int]bool{chain.MaxLength: true, chain.MaxLength + 1: false} {
@@ -100,7 +100,7 @@ func TestChainLength(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if e.Connections.Draining != want {
+		if e.Connections.Handoff != want {
 			t.Errorf("%d nodes: %+v", nodes, e.Connections)
 		}
 	}

@@ -149,7 +149,7 @@ func (e *explanation) ownerLine(o owner, group *announce.Group, objection reason
 	name := model.NodeName(o.node)
 	why := ownerReason(o, objection)
 	isNode := func(c announce.Candidate) bool { return c.Node == name }
-	if group != nil && slices.ContainsFunc(group.Draining, isNode) {
+	if group != nil && slices.ContainsFunc(group.Terminating, isNode) {
 		why = ownerReason(o, reason.Reason{})
 		why.Text += " until its endpoints have terminated"
 	}

@@ -280,7 +280,7 @@ func mostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []mod
 func (l L2) MoveWarning(moves ...Move) string {
 	for _, m := range moves {
 		// It is the new owner that forwards the connections.
-		if warning := l.view.connectionDraining().resetWarning(m.To); warning != "" {
+		if warning := l.view.connectionHandoff().resetWarning(m.To); warning != "" {
 			return warning
 		}
 	}

@@ -17,7 +17,7 @@ type Overview struct {
 	Sessions  []Session `json:"sessions"`
 	// Nodes maps every node to its problem or that of its speaker, or to "" if both are healthy.
 	Nodes map[string]string `json:"nodes"`
-	// Connections counts, for each node that has any, the connections that it is draining for VIPs that have moved.
+	// Connections counts, for each node that has any, the connections that it still serves for VIPs that have moved.
 	Connections map[string]int32 `json:"connections,omitempty"`
 	// Pods counts the serving endpoints by Service and node. The node "" has those outside the cluster.
 	Pods  map[string]map[string]int `json:"pods"`

@@ -39,7 +39,7 @@ type NodeShare struct {
 	// Addresses counts the node's VIPs, and Sets its VIP groups.
 	Addresses int `json:"addresses"`
 	Sets      int `json:"sets"`
-	// Connections counts those that the node is draining, for VIPs that have moved or whose routes it has withdrawn. It
+	// Connections counts those that the node still serves for VIPs that have moved or whose routes it has withdrawn. It
 	// is nil without speaker.netAdmin.
 	Connections *int32 `json:"connections,omitempty"`
 	// Unreachable are the nodes whose speakers this node's speaker cannot reach. If they are alive, they may answer

@@ -43,7 +43,7 @@ func newChains(cfg *Config) *chains {
 		Addr:         cfg.Addr,
 		Unreachable:  c.prober.IsUnreachable,
 		SharesSubnet: func(node chain.Node, family model.Family) bool { return c.network.SharesSubnet(node, family) },
-		Timeout:      cfg.DrainTimeout,
+		Timeout:      cfg.ConnectionHandoffTimeout,
 		Lease:        cfg.Lease,
 	})
 	return c
@@ -64,7 +64,7 @@ func (c *chains) setNetwork(network *ruleset.Network) {
 // step returns the roles of L2 mode together with those of BGP. It reports false if the chains are not known yet: the
 // rules of the last speaker are better than incomplete ones.
 func (c *chains) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
-	if !in.Draining {
+	if !in.ConnectionHandoff {
 		return l2, true
 	}
 	if c.network == nil {
@@ -80,7 +80,7 @@ func (c *chains) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Ro
 // publish tells BGP what it may announce, and returns what to tell the other speakers. Call it after each attempt to
 // write the rules: a node without them is no member, but its routes do not wait.
 func (c *chains) publish(in *ruleset.Inputs, roles []ruleset.Role, hasRules bool) (extension election.Extension) {
-	if !in.Draining {
+	if !in.ConnectionHandoff {
 		return extension
 	}
 	extension.Monitor = c.ready.Monitor

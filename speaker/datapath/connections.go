@@ -15,17 +15,17 @@ import (
 // changes from or to 0.
 const countInterval = 10 * time.Second
 
-// connectionCounter counts the connections that the node is draining.
+// connectionCounter counts the connections that the node still serves for VIPs that have left it.
 type connectionCounter struct {
 	scanner scanner
 	// census is that of the running or last scan, and rolesVersion that of the roles for which it was made.
 	census       *ruleset.Census
 	rolesVersion uint64
 
-	// draining is the number of connections in the status, as of updated.
-	draining int32
-	updated  time.Time
-	// idle means that the node owns no VIP, announces none with BGP, and has no connections to drain.
+	// handedOff is the number of connections in the status, as of updated.
+	handedOff int32
+	updated   time.Time
+	// idle means that the node owns no VIP, announces none with BGP, and has no handed-off connections.
 	idle bool
 }
 
@@ -42,21 +42,21 @@ func (c *connectionCounter) start(census *ruleset.Census, rolesVersion uint64) {
 		if !census.Needed() {
 			return nil
 		}
-		return netlink.VisitConnections(census.Add, census.IsDraining)
+		return netlink.VisitConnections(census.Add, census.IsHandedOff)
 	})
 }
 
 // finish takes the result. serves and rolesVersion describe the node's present roles.
 func (c *connectionCounter) finish(result scanResult, serves bool, rolesVersion uint64) {
 	c.scanner.finish(result)
-	drained := c.census.Draining == 0
-	wasDrained := c.draining == 0
-	if drained != wasDrained || time.Since(c.updated) >= countInterval {
-		c.draining = int32(c.census.Draining)
+	hasNone := c.census.HandedOff == 0
+	hadNone := c.handedOff == 0
+	if hasNone != hadNone || time.Since(c.updated) >= countInterval {
+		c.handedOff = int32(c.census.HandedOff)
 		c.updated = time.Now()
 	}
 	// A scan for outdated roles can end the idle state, but not begin it.
-	if result.err != nil || !drained || serves {
+	if result.err != nil || !hasNone || serves {
 		c.idle = false
 	} else if c.rolesVersion == rolesVersion {
 		c.idle = true

@@ -41,9 +41,9 @@ type Config struct {
 	Addr netip.Addr
 	// Lease is how long the rules work after they were last written; see LeaseFor.
 	Lease time.Duration
-	// DrainTimeout is how long the node drains the connections of a VIP that it no longer announces. With 0, BGP has no
-	// connection handoff, and Announceable is not called.
-	DrainTimeout time.Duration
+	// ConnectionHandoffTimeout is how long the node serves the connections of a VIP that it no longer announces. With
+	// 0, BGP has no connection handoff, and Announceable is not called.
+	ConnectionHandoffTimeout time.Duration
 	// ForwardRate is the most packets per second that connection handoff forwards.
 	ForwardRate uint32
 	// Secret is the same on all nodes, and unknown to clients. The token in path probes derives from it.
@@ -86,7 +86,7 @@ type View struct {
 }
 
 // New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a
-// DrainTimeout, the network.
+// ConnectionHandoffTimeout, the network.
 func New(cfg Config) *Reconciler {
 	return &Reconciler{
 		cfg:       cfg,

@@ -139,7 +139,7 @@ func (l *loop) completeInputs() *ruleset.Inputs {
 	in := *l.inputs
 	in.DataPlane = cmp.Or(l.dataPlane, model.DataPlaneUnknown)
 	in.Unsupported = l.support.missing
-	in.Draining = l.cfg.DrainTimeout > 0
+	in.ConnectionHandoff = l.cfg.ConnectionHandoffTimeout > 0
 	in.Unreachable = l.chains.prober.Unreachable()
 	return &in
 }
@@ -193,7 +193,7 @@ func (l *loop) upInterfaces() (up []ruleset.Interface) {
 func (l *loop) publish() {
 	status := v1beta1.RulesStatus{
 		Problem:     l.planProblem,
-		Connections: l.connections.draining,
+		Connections: l.connections.handedOff,
 		Idle:        l.connections.idle,
 		Egress:      l.egress.verified,
 		Unsupported: l.support.reported,

@@ -142,7 +142,7 @@ func (r *rack) roles(node int, settled bool) []ruleset.Role {
 
 // desired returns the rules of a node.
 func (r *rack) desired(node int, settled bool) ruleset.Desired {
-	desired, _ := ruleset.Plan(&ruleset.Inputs{Draining: true}, r.roles(node, settled), nil)
+	desired, _ := ruleset.Plan(&ruleset.Inputs{ConnectionHandoff: true}, r.roles(node, settled), nil)
 	return desired
 }
 

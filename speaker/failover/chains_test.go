@@ -43,7 +43,8 @@ func startChainNode(ctx context.Context, network *fake.Network, nodes []model.No
 			Rules:      n,
 		},
 		Election: election.Config{
-			Self: name, Rules: true, DrainTimeout: time.Hour, Liveness: liveness.Config{Clock: uint64(1+index) << 50},
+			Self: name, Rules: true, ConnectionHandoffTimeout: time.Hour,
+			Liveness: liveness.Config{Clock: uint64(1+index) << 50},
 		},
 		Changed: func() {},
 		Alarm:   func() {},

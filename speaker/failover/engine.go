@@ -32,16 +32,16 @@ type Engine struct {
 	bonds       atomic.Pointer[[]bond.Bond]
 
 	// The rest belongs to the goroutine of Run.
-	machine *election.Machine
-	plan    Plan
-	drain   election.EndpointDrain
+	machine     *election.Machine
+	plan        Plan
+	terminating election.TerminatingEndpoints
 	// clients watches the clients, and tap is what Config.Tap has got last (clients.go).
 	clients *health.Monitor
 	tap     healthcheck.TapConfig
 	// planIsNew means that the machine has not got plan yet.
 	planIsNew bool
-	// drainEnds is when drain changes the present plan for the machine next. It is zero if it never does.
-	drainEnds time.Time
+	// terminatingEnds is when the next node with only terminating endpoints stops being a candidate. It may be zero.
+	terminatingEnds time.Time
 	// loggedPeers is what logPeers has logged last.
 	loggedPeers []any
 }
@@ -49,14 +49,14 @@ type Engine struct {
 // New returns an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg:      cfg,
-		plans:    latest.New[Plan](),
-		queries:  make(chan func(*election.Machine)),
-		ended:    make(chan struct{}),
-		machine:  election.New(cfg.Election),
-		drain:    election.EndpointDrain{Limit: cfg.Drain},
-		openVIPs: latest.New[map[netip.Addr]bool](),
-		clients:  health.NewMonitor(),
+		cfg:         cfg,
+		plans:       latest.New[Plan](),
+		queries:     make(chan func(*election.Machine)),
+		ended:       make(chan struct{}),
+		machine:     election.New(cfg.Election),
+		terminating: election.TerminatingEndpoints{Limit: cfg.TerminatingTimeout},
+		openVIPs:    latest.New[map[netip.Addr]bool](),
+		clients:     health.NewMonitor(),
 	}
 }
 
@@ -211,15 +211,15 @@ func (e *Engine) setPlan(p Plan) {
 	}
 }
 
-// applyPlan gives the machine the plan, with the candidates that drain adds, if either of them has changed.
+// applyPlan gives the machine the plan and the candidates with terminating endpoints, if either has changed.
 func (e *Engine) applyPlan(now time.Time) {
-	drainDue := !e.drainEnds.IsZero() && !now.Before(e.drainEnds)
-	if !e.planIsNew && !drainDue {
+	terminatingDue := !e.terminatingEnds.IsZero() && !now.Before(e.terminatingEnds)
+	if !e.planIsNew && !terminatingDue {
 		return
 	}
 	e.planIsNew = false
 	plan := e.plan.Plan
-	plan.Groups, e.drainEnds = e.drain.Apply(now, plan.Groups)
+	plan.Groups, e.terminatingEnds = e.terminating.Apply(now, plan.Groups)
 	e.machine.SetPlan(plan)
 }
 

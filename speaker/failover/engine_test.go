@@ -124,10 +124,10 @@ func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 			Liveness:     liveness.Config{Clock: uint64(len(p.nodes)+1) << 50},
 			ProxyTimeout: time.Minute,
 		},
-		Drain:   30 * time.Second,
-		Changed: func() {},
-		Alarm:   func() {},
-		Logger:  slog.New(slog.DiscardHandler),
+		TerminatingTimeout: 30 * time.Second,
+		Changed:            func() {},
+		Alarm:              func() {},
+		Logger:             slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { _ = n.engine.Run(ctx) }()
@@ -229,11 +229,11 @@ func TestStopKeepsTheClaim(t *testing.T) {
 	})
 }
 
-// The only Pod of a Service with externalTrafficPolicy Local drains, and there is a new one on another node.
-func TestDrainLimit(t *testing.T) {
+// The only Pod of a Service with externalTrafficPolicy Local is terminating, and there is a new one on another node.
+func TestTerminatingTimeout(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
-		p.plan(false, announce.Group{Local: true, Candidates: candidates("b"), Draining: candidates("a")})
+		p.plan(false, announce.Group{Local: true, Candidates: candidates("b"), Terminating: candidates("a")})
 		p.expect(t, 29*time.Second)
 		p.expect(t, 2*time.Second, "b answers", "b claims", "a stops")
 	})

@@ -100,12 +100,13 @@ type Drivers struct {
 	Tap Tap
 }
 
-// Config configures an Engine. All fields but Excluded, TookOver and Drain are required.
+// Config configures an Engine. All fields but Excluded, TookOver and TerminatingTimeout are required.
 type Config struct {
 	Drivers
 	Election election.Config
-	// Drain is how long a node with only terminating endpoints of a Service stays a candidate (election.EndpointDrain).
-	Drain time.Duration
+	// TerminatingTimeout is how long a node with only terminating endpoints of a Service stays a candidate
+	// (election.TerminatingEndpoints).
+	TerminatingTimeout time.Duration
 	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
 	// Changed is called when this node answers for other VIPs, has other interfaces, or has another view of the other

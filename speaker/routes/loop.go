@@ -120,7 +120,7 @@ func (r *Routes) pollGateways() bool {
 // the next route is due to be announced, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
 	due, nextDue := r.dueAnnouncements()
-	if r.drainGate.Starting() {
+	if r.handoffGate.Starting() {
 		return nextDue
 	}
 	r.started = true
@@ -142,7 +142,7 @@ func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 	if !r.cfg.ConnectionHandoff {
 		return r.plan.announcements, 0
 	}
-	return r.drainGate.Step(r.plan.announcements, r.announceable, time.Now())
+	return r.handoffGate.Step(r.plan.announcements, r.announceable, time.Now())
 }
 
 // syncBFD updates the BFD sessions from the BGP sessions, and calls Config.Changed.
@@ -151,22 +151,23 @@ func (r *Routes) syncBFD() {
 	r.cfg.Changed()
 }
 
-// drain asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so before the
-// sessions close. So no new connection fails.
+// shutDownGracefully asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so
+// before the sessions close. So no new connection fails.
 //
-// Sessions with graceful restart (RFC 4724) are not drained: their routers keep the routes while the speaker restarts.
-func (r *Routes) drain() {
+// Sessions with graceful restart (RFC 4724) are left alone: their routers keep the routes while the speaker restarts.
+func (r *Routes) shutDownGracefully() {
 	if !r.started {
 		return
 	}
 	due, _ := r.dueAnnouncements()
-	inputs := bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane}
-	draining := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
-	needsDrain := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }
-	if !slices.ContainsFunc(draining.Sessions, needsDrain) {
+	inputs := bgp.Inputs{Secret: r.secrets.get, ShuttingDown: true, ControlPlane: r.controlPlane}
+	lastPlan := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
+	needsNotice := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }
+	if !slices.ContainsFunc(lastPlan.Sessions, needsNotice) {
 		return
 	}
-	r.cfg.Logger.Info("graceful shutdown: asking routers to prefer other nodes", telemetry.KeyDuration, r.cfg.DrainWait)
-	r.sessions.Set(draining)
-	time.Sleep(r.cfg.DrainWait)
+	r.cfg.Logger.Info("graceful shutdown: asking routers to prefer other nodes",
+		telemetry.KeyDuration, r.cfg.ShutdownDelay)
+	r.sessions.Set(lastPlan)
+	time.Sleep(r.cfg.ShutdownDelay)
 }

@@ -11,7 +11,7 @@
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits for connection handoff (core/bgp.DrainGate). Routes has a goroutine of its own, so it never waits
+// A new route waits for connection handoff (core/bgp.HandoffGate). Routes has a goroutine of its own, so it never waits
 // for ARP, NDP or the API server, and these never wait for it.
 package routes
 
@@ -57,8 +57,9 @@ type bgpSessions interface {
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node model.NodeName
-	// DrainWait is how long routers get to prefer other nodes before a speaker that shuts down withdraws its routes.
-	DrainWait time.Duration
+	// ShutdownDelay is how long routers get to prefer other nodes before a speaker that shuts down withdraws its
+	// routes.
+	ShutdownDelay time.Duration
 	// ConflictHoldDown is how long a session is left to another program on the node (bgp.Conflicts.HoldDown).
 	ConflictHoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps such hold-downs across a restart of the speaker.
@@ -94,7 +95,7 @@ type Routes struct {
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
-	drainGate    bgp.DrainGate
+	handoffGate  bgp.HandoffGate
 	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
 	started      bool                  // the sessions have got a desired state
 	plan         plan                  // the newest plan; its snapshot is nil before the first
@@ -176,7 +177,8 @@ func (r *Routes) State() State {
 	}
 }
 
-// Run announces routes until ctx ends. Then it drains the node for up to Config.DrainWait, and closes the sessions.
+// Run announces routes until ctx ends. Then it signals graceful shutdown for up to Config.ShutdownDelay, and closes the
+// sessions.
 func (r *Routes) Run(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
@@ -187,7 +189,7 @@ func (r *Routes) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer stopDrivers()
 		r.loop(ctx)
-		r.drain()
+		r.shutDownGracefully()
 		return nil
 	})
 	return g.Wait()

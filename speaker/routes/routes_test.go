@@ -72,7 +72,7 @@ func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 
 func testConfig() Config {
 	return Config{
-		Node: "n1", DrainWait: 2 * time.Second,
+		Node: "n1", ShutdownDelay: 2 * time.Second,
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
@@ -207,7 +207,7 @@ func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 		r.SetAnnounceable(map[netip.Addr]bool{netip.MustParseAddr("198.51.100.1"): true})
 		time.Sleep(time.Second)
 		plan(bgpService("b", "198.51.100.2"))
-		time.Sleep(2 * bgp.DrainGateLimit)
+		time.Sleep(2 * bgp.HandoffGateLimit)
 		synctest.Wait()
 		want := []string{
 			"1s keeps 198.51.100.1/32[]",

@@ -78,8 +78,8 @@ func (r *Result) LocalVIPs() map[netip.Addr]uint16 {
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		_, isCandidate := g.Candidate(r.Self)
-		_, isDraining := findCandidate(g.Draining, r.Self)
-		if !isCandidate && !isDraining {
+		_, isTerminating := findCandidate(g.Terminating, r.Self)
+		if !isCandidate && !isTerminating {
 			continue
 		}
 		for _, vip := range g.Addresses {
@@ -115,9 +115,9 @@ type Group struct {
 	Local bool
 	// HealthPort is the healthCheckNodePort of the Service whose endpoints these are, or 0.
 	HealthPort uint16 `json:",omitempty"`
-	// Draining are the nodes whose endpoints are all terminating but still serving, while other nodes have ready ones.
-	// They are not candidates. Sorted by name.
-	Draining []Candidate
+	// Terminating are the nodes whose endpoints are all terminating but still serving, while other nodes have ready
+	// ones. They are not candidates. Sorted by name.
+	Terminating []Candidate
 	// Covers is parallel to Addresses: the nodes that may answer for each VIP, and on which interfaces. It is nil if
 	// that is the same for all VIPs. An owner must be able to answer for all of them.
 	Covers [][]Candidate

@@ -23,7 +23,7 @@ func (r *Result) noEndpointOnOwner(key model.ServiceKey, owner model.NodeName) r
 		return reason.Reason{}
 	}
 	svc := &r.snapshot.Services[i]
-	servesOnOwner := func(e model.NodeEndpoints) bool { return e.Node == owner && e.Count+e.Draining > 0 }
+	servesOnOwner := func(e model.NodeEndpoints) bool { return e.Node == owner && e.Count+e.Terminating > 0 }
 	if !svc.Local || slices.ContainsFunc(svc.Endpoints, servesOnOwner) {
 		return reason.Reason{}
 	}

@@ -207,7 +207,7 @@ func TestOutcome(t *testing.T) {
 			"the last endpoint of the owner terminates",
 			func(s *model.Snapshot) {
 				s.Services[0].Local = true
-				s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
+				s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Terminating: 1}, {Node: "b", Count: 1}}
 			},
 			connected,
 			[]announce.Report{l2("a", 1)},

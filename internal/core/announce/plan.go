@@ -157,7 +157,7 @@ func (r *Result) addGroup(component []int) {
 	case placing != nil:
 		g.Local = true
 		g.HealthPort = placing.HealthPort
-		g.Candidates, g.Draining = splitByEndpoints(selected, placing.Endpoints)
+		g.Candidates, g.Terminating = splitByEndpoints(selected, placing.Endpoints)
 	case served:
 		g.Candidates = selected
 	}
@@ -317,9 +317,9 @@ func serves(svc *model.Service) bool {
 	return svc.Everywhere || slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Count > 0 })
 }
 
-// splitByEndpoints returns the candidates with a serving endpoint, and those with draining endpoints only. All lists
+// splitByEndpoints returns the candidates with a serving endpoint, and those with terminating endpoints only. All lists
 // are sorted by node.
-func splitByEndpoints(candidates []Candidate, endpoints []model.NodeEndpoints) (serving, draining []Candidate) {
+func splitByEndpoints(candidates []Candidate, endpoints []model.NodeEndpoints) (serving, terminating []Candidate) {
 	for _, e := range endpoints {
 		c, ok := findCandidate(candidates, e.Node)
 		if !ok {
@@ -328,9 +328,9 @@ func splitByEndpoints(candidates []Candidate, endpoints []model.NodeEndpoints) (
 		switch {
 		case e.Count > 0:
 			serving = append(serving, c)
-		case e.Draining > 0:
-			draining = append(draining, c)
+		case e.Terminating > 0:
+			terminating = append(terminating, c)
 		}
 	}
-	return serving, draining
+	return serving, terminating
 }

@@ -63,7 +63,7 @@ func TestPlan(t *testing.T) {
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
-//	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
+//	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is terminating) move=n1@TIME
 func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
 	s := &model.Snapshot{}
@@ -191,16 +191,16 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 	return svc
 }
 
-// appendEndpoints parses a list such as "n1*2,n2,n3~", where ~ is a draining endpoint.
+// appendEndpoints parses a list such as "n1*2,n2,n3~", where ~ is a terminating endpoint.
 func appendEndpoints(t *testing.T, endpoints []model.NodeEndpoints, list string) []model.NodeEndpoints {
 	t.Helper()
 	for e := range strings.SplitSeq(list, ",") {
-		if node, draining := strings.CutSuffix(e, "~"); draining {
+		if node, terminating := strings.CutSuffix(e, "~"); terminating {
 			if last := len(endpoints) - 1; last >= 0 && string(endpoints[last].Node) == node {
-				endpoints[last].Draining = 1
+				endpoints[last].Terminating = 1
 				continue
 			}
-			endpoints = append(endpoints, model.NodeEndpoints{Node: model.NodeName(node), Draining: 1})
+			endpoints = append(endpoints, model.NodeEndpoints{Node: model.NodeName(node), Terminating: 1})
 			continue
 		}
 		node, count, many := strings.Cut(e, "*")
@@ -250,8 +250,8 @@ func renderGroup(b *strings.Builder, g *announce.Group) {
 		}
 		b.WriteString("\n")
 	}
-	for _, c := range g.Draining {
-		fmt.Fprintf(b, "    draining: %s\n", c.Node)
+	for _, c := range g.Terminating {
+		fmt.Fprintf(b, "    terminating: %s\n", c.Node)
 	}
 	if m := g.Move; m.To != "" {
 		fmt.Fprintf(b, "    to be moved to %s, asked for at %s\n", m.To, m.At.Format(time.RFC3339))

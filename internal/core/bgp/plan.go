@@ -32,9 +32,9 @@ type Inputs struct {
 	Secret func(name string) (Password, error)
 	// NoBFD disables BFD for all peers.
 	NoBFD bool
-	// Draining asks routers to prefer other nodes (graceful shutdown, RFC 8326). It does not apply to sessions with
+	// ShuttingDown asks routers to prefer other nodes (graceful shutdown, RFC 8326). It does not apply to sessions with
 	// graceful restart (RFC 4724).
-	Draining bool
+	ShuttingDown bool
 	// ControlPlane is announced in addition to the Services.
 	ControlPlane ControlPlane
 }
@@ -204,10 +204,10 @@ func (p *planner) routesFor(s *Session) []Route {
 			sources[prefix] = nil // no advertisement, so default attributes
 		}
 	}
-	draining := p.in.Draining && !s.Key.GracefulRestart
+	shuttingDown := p.in.ShuttingDown && !s.Key.GracefulRestart
 	routes := make([]Route, 0, len(sources))
 	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
-		routes = append(routes, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], draining)})
+		routes = append(routes, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], shuttingDown)})
 	}
 	return routes
 }
@@ -236,7 +236,7 @@ func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
 }
 
 // attributes merges the path attributes of all announcements for one prefix.
-func (p *planner) attributes(sources []announce.Announcement, draining bool) Attributes {
+func (p *planner) attributes(sources []announce.Announcement, shuttingDown bool) Attributes {
 	var out Attributes
 	merged := map[int]bool{} // by index of the advertisement
 	endpoints := map[netip.Addr]int{}
@@ -257,7 +257,7 @@ func (p *planner) attributes(sources []announce.Announcement, draining bool) Att
 			endpoints[a.Address] = a.Endpoints
 		}
 	}
-	if draining {
+	if shuttingDown {
 		out.LocalPref = 0
 		out.Communities = append(out.Communities, GracefulShutdown)
 	}

@@ -340,7 +340,7 @@ func TestPlanGone(t *testing.T) {
 	}
 }
 
-func TestDraining(t *testing.T) {
+func TestGracefulShutdown(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	s.BGPAdvertisements[0].Communities = []uint32{7}
@@ -349,7 +349,7 @@ func TestDraining(t *testing.T) {
 	keeps.GracefulRestart = true
 	s.Peers = append(s.Peers, keeps)
 	r := announce.Plan(&s, self)
-	got := lines(bgp.Plan(&s, self, r.BGP, bgp.Inputs{Secret: noSecret, Draining: true}))
+	got := lines(bgp.Plan(&s, self, r.BGP, bgp.Inputs{Secret: noSecret, ShuttingDown: true}))
 	want := []string{"tor 198.51.100.1/32 pref=0 0:7 65535:0", "uplink 198.51.100.1/32 pref=100 0:7"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

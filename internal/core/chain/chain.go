@@ -112,7 +112,7 @@ type Ready struct {
 	Monitor []model.NodeName
 	// Watched are the VIPs whose connections this node must count, for SetConnections.
 	Watched []netip.Addr
-	// Active means that this node announces or drains at least one VIP.
+	// Active means that this node announces at least one VIP, or still serves the connections of one.
 	Active bool
 	// Longest is the highest number of members among the Chains of which this node is one.
 	Longest int

@@ -84,10 +84,13 @@ func newCluster(t *testing.T, size int) *cluster {
 // start gives a node a new speaker.
 func (c *cluster) start(n *node) {
 	isDead := func(name model.NodeName) bool { return c.nodes[c.indexOf(name)].dead }
+	sharesSubnet := func(with chain.Node, _ model.Family) bool {
+		return c.nodes[c.indexOf(with.Name)].subnet == n.subnet
+	}
 	n.tracker = chain.NewTracker(chain.Config{
 		Self:         n.name,
 		Unreachable:  isDead,
-		SharesSubnet: func(with chain.Node, _ model.Family) bool { return c.nodes[c.indexOf(with.Name)].subnet == n.subnet },
+		SharesSubnet: sharesSubnet,
 		Timeout:      timeout,
 		Lease:        lease,
 	})
@@ -250,8 +253,8 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// TestRestartWhileDraining: conntrack tells the new speaker what the last one has announced.
-func TestRestartWhileDraining(t *testing.T) {
+// TestRestartAfterWithdrawal: conntrack tells the new speaker what the last one has announced.
+func TestRestartAfterWithdrawal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leaver := c.nodes[1]

@@ -13,7 +13,7 @@ import (
 //	unchecked -------------------------------------------------> idle
 //	    |                                                        ^  |
 //	    | it has some       no connection is left, or a timeout  |  | the plan has a route
-//	    +--------------> draining -------------------------------+  |
+//	    +--------------> withdrawn ------------------------------+  |
 //	                       ^  |  the plan has a route               v
 //	                       |  +-----------------------------> announcing
 //	                       +-----------------------------------------+
@@ -25,7 +25,7 @@ const (
 	// unchecked: the speaker has just started, and an earlier one may have announced the VIP.
 	unchecked
 	announcing
-	draining
+	withdrawn
 )
 
 // localVIP is the state of one VIP on this node.
@@ -34,12 +34,12 @@ type localVIP struct {
 	phase phase
 	// goneSince is since when the plan lacks the VIP. It is zero while the plan has it.
 	goneSince time.Time
-	// drainingSince is when the phase draining began, and connections is their last count. They are valid in it only.
-	drainingSince time.Time
-	connections   int
+	// withdrawnAt is when the withdrawn phase began, and connections is their last count. They are valid in it only.
+	withdrawnAt time.Time
+	connections int
 
-	// member means that the Membership has the VIP. That is so while the node announces or drains it, and also if the
-	// VIPSet is full.
+	// member means that the Membership has the VIP. That is so while the node may have connections to it, and also if
+	// the VIPSet is full.
 	member bool
 	// publishedAt is when the other speakers were told that. It is zero until then, and while member is false.
 	publishedAt time.Time
@@ -62,13 +62,13 @@ func (v *localVIP) setAnnounced(now time.Time, announced bool) {
 	case announced:
 		v.phase = announcing
 	case v.phase == announcing:
-		v.startDraining(now)
+		v.withdraw(now)
 	}
 }
 
-func (v *localVIP) startDraining(now time.Time) {
-	v.phase = draining
-	v.drainingSince = now
+func (v *localVIP) withdraw(now time.Time) {
+	v.phase = withdrawn
+	v.withdrawnAt = now
 	v.connections = 0
 }
 
@@ -77,20 +77,20 @@ func (v *localVIP) setConnections(began time.Time, count int) {
 	if v.phase == unchecked {
 		v.phase = idle
 		if count > 0 {
-			v.startDraining(began)
+			v.withdraw(began)
 		}
 	}
-	if v.phase != draining {
+	if v.phase != withdrawn {
 		return
 	}
 	v.connections = count
-	if count == 0 && began.Sub(v.drainingSince) >= MinStay {
+	if count == 0 && began.Sub(v.withdrawnAt) >= MinStay {
 		v.phase = idle
 	}
 }
 
 // mayHaveConnections reports whether the node must be a member of the VIP's chain.
-func (v *localVIP) mayHaveConnections() bool { return v.phase == announcing || v.phase == draining }
+func (v *localVIP) mayHaveConnections() bool { return v.phase == announcing || v.phase == withdrawn }
 
 // SetVIPs sets all VIPs that BGP announces from any node. They must be sorted, and have no duplicates.
 func (t *Tracker) SetVIPs(now time.Time, vips []VIP) {
@@ -158,7 +158,7 @@ func (t *Tracker) SetPublished(now time.Time) {
 // watched returns the VIPs whose connections must be counted, and whether any of them is unchecked.
 func (t *Tracker) watched() (vips []netip.Addr, anyUnchecked bool) {
 	for _, v := range t.vips {
-		if v.phase == unchecked || v.phase == draining {
+		if v.phase == unchecked || v.phase == withdrawn {
 			vips = append(vips, v.addr)
 		}
 		anyUnchecked = anyUnchecked || v.phase == unchecked
@@ -166,10 +166,11 @@ func (t *Tracker) watched() (vips []netip.Addr, anyUnchecked bool) {
 	return vips, anyUnchecked
 }
 
-// expireDraining ends the draining that has reached the timeout, and returns the VIPs that still have connections.
-func (t *Tracker) expireDraining() (timedOut []netip.Addr) {
+// expireWithdrawn ends the withdrawn phases that have reached the timeout, and returns the VIPs that still have
+// connections.
+func (t *Tracker) expireWithdrawn() (timedOut []netip.Addr) {
 	for _, v := range t.vips {
-		if v.phase != draining || !t.passed(v.drainingSince.Add(t.cfg.Timeout)) {
+		if v.phase != withdrawn || !t.passed(v.withdrawnAt.Add(t.cfg.Timeout)) {
 			continue
 		}
 		v.phase = idle
@@ -184,7 +185,7 @@ func (t *Tracker) expireDraining() (timedOut []netip.Addr) {
 // them, and as a member this node would keep the remaining nodes from forming a chain.
 func (t *Tracker) leaveAcrossSubnets() {
 	for _, v := range t.vips {
-		if v.phase == draining && v.acrossSubnets {
+		if v.phase == withdrawn && v.acrossSubnets {
 			v.phase = idle
 		}
 	}

@@ -41,7 +41,7 @@ func (t *Tracker) Step(now time.Time) Ready {
 		t.started = now
 	}
 	t.leaveAcrossSubnets()
-	ready := Ready{TimedOut: t.expireDraining()}
+	ready := Ready{TimedOut: t.expireWithdrawn()}
 	watched, anyUnchecked := t.watched()
 	ready.Watched = watched
 	if anyUnchecked {

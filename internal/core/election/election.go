@@ -63,9 +63,9 @@ type Config struct {
 	// Rules means that this speaker maintains nftables rules: it gets Ready.Assignments, and must confirm them with
 	// SetRulesApplied.
 	Rules bool
-	// DrainTimeout is how long after a move the previous owners keep serving their connections. 0 turns connection
-	// draining off, also for BGP. It needs Rules.
-	DrainTimeout time.Duration
+	// ConnectionHandoffTimeout is how long after a move the previous owners keep serving their connections. 0 turns
+	// connection handoff off, also for BGP. It needs Rules.
+	ConnectionHandoffTimeout time.Duration
 	// Gated means that the node takes only those VIPs for which SetOpenVIPs has opened the gate.
 	Gated bool
 }

@@ -37,12 +37,12 @@ type group struct {
 	// gated means that this node would have taken the group, but for its readiness gate.
 	gated bool
 
-	offers     offerPacing
-	conflicts  conflictHistory
-	incumbency incumbency
-	draining   groupDraining
-	scope      groupScope
-	timer      groupTimer
+	offers            offerPacing
+	conflicts         conflictHistory
+	incumbency        incumbency
+	connectionHandoff groupConnectionHandoff
+	scope             groupScope
+	timer             groupTimer
 }
 
 // claimedIPs returns the IPs that carry a claim of the group: its VIPs and its key, which need not be a VIP because no

@@ -97,9 +97,9 @@ func (e *elector) canAcceptOffer(g *group, c replication.Claim) bool {
 	return g.hasService(c.ServiceID) && e.ranker.canOwn(g, e.cfg.Self) && e.gate.admits(g)
 }
 
-// acceptOffer takes a group that is offered to this node, as soon as it can drain the owner's connections.
+// acceptOffer takes a group that is offered to this node, as soon as it can hand off the owner's connections.
 func (e *elector) acceptOffer(g *group, c replication.Claim) {
-	if e.draining.prepare(g, c) {
+	if e.connectionHandoff.prepare(g, c) {
 		e.takeOver(g, c, CauseHandover, false)
 		return
 	}

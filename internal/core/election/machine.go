@@ -23,18 +23,18 @@ type Machine struct {
 	*view
 	replicator *replication.Replicator
 
-	cluster   *cluster        // the nodes, and their interfaces for each VIP
-	scheduler *scheduler      // when each group is reconciled
-	local     *localNode      // this node's NICs
-	plan      *groupPlan      // the groups
-	ranker    *ranker         // which nodes suit a group
-	claims    *claimWriter    // writes and sends claims
-	sync      *synchronizer   // whether the table can be trusted
-	responder *responderLink  // what to answer, and the results of VIP probes
-	gate      *gate           // which groups this node is ready to take
-	draining  *drainer        // previous owners
-	reporter  *statusReporter // the Status
-	elector   *elector        // the rules
+	cluster           *cluster           // the nodes, and their interfaces for each VIP
+	scheduler         *scheduler         // when each group is reconciled
+	local             *localNode         // this node's NICs
+	plan              *groupPlan         // the groups
+	ranker            *ranker            // which nodes suit a group
+	claims            *claimWriter       // writes and sends claims
+	sync              *synchronizer      // whether the table can be trusted
+	responder         *responderLink     // what to answer, and the results of VIP probes
+	gate              *gate              // which groups this node is ready to take
+	connectionHandoff *connectionHandoff // previous owners
+	reporter          *statusReporter    // the Status
+	elector           *elector           // the rules
 
 	extension extensionState
 	ready     Ready // collects the output of the current step
@@ -87,7 +87,7 @@ func (m *Machine) addOutputParts() {
 		claims:    m.claims,
 	}
 	m.gate = &gate{view: m.view}
-	m.draining = &drainer{
+	m.connectionHandoff = &connectionHandoff{
 		view:       m.view,
 		replicator: m.replicator,
 		cluster:    m.cluster,
@@ -105,19 +105,19 @@ func (m *Machine) addOutputParts() {
 		sync:    m.sync,
 	}
 	m.elector = &elector{
-		view:       m.view,
-		replicator: m.replicator,
-		cluster:    m.cluster,
-		scheduler:  m.scheduler,
-		local:      m.local,
-		plan:       m.plan,
-		ranker:     m.ranker,
-		claims:     m.claims,
-		sync:       m.sync,
-		responder:  m.responder,
-		gate:       m.gate,
-		draining:   m.draining,
-		ready:      &m.ready,
+		view:              m.view,
+		replicator:        m.replicator,
+		cluster:           m.cluster,
+		scheduler:         m.scheduler,
+		local:             m.local,
+		plan:              m.plan,
+		ranker:            m.ranker,
+		claims:            m.claims,
+		sync:              m.sync,
+		responder:         m.responder,
+		gate:              m.gate,
+		connectionHandoff: m.connectionHandoff,
+		ready:             &m.ready,
 	}
 }
 
@@ -140,7 +140,7 @@ func (m *Machine) Ready() Ready {
 	heartbeats := m.converge()
 	m.housekeeping()
 	m.responder.emit(&m.ready)
-	m.draining.emit(&m.ready)
+	m.connectionHandoff.emit(&m.ready)
 	m.emitNetwork()
 	m.emitMessages(heartbeats)
 	ready := m.ready
@@ -192,7 +192,7 @@ func (m *Machine) selectPeers() {
 		Self:          m.cfg.Self,
 		Speakers:      m.cluster.speakers,
 		Wanted:        m.wantedPeers,
-		Required:      m.draining.previousOwnersToMonitor(),
+		Required:      m.connectionHandoff.previousOwnersToMonitor(),
 		VIPInterfaces: m.local.vipInterfaces(m.plan.groups),
 		Idle:          m.idle(),
 	})

@@ -17,7 +17,7 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	c := replication.Claim{
 		Owner:          e.cfg.Self,
 		ServiceID:      g.IDs[0],
-		PreviousOwners: e.draining.previousOwnersAfterTakeover(g, old, cause),
+		PreviousOwners: e.connectionHandoff.previousOwnersAfterTakeover(g, old, cause),
 	}
 	if g.invalidClaim.holds {
 		c.PartitionSize = math.MaxUint16 // an owner with a stale plan must not defend its claim, whatever its side
@@ -87,7 +87,7 @@ func (e *elector) updatedClaim(g *group, current replication.Claim, h handover) 
 	if c.OfferedTo != "" {
 		return c // any other change would raise the epoch, and could win over the claim that accepts the offer
 	}
-	c.PreviousOwners = e.draining.unexpiredPreviousOwners(g, current)
+	c.PreviousOwners = e.connectionHandoff.unexpiredPreviousOwners(g, current)
 	if e.local.lifecycle == leavingCluster {
 		c.Owner = "" // nobody takes the group: release it
 	}

@@ -205,7 +205,7 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own := rk.rank(g, rk.cfg.Self)
 	own.eligible = canKeep
 	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
-	if own.score < 0 {                       // its endpoints are terminating; see EndpointDrain
+	if own.score < 0 {                       // its endpoints are terminating; see TerminatingEndpoints
 		own.score = math.MaxInt
 	}
 	return own

@@ -12,18 +12,18 @@ import (
 // elector applies the rules of section 6.2. It decides the State of each group, and every move of a VIP.
 type elector struct {
 	*view
-	replicator *replication.Replicator
-	cluster    *cluster
-	scheduler  *scheduler
-	local      *localNode
-	plan       *groupPlan
-	ranker     *ranker
-	claims     *claimWriter
-	sync       *synchronizer
-	responder  *responderLink
-	gate       *gate
-	draining   *drainer
-	ready      *Ready
+	replicator        *replication.Replicator
+	cluster           *cluster
+	scheduler         *scheduler
+	local             *localNode
+	plan              *groupPlan
+	ranker            *ranker
+	claims            *claimWriter
+	sync              *synchronizer
+	responder         *responderLink
+	gate              *gate
+	connectionHandoff *connectionHandoff
+	ready             *Ready
 }
 
 // reconcile brings one group up to date with the claim, the plan and the liveness of its peers. It is level-triggered:
@@ -50,7 +50,7 @@ func (e *elector) reconcile(g *group) {
 	if proxyingChanged || dutyChanged {
 		e.scheduler.reselectPeers = true
 	}
-	e.draining.updateAssignment(g)
+	e.connectionHandoff.updateAssignment(g)
 }
 
 // observe updates the facts about a group that the rules read, whatever its state.

@@ -43,8 +43,8 @@ const (
 	Backup
 	// Proxying means that the owner's speaker is down, and that this node answers with the owner's MAC address.
 	Proxying
-	// Accepting means that the owner has offered the group to this node, which waits for its draining rules. Meanwhile
-	// it keeps the duties of a backup, if it is one.
+	// Accepting means that the owner has offered the group to this node, which waits for its connection handoff rules.
+	// Meanwhile it keeps the duties of a backup, if it is one.
 	Accepting
 	// Probing means that this node owns the group, and checks that no other host has its VIPs before it announces them.
 	Probing
@@ -131,8 +131,8 @@ func (s *groupState) becomeProxying(answers []l2.VIP) {
 	*s = groupState{state: Proxying, monitor: s.monitor, answers: answers}
 }
 
-// becomeAccepting: the group is offered to this node, whose draining rules are not in place yet. If the node was
-// answering under a claim of its own until the offer came, the conflict is resolved when the offer ends.
+// becomeAccepting: the group is offered to this node, whose connection handoff rules are not in place yet. If the node
+// was answering under a claim of its own until the offer came, the conflict is resolved when the offer ends.
 func (s *groupState) becomeAccepting(serving replication.Claim) {
 	*s = groupState{state: Accepting, monitor: s.monitor, answers: s.answers, serving: serving}
 }

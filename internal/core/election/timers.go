@@ -8,10 +8,11 @@ import "time"
 const (
 	// DefaultProxyTimeout is the default of Config.ProxyTimeout: enough to pull an image and start a speaker.
 	DefaultProxyTimeout = 2 * time.Minute
-	// DefaultDrainTimeout is the default of Config.DrainTimeout.
-	DefaultDrainTimeout = time.Hour
-	// DefaultEndpointDrain is the default of EndpointDrain.Limit: the default termination grace period of a Pod.
-	DefaultEndpointDrain = 30 * time.Second
+	// DefaultConnectionHandoffTimeout is the default of Config.ConnectionHandoffTimeout.
+	DefaultConnectionHandoffTimeout = time.Hour
+	// DefaultTerminatingTimeout is the default of TerminatingEndpoints.Limit: the default termination grace period of a
+	// Pod.
+	DefaultTerminatingTimeout = 30 * time.Second
 )
 
 // The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a

@@ -325,9 +325,9 @@ type Request struct {
 type NodeEndpoints struct {
 	Node  NodeName
 	Count int
-	// Draining is the number of terminating endpoints that still serve, but are not in Count
+	// Terminating is the number of terminating endpoints that still serve, but are not in Count
 	// because the Service has ready ones.
-	Draining int
+	Terminating int
 }
 
 // PortRange is an inclusive range of port numbers. The zero value is empty.

@@ -136,8 +136,8 @@ func TestCensusWatches(t *testing.T) {
 			census.Add(conn)
 		}
 	}
-	if diff := cmp.Diff(map[netip.Addr]int{first: 2, second: 0}, census.Watched); diff != "" || census.Draining != 2 {
-		t.Errorf("%d are draining (-want +got):\n%s", census.Draining, diff)
+	if diff := cmp.Diff(map[netip.Addr]int{first: 2, second: 0}, census.Watched); diff != "" || census.HandedOff != 2 {
+		t.Errorf("%d are handed off (-want +got):\n%s", census.HandedOff, diff)
 	}
 }
 

@@ -11,21 +11,21 @@ import (
 
 // Census evaluates one listing of the connections that pass a node. Give it each of them with Add.
 type Census struct {
-	// Draining counts the connections to VIPs of which the node is a previous owner, and to the watched ones.
-	Draining int
+	// HandedOff counts the connections to VIPs of which the node is a previous owner, and to the watched ones.
+	HandedOff int
 	// Watched counts the connections to each VIP that was given to Watch.
 	Watched map[netip.Addr]int
 
-	inputs       *Inputs
-	drainingVIPs map[netip.Addr]bool
+	inputs        *Inputs
+	handedOffVIPs map[netip.Addr]bool
 }
 
 // NewCensus returns a Census without connections, for the node self with these roles.
 func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
-	c := &Census{inputs: in, drainingVIPs: map[netip.Addr]bool{}}
+	c := &Census{inputs: in, handedOffVIPs: map[netip.Addr]bool{}}
 	for _, role := range roles {
 		if slices.Contains(role.PreviousOwners, self) && in.supports(model.ConnectionHandoff, role.VIP) {
-			c.drainingVIPs[role.VIP] = true
+			c.handedOffVIPs[role.VIP] = true
 		}
 	}
 	return c
@@ -36,28 +36,28 @@ func (c *Census) Watch(vips []netip.Addr) {
 	c.Watched = make(map[netip.Addr]int, len(vips))
 	for _, vip := range vips {
 		c.Watched[vip] = 0
-		c.drainingVIPs[vip] = true
+		c.handedOffVIPs[vip] = true
 	}
 }
 
 // Needed reports whether any connection could count. If not, the listing can be skipped.
-func (c *Census) Needed() bool { return len(c.drainingVIPs) > 0 }
+func (c *Census) Needed() bool { return len(c.handedOffVIPs) > 0 }
 
-// IsDraining reports whether the node drains the VIP of a connection. The kernel must forget such a connection when it
-// has ended, because its client may reuse the port with another node. If those packets came here, conntrack would find
-// them invalid, and they would be neither forwarded nor reset.
-func (c *Census) IsDraining(conn model.Connection) bool {
-	return c.drainingVIPs[conn.Server.Addr()]
+// IsHandedOff reports whether a connection is to a VIP that has left the node. The kernel must forget such a connection
+// when it has ended, because its client may reuse the port with another node. If those packets came here, conntrack
+// would find them invalid, and they would be neither forwarded nor reset.
+func (c *Census) IsHandedOff(conn model.Connection) bool {
+	return c.handedOffVIPs[conn.Server.Addr()]
 }
 
 // Add counts a connection. It ignores those of the cluster's own nodes and Pods: their kube-proxy handles them, so
 // they do not depend on the owner.
 func (c *Census) Add(conn model.Connection) {
 	vip := conn.Server.Addr()
-	if !c.drainingVIPs[vip] || c.inputs.IsInside(conn.Client.Addr()) {
+	if !c.handedOffVIPs[vip] || c.inputs.IsInside(conn.Client.Addr()) {
 		return
 	}
-	c.Draining++
+	c.HandedOff++
 	if _, watched := c.Watched[vip]; watched {
 		c.Watched[vip]++
 	}

@@ -38,10 +38,10 @@ func TestCensus(t *testing.T) {
 			c.Add(one)
 		}
 	}
-	if c.Draining != 3 {
-		t.Errorf("%d are draining, want 3", c.Draining)
+	if c.HandedOff != 3 {
+		t.Errorf("%d are handed off, want 3", c.HandedOff)
 	}
-	if c.IsDraining(connections(first, client, 1)[0]) || !c.IsDraining(connections(second, client, 1)[0]) {
+	if c.IsHandedOff(connections(first, client, 1)[0]) || !c.IsHandedOff(connections(second, client, 1)[0]) {
 		t.Error("the kernel must forget the ended connections of the second VIP, and only these")
 	}
 	if ruleset.NewCensus("n1", &ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}}).Needed() {

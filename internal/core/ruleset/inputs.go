@@ -26,8 +26,8 @@ type Inputs struct {
 
 	// The remaining fields describe the node itself. NewInputs leaves them empty.
 
-	// Draining means that connection handoff is enabled.
-	Draining bool
+	// ConnectionHandoff means that the feature is enabled.
+	ConnectionHandoff bool
 	// Unreachable are the nodes that forwarded packets skip: see Prober.
 	Unreachable []model.NodeName
 	// Unsupported is what the node's kernel cannot do.

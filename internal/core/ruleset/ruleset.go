@@ -107,7 +107,7 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 		d.addChain(in, role)
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		d.Echo[family] = in.Draining && in.supportsFamily(model.ConnectionHandoff, family)
+		d.Echo[family] = in.ConnectionHandoff && in.supportsFamily(model.ConnectionHandoff, family)
 	}
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
@@ -137,7 +137,7 @@ func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(sources, func(vip netip.Addr) bool { return slices.Contains(in.Nodes, vip) })
 }
 
-// addChain adds the rules that drain the connections of one VIP. A node that reaches no other member has none.
+// addChain adds the rules that hand off the connections of one VIP. A node that reaches no other member has none.
 func (d *Desired) addChain(in *Inputs, role Role) {
 	if !in.supports(model.ConnectionHandoff, role.VIP) {
 		return

@@ -66,7 +66,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	neighbour := subnet.Addr().Next()
 	pod := neighbour.Next()
 	owned := pod.Next()
-	drained := owned.Next()
+	moved := owned.Next()
 	nic := Interface{Index: 1, Addrs: []netip.Prefix{subnet}}
 	near := []Member{{Hop: Hop{Interface: nic.Index, Addr: neighbour}}}
 	ad := &model.L2Advertisement{}
@@ -78,11 +78,11 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 		Inside:      nic.Addrs,
 		Unsupported: unsupported,
 	}
-	in.Draining = in.supportsFamily(model.ConnectionHandoff, family)
+	in.ConnectionHandoff = in.supportsFamily(model.ConnectionHandoff, family)
 	roles := []Role{
 		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
-		{VIP: drained, Before: near},
-		{VIP: drained.Next(), Before: near, Left: true, Unsettled: true},
+		{VIP: moved, Before: near},
+		{VIP: moved.Next(), Before: near, Left: true, Unsettled: true},
 	}
 	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
 	return desired

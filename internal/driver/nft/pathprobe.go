@@ -63,9 +63,9 @@ func (t *speakerTable) addEcho() {
 		loadTCPHeader(tcpSourcePort, 2, unix.NFT_REG_1),
 		changeSet(t.echoes, unix.NFT_DYNSET_OP_UPDATE),
 	)
-	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeMangle)
-	drain.addRule(request, t.setTTL(echoTTL+1), sendBack, drop())
-	drain.addRule(t.matchTTL(expr.CmpOpEq, echoTTL), isProbe, record, drop())
+	handoff := t.addFilter("handoff", nftables.ChainHookPrerouting, beforeMangle)
+	handoff.addRule(request, t.setTTL(echoTTL+1), sendBack, drop())
+	handoff.addRule(t.matchTTL(expr.CmpOpEq, echoTTL), isProbe, record, drop())
 }
 
 // SendProbe sends a probe through this node's firewall, without blocking. It needs CAP_NET_RAW.

@@ -153,7 +153,7 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	if desired.Echo[t.family()] {
 		t.addEcho()
 	}
-	toChains := t.addDraining(desired)
+	toChains := t.addConnectionHandoff(desired)
 	t.addLoopGuard(toChains)
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)

@@ -70,22 +70,22 @@ func anyServing(s *discoveryv1.EndpointSlice) bool {
 	return false
 }
 
-// isServing reports whether an endpoint of a slice has an IP, and is ready or draining. Like kube-proxy, Herald ignores
-// endpoints that are host names.
+// isServing reports whether an endpoint of a slice has an IP, and is ready or terminating. Like kube-proxy, Herald
+// ignores endpoints that are host names.
 func isServing(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) bool {
 	if s.AddressType == discoveryv1.AddressTypeFQDN || len(e.Addresses) == 0 {
 		return false
 	}
-	ready, draining := endpointState(e)
-	return ready || draining
+	ready, terminating := endpointState(e)
+	return ready || terminating
 }
 
 // endpointState reports whether an endpoint is ready, and whether it still serves while it terminates. As the API
 // specifies, ready defaults to true, serving to the value of ready, and terminating to false.
-func endpointState(e *discoveryv1.Endpoint) (ready, draining bool) {
+func endpointState(e *discoveryv1.Endpoint) (ready, terminating bool) {
 	ready = ptr.Deref(e.Conditions.Ready, true)
-	draining = ptr.Deref(e.Conditions.Serving, ready) && ptr.Deref(e.Conditions.Terminating, false)
-	return ready, draining
+	terminating = ptr.Deref(e.Conditions.Serving, ready) && ptr.Deref(e.Conditions.Terminating, false)
+	return ready, terminating
 }
 
 // servesFamily reports whether a Service has a serving endpoint of an IP family.
@@ -97,10 +97,10 @@ func (m slicesByService) servesFamily(key model.ServiceKey, family model.Family)
 
 // endpoint is one serving backend of one IP family.
 type endpoint struct {
-	node     model.NodeName
-	family   discoveryv1.AddressType
-	address  string
-	draining bool // it is not ready, but serves while it terminates
+	node        model.NodeName
+	family      discoveryv1.AddressType
+	address     string
+	terminating bool // it is not ready, but serves while it terminates
 }
 
 // compare orders endpoints by node, family and address. Of two that are otherwise equal, the ready one comes first.
@@ -111,9 +111,9 @@ func (e endpoint) compare(other endpoint) int {
 		cmp.Compare(e.address, other.address),
 	)
 	switch {
-	case c != 0 || e.draining == other.draining:
+	case c != 0 || e.terminating == other.terminating:
 		return c
-	case e.draining:
+	case e.terminating:
 		return 1
 	default:
 		return -1
@@ -121,8 +121,8 @@ func (e endpoint) compare(other endpoint) int {
 }
 
 // perNode counts the serving endpoints of a Service by node. As in kube-proxy, the ready ones serve, and terminating
-// ones are draining. If none is ready, the terminating ones count as ready. A Pod of a dual-stack Service is in a slice
-// of each family, and counts once. Endpoints outside the cluster count for the node with the empty name.
+// ones are terminating. If none is ready, the terminating ones count as ready. A Pod of a dual-stack Service is in a
+// slice of each family, and counts once. Endpoints outside the cluster count for the node with the empty name.
 func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 	var all []endpoint
 	for _, s := range m[key] {
@@ -133,15 +133,15 @@ func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 			}
 			ready, _ := endpointState(e)
 			node := model.NodeName(ptr.Deref(e.NodeName, ""))
-			all = append(all, endpoint{node: node, family: s.AddressType, address: e.Addresses[0], draining: !ready})
+			all = append(all, endpoint{node: node, family: s.AddressType, address: e.Addresses[0], terminating: !ready})
 		}
 	}
 	slices.SortFunc(all, endpoint.compare)
 	// An endpoint that moves to another slice is in both for a moment. It is ready if it is ready in one of them.
 	all = slices.CompactFunc(all, func(a, b endpoint) bool { return a.address == b.address && a.node == b.node })
-	if !slices.ContainsFunc(all, func(e endpoint) bool { return !e.draining }) {
+	if !slices.ContainsFunc(all, func(e endpoint) bool { return !e.terminating }) {
 		for i := range all {
-			all[i].draining = false
+			all[i].terminating = false
 		}
 	}
 	return countByNode(all)
@@ -159,14 +159,14 @@ func countByNode(sorted []endpoint) []model.NodeEndpoints {
 		if newNode || e.family != sorted[i-1].family {
 			ofFamily = model.NodeEndpoints{}
 		}
-		if e.draining {
-			ofFamily.Draining++
+		if e.terminating {
+			ofFamily.Terminating++
 		} else {
 			ofFamily.Count++
 		}
 		ofNode := &out[len(out)-1]
 		ofNode.Count = max(ofNode.Count, ofFamily.Count)
-		ofNode.Draining = max(ofNode.Draining, ofFamily.Draining)
+		ofNode.Terminating = max(ofNode.Terminating, ofFamily.Terminating)
 	}
 	return out
 }

@@ -283,7 +283,7 @@ func TestEndpoints(t *testing.T) {
 		{"terminating ones do not serve while one is ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('t', "10.1.0.3", "n1"),
 				ep('d', "10.1.0.4", "n3")),
-		}, []model.NodeEndpoints{{Node: "n1", Count: 1, Draining: 1}, {Node: "n2", Draining: 1}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1, Terminating: 1}, {Node: "n2", Terminating: 1}}},
 		{"what is ready in one slice is ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('t', "10.1.0.1", "n1")), slice("web", v4, ep('r', "10.1.0.1", "n1")),
 		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},

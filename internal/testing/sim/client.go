@@ -14,7 +14,7 @@ import (
 // clientInterval is how often the clients send an ARP request or a neighbour solicitation for each VIP.
 const clientInterval = 700 * time.Millisecond
 
-// Move is a change of a VIP's entry in the cache of its client. It breaks connections, unless they are drained.
+// Move is a change of a VIP's entry in the cache of its client. It breaks connections, unless they are handed off.
 type Move struct {
 	// At is the value of Cluster.Now at the change.
 	At       time.Duration

@@ -14,7 +14,7 @@ import (
 )
 
 // Fingerprint returns a hash of everything that all speakers have output so far, with the time of each output: ARP and
-// NDP answers, probes, messages, draining roles and status. It is 0 unless Config.Fingerprint is set.
+// NDP answers, probes, messages, handoff roles and status. It is 0 unless Config.Fingerprint is set.
 //
 // A change of the code that keeps the fingerprints of many seeds has not changed what the speakers do.
 func (c *Cluster) Fingerprint() uint64 { return uint64(c.fingerprint) }

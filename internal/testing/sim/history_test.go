@@ -174,7 +174,7 @@ func newHistory(seed uint64, sizes ...int) *history {
 	}
 	cfg.IPv6Disabled = !cfg.IPv6 && seed%2 == 0
 	if seed%5 == 0 {
-		cfg.DrainTimeout = election.DefaultDrainTimeout
+		cfg.ConnectionHandoffTimeout = election.DefaultConnectionHandoffTimeout
 	}
 	h := &history{rng: rng, lossy: cfg.Loss > 0, faulty: map[model.NodeName]bool{}}
 	h.world = newWorld(cfg, func(format string, args ...any) {

@@ -17,18 +17,18 @@
 //
 // # Reading the code
 //
-//	sim.go           the cluster, and its event loop
-//	node.go          what a test does to a node, and what it reads from one
-//	speaker.go       one step of a speaker
-//	apiserver.go     the API server and the controller
-//	memberlist.go    the model of memberlist
-//	network.go       switches and kernels
-//	client.go        the clients, and the moves that they see
-//	idleclient.go    clients that send no requests, one for each side of a partition
-//	health.go        hung nodes, and the checks that find them
-//	otherlb.go       another load balancer on the nodes, as during a migration
-//	draining.go      the nftables rules for connection handoff
-//	fingerprint.go   a hash of a whole run, to verify a refactoring
+//	sim.go                the cluster, and its event loop
+//	node.go               what a test does to a node, and what it reads from one
+//	speaker.go            one step of a speaker
+//	apiserver.go          the API server and the controller
+//	memberlist.go         the model of memberlist
+//	network.go            switches and kernels
+//	client.go             the clients, and the moves that they see
+//	idleclient.go         clients that send no requests, one for each side of a partition
+//	health.go             hung nodes, and the checks that find them
+//	otherlb.go            another load balancer on the nodes, as during a migration
+//	connectionhandoff.go  the nftables rules for connection handoff
+//	fingerprint.go        a hash of a whole run, to verify a refactoring
 package sim
 
 import (
@@ -69,8 +69,8 @@ type Config struct {
 	Loss float64
 	// DeadInterval is that of liveness.Config.
 	DeadInterval time.Duration
-	// ProxyTimeout and DrainTimeout are those of election.Config.
-	ProxyTimeout, DrainTimeout time.Duration
+	// ProxyTimeout and ConnectionHandoffTimeout are those of election.Config.
+	ProxyTimeout, ConnectionHandoffTimeout time.Duration
 	// NoProbe turns off the probing of VIPs before they are announced: it sets l2.Config.Probe to 0.
 	NoProbe bool
 	// RateLimit is l2.Config.Limit.

@@ -113,7 +113,7 @@ func TestStatesWhenPartitionHeals(t *testing.T) {
 // retransmits its offer, backs off, and succeeds with the next offer. It answers all the time.
 func TestStatesWhenOfferIsLost(t *testing.T) {
 	t.Parallel()
-	runScenario(t, withDraining, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {
 		target := w.other(owner)
 		isOffer := func(c replication.Claim) bool { return c.OfferedTo == target }
 		lostOffers := 0
@@ -151,7 +151,7 @@ func TestStatesWhenOfferIsLost(t *testing.T) {
 // The simulation reaches every state, so election.Machine.CheckInvariants is not vacuous for any of them.
 func TestStatesAreAllReached(t *testing.T) {
 	t.Parallel()
-	cfg := withDraining
+	cfg := withConnectionHandoff
 	cfg.Nodes = 7
 	w := newWorld(cfg, t.Fatalf)
 	log := w.logStates(w.vip)

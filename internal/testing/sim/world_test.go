@@ -195,7 +195,7 @@ func (w *world) wantConverged() {
 			w.fail("at %v, %v answer for %v, and the client sends to %q; served: %v",
 				w.Now(), answering, g.Key, owner, served)
 		}
-		if chain := w.DrainingChain(g.Key); isLoop(chain) {
+		if chain := w.HandoffChain(g.Key); isLoop(chain) {
 			w.fail("at %v, packets for %v loop: %v", w.Now(), g.Key, chain)
 		}
 	}

@@ -202,7 +202,7 @@ function nodes(p, good, many) {
       search.value = n;
       render();
     };
-    const left = p.connections?.[n] ? `, ${count(p.connections[n], "draining connection")}` : "";
+    const left = p.connections?.[n] ? `, ${count(p.connections[n], "handed-off connection")}` : "";
     const state = el("small", "", p.nodes[n] || count(has, "address") + left);
     const e = box("n:" + n, p.nodes[n] ? "bad" : has ? "" : "idle", find, el("b", "", n), state);
     return style(e, "--load", `${(100 * has) / most}%`);

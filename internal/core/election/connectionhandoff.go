@@ -46,8 +46,8 @@ type Peer struct {
 	Interfaces  []replication.Interface
 }
 
-// drainer keeps the previous owners of the groups, and tracks which Assignments the kernel has applied.
-type drainer struct {
+// connectionHandoff keeps the previous owners of the groups, and tracks which Assignments the kernel has applied.
+type connectionHandoff struct {
 	*view
 	replicator *replication.Replicator
 	cluster    *cluster
@@ -68,11 +68,11 @@ type drainer struct {
 	waiting []*group
 }
 
-// groupDraining is the part of a group that concerns connection handoff.
-type groupDraining struct {
+// groupConnectionHandoff is the part of a group that concerns connection handoff.
+type groupConnectionHandoff struct {
 	involvement involvement
 	incoming    incomingHandover
-	// waiting means that the group is in drainer.waiting.
+	// waiting means that the group is in connectionHandoff.waiting.
 	waiting bool
 }
 
@@ -84,7 +84,7 @@ type involvement struct {
 	handoverFrom   model.NodeName
 }
 
-// incomingHandover is an offer for which this node has asked for draining rules. It is zero if there is none.
+// incomingHandover is an offer for which this node has asked for connection handoff rules. It is zero if there is none.
 type incomingHandover struct {
 	from  model.NodeName
 	since time.Time
@@ -93,41 +93,43 @@ type incomingHandover struct {
 }
 
 // SetRulesApplied tells that the kernel has the rules for the Assignments of a version, or that it never will.
-func (m *Machine) SetRulesApplied(version uint64) { m.draining.setRulesApplied(version) }
+func (m *Machine) SetRulesApplied(version uint64) { m.connectionHandoff.setRulesApplied(version) }
 
-func (d *drainer) setRulesApplied(version uint64) {
-	d.applied = version
-	for _, g := range d.waiting {
-		g.draining.waiting = false
-		d.scheduler.schedule(g, d.now)
+func (h *connectionHandoff) setRulesApplied(version uint64) {
+	h.applied = version
+	for _, g := range h.waiting {
+		g.connectionHandoff.waiting = false
+		h.scheduler.schedule(g, h.now)
 	}
-	d.waiting = nil
+	h.waiting = nil
 }
 
 // prepare asks for the rules that forward unknown connections to the owner of an offered group, and reports
 // whether this node may accept the offer. Without these rules, it would reset the owner's connections.
-func (d *drainer) prepare(g *group, offer replication.Claim) (ready bool) {
-	if d.cfg.DrainTimeout == 0 || !offer.Announced {
+func (h *connectionHandoff) prepare(g *group, offer replication.Claim) (ready bool) {
+	if h.cfg.ConnectionHandoffTimeout == 0 || !offer.Announced {
 		return true
 	}
-	incoming := &g.draining.incoming
+	incoming := &g.connectionHandoff.incoming
 	if incoming.from != offer.Owner {
-		*incoming = incomingHandover{from: offer.Owner, since: d.now, version: d.version + 1}
-		d.stale = true
+		*incoming = incomingHandover{from: offer.Owner, since: h.now, version: h.version + 1}
+		h.stale = true
 	}
-	if d.applied >= incoming.version || d.scheduler.elapsed(g, incoming.since, rulesTimeout) {
+	if h.applied >= incoming.version || h.scheduler.elapsed(g, incoming.since, rulesTimeout) {
 		return true
 	}
-	if !g.draining.waiting {
-		g.draining.waiting = true
-		d.waiting = append(d.waiting, g)
+	if !g.connectionHandoff.waiting {
+		g.connectionHandoff.waiting = true
+		h.waiting = append(h.waiting, g)
 	}
 	return false
 }
 
 // previousOwnersAfterTakeover returns the previous owners for the claim with which this node replaces an old one.
-func (d *drainer) previousOwnersAfterTakeover(g *group, old replication.Claim, cause Cause) replication.PreviousOwners {
-	if d.cfg.DrainTimeout == 0 || !old.Announced || !g.hasService(old.ServiceID) {
+func (h *connectionHandoff) previousOwnersAfterTakeover(
+	g *group, old replication.Claim, cause Cause,
+) replication.PreviousOwners {
+	if h.cfg.ConnectionHandoffTimeout == 0 || !old.Announced || !g.hasService(old.ServiceID) {
 		return replication.PreviousOwners{}
 	}
 	nodes := old.PreviousOwners.List()
@@ -135,104 +137,104 @@ func (d *drainer) previousOwnersAfterTakeover(g *group, old replication.Claim, c
 	if stillForwards && old.Owner != "" {
 		nodes = slices.Insert(nodes, 0, old.Owner)
 	}
-	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == d.cfg.Self })
+	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == h.cfg.Self })
 	return replication.NewPreviousOwners(nodes...)
 }
 
 // unexpiredPreviousOwners returns the previous owners in this node's claim that may still serve connections.
-func (d *drainer) unexpiredPreviousOwners(g *group, c replication.Claim) replication.PreviousOwners {
+func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Claim) replication.PreviousOwners {
 	nodes := c.PreviousOwners.List()
 	if len(nodes) == 0 {
 		return replication.PreviousOwners{}
 	}
 	ownedSince := g.conflicts.takenAt
 	if ownedSince.IsZero() { // an earlier speaker of this node took the group
-		ownedSince = d.sync.joinedAt
+		ownedSince = h.sync.joinedAt
 	}
-	if d.scheduler.elapsed(g, ownedSince, d.cfg.DrainTimeout) {
+	if h.scheduler.elapsed(g, ownedSince, h.cfg.ConnectionHandoffTimeout) {
 		return replication.PreviousOwners{}
 	}
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
-		if !d.replicator.InCluster(node) {
+		if !h.replicator.InCluster(node) {
 			return true
 		}
-		failedAt, failed := d.peers.FailedSince(node, d.cluster.localClientInterfaces(g))
-		return failed && d.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
+		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
+		return failed && h.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
 
 // previousOwnersToMonitor returns up to liveness.MaxMonitored previous owners of this node's groups. Those whose
 // speaker is down come first: their nodes may have failed.
-func (d *drainer) previousOwnersToMonitor() []model.NodeName {
-	if d.cfg.DrainTimeout == 0 {
+func (h *connectionHandoff) previousOwnersToMonitor() []model.NodeName {
+	if h.cfg.ConnectionHandoffTimeout == 0 {
 		return nil
 	}
 	var nodes []model.NodeName
-	for _, g := range d.plan.groups {
-		if involved := &g.draining.involvement; involved.owner == d.cfg.Self {
+	for _, g := range h.plan.groups {
+		if involved := &g.connectionHandoff.involvement; involved.owner == h.cfg.Self {
 			nodes = append(nodes, involved.previousOwners.List()...)
 		}
 	}
 	slices.Sort(nodes)
 	nodes = slices.Compact(nodes)
-	slices.SortStableFunc(nodes, func(a, b model.NodeName) int { return compareBool(d.alive(a), d.alive(b)) })
+	slices.SortStableFunc(nodes, func(a, b model.NodeName) int { return compareBool(h.alive(a), h.alive(b)) })
 	return nodes[:min(len(nodes), liveness.MaxMonitored)]
 }
 
 // updateAssignment recomputes how this node is involved in a group, after the group was reconciled.
-func (d *drainer) updateAssignment(g *group) {
-	if !d.cfg.Rules {
+func (h *connectionHandoff) updateAssignment(g *group) {
+	if !h.cfg.Rules {
 		return
 	}
-	c := d.claim(g)
-	incoming := &g.draining.incoming
-	if incoming.from != c.Owner || d.scheduler.elapsed(g, incoming.since, incomingTTL) {
+	c := h.claim(g)
+	incoming := &g.connectionHandoff.incoming
+	if incoming.from != c.Owner || h.scheduler.elapsed(g, incoming.since, incomingTTL) {
 		*incoming = incomingHandover{}
 	}
 	next := involvement{handoverFrom: incoming.from}
-	if c.Owner == d.cfg.Self || slices.Contains(c.PreviousOwners[:], d.cfg.Self) {
+	if c.Owner == h.cfg.Self || slices.Contains(c.PreviousOwners[:], h.cfg.Self) {
 		next.owner = c.Owner
 		next.previousOwners = c.PreviousOwners
 	}
-	if next == g.draining.involvement {
+	if next == g.connectionHandoff.involvement {
 		return
 	}
-	if next.previousOwners != g.draining.involvement.previousOwners {
-		d.scheduler.reselectPeers = true
+	if next.previousOwners != g.connectionHandoff.involvement.previousOwners {
+		h.scheduler.reselectPeers = true
 	}
-	g.draining.involvement = next
-	d.stale = true
+	g.connectionHandoff.involvement = next
+	h.stale = true
 }
 
 // emit puts the Assignments into Ready if they may have changed. It emits none while the groups are Inactive
 // or only partly reconciled: the rules that the last speaker has left in the kernel are better than incomplete ones.
-func (d *drainer) emit(ready *Ready) {
-	inactive := d.sync.state == joining || d.local.lifecycle == restarting
-	if !d.cfg.Rules || inactive || d.scheduler.exhausted() {
+func (h *connectionHandoff) emit(ready *Ready) {
+	inactive := h.sync.state == joining || h.local.lifecycle == restarting
+	if !h.cfg.Rules || inactive || h.scheduler.exhausted() {
 		return
 	}
 	answersChanged := ready.Responder != nil
-	if !d.stale && !answersChanged && d.topology == d.cluster.topology {
+	if !h.stale && !answersChanged && h.topology == h.cluster.topology {
 		return
 	}
-	d.stale = false
-	d.version++
-	d.topology = d.cluster.topology
+	h.stale = false
+	h.version++
+	h.topology = h.cluster.topology
 
-	a := &Assignments{Version: d.version, Self: d.cfg.Self, Peers: map[model.NodeName]Peer{}}
-	a.Interfaces = d.local.indexedInterfaces()
-	for _, g := range d.plan.groups {
-		if g.draining.involvement != (involvement{}) {
-			d.addAssignments(a, g)
+	a := &Assignments{Version: h.version, Self: h.cfg.Self, Peers: map[model.NodeName]Peer{}}
+	a.Interfaces = h.local.indexedInterfaces()
+	for _, g := range h.plan.groups {
+		if g.connectionHandoff.involvement != (involvement{}) {
+			h.addAssignments(a, g)
 		}
 	}
 	ready.Assignments = a
 }
 
 // addAssignments adds the VIPs of a group, and the peers that they name.
-func (d *drainer) addAssignments(a *Assignments, g *group) {
-	involved := &g.draining.involvement
+func (h *connectionHandoff) addAssignments(a *Assignments, g *group) {
+	involved := &g.connectionHandoff.involvement
 	shared := Assignment{
 		Owner:          involved.owner,
 		PreviousOwners: involved.previousOwners.List(),
@@ -241,14 +243,14 @@ func (d *drainer) addAssignments(a *Assignments, g *group) {
 	for _, vip := range g.Addresses {
 		assignment := shared
 		assignment.VIP = vip
-		if involved.owner == d.cfg.Self {
+		if involved.owner == h.cfg.Self {
 			assignment.AnnouncedOn = g.announcedOn(vip)
 		}
 		a.List = append(a.List, assignment)
 	}
 	for _, node := range append([]model.NodeName{shared.Owner, shared.HandoverFrom}, shared.PreviousOwners...) {
-		if node != "" && node != d.cfg.Self {
-			a.Peers[node] = Peer{SpeakerAddr: d.cluster.SpeakerAddr(node), Interfaces: d.table.Record(node).Interfaces}
+		if node != "" && node != h.cfg.Self {
+			a.Peers[node] = Peer{SpeakerAddr: h.cluster.SpeakerAddr(node), Interfaces: h.table.Record(node).Interfaces}
 		}
 	}
 }

@@ -24,38 +24,38 @@ func nodes(names string) (out []announce.Candidate) {
 	return out
 }
 
-func local(candidates, draining string) announce.Group {
+func local(candidates, terminating string) announce.Group {
 	return announce.Group{
-		Key:        vip,
-		Addresses:  []netip.Addr{vip},
-		Local:      true,
-		Candidates: nodes(candidates),
-		Draining:   nodes(draining),
+		Key:         vip,
+		Addresses:   []netip.Addr{vip},
+		Local:       true,
+		Candidates:  nodes(candidates),
+		Terminating: nodes(terminating),
 	}
 }
 
 // format writes the ready candidates, and after a bar those with a negative score.
 func format(cs []announce.Candidate) string {
-	var ready, draining []string
+	var ready, terminating []string
 	for _, c := range cs {
 		if c.Score >= 0 {
 			ready = append(ready, string(c.Node))
 		} else {
-			draining = append(draining, string(c.Node))
+			terminating = append(terminating, string(c.Node))
 		}
 	}
-	return strings.Join(ready, " ") + "|" + strings.Join(draining, " ")
+	return strings.Join(ready, " ") + "|" + strings.Join(terminating, " ")
 }
 
-func TestDrain(t *testing.T) {
+func TestTerminatingEndpoints(t *testing.T) {
 	t.Parallel()
-	m := election.EndpointDrain{Limit: 30 * time.Second}
+	m := election.TerminatingEndpoints{Limit: 30 * time.Second}
 	start := time.Unix(1_000_000, 0)
 	m.Apply(start, []announce.Group{local("n1 n2", "")})
 	plan := []announce.Group{local("n2", "n1")}
 	out, next := m.Apply(start.Add(time.Minute), plan)
 	if got := format(out[0].Candidates); got != "n2|n1" || !next.Equal(start.Add(90*time.Second)) {
-		t.Errorf("the Pod begins to drain: %s until %v", got, next.Sub(start))
+		t.Errorf("the Pod begins to terminate: %s until %v", got, next.Sub(start))
 	}
 	if diff := cmp.Diff(nodes("n2"), plan[0].Candidates); diff != "" {
 		t.Errorf("the plan was changed (-want +got):\n%s", diff)

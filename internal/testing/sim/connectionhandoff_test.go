@@ -13,19 +13,19 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// The tests in this file are about connection draining: after a move, packets still reach the previous owners.
+// The tests in this file are about connection handoff: after a move, packets still reach the previous owners.
 
-var withDraining = sim.Config{DrainTimeout: 20 * time.Second}
+var withConnectionHandoff = sim.Config{ConnectionHandoffTimeout: 20 * time.Second}
 
-// moveAndDrain hands a VIP over to a node, and checks that the packets of its clients reach the previous owners all the
-// time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
+// moveWithHandoff hands a VIP over to a node, and checks that the packets of its clients reach the previous owners all
+// the time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
 // dropped, and retransmitted.
-func (w *world) moveAndDrain(vip netip.Addr, to model.NodeName, previousOwners ...model.NodeName) {
+func (w *world) moveWithHandoff(vip netip.Addr, to model.NodeName, previousOwners ...model.NodeName) {
 	w.requestMove(vip, to)
 	returns := slices.Contains(previousOwners, to)
 	var looped time.Duration
 	for end := w.Now() + 300*ms; w.Now() < end; w.Run(ms) {
-		chain := w.DrainingChain(vip)
+		chain := w.HandoffChain(vip)
 		if returns && isLoop(chain) && looped < 100*ms {
 			looped += ms
 			continue
@@ -37,34 +37,34 @@ func (w *world) moveAndDrain(vip netip.Addr, to model.NodeName, previousOwners .
 	w.wantOwner(vip, to)
 }
 
-// isLoop reports whether a result of Cluster.DrainingChain ends in a loop.
+// isLoop reports whether a result of Cluster.HandoffChain ends in a loop.
 func isLoop(chain nodeList) bool {
 	last := len(chain) - 1
 	return last > 0 && slices.Contains(chain[:last], chain[last])
 }
 
 func (w *world) wantChain(vip netip.Addr, want ...model.NodeName) {
-	if got := w.DrainingChain(vip); !slices.Equal(got, want) {
+	if got := w.HandoffChain(vip); !slices.Equal(got, want) {
 		w.fail("at %v, packets for %v visit %v, want %v", w.Now(), vip, got, want)
 	}
 }
 
 // VIPs move back and forth among as many nodes as a claim can name.
-func TestDraining(t *testing.T) {
+func TestConnectionHandoff(t *testing.T) {
 	t.Parallel()
 	sizes := []int{replication.MaxPreviousOwners + 1, 2}
-	runScenario(t, withDraining, sizes, func(w *world, _ model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, sizes, func(w *world, _ model.NodeName) nodeList {
 		nodes := w.Nodes()
 		for _, vip := range []netip.Addr{w.vip, w.secondVIP, w.offSubnetVIP} {
 			owners := nodeList{w.Owner(vip)} // the latest first
 			for _, i := range []int{0, 1, 0, 2, 3, 1, 2, 0, 3} {
 				to := nodes[i%len(nodes)]
-				w.moveAndDrain(vip, to, owners...)
+				w.moveWithHandoff(vip, to, owners...)
 				owners = slices.Insert(without(owners, to), 0, to)
 				w.wantChain(vip, owners...)
 			}
 		}
-		w.Run(withDraining.DrainTimeout)
+		w.Run(withConnectionHandoff.ConnectionHandoffTimeout)
 		w.wantChain(w.vip, w.Owner(w.vip))
 		return anyMoves
 	})
@@ -72,13 +72,13 @@ func TestDraining(t *testing.T) {
 
 // A VIP returns to a previous owner, and the client misses the announcement. Its packets still reach all nodes that
 // have connections.
-func TestDrainingWithStaleClient(t *testing.T) {
+func TestConnectionHandoffWithStaleClient(t *testing.T) {
 	t.Parallel()
-	runScenario(t, withDraining, []int{3}, func(w *world, a model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, []int{3}, func(w *world, a model.NodeName) nodeList {
 		b := w.other(a)
 		c := w.other(a, b)
-		w.moveAndDrain(w.vip, b, a)
-		w.moveAndDrain(w.vip, c, b, a)
+		w.moveWithHandoff(w.vip, b, a)
+		w.moveWithHandoff(w.vip, c, b, a)
 		w.DropPacket = func(from, to model.NodeName) bool { return from == b && to == "" }
 		w.requestMove(w.vip, b)
 		w.Run(300 * ms)
@@ -90,14 +90,14 @@ func TestDrainingWithStaleClient(t *testing.T) {
 }
 
 // The chain outlasts a restart of each of its speakers, and closes over nodes that fail.
-func TestDrainingSurvivesFailures(t *testing.T) {
+func TestConnectionHandoffSurvivesFailures(t *testing.T) {
 	t.Parallel()
-	runScenario(t, withDraining, []int{4}, func(w *world, a model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, []int{4}, func(w *world, a model.NodeName) nodeList {
 		b := w.other(a)
 		c := w.other(a, b)
 		d := w.other(a, b, c)
-		w.moveAndDrain(w.vip, b, a)
-		w.moveAndDrain(w.vip, c, b, a)
+		w.moveWithHandoff(w.vip, b, a)
+		w.moveWithHandoff(w.vip, c, b, a)
 		for _, node := range (nodeList{a, b, c}) {
 			w.Kill(node)
 			w.Run(500 * ms)
@@ -125,7 +125,7 @@ func TestDrainingSurvivesFailures(t *testing.T) {
 // A node whose nftables rules are never applied still accepts a VIP: that is better than no owner.
 func TestRulesHang(t *testing.T) {
 	t.Parallel()
-	runScenario(t, withDraining, usualSizes, func(w *world, owner model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.RulesHang = true
 		w.keepCandidates(w.vip, w.other(owner))
 		w.Run(2 * time.Second)
@@ -135,9 +135,9 @@ func TestRulesHang(t *testing.T) {
 }
 
 // A node that leaves the cluster keeps its connections until it is powered off.
-func TestLeavingNodeDrains(t *testing.T) {
+func TestLeavingNodeKeepsConnections(t *testing.T) {
 	t.Parallel()
-	runScenario(t, withDraining, usualSizes, func(w *world, owner model.NodeName) nodeList {
+	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.Stop(owner, true)
 		w.wantServedFor(300*ms, w.vip)
 		w.wantChain(w.vip, w.Owner(w.vip), owner)
@@ -146,10 +146,10 @@ func TestLeavingNodeDrains(t *testing.T) {
 }
 
 // The owner begins to leave just after nobody has accepted its offer. It offers the group again, and does not release
-// it, so its connections are drained.
+// it, so its connections are handed off.
 func TestNodeLeavesDuringBackoff(t *testing.T) {
 	t.Parallel()
-	cfg := sim.Config{DrainTimeout: time.Hour}
+	cfg := sim.Config{ConnectionHandoffTimeout: time.Hour}
 	runScenario(t, cfg, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {
 		w.DropMessage = func(_, _ model.NodeName, msg *replication.Message) bool {
 			return slices.ContainsFunc(msg.Claims, func(c replication.Claim) bool { return c.OfferedTo != "" })
@@ -160,7 +160,7 @@ func TestNodeLeavesDuringBackoff(t *testing.T) {
 		w.DropMessage = nil
 		w.Stop(owner, true)
 		w.wantServedFor(500*ms, w.vip)
-		if chain := w.DrainingChain(w.vip); len(chain) != 2 || !slices.Contains(chain, owner) {
+		if chain := w.HandoffChain(w.vip); len(chain) != 2 || !slices.Contains(chain, owner) {
 			w.fail("packets visit %v, want the new owner and %s", chain, owner)
 		}
 		return nodeList{owner}

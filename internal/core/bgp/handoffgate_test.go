@@ -11,12 +11,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-func TestDrainGate(t *testing.T) {
+func TestHandoffGate(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("198.51.100.1")
 	route := []announce.Announcement{{Address: vip}}
 	ready := map[netip.Addr]bool{vip: true}
-	var gate bgp.DrainGate
+	var gate bgp.HandoffGate
 	now := time.Unix(1e9, 0)
 	for _, step := range []struct {
 		name     string
@@ -27,13 +27,13 @@ func TestDrainGate(t *testing.T) {
 		next     time.Duration
 		starting bool
 	}{
-		{name: "a new route waits", desired: route, next: bgp.DrainGateLimit, starting: true},
+		{name: "a new route waits", desired: route, next: bgp.HandoffGateLimit, starting: true},
 		{name: "until the node is ready", after: time.Second, desired: route, ready: ready, due: 1},
 		{name: "and then stays", desired: route, due: 1},
 		{name: "it is withdrawn"},
-		{name: "and waits again", desired: route, next: bgp.DrainGateLimit},
-		{name: "and still", after: time.Second, desired: route, next: bgp.DrainGateLimit - time.Second},
-		{name: "but not for ever", after: bgp.DrainGateLimit - time.Second, desired: route, due: 1},
+		{name: "and waits again", desired: route, next: bgp.HandoffGateLimit},
+		{name: "and still", after: time.Second, desired: route, next: bgp.HandoffGateLimit - time.Second},
+		{name: "but not for ever", after: bgp.HandoffGateLimit - time.Second, desired: route, due: 1},
 	} {
 		now = now.Add(step.after)
 		due, next := gate.Step(step.desired, step.ready, now)

@@ -43,8 +43,8 @@ const (
 	newFlowShare = 10
 )
 
-// drainingRules builds the rules for the packets of unknown connections.
-type drainingRules struct {
+// handoffRules builds the rules for the packets of unknown connections.
+type handoffRules struct {
 	*speakerTable
 	// unknown is the chain that gets these packets.
 	unknown chain
@@ -52,9 +52,9 @@ type drainingRules struct {
 	flows *nftables.Set
 }
 
-// addDraining adds the rules that forward the packets of connections that the kernel does not know. It returns the
-// match for the VIPs that have such rules, or nil if there are none.
-func (t *speakerTable) addDraining(desired *ruleset.Desired) (toChains exprs) {
+// addConnectionHandoff adds the rules that forward the packets of connections that the kernel does not know. It returns
+// the match for the VIPs that have such rules, or nil if there are none.
+func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toChains exprs) {
 	toHead := t.filterForwards(desired.ToHead)
 	toNext := t.filterForwards(desired.ToNext)
 	vips := vipsOf(slices.Concat(toHead, toNext, []ruleset.Forward{{VIPs: t.filter(desired.Drop)}}))
@@ -63,91 +63,91 @@ func (t *speakerTable) addDraining(desired *ruleset.Desired) (toChains exprs) {
 	}
 	toChains = t.destinationIn(t.addLeasedSet("chained", vips))
 	flowKey := nftables.MustConcatSetType(t.addrType, nftables.TypeInetService, t.addrType)
-	d := drainingRules{
+	h := handoffRules{
 		speakerTable: t,
 		unknown:      t.addChain("unknown", "", nil, 0),
 		flows:        t.addDynamicSet("flows", flowKey, maxFlows),
 	}
-	d.addDetection(toChains)
+	h.addDetection(toChains)
 	if left := t.filter(desired.Left); len(left) > 0 {
-		d.unknown.addRule(t.destinationIn(t.addLeasedSet("left", left)), t.fromClient(), accept())
+		h.unknown.addRule(t.destinationIn(t.addLeasedSet("left", left)), t.fromClient(), accept())
 	}
-	d.addTakeBack()
-	d.addLimits()
-	d.addForwards(toHead, toNext)
-	d.addReturns(desired.Returns)
-	d.unknown.addRule(drop())
+	h.addTakeBack()
+	h.addLimits()
+	h.addForwards(toHead, toNext)
+	h.addReturns(desired.Returns)
+	h.unknown.addRule(drop())
 	return toChains
 }
 
-// addDetection adds the chain that sends the packets of unknown connections to d.unknown. It comes before the mangle
+// addDetection adds the chain that sends the packets of unknown connections to h.unknown. It comes before the mangle
 // table, in which firewalls like to drop just these packets.
-func (d *drainingRules) addDetection(toChains exprs) {
-	drain := d.addFilter("drain", nftables.ChainHookPrerouting, beforeMangle)
-	drain.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
+func (h *handoffRules) addDetection(toChains exprs) {
+	handoff := h.addFilter("handoff", nftables.ChainHookPrerouting, beforeMangle)
+	handoff.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
 	notTracked := hasState(expr.CtStateBitNEW | expr.CtStateBitINVALID)
-	drain.addRule(notTracked, matchTCP(), noFlag(syn), toChains, goTo(d.unknown))
-	drain.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(d.icmp), toChains, goTo(d.unknown))
+	handoff.addRule(notTracked, matchTCP(), noFlag(syn), toChains, goTo(h.unknown))
+	handoff.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(h.icmp), toChains, goTo(h.unknown))
 }
 
 // addTakeBack adds the rules for returned packets. The node at which one entered lets it pass, as it would have without
 // Herald: after a flush of conntrack, kube-proxy may well pick the same Pod again. The other nodes drop their copies.
-func (d *drainingRules) addTakeBack() {
-	d.unknown.addRule(d.isReturned(), d.takeBack())
-	d.unknown.addRule(d.isReturned(), drop())
+func (h *handoffRules) addTakeBack() {
+	h.unknown.addRule(h.isReturned(), h.takeBack())
+	h.unknown.addRule(h.isReturned(), drop())
 }
 
 // takeBack accepts a packet whose flow has entered at this node, and forgets the flow.
-func (d *drainingRules) takeBack() exprs {
-	return slices.Concat(d.loadFlow(), inSet(d.flows), d.loadFlow(), changeSet(d.flows, dynsetDelete), accept())
+func (h *handoffRules) takeBack() exprs {
+	return slices.Concat(h.loadFlow(), inSet(h.flows), h.loadFlow(), changeSet(h.flows, dynsetDelete), accept())
 }
 
-// addLimits adds the rate limits. A stray packet comes back, so its flow does not stay in d.flows. A flood therefore
+// addLimits adds the rate limits. A stray packet comes back, so its flow does not stay in h.flows. A flood therefore
 // competes only for the share of new flows, and not with the connections that are being forwarded.
-func (d *drainingRules) addLimits() {
-	rate := d.settings.ForwardRate
-	d.dropOver(rate/newFlowShare, d.fromClient(), d.loadFlow(), notInSet(d.flows))
-	d.dropOver(rate) // whatever the TTL says: a client can forge that
-	d.unknown.addRule(d.fromClient(), d.loadFlow(), changeSet(d.flows, unix.NFT_DYNSET_OP_UPDATE))
-	d.limitChain = d.unknown.chain
+func (h *handoffRules) addLimits() {
+	rate := h.settings.ForwardRate
+	h.dropOver(rate/newFlowShare, h.fromClient(), h.loadFlow(), notInSet(h.flows))
+	h.dropOver(rate) // whatever the TTL says: a client can forge that
+	h.unknown.addRule(h.fromClient(), h.loadFlow(), changeSet(h.flows, unix.NFT_DYNSET_OP_UPDATE))
+	h.limitChain = h.unknown.chain
 }
 
 // dropOver adds a rule that counts and drops the matching packets beyond so many per second.
-func (d *drainingRules) dropOver(rate uint32, match ...exprs) {
-	d.unknown.addRule(slices.Concat(match...), overRate(max(rate, 1)), exprs{&expr.Counter{}}, drop())
+func (h *handoffRules) dropOver(rate uint32, match ...exprs) {
+	h.unknown.addRule(slices.Concat(match...), overRate(max(rate, 1)), exprs{&expr.Counter{}}, drop())
 }
 
 // addForwards adds the rules that pass packets on to the first node and to the next one.
-func (d *drainingRules) addForwards(toHead, toNext []ruleset.Forward) {
-	beginSearch := slices.Concat(d.fromClient(), d.setTTL(searchTTL))
+func (h *handoffRules) addForwards(toHead, toNext []ruleset.Forward) {
+	beginSearch := slices.Concat(h.fromClient(), h.setTTL(searchTTL))
 	for i, forward := range toHead {
-		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
-		d.unknown.addRule(toVIPs, beginSearch, duplicateTo(forward.To), drop())
+		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
+		h.unknown.addRule(toVIPs, beginSearch, duplicateTo(forward.To), drop())
 	}
 	// Without a conntrack entry, a FIN or RST is invalid too. It resets nothing when it returns.
 	outsideWindow := slices.Concat(hasState(expr.CtStateBitINVALID), matchTCP(), noFlag(fin|rst))
-	d.unknown.addRule(d.inStage(searchTTL), outsideWindow, d.loadFlow(), notInSet(d.flows), d.setTTL(noReturnTTL))
-	d.unknown.addRule(beginSearch)
+	h.unknown.addRule(h.inStage(searchTTL), outsideWindow, h.loadFlow(), notInSet(h.flows), h.setTTL(noReturnTTL))
+	h.unknown.addRule(beginSearch)
 	for i, forward := range toNext {
-		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("next", i), forward.VIPs))
+		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("next", i), forward.VIPs))
 		for _, stage := range []byte{searchTTL, noReturnTTL} {
-			d.unknown.addRule(toVIPs, d.inStage(stage), duplicateTo(forward.To), drop())
+			h.unknown.addRule(toVIPs, h.inStage(stage), duplicateTo(forward.To), drop())
 		}
 	}
 }
 
 // addReturns adds the rules of the last node of a chain.
-func (d *drainingRules) addReturns(returns []ruleset.Return) {
+func (h *handoffRules) addReturns(returns []ruleset.Return) {
 	for i, r := range returns {
-		if !d.has(r.VIPs[0]) {
+		if !h.has(r.VIPs[0]) {
 			continue
 		}
-		toVIPs := d.destinationIn(d.addLeasedSet(fmt.Sprint("returned", i), r.VIPs))
-		unknownToAll := slices.Concat(toVIPs, d.inStage(searchTTL))
-		d.unknown.addRule(unknownToAll, d.takeBack())
-		d.dropOver(d.settings.ForwardRate/uint32(len(r.To)), unknownToAll)
-		copies := d.addChain(fmt.Sprint("copies", i), "", nil, 0)
-		d.unknown.addRule(unknownToAll, matchTCP(), d.setTTL(returnTTL), goTo(copies))
+		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("returned", i), r.VIPs))
+		unknownToAll := slices.Concat(toVIPs, h.inStage(searchTTL))
+		h.unknown.addRule(unknownToAll, h.takeBack())
+		h.dropOver(h.settings.ForwardRate/uint32(len(r.To)), unknownToAll)
+		copies := h.addChain(fmt.Sprint("copies", i), "", nil, 0)
+		h.unknown.addRule(unknownToAll, matchTCP(), h.setTTL(returnTTL), goTo(copies))
 		for _, hop := range r.To {
 			copies.addRule(toVIPs, duplicateTo(hop))
 		}
@@ -155,14 +155,14 @@ func (d *drainingRules) addReturns(returns []ruleset.Return) {
 	}
 }
 
-// loadFlow matches a TCP packet, and loads its key for d.flows: source IP, source port and VIP.
-func (d *drainingRules) loadFlow() exprs {
-	afterIP := unix.NFT_REG32_00 + d.addrSize/registerSize
+// loadFlow matches a TCP packet, and loads its key for h.flows: source IP, source port and VIP.
+func (h *handoffRules) loadFlow() exprs {
+	afterIP := unix.NFT_REG32_00 + h.addrSize/registerSize
 	return slices.Concat(
 		matchTCP(),
-		d.loadSource(),
+		h.loadSource(),
 		loadTCPHeader(tcpSourcePort, 2, afterIP),
-		loadPayload(expr.PayloadBaseNetworkHeader, d.destinationOffset, d.addrSize, afterIP+1),
+		loadPayload(expr.PayloadBaseNetworkHeader, h.destinationOffset, h.addrSize, afterIP+1),
 	)
 }
 

@@ -9,15 +9,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 )
 
-// DrainGateLimit is the longest time that a route waits for connection handoff. It exceeds the time that a speaker
+// HandoffGateLimit is the longest time that a route waits for connection handoff. It exceeds the time that a speaker
 // usually waits for the others at its start.
-const DrainGateLimit = 5 * time.Second
+const HandoffGateLimit = 5 * time.Second
 
-// DrainGate holds back the route to a VIP until this node takes part in its connection handoff. A new route makes
+// HandoffGate holds back the route to a VIP until this node takes part in its connection handoff. A new route makes
 // routers hash anew. Without its rules, the node would reset the connections that it gets from the other nodes.
 //
 // A route that has passed is never held back again. The zero value is ready to use.
-type DrainGate struct {
+type HandoffGate struct {
 	// waitingSince has each VIP of the last Step, with the time since when it waits, or the zero time if it has passed.
 	waitingSince map[netip.Addr]time.Time
 	firstStep    time.Time
@@ -25,7 +25,7 @@ type DrainGate struct {
 
 // Step returns those of the desired announcements that are due, and the time until the next one is at the latest. That
 // time is 0 if all are due. ready is chain.Ready.Announceable. Step does not modify its arguments.
-func (g *DrainGate) Step(
+func (g *HandoffGate) Step(
 	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
 ) (due []announce.Announcement, next time.Duration) {
 	before := g.waitingSince
@@ -38,7 +38,7 @@ func (g *DrainGate) Step(
 		if !known {
 			since = now
 		}
-		remaining := since.Add(DrainGateLimit).Sub(now)
+		remaining := since.Add(HandoffGateLimit).Sub(now)
 		if ready[a.Address] || remaining <= 0 {
 			g.waitingSince[a.Address] = time.Time{}
 			due = append(due, a)
@@ -54,7 +54,7 @@ func (g *DrainGate) Step(
 
 // Starting reports whether a route of the first Step still waits. No session should start until then: a router with
 // graceful restart would drop the routes that it has kept from the last speaker.
-func (g *DrainGate) Starting() bool {
+func (g *HandoffGate) Starting() bool {
 	for _, since := range g.waitingSince { // in any order
 		if since.Equal(g.firstStep) {
 			return true

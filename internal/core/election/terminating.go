@@ -16,8 +16,8 @@ import (
 // terminatingPenalty exceeds any score, which is a sum of weights up to 100. So it makes a score negative.
 const terminatingPenalty = 1 << 24
 
-// EndpointDrain adjusts the candidates of groups with externalTrafficPolicy Local before a Machine gets them (section
-// 6.3).
+// TerminatingEndpoints adjusts the candidates of groups with externalTrafficPolicy Local before a Machine gets them
+// (section 6.3).
 //
 // Such a group follows its endpoints. When a Pod is replaced on another node, the node of the old Pod still has the
 // established connections, and the Pod serves them while it terminates. So that node stays a candidate for a while,
@@ -25,35 +25,37 @@ const terminatingPenalty = 1 << 24
 //
 // Each speaker does this by its own clock. They may disagree for a moment, as they do whenever they get a change from
 // the API server at different times. The zero value is ready to use. It is not safe for concurrent use.
-type EndpointDrain struct {
+type TerminatingEndpoints struct {
 	// Limit is how long a node stays a candidate after its last ready endpoint began to terminate.
 	Limit time.Duration
 
 	// since has the time at which each node was first seen with only terminating endpoints.
-	since map[drainingNode]time.Time
+	since map[terminatingNode]time.Time
 }
 
-// drainingNode is a node that has only terminating endpoints for a group.
-type drainingNode struct {
+// terminatingNode is a node that has only terminating endpoints for a group.
+type terminatingNode struct {
 	group netip.Addr // the key
 	node  model.NodeName
 }
 
 // Apply returns the groups with the candidates that count now. It does not change its argument. next is when to call it
 // again even if the groups stay the same, or zero if there is no need.
-func (d *EndpointDrain) Apply(now time.Time, groups []announce.Group) (adjusted []announce.Group, next time.Time) {
-	earlier := d.since
-	d.since = map[drainingNode]time.Time{}
-	if !slices.ContainsFunc(groups, func(g announce.Group) bool { return len(g.Draining) > 0 }) {
+func (t *TerminatingEndpoints) Apply(
+	now time.Time, groups []announce.Group,
+) (adjusted []announce.Group, next time.Time) {
+	earlier := t.since
+	t.since = map[terminatingNode]time.Time{}
+	if !slices.ContainsFunc(groups, func(g announce.Group) bool { return len(g.Terminating) > 0 }) {
 		return groups, next
 	}
 	adjusted = slices.Clone(groups)
 	for i := range adjusted {
 		g := &adjusted[i]
-		for _, c := range g.Draining {
-			key := drainingNode{group: g.Key, node: c.Node}
-			d.since[key] = cmp.Or(earlier[key], now)
-			end := d.since[key].Add(d.Limit)
+		for _, c := range g.Terminating {
+			key := terminatingNode{group: g.Key, node: c.Node}
+			t.since[key] = cmp.Or(earlier[key], now)
+			end := t.since[key].Add(t.Limit)
 			if !now.Before(end) {
 				continue
 			}

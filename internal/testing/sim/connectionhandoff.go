@@ -33,10 +33,10 @@ func (c *Cluster) applyRules(n *node, roles *ruleset.Roles) {
 	})
 }
 
-// DrainingChain returns the nodes that a client's packet for a VIP visits if none of them has its connection. If the
+// HandoffChain returns the nodes that a client's packet for a VIP visits if none of them has its connection. If the
 // packet loops, the last node appears twice. A previous owner that forwards the packet to the owner, and gets it back,
 // appears only once.
-func (c *Cluster) DrainingChain(vip netip.Addr) (chain []model.NodeName) {
+func (c *Cluster) HandoffChain(vip netip.Addr) (chain []model.NodeName) {
 	entry := c.byName[c.Owner(vip)]
 	if entry == nil || entry.kernelDown {
 		return nil
