@@ -102,8 +102,8 @@ const (
 
 	// LabelChartValue names the chart value, such as ipAddressPools, that lists an object.
 	LabelChartValue = GroupHerald + "/chart-value"
-	// LabelChartValueHash is a hash of the chart value, or list entry, that the controller last applied to an object.
-	// For a list entry, it starts with a hash of the name, which distinguishes the object from a renamed copy.
+	// LabelChartValueHash is a hash of the list entry that the controller last applied to an object. It starts with a
+	// hash of the name, which distinguishes the object from a renamed copy.
 	LabelChartValueHash = GroupHerald + "/chart-value-hash"
 )
 

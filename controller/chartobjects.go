@@ -29,8 +29,14 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// chartConfigMap holds the hash of the release's current values. Only the chart writes it.
-const chartConfigMap = "herald-chart-values"
+const (
+	// chartConfigMap holds the hash of the release's current values. Only the chart writes it.
+	chartConfigMap = "herald-chart-values"
+	// labelManagedBy is set to chartManager on the objects that chartObjectReconciler may change.
+	labelManagedBy = "app.kubernetes.io/managed-by"
+	// chartManager is also the field manager for server-side apply.
+	chartManager = "herald-controller"
+)
 
 // The chart values that list configuration objects.
 const (
@@ -96,7 +102,7 @@ func (e chartEntry) object(value string) *unstructured.Unstructured {
 	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
 	labels := map[string]string{}
 	maps.Copy(labels, e.Labels)
-	labels[labelManagedBy] = chartPoolsManager
+	labels[labelManagedBy] = chartManager
 	labels[api.LabelChartValue] = value
 	labels[api.LabelChartValueHash] = shortHash(e.Name) + "-" + shortHash(string(text))
 
@@ -153,7 +159,6 @@ type chartObjectReconciler struct {
 	cache      *kube.Cache
 	namespace  string
 	wanted     chartObjects
-	shortcuts  []chartPool
 	valuesHash string // see Options.ChartValuesHash
 	log        *slog.Logger
 
@@ -165,7 +170,7 @@ type chartObjectReconciler struct {
 
 // SetupWithManager registers the reconciler and its watches, unless no value is set.
 func (r *chartObjectReconciler) SetupWithManager(mgr ctrl.Manager) error {
-	if len(r.wanted) == 0 && len(r.shortcuts) == 0 {
+	if len(r.wanted) == 0 {
 		return nil
 	}
 	return ctrl.NewControllerManagedBy(mgr).
@@ -203,7 +208,7 @@ func (r *chartObjectReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (
 }
 
 // checkAccepted is a readiness check that fails until the API server has accepted each write in a dry run. An invalid
-// list therefore stalls the rollout, which Helm and GitOps tools report. Options.validate checks the shortcuts.
+// value therefore stalls the rollout, which Helm and GitOps tools report.
 func (r *chartObjectReconciler) checkAccepted(request *http.Request) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -248,7 +253,7 @@ func (r *chartObjectReconciler) send(ctx context.Context, writer client.Writer, 
 	}
 	// With server-side apply, RBAC can limit even the creation of an object to a name.
 	return writer.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
-		client.FieldOwner(chartPoolsManager), client.ForceOwnership)
+		client.FieldOwner(chartManager), client.ForceOwnership)
 }
 
 // checkCurrent fails if the release has different values than this replica. During a rolling update, an old replica can
@@ -275,13 +280,6 @@ func (r *chartObjectReconciler) plan(ctx context.Context) ([]chartWrite, error) 
 		return nil, err
 	}
 	writes := r.deletions(stored)
-	for _, shortcut := range r.shortcuts {
-		pending, err := shortcut.writes(stored)
-		if err != nil {
-			return nil, err
-		}
-		writes = append(writes, pending...)
-	}
 	for _, want := range r.wanted.all() {
 		pending, err := writesFor(want, stored[want.GetLabels()[api.LabelChartValue]])
 		if err != nil {
@@ -322,10 +320,10 @@ func writesFor(want *unstructured.Unstructured, stored []client.Object) ([]chart
 	switch {
 	case !exists:
 		return []chartWrite{{chartCreate, want}}, nil
-	case found.GetLabels()[labelManagedBy] != chartPoolsManager:
+	case found.GetLabels()[labelManagedBy] != chartManager:
 		return nil, fmt.Errorf("%s %s already exists and is not managed by the chart; "+
 			"remove it from the chart values, or label it %s=%s",
-			want.GetKind(), want.GetName(), labelManagedBy, chartPoolsManager)
+			want.GetKind(), want.GetName(), labelManagedBy, chartManager)
 	case found.GetLabels()[api.LabelChartValueHash] != want.GetLabels()[api.LabelChartValueHash]:
 		return []chartWrite{{chartUpdate, want}}, nil
 	}
@@ -352,16 +350,21 @@ func (r *chartObjectReconciler) deletions(stored storedObjects) []chartWrite {
 
 func (r *chartObjectReconciler) wasRemoved(value string, object client.Object) bool {
 	labels := object.GetLabels()
-	if labels[labelManagedBy] != chartPoolsManager || labels[api.LabelChartValue] != value {
+	if labels[labelManagedBy] != chartManager || labels[api.LabelChartValue] != value {
 		return false
 	}
 	if !strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName())) {
 		return false // a user's copy, with the labels of the original
 	}
-	hasShortcuts := value == valuePools || value == valueL2Advertisements
-	if hasShortcuts && slices.ContainsFunc(r.shortcuts, func(p chartPool) bool { return p.name == object.GetName() }) {
-		return false
-	}
 	_, listed := findByName(r.wanted[value], object.GetName())
 	return !listed
+}
+
+func findByName[T client.Object](objects []T, name string) (found T, ok bool) {
+	for _, object := range objects {
+		if object.GetName() == name {
+			return object, true
+		}
+	}
+	return found, false
 }

@@ -67,21 +67,21 @@ func TestChartWrites(t *testing.T) {
 	copied.Name = "copy"
 	stored := &snapshot.Objects{
 		Pools: []*v1beta1.IPAddressPool{
-			{ObjectMeta: applied(valuePools, "default")},
+			{ObjectMeta: applied(valuePools, "unchanged")},
 			{ObjectMeta: applied(valuePools, "shrunk")},
 			{ObjectMeta: applied(valuePools, "removed")},
 			{ObjectMeta: copied},
 		},
 		BGPAdvertisements: []*v1beta1.BGPAdvertisement{{ObjectMeta: applied(valueBGPAdvertisements, "repointed")}},
 	}
-	o := Options{DefaultPool: []string{"fd00::/120"}, ChartObjects: `{
+	o := Options{ChartObjects: `{
 		"bgpAdvertisements": [{"name": "repointed", "spec": {"ipAddressPools": ["new"]}}],
-		"ipAddressPools": [{"name": "shrunk", "spec": {"addresses": ["192.0.2.0/29"]}}, {"name": "new"}]}`}
+		"ipAddressPools": [{"name": "shrunk", "spec": {"addresses": ["192.0.2.0/29"]}}, {"name": "new"}, {"name": "unchanged"}]}`}
 	wanted, err := o.chartObjects()
 	if err != nil {
 		t.Fatal(err)
 	}
-	const all = "new default repointed shrunk removed"
+	const all = "new repointed shrunk removed"
 	for name, tc := range map[string]struct {
 		server *chartServer
 		want   string
@@ -89,14 +89,13 @@ func TestChartWrites(t *testing.T) {
 		"no fault":          {&chartServer{}, all},
 		"rejected update":   {&chartServer{rejects: "shrunk"}, ""},
 		"rejected deletion": {&chartServer{rejects: "removed"}, ""},
-		"failed write":      {&chartServer{failsAt: "default"}, "new"},
+		"failed write":      {&chartServer{failsAt: "repointed"}, "new"},
 		"another upgrade":   {&chartServer{upgradesAfter: "new"}, "new"},
 	} {
 		tc.server.hash = "current"
 		_, err := reconcileOnce(t, &chartObjectReconciler{
 			client:     &fakeCache{Client: tc.server, objs: stored},
 			wanted:     wanted,
-			shortcuts:  o.chartPools(),
 			valuesHash: "current",
 			log:        slog.New(slog.DiscardHandler),
 		})

@@ -4,11 +4,7 @@ package controller
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 	"time"
-
-	"go4.org/netipx"
 
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -28,14 +24,10 @@ type Options struct {
 	RememberAddresses time.Duration
 	// DeadNodes turns on marking the Pods of dead nodes not ready, if they back a Service that Herald serves.
 	DeadNodes bool
-	// DefaultPool has the ranges of the pool "default", which the controller creates. If it is empty, it creates none.
-	DefaultPool []string
-	// DHCPPool makes the controller create the pool "dhcp", which leases its IPs from a DHCP server.
-	DHCPPool bool
 	// ChartObjects is a JSON object with the chart values that list configuration objects, such as ipAddressPools.
 	ChartObjects string
-	// ChartValuesHash identifies the values behind DefaultPool, DHCPPool and ChartObjects. If it is set, the controller
-	// applies them only while the herald-chart-values ConfigMap contains the same hash.
+	// ChartValuesHash identifies ChartObjects. If it is set, the controller applies them only while the
+	// herald-chart-values ConfigMap contains the same hash.
 	ChartValuesHash string
 
 	// Ports are for metrics, health checks and profiles.
@@ -46,19 +38,6 @@ type Options struct {
 func (o *Options) validate() error {
 	if o.Namespace == "" {
 		return errors.New("--namespace (or METALLB_NAMESPACE) is required")
-	}
-	var earlier []netipx.IPRange
-	for _, text := range o.DefaultPool {
-		parsed, err := snapshot.ParseRange(text)
-		if err != nil {
-			return fmt.Errorf("--default-pool (chart: addresses) contains %q: %w", text, err)
-		}
-		ips := netipx.IPRangeFrom(parsed.From, parsed.To)
-		if i := slices.IndexFunc(earlier, ips.Overlaps); i >= 0 {
-			return fmt.Errorf("--default-pool (chart: addresses) contains %q and %q, which overlap: "+
-				"list each IP only once", o.DefaultPool[i], text)
-		}
-		earlier = append(earlier, ips)
 	}
 	return nil
 }

@@ -156,7 +156,6 @@ func (r *replica) newChartObjectReconciler(wanted chartObjects) *chartObjectReco
 		namespace:  r.opts.Namespace,
 		valuesHash: r.opts.ChartValuesHash,
 		wanted:     wanted,
-		shortcuts:  r.opts.chartPools(),
 		log:        r.log.With(telemetry.KeyComponent, "chartobjects"),
 		accepted:   map[string]bool{},
 	}

@@ -20,9 +20,9 @@ global:
 # -- Class of the Services to handle. Empty: those without a class.
 loadBalancerClass: ""
 
-# -- Ranges or CIDRs for an L2 pool named `default`.
+# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default` in the lists.
 addresses: []
-# -- Create an L2 pool named `dhcp` that leases its IPs.
+# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`.
 dhcp: false
 
 # -- IPAddressPools, as a list of `{name, labels, spec}` (docs/how-to/helm-values.md).

@@ -48,10 +48,6 @@ func command() *cobra.Command {
 		"how long to hold a deleted Service's IPs in case it is recreated; 0 disables")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
 		"mark a dead node's LoadBalancer Pods not ready; requires patch on pods/status")
-	f.StringSliceVar(&o.DefaultPool, "default-pool", nil,
-		`create a "default" pool with these ranges, and its L2Advertisement`)
-	f.BoolVar(&o.DHCPPool, "dhcp-pool", false,
-		`create a "dhcp" pool of leased IPs, and its L2Advertisement`)
 	f.StringVar(&o.ChartObjects, "chart-objects", "",
 		"configuration objects to manage: the ipAddressPools, bgpPeers and related chart values, as JSON")
 	f.StringVar(&o.ChartValuesHash, "chart-values-hash", "",

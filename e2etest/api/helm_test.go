@@ -210,22 +210,27 @@ func (r *release) mayReachAPIServer(t *testing.T, pod labels.Set) bool {
 	return false
 }
 
-// installsAgain: a new release updates the pool and the CRD that the previous one has left.
+// installsAgain: a new release updates the pool and the CRD that the previous one has left, and deletes the DHCP pool.
 func (r *release) installsAgain(t *testing.T) {
 	t.Helper()
 	r.do(t, "install", chartDir, "--set=addresses=192.0.2.0/27")
 	r.crdHas(t, poolColumn)
 	defer r.rollOut(t).stop(t)
 	r.poolHas(t, "192.0.2.0/27")
+	r.lists(t, pools, "default")
+	r.lists(t, l2Advertisements, "default")
 	r.has(t, "web", "192.0.2.1")
 }
 
-// keepsPoolWithoutValue: an upgrade that forgets the value takes no IP away.
+// keepsPoolWithoutValue: an upgrade that forgets the values takes no IP away.
 func (r *release) keepsPoolWithoutValue(t *testing.T) {
 	t.Helper()
-	notes := r.do(t, "upgrade", chartDir, "--set=dhcp=true")
-	r.must(t, matches(notes, `The "default" pool still exists`))
+	r.do(t, "upgrade", chartDir, "--reset-values")
+	defer r.rollOut(t).stop(t)
+	r.caughtUp(t)
 	r.poolHas(t, "192.0.2.0/27")
+	r.lists(t, l2Advertisements, "default")
+	r.has(t, "web", "192.0.2.1")
 }
 
 // refusesForeignPool: Helm reports a pool that has the name of the chart's, but is somebody else's.

@@ -165,6 +165,8 @@ func (r *release) stallsOnInvalidObjects(t *testing.T) {
 
 	r.stalls(t, unmanagedValues, "not ready.*"+unmanaged)
 	r.stalls(t, invalidValues, "not ready.*IPAddressPool lan.*spec.addresses", "check the chart values.*spec.addresses")
+	r.stalls(t, "addresses: 192.0.2.9-192.0.2.1", "not ready.*addresses: .*192.0.2.9-192.0.2.1.* ends before it starts")
+	r.stalls(t, "addresses: 10.1.0.0/28,10.1.0.8/29", "not ready.*addresses: .*10.1.0.0/28.* overlaps with .*10.1.0.8/29")
 }
 
 // stalls checks that the controller logs the mistake, does not become ready, and changes nothing even as the leader.

@@ -37,6 +37,7 @@ func TestSchemaRejects(t *testing.T) {
 		{"bgpPeers[0].name=a,bgpPeers[0].spec.password=x", "use spec.passwordSecret"},
 		{"bfdProfiles[0].name=a,bfdProfiles[1].name=a", "BFDProfile a is already defined"},
 		{"addresses=fd00::/120,l2Advertisements[0].name=default", "already defined by addresses"},
+		{"dhcp=true,ipAddressPools[0].name=dhcp", "IPAddressPool dhcp is already defined by dhcp"},
 		{"speaker.memberlist.mlBindPort=70000", "/speaker/memberlist/mlBindPort"},
 		{"speaker.memberlist.mlSecretKeyPath=etc", "/speaker/memberlist/mlSecretKeyPath"},
 		{"speaker.excludeInterfaces.patterns={^(}", "/speaker/excludeInterfaces/patterns/0"},

@@ -83,11 +83,6 @@ app.kubernetes.io/name={{ include "herald.name" . }},app.kubernetes.io/instance=
 {{- .Values.speaker.secretName | default (printf "%s-memberlist" (include "herald.fullname" .)) }}
 {{- end }}
 
-{{/* addresses is the value of this name, which may be a string or a list, as one text with commas. */}}
-{{- define "herald.addresses" -}}
-{{- join "," .Values.addresses | nospace }}
-{{- end }}
-
 {{/*
 isMetalLBImage is non-empty if the image values were written for MetalLB: they name its repository, or pin one of its
 versions. Like the next three helpers, it takes a dict of root and name (of the component).

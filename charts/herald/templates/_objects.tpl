@@ -10,7 +10,21 @@ bfdProfiles: {apiVersion: metallb.io/v1beta1, kind: BFDProfile}
 communities: {apiVersion: metallb.io/v1beta1, kind: Community}
 {{- end }}
 
-{{/* objects returns the values that are set, as JSON. An empty list counts as set. */}}
+{{/* shorthands maps the addresses and dhcp values, if they are set, to the ipAddressPools entry that each stands for. */}}
+{{- define "herald.shorthands" -}}
+{{- /* addresses is a list, or a string with commas. */}}
+{{- with join "," .Values.addresses | nospace | splitList "," | compact }}
+addresses: {name: default, spec: {addresses: {{ toJson . }}}}
+{{- end }}
+{{- if .Values.dhcp }}
+dhcp: {name: dhcp, spec: {dhcp: {}}}
+{{- end }}
+{{- end }}
+
+{{/*
+objects returns the lists that are set, as JSON. An empty list counts as set. Each shorthand appends a pool and its
+advertisement. The controller creates pools in list order, so no Service leases an IP while the default pool is missing.
+*/}}
 {{- define "herald.objects" -}}
 {{- $set := dict }}
 {{- range $value, $_ := include "herald.objectKinds" . | fromYaml }}
@@ -18,14 +32,18 @@ communities: {apiVersion: metallb.io/v1beta1, kind: Community}
 {{- $_ := set $set $value (get $.Values $value) }}
 {{- end }}
 {{- end }}
+{{- range $pool := include "herald.shorthands" . | fromYaml }}
+{{- $advertisement := dict "name" $pool.name "spec" (dict "ipAddressPools" (list $pool.name)) }}
+{{- $_ := set $set "ipAddressPools" (append (default list $set.ipAddressPools) $pool) }}
+{{- $_ := set $set "l2Advertisements" (append (default list $set.l2Advertisements) $advertisement) }}
+{{- end }}
 {{- toJson $set }}
 {{- end }}
 
-{{/* valuesHash identifies the values that the controller applies. It is empty if none is set. */}}
+{{/* valuesHash identifies the lists that the controller applies. It is empty if none is set. */}}
 {{- define "herald.valuesHash" -}}
-{{- $values := list (include "herald.objects" . | fromJson) (include "herald.addresses" .) .Values.dhcp }}
-{{- if compact $values }}
-{{- toJson $values | sha256sum | trunc 16 }}
+{{- with include "herald.objects" . | fromJson }}
+{{- toJson . | sha256sum | trunc 16 }}
 {{- end }}
 {{- end }}
 

@@ -91,12 +91,6 @@ spec:
             {{- if include "herald.deadNodes" . }}
             - --dead-nodes
             {{- end }}
-            {{- with include "herald.addresses" . }}
-            - {{ print "--default-pool=" . | quote }}
-            {{- end }}
-            {{- if .Values.dhcp }}
-            - --dhcp-pool
-            {{- end }}
             {{- with include "herald.objects" . | fromJson }}
             - |-
               {{- print "--chart-objects=" (toPrettyJson .) | nindent 14 }}

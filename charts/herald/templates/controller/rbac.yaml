@@ -90,18 +90,10 @@ rules:
     resourceNames: [herald-chart-values]
     verbs: [get]
   {{- end }}
-  {{- range $value, $pool := dict "addresses" "default" "dhcp" "dhcp" }}
-  {{- if get $.Values $value }}
-  - apiGroups: [metallb.io]
-    # The pool of the value "{{ $value }}". With server-side apply, "create" too is limited to the name.
-    resources: [ipaddresspools, l2advertisements]
-    resourceNames: [{{ $pool }}]
-    verbs: [create, patch]
-  {{- end }}
-  {{- end }}
   {{- range $value, $entries := include "herald.objects" . | fromJson }}
   {{- if $entries }}
   - apiGroups: [metallb.io]
+    # With server-side apply, "create" too is limited to these names.
     resources: [{{ lower $value }}]
     resourceNames:
       {{- range $entries }}
