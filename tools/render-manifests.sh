@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 out=config/manifests/herald.yaml
 {
 	echo "# Generated from charts/herald by make generate; do not edit."
-	bin/helm template herald charts/herald --namespace metallb-system --no-hooks --set crds.enabled=false,warnings=false |
+	bin/helm template herald charts/herald --namespace metallb-system --set crds.enabled=false,warnings=false |
 		# Nothing here is managed by Helm, and the namespace is the kustomization's to choose.
 		grep -v 'app.kubernetes.io/managed-by: Helm\|helm.sh/chart:\|^# Source: \|^$'
 } >"$out.new"

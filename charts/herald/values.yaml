@@ -221,7 +221,7 @@ prometheus:
     namespace: ""
 
 networkpolicies:
-  # -- Create NetworkPolicies for the controller and the uninstall Job.
+  # -- Create a NetworkPolicy for the controller.
   enabled: false
   # -- Deny all other Pod traffic in the namespace.
   defaultDeny: false

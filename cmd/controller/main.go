@@ -53,23 +53,5 @@ func command() *cobra.Command {
 	f.StringVar(&o.ChartValuesHash, "chart-values-hash", "",
 		"apply chart values only while the herald-chart-values ConfigMap contains this hash (default: always)")
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
-	cmd.AddCommand(uninstall())
-	return cmd
-}
-
-// uninstall returns the subcommand that the chart's post-delete hook runs.
-func uninstall() *cobra.Command {
-	var namespace, class string
-	cmd := program.Daemon(&cobra.Command{
-		Use:     "uninstall",
-		Short:   "Remove Herald's Service conditions and leader Lease",
-		Version: version,
-	}, func(ctx context.Context, cfg *rest.Config, log *slog.Logger) error {
-		return controller.Uninstall(ctx, cfg, namespace, class, log)
-	})
-	cmd.Flags().StringVar(&namespace, "namespace", "metallb-system",
-		"Herald's namespace")
-	cmd.Flags().StringVar(&class, "lb-class", "",
-		"loadBalancerClass to clean up (default: no class)")
 	return cmd
 }

@@ -31,6 +31,12 @@ Exit code:
 const upgradeLong = `Upgrades Herald to the version of this heraldctl, or changes its values. Your earlier values are
 kept. The nodes pull the new speaker image before any speaker restarts.`
 
+const uninstallLong = `Uninstalls the Helm release, and removes Herald's conditions from Services and its leader Lease.
+The CRDs, your pools and the IPs of Services are kept.
+
+If Herald was already removed with Helm, kubectl or a GitOps tool, this only cleans up. In that
+case, pass --lb-class if Herald had a loadBalancerClass.`
+
 // deployment holds the flags of install, upgrade and uninstall.
 type deployment struct {
 	source     *source
@@ -78,13 +84,14 @@ func uninstallCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "uninstall",
 		Short: "Remove Herald, and keep its CRDs and your pools",
+		Long:  uninstallLong,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			installer, err := d.installer(cmd)
 			if err != nil {
 				return err
 			}
-			return installer.Uninstall(cmd.Context(), d.dryRun)
+			return installer.Uninstall(cmd.Context(), s.lbClass, d.dryRun)
 		},
 	}
 	d.addFlags(cmd)

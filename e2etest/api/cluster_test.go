@@ -127,7 +127,7 @@ func clusterOn(t *testing.T, s *server, values ...string) *controllers {
 	for _, name := range namespaces() {
 		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`, name))
 	}
-	args := []string{"template", "herald", root + "/charts/herald", "--namespace", herald, "--no-hooks",
+	args := []string{"template", "herald", root + "/charts/herald", "--namespace", herald,
 		"--set", strings.Join(append([]string{"crds.enabled=false"}, values...), ",")}
 	text, err := c.run(t, binaryPath(t, "helm", "bin/helm"), args...)
 	c.must(t, err)

@@ -3,18 +3,14 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -42,6 +38,7 @@ func TestHelm(t *testing.T) {
 			r.installsAgain(t)
 			r.keepsPoolWithoutValue(t)
 			r.refusesForeignPool(t)
+			r.cleansUpOwnClass(t)
 		})
 	}
 }
@@ -119,7 +116,7 @@ func (r *release) crdHas(t *testing.T, column string) {
 
 func (r *release) installs(t *testing.T) {
 	t.Helper()
-	r.do(t, "install", r.olderChart, "--set=dhcp=true,addresses=192.0.2.1-192.0.2.9,networkpolicies.enabled=true")
+	r.do(t, "install", r.olderChart, "--set=dhcp=true,addresses=192.0.2.1-192.0.2.9")
 	defer r.rollOut(t).stop(t)
 	r.poolHas(t, "192.0.2.1-192.0.2.9")
 	r.prints(t, pools, herald, "dhcp", "{.spec.dhcp.maxLeases}", "^32$")
@@ -166,48 +163,44 @@ func (r *release) rollsBack(t *testing.T) {
 	r.poolHas(t, "192.0.2.1-192.0.2.9")
 }
 
-// uninstalls: the Job's Pod would reach the API server in spite of a default-deny policy. Pool and CRD stay, and the
-// Job's policy does not. The cluster runs no Pods, so the test reports the Job complete.
+// uninstalls: the pool and the CRD stay. Helm also leaves the Service's conditions, which heraldctl then removes.
 func (r *release) uninstalls(t *testing.T) {
 	t.Helper()
-	helm := background(t, r.helm, "uninstall", "herald", "--namespace", herald, "--kubeconfig", r.kubeconfig(t, token),
-		"--timeout", waitTimeout.String())
-	jobs := r.kube.BatchV1().Jobs(herald)
-	var job *batchv1.Job
-	eventually(t, "Helm creates the Job", func(ctx context.Context) (err error) {
-		helm.mustRun(t)
-		job, err = jobs.Get(ctx, "herald-uninstall", metav1.GetOptions{})
-		return err
-	})
-	if !r.mayReachAPIServer(t, job.Spec.Template.Labels) {
-		t.Error("no NetworkPolicy lets the Pod of the Job reach the API server")
-	}
-	complete := fmt.Appendf(nil, `{"status": {"startTime": %[1]q, "completionTime": %[1]q, "succeeded": 1,
-"conditions": [{"type": "SuccessCriteriaMet", "status": "True"}, {"type": "Complete", "status": "True"}]}}`,
-		job.CreationTimestamp.UTC().Format(time.RFC3339))
-	_, err := jobs.Patch(t.Context(), job.Name, types.MergePatchType, complete, metav1.PatchOptions{}, "status")
-	r.must(t, err)
-	<-helm.ended
-	r.must(t, helm.err)
-	if r.mayReachAPIServer(t, job.Spec.Template.Labels) {
-		t.Error("the NetworkPolicy of the Job is left")
-	}
+	r.do(t, "uninstall")
+	r.prints(t, services, "default", "web", allocatedCondition, "^True ")
+	r.must(t, r.heraldctlUninstall(t))
+	r.prints(t, services, "default", "web", "{.status.conditions[*].type}", "^$")
 	r.poolHas(t, "192.0.2.1-192.0.2.9")
 }
 
-// mayReachAPIServer reports whether a NetworkPolicy allows Pods with these labels to connect to port 6443.
-func (r *release) mayReachAPIServer(t *testing.T, pod labels.Set) bool {
+// heraldctlUninstall runs heraldctl uninstall with the release's version of Helm on the PATH.
+func (r *release) heraldctlUninstall(t *testing.T, args ...string) error {
 	t.Helper()
-	policies, err := r.kube.NetworkingV1().NetworkPolicies(herald).List(t.Context(), metav1.ListOptions{})
+	path := t.TempDir()
+	helm, err := filepath.Abs(r.helm)
 	r.must(t, err)
-	for _, policy := range policies.Items {
-		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
-		r.must(t, err)
-		if selector.Matches(pod) && policy.Spec.Egress[0].Ports[0].Port.IntValue() == 6443 {
-			return true
-		}
-	}
-	return false
+	r.must(t, os.Symlink(helm, filepath.Join(path, "helm")))
+	command := []string{"PATH=" + path, binaryPath(t, "heraldctl", "build"), "uninstall", "--yes"}
+	_, err = r.run(t, "env", append(command, args...)...)
+	return err
+}
+
+// cleansUpOwnClass: heraldctl takes the class from the release, and refuses to clean up under a release that it was not
+// asked to remove.
+func (r *release) cleansUpOwnClass(t *testing.T) {
+	t.Helper()
+	r.do(t, "upgrade", chartDir, "--set=loadBalancerClass=example.com/own")
+	r.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: own},
+spec: {type: LoadBalancer, loadBalancerClass: example.com/own, ports: [{port: 80}]}}`)
+	controller := r.rollOut(t)
+	r.prints(t, services, "default", "own", allocatedCondition, "^True ")
+	controller.stop(t)
+
+	err := r.heraldctlUninstall(t, "--release=other")
+	r.must(t, matches(fmt.Sprint(err), "Herald still runs as DaemonSet metallb-system/herald-speaker"))
+	r.must(t, r.heraldctlUninstall(t))
+	r.prints(t, services, "default", "own", "{.status.conditions[*].type}", "^$")
+	r.prints(t, services, "default", "web", allocatedCondition, "^True ")
 }
 
 // installsAgain: a new release updates the pool and the CRD that the previous one has left, and deletes the DHCP pool.

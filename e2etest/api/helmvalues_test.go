@@ -62,14 +62,14 @@ func TestHelmValues(t *testing.T) {
 			r := newRelease(t, binaryPath(t, program, "bin/"+program))
 			r.keepAddresses(t)
 			r.do(t, "install", chartDir, valuesFlag(t, firstValues))
-			r.hasNoDrift(t, r.do(t, "template", chartDir, "--no-hooks", valuesFlag(t, firstValues)))
+			r.hasNoDrift(t, r.do(t, "template", chartDir, valuesFlag(t, firstValues)))
 			r.createsObjects(t)
 			firstArgs := r.args
 			r.updatesAndPrunes(t)
 			r.oldLeaderWaitsForRollback(t, firstArgs)
 			r.stallsOnInvalidObjects(t)
 			r.splitsPoolAndKeepsCopy(t)
-			r.do(t, "uninstall", "--no-hooks")
+			r.do(t, "uninstall")
 			r.lists(t, pools, "lan manual split")
 		})
 	}
@@ -154,7 +154,7 @@ func (r *release) oldLeaderWaitsForRollback(t *testing.T, firstArgs []string) {
 // applyTemplate applies the output of helm template, as Argo CD does, so the chart cannot see the cluster.
 func (r *release) applyTemplate(t *testing.T, values string) {
 	t.Helper()
-	r.apply(t, r.do(t, "template", chartDir, "--no-hooks", "--set=crds.enabled=false", valuesFlag(t, values)))
+	r.apply(t, r.do(t, "template", chartDir, "--set=crds.enabled=false", valuesFlag(t, values)))
 }
 
 func (r *release) stallsOnInvalidObjects(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -190,11 +189,7 @@ func TestReferences(t *testing.T) {
 	for _, sa := range find[*corev1.ServiceAccount](objs) {
 		accounts = append(accounts, sa.Name)
 	}
-	uninstall := one[*batchv1.Job](t, objs).Spec.Template.Spec.ServiceAccountName
-	if want := []string{controller.ServiceAccountName, speaker.ServiceAccountName, uninstall}; !slices.Equal(
-		accounts,
-		want,
-	) {
+	if want := []string{controller.ServiceAccountName, speaker.ServiceAccountName}; !slices.Equal(accounts, want) {
 		t.Errorf("service accounts: want %v, got %v", want, accounts)
 	}
 }
@@ -230,60 +225,38 @@ func TestFlagsAreKnown(t *testing.T) {
 	}
 }
 
-// What runs after helm uninstall is no part of the release, and nothing of it stays.
-func TestUninstall(t *testing.T) {
+// GitOps tools differ in whether and when they run Helm hooks, so the chart has none.
+func TestNoHooks(t *testing.T) {
 	t.Parallel()
-	objs := render(t, "--set", "loadBalancerClass=a.b/c")
-	hooks := 0
-	for _, o := range objs {
+	for _, o := range render(t, "--set=addresses=192.0.2.0/28,networkpolicies.enabled=true") {
 		m, err := meta.Accessor(o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.GetLabels()["app.kubernetes.io/component"] != "uninstall" {
-			continue
+		if hook := m.GetAnnotations()["helm.sh/hook"]; hook != "" {
+			t.Errorf("%T %s is a %s hook", o, m.GetName(), hook)
 		}
-		hooks++
-		want := map[string]string{
-			"helm.sh/hook":                   "post-delete",
-			"helm.sh/hook-delete-policy":     "before-hook-creation,hook-succeeded,hook-failed",
-			"helm.sh/hook-output-log-policy": "hook-failed",
-		}
-		if diff := cmp.Diff(want, m.GetAnnotations()); diff != "" {
-			t.Errorf("annotations of %s (-want +got):\n%s", o.GetObjectKind().GroupVersionKind().Kind, diff)
-		}
-	}
-	if hooks != 4 {
-		t.Errorf("want ServiceAccount, ClusterRole, its binding and Job, got %d objects", hooks)
-	}
-	args := one[*batchv1.Job](t, objs).Spec.Template.Spec.Containers[0].Args
-	if out, msg, err := command(t, binaryPath(t, "controller", "build"), append(args, "--help")...); err != nil {
-		t.Errorf("controller %v: %v\n%s%s", args, err, out, msg)
 	}
 }
 
 // In a namespace with a default-deny policy, each Pod that is not on the host network needs a policy that lets it reach
-// the API server. The Pod of a hook needs one of the same hook: the release may be gone when it runs.
+// the API server.
 func TestEveryPodHasNetworkPolicy(t *testing.T) {
 	t.Parallel()
 	objs := render(t, "--set", "networkpolicies.enabled=true,networkpolicies.apiPort=443")
 	for _, o := range objs {
 		var pod corev1.PodTemplateSpec
-		var hook string
 		switch workload := o.(type) {
 		case *appsv1.Deployment:
 			pod = workload.Spec.Template
 		case *appsv1.DaemonSet:
 			pod = workload.Spec.Template
-		case *batchv1.Job:
-			pod = workload.Spec.Template
-			hook = workload.Annotations["helm.sh/hook"]
 		default:
 			continue
 		}
 		allows := func(p *networkingv1.NetworkPolicy) bool {
 			selects := labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(pod.Labels))
-			return selects && p.Annotations["helm.sh/hook"] == hook && p.Spec.Egress[0].Ports[0].Port.IntValue() == 443
+			return selects && p.Spec.Egress[0].Ports[0].Port.IntValue() == 443
 		}
 		if !pod.Spec.HostNetwork && !slices.ContainsFunc(find[*networkingv1.NetworkPolicy](objs), allows) {
 			t.Errorf("no NetworkPolicy lets the Pod of the %T reach the API server", o)
@@ -432,9 +405,8 @@ func TestKustomizeEqualsChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := names(t, objs)
-	// The warnings name the namespace, which users of kustomize may change. Only Helm runs something after helm
-	// uninstall.
-	want := append(names(t, renderAs(t, "herald", "metallb-system", "--set", "warnings=false", "--no-hooks")),
+	// The warnings name the namespace, which users of kustomize may change.
+	want := append(names(t, renderAs(t, "herald", "metallb-system", "--set", "warnings=false")),
 		"Namespace/metallb-system")
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {

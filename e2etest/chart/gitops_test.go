@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -54,10 +53,9 @@ herald:
 	for _, program := range []string{"helm3", "helm"} {
 		objs := template(t, program, "rel", parent)
 		controller, speaker := pods(t, objs)
-		job := one[*batchv1.Job](t, objs).Spec.Template.Spec
 		pinned := "mirror.example.com:5000/ghcr/heraldlb/controller:v1@" + digest
-		want := []string{pinned, pinned, "mirror.example.com:5000/ghcr/team/speaker:v2"}
-		got := []string{controller.Containers[0].Image, job.Containers[0].Image, speaker.Containers[0].Image}
+		want := []string{pinned, "mirror.example.com:5000/ghcr/team/speaker:v2"}
+		got := []string{controller.Containers[0].Image, speaker.Containers[0].Image}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s: images (-want +got):\n%s", program, diff)
 		}
@@ -102,9 +100,7 @@ func TestCommonLabels(t *testing.T) {
 "prometheusRule": {"enabled": true, "additionalLabels": {"team": "net"}},
 "grafanaDashboard": {"enabled": true, "labels": {"team": "net"}}}`)
 	speaker := one[*appsv1.DaemonSet](t, objs).Spec
-	all := []metav1.Object{
-		&speaker.Template, &one[*appsv1.Deployment](t, objs).Spec.Template, &one[*batchv1.Job](t, objs).Spec.Template,
-	}
+	all := []metav1.Object{&speaker.Template, &one[*appsv1.Deployment](t, objs).Spec.Template}
 	for _, o := range objs {
 		all = append(all, o.(metav1.Object))
 	}

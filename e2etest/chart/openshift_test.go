@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
@@ -24,8 +23,7 @@ func constraints(objs objects) map[string]any {
 	return nil
 }
 
-// The chart finds OpenShift by itself, unless the user knows better. There, the controller and the Job get no user from
-// the chart.
+// The chart finds OpenShift by itself, unless the user knows better. There, the chart sets no user for the controller.
 func TestOpenShiftUser(t *testing.T) {
 	t.Parallel()
 	fixed := new(int64(65532))
@@ -52,10 +50,8 @@ func TestOpenShiftUser(t *testing.T) {
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			}
 			controller, _ := pods(t, objs)
-			for _, pod := range []corev1.PodSpec{controller, one[*batchv1.Job](t, objs).Spec.Template.Spec} {
-				if diff := cmp.Diff(want, pod.SecurityContext); diff != "" {
-					t.Errorf("%s (-want +got):\n%s", pod.Containers[0].Name, diff)
-				}
+			if diff := cmp.Diff(want, controller.SecurityContext); diff != "" {
+				t.Errorf("security context (-want +got):\n%s", diff)
 			}
 		})
 	}

@@ -252,7 +252,7 @@ func TestOwnValues(t *testing.T) {
 			}},
 		{"network policy for all", "networkpolicies.enabled=true,networkpolicies.defaultDeny=true",
 			func(_ *testing.T, o objects) bool {
-				return len(find[*networkingv1.NetworkPolicy](o)) == 3 // also those of controller and Job
+				return len(find[*networkingv1.NetworkPolicy](o)) == 2 // also the controller's
 			}},
 		{"Prometheus finds the Pods", "prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom",
 			func(_ *testing.T, o objects) bool {

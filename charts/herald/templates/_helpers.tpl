@@ -269,17 +269,6 @@ request.userInfo.username == 'system:serviceaccount:{{ (first .).Release.Namespa
 {{- if and .Values.controller.deadNodes (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
-{{/* uninstallHook is the metadata of what Helm creates after it has deleted the release, and then deletes. Weights of 0: Helm orders by kind. */}}
-{{- define "herald.uninstallHook" -}}
-labels:
-  {{- include "herald.labels" . | nindent 2 }}
-  app.kubernetes.io/component: uninstall
-annotations:
-  helm.sh/hook: post-delete
-  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-  helm.sh/hook-output-log-policy: hook-failed
-{{- end }}
-
 {{/* openShift is empty on other platforms. */}}
 {{- define "herald.openShift" -}}
 {{- $found := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}

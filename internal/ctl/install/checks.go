@@ -73,6 +73,11 @@ func checkKubernetes(gitVersion string) error {
 // otherLoadBalancer is a load balancer that is running in the cluster.
 type otherLoadBalancer struct{ name, fix string }
 
+// isHeraldSpeaker tells Herald's speaker from MetalLB's, which has the same labels.
+func isHeraldSpeaker(c corev1.Container) bool {
+	return slices.Contains(c.Args, "--saved-plan=/var/lib/herald/plan")
+}
+
 // identify recognizes the node agent of a load balancer.
 func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 	hasEnv := func(name string) bool {
@@ -82,7 +87,7 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 		slices.Contains(c.Args, "--services")
 	const replace = "Install Herald without a pool, and then run: heraldctl migrate from "
 	switch {
-	case slices.Contains(c.Args, "--saved-plan=/var/lib/herald/plan"):
+	case isHeraldSpeaker(c):
 		return otherLoadBalancer{"another Herald", "Upgrade that installation instead, or set loadBalancerClass."}, true
 	case hasEnv("METALLB_NODE_NAME"):
 		return otherLoadBalancer{"MetalLB", "To replace it and keep your IPs, run: heraldctl migrate"}, true

@@ -107,6 +107,21 @@ func (h *Helm) installedRanges(ctx context.Context) ([]poolRange, error) {
 	return ranges, nil
 }
 
+// installedClass returns the loadBalancerClass in the values of the installed release.
+func (h *Helm) installedClass(ctx context.Context) (string, error) {
+	out, err := h.run(ctx, nil, "get", "values", h.Release, "--output=json")
+	if err != nil {
+		return "", err
+	}
+	var values struct {
+		Class string `json:"loadBalancerClass"`
+	}
+	if err := json.Unmarshal(out, &values); err != nil {
+		return "", fmt.Errorf("helm get values: %w", err)
+	}
+	return values.Class, nil
+}
+
 // plan renders the release against the cluster without changing anything. An upgrade keeps the user's earlier values,
 // and takes the defaults from the new chart.
 func (h *Helm) plan(ctx context.Context) (*release, error) {

@@ -282,26 +282,3 @@ func (in *Installer) report(name string, result preflight.Result) {
 	text := strings.TrimSpace(result.Message + "\n" + result.Fix)
 	fmt.Fprintln(in.Out, prefix+strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", len(prefix))))
 }
-
-// Uninstall removes the release after confirmation. CRDs, pools and the IPs of Services are kept.
-func (in *Installer) Uninstall(ctx context.Context, dryRun bool) error {
-	version, err := in.requireRelease(ctx, true)
-	if err != nil {
-		return err
-	}
-	if dryRun {
-		fmt.Fprintln(in.Out, in.Helm.printed("uninstall --wait"))
-		return nil
-	}
-	fmt.Fprintf(in.Out, "This removes Herald %s from namespace %s. All of its Services become unreachable.\n",
-		version, in.Namespace)
-	if !in.Confirm() {
-		return errCanceled
-	}
-	_, err = in.Helm.run(ctx, nil, "uninstall", in.Helm.Release, "--wait", "--timeout="+in.Timeout.String())
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(in.Out, "Herald is uninstalled. The CRDs and your pools remain, so a new installation keeps the IPs.")
-	return nil
-}

@@ -190,10 +190,11 @@ func renderDefinitions(f Found, o Options) string {
 }
 
 func startSideBySide(f Found, o Options) Step {
-	uninstall := "helm uninstall herald -n " + f.Namespace
 	undo := []string{
-		// The hook that runs after the uninstallation needs Herald's image, and that may be what is missing.
-		uninstall + " --wait --ignore-not-found || " + uninstall + " --no-hooks --ignore-not-found",
+		"helm uninstall herald -n " + f.Namespace + " --wait --ignore-not-found",
+		// Helm does not wait for Pods, and speakers hold their BGP sessions until they exit. A dead node must not block
+		// the rollback.
+		f.kubectl("wait --for=delete pod -l app.kubernetes.io/instance=herald --timeout=1m") + " || true",
 		f.kubectl("delete --ignore-not-found " +
 			"secret/herald-memberlist lease/herald-controller configmap/herald-allocations"),
 	}

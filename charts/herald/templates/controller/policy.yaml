@@ -22,8 +22,7 @@ spec:
   matchConditions:
     - name: controller
       expression: >-
-        {{ include "herald.isAccount" (list . (include "herald.controllerServiceAccount" .)) }} ||
-        {{ include "herald.isAccount" (list . (printf "%s-uninstall" (include "herald.fullname" .))) }}
+        {{ include "herald.isAccount" (list . (include "herald.controllerServiceAccount" .)) }}
   variables:
     - name: resource
       expression: request.resource.resource

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package controller
+package install
 
 import (
-	"log/slog"
+	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,9 +21,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// TestUninstall: the conditions of Herald go, and its Lease. The address, its pool, conditions of others and Services
-// of other classes stay.
-func TestUninstall(t *testing.T) {
+// TestCleanUp: Herald's conditions and Lease are removed. The IP, its pool, other conditions and Services of other
+// classes are kept.
+func TestCleanUp(t *testing.T) {
 	t.Parallel()
 	service := func(name string, class *string) *corev1.Service {
 		svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{
@@ -47,11 +50,12 @@ func TestUninstall(t *testing.T) {
 		return svc
 	}
 	s := kube.NewScheme()
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: api.LeaseController}}
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "lb", Name: api.LeaseController}}
 	c := fake.NewClientBuilder().WithScheme(s).WithStatusSubresource(&corev1.Service{}).
 		WithObjects(service("web", nil), service("api", nil), service("other", new("example.com/other")), lease).Build()
-	for range 2 { // a Job may run again
-		if err := uninstall(t.Context(), c, ns, "", slog.New(slog.DiscardHandler)); err != nil {
+	in := Installer{Out: io.Discard, Cluster: Cluster{Client: c, Namespace: "lb"}}
+	for range 2 { // it is idempotent
+		if err := in.cleanUp(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,4 +76,43 @@ func TestUninstall(t *testing.T) {
 	if diff := cmp.Diff(map[string]int{"web": 1, "api": 1, "other": 5}, got); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
+}
+
+func TestNoCleanUpWhileHeraldRuns(t *testing.T) {
+	t.Parallel()
+	const herald = "--saved-plan=/var/lib/herald/plan"
+	for name, tc := range map[string]struct {
+		namespace string
+		args      []string
+		refused   bool
+	}{
+		"same namespace":     {"lb", []string{herald, "--lb-class=other"}, true},
+		"same class":         {"elsewhere", []string{herald}, true},
+		"other installation": {"elsewhere", []string{herald, "--lb-class=other"}, false},
+		"MetalLB":            {"lb", nil, false},
+	} {
+		set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{
+			Namespace: tc.namespace,
+			Name:      "speaker",
+			Labels:    map[string]string{kube.LabelComponent: api.ComponentSpeaker},
+		}}
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Args: tc.args}}
+		in := Installer{Cluster: Cluster{Client: fake.NewClientBuilder().WithObjects(set).Build(), Namespace: "lb"}}
+		if err := in.requireRemoved(t.Context(), ""); (err != nil) != tc.refused {
+			t.Errorf("%s: got %v, want refused: %t", name, err, tc.refused)
+		}
+	}
+}
+
+// A Pod on a dead node stays terminating forever.
+func TestCleanUpWaitsForTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deadline := metav1.NewTime(time.Now().Add(30 * time.Second))
+		stuck := corev1.Pod{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &deadline}}
+		in := Installer{Cluster: Cluster{Client: podClient{pods: []corev1.Pod{stuck}}, Timeout: DefaultTimeout}}
+		if err := in.awaitTermination(t.Context()); err != nil || !time.Now().Equal(deadline.Time) {
+			t.Errorf("got %v at %v, want success at %v", err, time.Now(), deadline)
+		}
+	})
 }
