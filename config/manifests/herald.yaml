@@ -728,8 +728,7 @@ spec:
   matchConditions:
     - name: controller
       expression: >-
-        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-controller') ||
-        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-uninstall')
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-controller')
   variables:
     - name: resource
       expression: request.resource.resource
