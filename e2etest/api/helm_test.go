@@ -177,11 +177,9 @@ func (r *release) uninstalls(t *testing.T) {
 func (r *release) heraldctlUninstall(t *testing.T, args ...string) error {
 	t.Helper()
 	path := t.TempDir()
-	helm, err := filepath.Abs(r.helm)
-	r.must(t, err)
-	r.must(t, os.Symlink(helm, filepath.Join(path, "helm")))
+	r.must(t, os.Symlink(r.helm, filepath.Join(path, "helm")))
 	command := []string{"PATH=" + path, binaryPath(t, "heraldctl", "build"), "uninstall", "--yes"}
-	_, err = r.run(t, "env", append(command, args...)...)
+	_, err := r.run(t, "env", append(command, args...)...)
 	return err
 }
 
