@@ -80,7 +80,7 @@ func (in *Installer) requireRemoved(ctx context.Context, class string) error {
 	}
 	for _, set := range sets.Items {
 		speaker := set.Spec.Template.Spec.Containers[0]
-		served, _ := ctl.FlagValue(speaker.Args, "--lb-class")
+		served, _ := ctl.Args(speaker.Args).Value("lb-class")
 		if isHeraldSpeaker(speaker) && (set.Namespace == in.Namespace || served == class) {
 			return fmt.Errorf("namespace %s has no Helm release named %s, but Herald still runs as DaemonSet %s/%s; "+
 				"check --herald-namespace, --release and --lb-class, or first remove it with the tool that installed it",
