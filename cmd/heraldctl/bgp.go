@@ -49,7 +49,7 @@ func sessionsCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.BGP().Sessions(f)
+			list, err := v.BGPSessions(f)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func routesCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.BGP().Routes(f)
+			list, err := v.BGPRoutes(f)
 			if err != nil {
 				return err
 			}
@@ -128,7 +128,7 @@ func explainBGPCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			explanation, err := v.BGP().Explain(f)
+			explanation, err := v.ExplainBGP(f)
 			if err != nil {
 				return err
 			}

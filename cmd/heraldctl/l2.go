@@ -46,11 +46,11 @@ func ownersCommand(s *source) *cobra.Command {
 				return err
 			}
 			f.Namespace = s.namespace
-			list, err := v.L2().Owners(f)
+			list, err := v.Owners(f)
 			if err != nil {
 				return err
 			}
-			return ctl.PrintOwners(cmd.OutOrStdout(), list, v.L2().Shares(), output)
+			return ctl.PrintOwners(cmd.OutOrStdout(), list, v.Shares(), output)
 		},
 	}
 	s.addFromFlag(cmd)
@@ -101,8 +101,8 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		return err
 	}
 	printNotes(cmd, c)
-	l2 := ctl.NewView(c).L2()
-	m, done, err := l2.Move(key, to)
+	v := ctl.NewView(c)
+	m, done, err := v.Move(key, to)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for Service %s.\n", to, key)
 		return nil
 	}
-	printWarning(cmd, l2.MoveWarning(m))
+	printWarning(cmd, v.MoveWarning(m))
 	return applyMove(cmd, api, c.Namespace, m)
 }
 
@@ -151,9 +151,9 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 		return err
 	}
 	printNotes(cmd, c)
-	l2 := ctl.NewView(c).L2()
-	moves := l2.Balance()
-	printWarning(cmd, l2.MoveWarning(moves...))
+	v := ctl.NewView(c)
+	moves := v.Balance()
+	printWarning(cmd, v.MoveWarning(moves...))
 	if len(moves) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 	}

@@ -84,16 +84,10 @@ func (f *BGPFilter) admits(node, session string) bool {
 	return admits(f.Node, node) && admits(f.Peer, peer)
 }
 
-// BGP compares the sessions and routes that the nodes should have with those that they report.
-type BGP struct{ view *View }
-
-// BGP returns the sessions and routes of the cluster.
-func (v *View) BGP() BGP { return BGP{view: v} }
-
-// plan plans the sessions and routes of one node as its speaker does, but without passwords.
-func (b BGP) plan(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
+// planBGP plans the sessions and routes of one node as its speaker does, but without passwords.
+func (v *View) planBGP(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
 	// Only the node sees its default routes, so its gateways are taken from the sessions that it reports.
-	resolver := bgp.Resolver{Node: node, Known: b.view.gateways[node]}
+	resolver := bgp.Resolver{Node: node, Known: v.gateways[node]}
 	noGateways := func() []bgp.Gateway { return nil }
 	return bgp.Plan(resolver.Resolve(s, noGateways, nil), node, announcements, bgp.Inputs{Secret: noPassword})
 }
@@ -101,13 +95,13 @@ func (b BGP) plan(s *model.Snapshot, node model.NodeName, announcements []announ
 func noPassword(string) (bgp.Password, error) { return "", nil }
 
 // eachSession calls visit for each desired session that the filter selects, with its node and that node's whole plan.
-func (b BGP) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *bgp.Desired)) {
-	for i := range b.view.snap.Nodes {
-		node := b.view.snap.Nodes[i].Name
+func (v *View) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *bgp.Desired)) {
+	for i := range v.snap.Nodes {
+		node := v.snap.Nodes[i].Name
 		if !admits(f.Node, string(node)) {
 			continue
 		}
-		plan := b.plan(&b.view.snap, node, announce.Plan(&b.view.snap, node).BGP)
+		plan := v.planBGP(&v.snap, node, announce.Plan(&v.snap, node).BGP)
 		for j := range plan.Sessions {
 			if f.admits(string(node), plan.Sessions[j].Peer) {
 				visit(node, &plan.Sessions[j], &plan)
@@ -118,44 +112,44 @@ func (b BGP) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *
 
 // desiredSessions returns the sessions that should exist. It does not plan their routes, which takes long in a large
 // cluster.
-func (b BGP) desiredSessions() []Session {
+func (v *View) desiredSessions() []Session {
 	out := []Session{}
-	for i := range b.view.snap.Nodes {
-		node := b.view.snap.Nodes[i].Name
-		plan := b.plan(&b.view.snap, node, nil)
+	for i := range v.snap.Nodes {
+		node := v.snap.Nodes[i].Name
+		plan := v.planBGP(&v.snap, node, nil)
 		for j := range plan.Sessions {
-			out = append(out, b.session(node, &plan.Sessions[j]))
+			out = append(out, v.session(node, &plan.Sessions[j]))
 		}
 	}
 	return out
 }
 
-// validateFilter returns an error if the filter names an object that does not exist.
-func (b BGP) validateFilter(f BGPFilter) error {
-	if f.Node != "" && !b.view.hasNode(f.Node) {
+// validateBGPFilter returns an error if the filter names an object that does not exist.
+func (v *View) validateBGPFilter(f BGPFilter) error {
+	if f.Node != "" && !v.hasNode(f.Node) {
 		return fmt.Errorf("there is no node %q", f.Node)
 	}
-	if f.Peer != "" && !slices.ContainsFunc(b.view.snap.Peers, func(p model.Peer) bool { return p.Name == f.Peer }) {
-		return fmt.Errorf("there is no valid BGPPeer %q in namespace %s", f.Peer, b.view.cluster.Namespace)
+	if f.Peer != "" && !slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool { return p.Name == f.Peer }) {
+		return fmt.Errorf("there is no valid BGPPeer %q in namespace %s", f.Peer, v.cluster.Namespace)
 	}
 	if f.Service != (model.ServiceKey{}) {
-		if _, ok := b.view.service(f.Service); !ok {
-			return b.view.notServedError(f.Service)
+		if _, ok := v.service(f.Service); !ok {
+			return v.notServedError(f.Service)
 		}
 	}
 	return nil
 }
 
-// Sessions lists the BGP sessions, sorted by node and peer. It returns an error if the filter names an unknown object.
-func (b BGP) Sessions(f BGPFilter) ([]Session, error) {
-	if err := b.validateFilter(f); err != nil {
+// BGPSessions lists the sessions, sorted by node and peer. It returns an error if the filter names an unknown object.
+func (v *View) BGPSessions(f BGPFilter) ([]Session, error) {
+	if err := v.validateBGPFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Session{}
-	b.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) {
-		out = append(out, b.session(node, s))
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) {
+		out = append(out, v.session(node, s))
 	})
-	for _, obj := range b.view.cluster.Sessions { // add those that are reported, but no longer desired
+	for _, obj := range v.cluster.Sessions { // add those that are reported, but no longer desired
 		id := sessionIDOf(obj)
 		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.node && s.Peer == id.peer })
 		if !listed && f.admits(id.node, id.peer) {
@@ -202,10 +196,10 @@ func reportedSession(obj *v1alpha1.BGPSession) Session {
 }
 
 // session combines a desired session with the node's report of it.
-func (b BGP) session(node model.NodeName, desired *bgp.Session) Session {
+func (v *View) session(node model.NodeName, desired *bgp.Session) Session {
 	s := Session{Node: string(node), Peer: desired.Peer}
-	obj := b.view.sessions[sessionID{node: s.Node, peer: s.Peer}]
-	stale := b.view.whyStale(node)
+	obj := v.sessions[sessionID{node: s.Node, peer: s.Peer}]
+	stale := v.whyStale(node)
 	switch {
 	case obj != nil:
 		s = reportedSession(obj)
@@ -224,15 +218,15 @@ func (b BGP) session(node model.NodeName, desired *bgp.Session) Session {
 	return s
 }
 
-// Routes lists the routes that nodes should announce, sorted by node, peer and prefix. It returns an error if the
+// BGPRoutes lists the routes that nodes should announce, sorted by node, peer and prefix. It returns an error if the
 // filter names an unknown object.
-func (b BGP) Routes(f BGPFilter) ([]Route, error) {
-	if err := b.validateFilter(f); err != nil {
+func (v *View) BGPRoutes(f BGPFilter) ([]Route, error) {
+	if err := v.validateBGPFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Route{}
-	b.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
-		out = append(out, b.routes(node, s, plan, f.Service)...)
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
+		out = append(out, v.sessionRoutes(node, s, plan, f.Service)...)
 	})
 	slices.SortStableFunc(out, func(a, b Route) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
@@ -240,10 +234,10 @@ func (b BGP) Routes(f BGPFilter) ([]Route, error) {
 	return out, nil
 }
 
-// routes returns the desired routes of a session for one Service or, if the key is zero, for all.
-func (b BGP) routes(node model.NodeName, s *bgp.Session, plan *bgp.Desired, service model.ServiceKey) []Route {
+// sessionRoutes returns the desired routes of a session for one Service or, if the key is zero, for all.
+func (v *View) sessionRoutes(node model.NodeName, s *bgp.Session, plan *bgp.Desired, service model.ServiceKey) []Route {
 	var out []Route
-	established := b.session(node, s).State == string(v1alpha1.SessionEstablished)
+	established := v.session(node, s).State == string(v1alpha1.SessionEstablished)
 	internal := s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal"
 	services := servicesByPrefix(s, plan)
 	for _, desired := range s.Routes {

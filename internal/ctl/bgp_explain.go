@@ -58,37 +58,32 @@ type BGPExplanation struct {
 	Connections *BGPConnections `json:"connections,omitempty"`
 }
 
-// Explain explains the Service that the filter names. It returns an error if the filter names an unknown object.
-func (b BGP) Explain(f BGPFilter) (*BGPExplanation, error) {
-	if err := b.validateFilter(f); err != nil {
+// ExplainBGP explains the Service that the filter names. It returns an error if the filter names an unknown object.
+func (v *View) ExplainBGP(f BGPFilter) (*BGPExplanation, error) {
+	if err := v.validateBGPFilter(f); err != nil {
 		return nil, err
 	}
-	svc, ok := b.view.service(f.Service)
+	svc, ok := v.service(f.Service)
 	if !ok {
-		return nil, b.view.notServedError(f.Service)
+		return nil, v.notServedError(f.Service)
 	}
 	return &BGPExplanation{
-		Paths:       b.view.pathTracer().paths(svc, f),
-		Connections: b.view.connectionHandoff().bgpConnections(svc),
+		Paths:       v.tracePaths(svc, f),
+		Connections: v.bgpConnections(svc),
 	}, nil
 }
 
-// pathTracer follows the route of a Service from each node to each router, and finds where it stops.
-type pathTracer struct{ view *View }
-
-func (v *View) pathTracer() pathTracer { return pathTracer{view: v} }
-
-// paths returns a Path for each node and router that a valid filter selects.
-func (t pathTracer) paths(svc *model.Service, f BGPFilter) []Path {
-	verdict := t.view.announce.Verdict(announce.ProtocolBGP, svc.Key)
+// tracePaths returns a Path for each node and router that a valid filter selects.
+func (v *View) tracePaths(svc *model.Service, f BGPFilter) []Path {
+	verdict := v.announce.Verdict(announce.ProtocolBGP, svc.Key)
 	if verdict.Code != "" && verdict.Code != reason.NoCandidate {
-		return []Path{newPath("", "", verdict, t.bgpFix(svc.Key, verdict.Code))}
+		return []Path{newPath("", "", verdict, v.bgpFix(svc.Key, verdict.Code))}
 	}
 	out := []Path{}
-	snap := t.planningScope(svc, f)
-	for i := range t.view.snap.Nodes {
-		if node := &t.view.snap.Nodes[i]; admits(f.Node, string(node.Name)) {
-			out = append(out, t.nodePaths(snap, svc, node, f)...)
+	snap := v.planningScope(svc, f)
+	for i := range v.snap.Nodes {
+		if node := &v.snap.Nodes[i]; admits(f.Node, string(node.Name)) {
+			out = append(out, v.nodePaths(snap, svc, node, f)...)
 		}
 	}
 	// If some paths are configured, the others are most likely left out on purpose, and need no fix.
@@ -103,12 +98,12 @@ func (t pathTracer) paths(svc *model.Service, f BGPFilter) []Path {
 }
 
 // bgpFix returns the advice for a reason that keeps all nodes from announcing a Service with BGP.
-func (t pathTracer) bgpFix(key model.ServiceKey, code reason.Code) string {
+func (v *View) bgpFix(key model.ServiceKey, code reason.Code) string {
 	if code != reason.NoAdvertisement {
 		return fixOf(code)
 	}
 	// The standard advice for this reason is about L2.
-	if _, hasL2 := t.view.announce.Group(key); hasL2 {
+	if _, hasL2 := v.announce.Group(key); hasL2 {
 		return "If the Service needs only layer 2, see heraldctl explain service. " +
 			"Otherwise create a BGPAdvertisement that selects the Service."
 	}
@@ -126,48 +121,48 @@ const maxPlanSize = 50_000
 
 // planningScope returns the snapshot from which each node's routes are planned. In a large cluster it has only the
 // Services that share an IP with svc. Then a router that has only some of its routes goes unnoticed.
-func (t pathTracer) planningScope(svc *model.Service, f BGPFilter) *model.Snapshot {
-	if f.Node != "" || len(t.view.snap.Nodes)*len(t.view.snap.Services) <= maxPlanSize {
-		return &t.view.snap
+func (v *View) planningScope(svc *model.Service, f BGPFilter) *model.Snapshot {
+	if f.Node != "" || len(v.snap.Nodes)*len(v.snap.Services) <= maxPlanSize {
+		return &v.snap
 	}
-	narrow := t.view.snap
+	narrow := v.snap
 	narrow.L2Advertisements = nil
-	narrow.Services = slices.DeleteFunc(slices.Clone(t.view.snap.Services), func(s model.Service) bool {
+	narrow.Services = slices.DeleteFunc(slices.Clone(v.snap.Services), func(s model.Service) bool {
 		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
 	})
 	return &narrow
 }
 
 // nodePaths returns the paths from one node to the routers that the filter selects. Routes are planned from snap.
-func (t pathTracer) nodePaths(snap *model.Snapshot, svc *model.Service, node *model.Node, f BGPFilter) []Path {
-	why := t.view.announce.Explain(announce.ProtocolBGP, svc.Key, node.Name)
+func (v *View) nodePaths(snap *model.Snapshot, svc *model.Service, node *model.Node, f BGPFilter) []Path {
+	why := v.announce.Explain(announce.ProtocolBGP, svc.Key, node.Name)
 	if why.Code != "" && why.Code != reason.NodeNoPeer {
 		why.Text = trimNodeName(why.Text, string(node.Name))
 		return []Path{newPath(node.Name, "", why, fixOf(why.Code))}
 	}
-	if len(t.view.snap.Peers) == 0 {
+	if len(v.snap.Peers) == 0 {
 		why = reason.New(reason.NodeNoPeer, "there is no valid BGPPeer")
 		return []Path{newPath(node.Name, "", why, "Create a BGPPeer for each router.")}
 	}
 	var out []Path
-	plan := t.view.BGP().plan(snap, node.Name, announce.Plan(snap, node.Name).BGP)
-	for i := range t.view.snap.Peers {
-		if peer := t.view.snap.Peers[i].Name; f.admits(string(node.Name), peer) {
-			out = append(out, t.peerPaths(svc, node, peer, &plan)...)
+	plan := v.planBGP(snap, node.Name, announce.Plan(snap, node.Name).BGP)
+	for i := range v.snap.Peers {
+		if peer := v.snap.Peers[i].Name; f.admits(string(node.Name), peer) {
+			out = append(out, v.peerPaths(svc, node, peer, &plan)...)
 		}
 	}
 	return out
 }
 
 // peerPaths returns a path for each session that an eligible node has for one BGPPeer.
-func (t pathTracer) peerPaths(svc *model.Service, node *model.Node, peer string, plan *bgp.Desired) []Path {
+func (v *View) peerPaths(svc *model.Service, node *model.Node, peer string, plan *bgp.Desired) []Path {
 	var out []Path
 	for i := range plan.Sessions {
 		session := &plan.Sessions[i]
 		if name, _ := bgp.SplitName(session.Peer); name != peer {
 			continue
 		}
-		why, fix := t.explainSession(svc, node, session, plan)
+		why, fix := v.explainSession(svc, node, session, plan)
 		p := newPath(node.Name, session.Peer, why, fix)
 		p.Announced = why.Code == reason.Announcing
 		out = append(out, p)
@@ -180,14 +175,14 @@ func (t pathTracer) peerPaths(svc *model.Service, node *model.Node, peer string,
 }
 
 // explainSession says whether one session of a node's plan carries the routes of a Service, and what to do if not.
-func (t pathTracer) explainSession(
+func (v *View) explainSession(
 	svc *model.Service, node *model.Node, desired *bgp.Session, plan *bgp.Desired,
 ) (why reason.Reason, fix string) {
-	routes := t.view.BGP().routes(node.Name, desired, plan, svc.Key)
+	routes := v.sessionRoutes(node.Name, desired, plan, svc.Key)
 	if len(routes) == 0 {
-		return t.whyNoRoute(svc, node, desired)
+		return v.whyNoRoute(svc, node, desired)
 	}
-	s := t.view.BGP().session(node.Name, desired)
+	s := v.session(node.Name, desired)
 	var sendable []netip.Prefix
 	for i := range routes {
 		if s.canSend(routes[i].Prefix) {
@@ -198,12 +193,12 @@ func (t pathTracer) explainSession(
 	switch {
 	case !s.working():
 		why = reason.New(reason.NoSession, "the session is %s%s", cmp.Or(s.State, "unknown"), asSuffix(s.Problem))
-		return why, t.view.BGP().sessionFix(node.Name)
+		return why, v.sessionFix(node.Name)
 	case len(sendable) == 0:
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
-	case t.holdsBack(node.Name, svc.Key):
-		return t.whyHeldBack(svc)
-	case t.routesMissing(&s, desired, plan):
+	case v.holdsBack(node.Name, svc.Key):
+		return v.whyHeldBack(svc)
+	case v.routesMissing(&s, desired, plan):
 		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
 			s.Prefixes, plural(s.Desired, "route"), lastError)
 		return why, "If this persists, check that the router accepts this address family and reads its messages."
@@ -223,29 +218,29 @@ func (t pathTracer) explainSession(
 }
 
 // whyHeldBack says why a node whose session is up does not announce a Service yet.
-func (t pathTracer) whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
+func (v *View) whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
 	if svc.HealthPort == 0 {
 		why = reason.New(reason.ProxyNotReady, "the session is up, but the speaker does not advertise the Service yet")
 		return why, "If this persists, check the speaker's log."
 	}
 	why = reason.New(reason.ProxyNotReady,
 		"the session is up; waiting for %s to report the Service as healthy on port %d",
-		t.view.serviceProxy(), svc.HealthPort)
+		v.serviceProxy(), svc.HealthPort)
 	return why, fixOf(reason.ProxyNotReady)
 }
 
 // holdsBack reports whether a node delays the routes of a Service until kube-proxy serves it.
-func (t pathTracer) holdsBack(node model.NodeName, key model.ServiceKey) bool {
-	p := announce.PathOf(t.view.bgpPaths[key], node)
+func (v *View) holdsBack(node model.NodeName, key model.ServiceKey) bool {
+	p := announce.PathOf(v.bgpPaths[key], node)
 	return p != nil && p.Waiting
 }
 
 // routesMissing reports whether the router has been sent fewer routes than it should have by now. Routes that the
 // session cannot carry, or that the node holds back, are not expected.
-func (t pathTracer) routesMissing(reported *Session, desired *bgp.Session, plan *bgp.Desired) bool {
+func (v *View) routesMissing(reported *Session, desired *bgp.Session, plan *bgp.Desired) bool {
 	services := servicesByPrefix(desired, plan)
 	node := model.NodeName(reported.Node)
-	released := func(key model.ServiceKey) bool { return !t.holdsBack(node, key) }
+	released := func(key model.ServiceKey) bool { return !v.holdsBack(node, key) }
 	expected := 0
 	for _, r := range desired.Routes {
 		if reported.canSend(r.Prefix) && slices.ContainsFunc(services[r.Prefix], released) {
@@ -253,15 +248,15 @@ func (t pathTracer) routesMissing(reported *Session, desired *bgp.Session, plan 
 		}
 	}
 	// Above the limit for ServiceBGPStatus objects, speakers report only approximate counts.
-	if _, approximate := t.view.statusLimit(); approximate && status.Roughly(reported.Prefixes, expected) {
+	if _, approximate := v.statusLimit(); approximate && status.Roughly(reported.Prefixes, expected) {
 		return false
 	}
 	return reported.Prefixes < expected
 }
 
 // sessionFix returns the advice for a session of the node that does not work.
-func (b BGP) sessionFix(node model.NodeName) string {
-	if b.view.whyStale(node) != "" {
+func (v *View) sessionFix(node model.NodeName) string {
+	if v.whyStale(node) != "" {
 		return "Check that the node and its speaker are running."
 	}
 	return "Fix the session: docs/reference/bgp.md explains the errors."
@@ -276,15 +271,15 @@ func asSuffix(text string) string {
 }
 
 // whyNoRoute says why a desired session has no route for the Service.
-func (t pathTracer) whyNoRoute(
+func (v *View) whyNoRoute(
 	svc *model.Service, node *model.Node, session *bgp.Session,
 ) (why reason.Reason, fix string) {
 	peer, _ := bgp.SplitName(session.Peer)
 	covering := 0
 	var forOtherPeers []string
-	for i := range t.view.snap.BGPAdvertisements {
-		ad := &t.view.snap.BGPAdvertisements[i]
-		if !t.covers(ad, svc) || !ad.SelectsNode(node.Labels) {
+	for i := range v.snap.BGPAdvertisements {
+		ad := &v.snap.BGPAdvertisements[i]
+		if !v.covers(ad, svc) || !ad.SelectsNode(node.Labels) {
 			continue
 		}
 		covering++
@@ -309,9 +304,9 @@ func (t pathTracer) whyNoRoute(
 }
 
 // covers reports whether an advertisement selects a Service, and the pool of at least one of its IPs.
-func (t pathTracer) covers(ad *model.BGPAdvertisement, svc *model.Service) bool {
+func (v *View) covers(ad *model.BGPAdvertisement, svc *model.Service) bool {
 	for i := range svc.Assigned {
-		if ad.AllPools || ad.SelectsPool(t.view.poolOf(svc, i)) {
+		if ad.AllPools || ad.SelectsPool(v.poolOf(svc, i)) {
 			return ad.SelectsService(svc.Labels)
 		}
 	}

@@ -217,17 +217,17 @@ func printWarning(w io.Writer, warning string) {
 func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
-		m, done, err := v.L2().Move(key(args[1]), args[3])
+		m, done, err := v.Move(key(args[1]), args[3])
 		if err == nil && !done {
-			printWarning(w, v.L2().MoveWarning(m))
+			printWarning(w, v.MoveWarning(m))
 		}
 		if err == nil {
 			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
 		}
 		return err
 	case "balance":
-		printWarning(w, v.L2().MoveWarning(v.L2().Balance()...))
-		for _, m := range v.L2().Balance() {
+		printWarning(w, v.MoveWarning(v.Balance()...))
+		for _, m := range v.Balance() {
 			fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
 		}
 		return nil
@@ -244,11 +244,11 @@ func runL2(w io.Writer, v *ctl.View, args []string) error {
 			output = args[i+1]
 		}
 	}
-	list, err := v.L2().Owners(f)
+	list, err := v.Owners(f)
 	if err != nil {
 		return err
 	}
-	return ctl.PrintOwners(w, list, v.L2().Shares(), output)
+	return ctl.PrintOwners(w, list, v.Shares(), output)
 }
 
 // runBGP runs heraldctl bgp sessions, routes and explain.
@@ -272,19 +272,19 @@ func runBGP(w io.Writer, v *ctl.View, args []string) error {
 	}
 	switch command {
 	case "sessions":
-		list, err := v.BGP().Sessions(f)
+		list, err := v.BGPSessions(f)
 		if err != nil {
 			return err
 		}
 		return ctl.PrintSessions(w, list, output)
 	case "explain":
-		explanation, err := v.BGP().Explain(f)
+		explanation, err := v.ExplainBGP(f)
 		if err != nil {
 			return err
 		}
 		return ctl.PrintBGPExplanation(w, explanation, output)
 	}
-	list, err := v.BGP().Routes(f)
+	list, err := v.BGPRoutes(f)
 	if err != nil {
 		return err
 	}

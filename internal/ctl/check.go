@@ -260,7 +260,7 @@ func (c *checker) checkNeighbor() (proceed bool) {
 			"Find the other host. If all of them are nodes, and kube-proxy runs in IPVS mode, set strictARP: true.")
 	case len(ownerMACs) == 0:
 		c.pass(name, macs[0]+" answers; the owner of this MAC address is unknown")
-	case !slices.Contains(ownerMACs, macs[0]) && c.view.L2().hasBalanceALB(c.owner):
+	case !slices.Contains(ownerMACs, macs[0]) && c.view.hasBalanceALB(c.owner):
 		c.skip(name, fmt.Sprintf("%s answers; it is not known whether the balance-alb bond of %s has that MAC address",
 			macs[0], c.owner))
 	case !slices.Contains(ownerMACs, macs[0]):

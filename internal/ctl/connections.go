@@ -31,24 +31,19 @@ const (
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
-// connectionHandoff predicts whether established connections survive when a VIP or a route moves.
-type connectionHandoff struct{ view *View }
-
-func (v *View) connectionHandoff() connectionHandoff { return connectionHandoff{view: v} }
-
 // bgpConnections returns nil if no node announces the Service with BGP.
-func (h connectionHandoff) bgpConnections(svc *model.Service) *BGPConnections {
-	paths := h.view.bgpPaths[svc.Key]
+func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
+	paths := v.bgpPaths[svc.Key]
 	nodes := announcers(paths)
 	if len(nodes) == 0 {
 		return nil
 	}
 	why := "it covers only TCP"
 	if hasTCPPort(svc) {
-		why = h.whyNoChain(nodes)
+		why = v.whyNoChain(nodes)
 	}
 	if why == "" {
-		return h.handedOffConnections(svc, nodes)
+		return v.handedOffConnections(svc, nodes)
 	}
 
 	c := &BGPConnections{Notes: []string{
@@ -60,14 +55,14 @@ func (h connectionHandoff) bgpConnections(svc *model.Service) *BGPConnections {
 		c.Notes = append(c.Notes,
 			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
 	}
-	if peers := h.peersWithoutGracefulRestart(paths); len(peers) > 0 {
+	if peers := v.peersWithoutGracefulRestart(paths); len(peers) > 0 {
 		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
 		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
 			"restart on the router. It keeps connections when a speaker restarts.", enumerate(peers, 3)))
 	}
 	c.Remedies = append(c.Remedies, hashingRemedy)
 	lacksNetAdmin := func(node model.NodeName) bool {
-		speaker := h.view.speakers[node]
+		speaker := v.speakers[node]
 		return speaker != nil && !speaker.NetAdmin
 	}
 	if hasTCPPort(svc) && slices.ContainsFunc(nodes, lacksNetAdmin) {
@@ -77,7 +72,7 @@ func (h connectionHandoff) bgpConnections(svc *model.Service) *BGPConnections {
 }
 
 // handedOffConnections describes the connections of a Service whose announcing nodes all have connection handoff.
-func (h connectionHandoff) handedOffConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
+func (v *View) handedOffConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
 	c := &BGPConnections{Handoff: true}
 	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s.",
 		plural(len(nodes), "node"))
@@ -94,16 +89,16 @@ func (h connectionHandoff) handedOffConnections(svc *model.Service, nodes []mode
 			"and then to another Pod.", enumerate(others, 5)))
 		c.Remedies = append(c.Remedies, hashingRemedy)
 	}
-	c.Notes = append(c.Notes, h.ruleWarnings(nodes)...)
+	c.Notes = append(c.Notes, v.ruleWarnings(nodes)...)
 	return c
 }
 
 // ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have met, and for each
 // problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
-func (h connectionHandoff) ruleWarnings(nodes []model.NodeName) (notes []string) {
+func (v *View) ruleWarnings(nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		rules := h.view.speakerState(string(node)).Rules
+		rules := v.speakerState(string(node)).Rules
 		for _, problem := range slices.Concat(limitProblems(rules), rules.Firewall) {
 			if !seen[problem] {
 				seen[problem] = true
@@ -115,9 +110,9 @@ func (h connectionHandoff) ruleWarnings(nodes []model.NodeName) (notes []string)
 }
 
 // peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
-func (h connectionHandoff) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
-	for i := range h.view.snap.Peers {
-		peer := &h.view.snap.Peers[i]
+func (v *View) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
+	for i := range v.snap.Peers {
+		peer := &v.snap.Peers[i]
 		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
 		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
 			names = append(names, peer.Name)
@@ -128,31 +123,31 @@ func (h connectionHandoff) peersWithoutGracefulRestart(paths []announce.Path) (n
 
 // whyNoChain says why the nodes that announce a VIP with BGP do not pass its connections on to each other. It returns
 // "" if they do.
-func (h connectionHandoff) whyNoChain(nodes []model.NodeName) string {
-	if why := firstReason(nodes, h.whyNoHandoff); why != "" {
+func (v *View) whyNoChain(nodes []model.NodeName) string {
+	if why := firstReason(nodes, v.whyNoHandoff); why != "" {
 		return why
 	}
 	if len(nodes) > chain.MaxLength {
 		return fmt.Sprintf("more than %d nodes advertise the Service: select fewer in the BGPAdvertisement",
 			chain.MaxLength)
 	}
-	if why := h.whySubnetsDiffer(nodes); why != "" {
+	if why := v.whySubnetsDiffer(nodes); why != "" {
 		return why
 	}
 	return firstReason(nodes, func(node model.NodeName) string {
-		if h.view.speakerState(string(node)).Rules.LongestChain > 0 {
+		if v.speakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
 		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionHandoffTimeout: 0s", node)
-		return cmp.Or(h.whyVIPsLackChain(node), off)
+		return cmp.Or(v.whyVIPsLackChain(node), off)
 	})
 }
 
 // whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". The nodes must report their
 // rules.
-func (h connectionHandoff) whySubnetsDiffer(nodes []model.NodeName) string {
+func (v *View) whySubnetsDiffer(nodes []model.NodeName) string {
 	for _, node := range nodes {
-		for _, other := range h.view.speakerState(string(node)).Rules.NodesInOtherSubnets {
+		for _, other := range v.speakerState(string(node)).Rules.NodesInOtherSubnets {
 			if slices.Contains(nodes, model.NodeName(other)) {
 				return fmt.Sprintf("nodes %q and %q are in different subnets: "+
 					"select nodes of one subnet in the BGPAdvertisement", node, other)
@@ -164,8 +159,8 @@ func (h connectionHandoff) whySubnetsDiffer(nodes []model.NodeName) string {
 
 // whyVIPsLackChain says which VIPs of a node have no connection handoff because their nodes are too many or span
 // subnets, or returns "". The node must report its rules.
-func (h connectionHandoff) whyVIPsLackChain(node model.NodeName) string {
-	for _, l := range h.view.speakerState(string(node)).Rules.Limits {
+func (v *View) whyVIPsLackChain(node model.NodeName) string {
+	for _, l := range v.speakerState(string(node)).Rules.Limits {
 		if l.Limit == string(ruleset.LimitChainLength) || l.Limit == string(ruleset.LimitSubnets) {
 			return fmt.Sprintf("node %q: %s", node, l.Problem)
 		}
@@ -174,12 +169,12 @@ func (h connectionHandoff) whyVIPsLackChain(node model.NodeName) string {
 }
 
 // whyNoHandoff says why a node cannot forward packets to the node that has their connection, or returns "".
-func (h connectionHandoff) whyNoHandoff(node model.NodeName) string {
-	if why := h.whyDataPlanePreventsHandoff(node); why != "" {
+func (v *View) whyNoHandoff(node model.NodeName) string {
+	if why := v.whyDataPlanePreventsHandoff(node); why != "" {
 		return why
 	}
-	state := h.view.states[string(node)]
-	unsupported := h.view.unsupported(node, model.ConnectionHandoff)
+	state := v.states[string(node)]
+	unsupported := v.unsupported(node, model.ConnectionHandoff)
 	switch {
 	case state == nil:
 		return fmt.Sprintf("no speaker is reporting from node %q", node)
@@ -220,12 +215,12 @@ func hasTCPPort(svc *model.Service) bool { return slices.ContainsFunc(svc.Ports,
 func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
 
 // whyDataPlanePreventsHandoff returns "" unless a node's data plane prevents connection handoff, or may do so.
-func (h connectionHandoff) whyDataPlanePreventsHandoff(node model.NodeName) string {
-	dataPlane := h.view.dataPlane(node)
+func (v *View) whyDataPlanePreventsHandoff(node model.NodeName) string {
+	dataPlane := v.dataPlane(node)
 	if why := dataPlane.Prevents(model.ConnectionHandoff); why != "" {
 		return fmt.Sprintf("node %q: %s", node, why)
 	}
-	if dataPlane == model.DataPlaneUnknown && h.view.speakerState(string(node)).Rules != nil {
+	if dataPlane == model.DataPlaneUnknown && v.speakerState(string(node)).Rules != nil {
 		return fmt.Sprintf("node %q cannot tell whether its Service traffic passes through netfilter, "+
 			"which connection handoff requires", node)
 	}
@@ -234,20 +229,20 @@ func (h connectionHandoff) whyDataPlanePreventsHandoff(node model.NodeName) stri
 
 // checkCountsConnections returns an error unless a node's speaker can hand off connections, and report how many are
 // left.
-func (h connectionHandoff) checkCountsConnections(node string) error {
+func (v *View) checkCountsConnections(node string) error {
 	name := model.NodeName(node)
-	if h.view.states[node] == nil || h.view.dead[name] {
+	if v.states[node] == nil || v.dead[name] {
 		return fmt.Errorf("no speaker is reporting from node %q, so its connections are unknown: see heraldctl status",
 			node)
 	}
-	if why := h.whyDataPlanePreventsHandoff(name); why != "" {
+	if why := v.whyDataPlanePreventsHandoff(name); why != "" {
 		return fmt.Errorf("%s. To drain the node even though connections may break, omit --wait", why)
 	}
-	if h.view.states[node].Rules == nil {
+	if v.states[node].Rules == nil {
 		return errors.New("--wait requires speaker.netAdmin: true in the chart values. Without it, " +
 			"draining breaks the node's connections")
 	}
-	if why := h.whyNoHandoff(name); why != "" {
+	if why := v.whyNoHandoff(name); why != "" {
 		return errors.New(why)
 	}
 	return nil
@@ -255,11 +250,11 @@ func (h connectionHandoff) checkCountsConnections(node string) error {
 
 // resetWarning returns a warning if a node's data plane prevents connection handoff, or if its speaker is known to run
 // without speaker.netAdmin.
-func (h connectionHandoff) resetWarning(node string) string {
-	if why := h.whyDataPlanePreventsHandoff(model.NodeName(node)); why != "" {
+func (v *View) resetWarning(node string) string {
+	if why := v.whyDataPlanePreventsHandoff(model.NodeName(node)); why != "" {
 		return "established connections may be reset: " + why
 	}
-	if state := h.view.states[node]; state == nil || state.Rules != nil {
+	if state := v.states[node]; state == nil || state.Rules != nil {
 		return ""
 	}
 	return fmt.Sprintf("established connections will be reset, because connection handoff is disabled on node %q. "+

@@ -60,7 +60,7 @@ func (d Drain) Check(wait bool) error {
 		return fmt.Errorf("there is no node %q", node)
 	}
 	if wait {
-		if err := d.view.connectionHandoff().checkCountsConnections(node); err != nil {
+		if err := d.view.checkCountsConnections(node); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (d Drain) Check(wait bool) error {
 	if err := checkSuccessors(d.node, handovers); err != nil || !wait {
 		return err
 	}
-	if why := d.view.connectionHandoff().whyVIPsLackChain(d.node); why != "" {
+	if why := d.view.whyVIPsLackChain(d.node); why != "" {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, h := range handovers {
@@ -115,7 +115,7 @@ func checkSuccessors(node model.NodeName, handovers []handover) error {
 func (d Drain) l2Handovers() (out []handover) {
 	for i := range d.view.announce.Groups {
 		g := &d.view.announce.Groups[i]
-		if !slices.Contains(d.view.L2().ownership(g).Nodes, string(d.node)) {
+		if !slices.Contains(d.view.ownership(g).Nodes, string(d.node)) {
 			continue
 		}
 		// The speakers choose one of these, so each of them must be able to forward the connections.
@@ -123,7 +123,7 @@ func (d Drain) l2Handovers() (out []handover) {
 		out = append(out, handover{
 			service:   g.Services[0],
 			orphaned:  len(successors) == 0,
-			whyBreaks: firstReason(successors, d.view.connectionHandoff().whyNoHandoff),
+			whyBreaks: firstReason(successors, d.view.whyNoHandoff),
 		})
 	}
 	return out
@@ -131,7 +131,7 @@ func (d Drain) l2Handovers() (out []handover) {
 
 // canTakeOver reports whether clients would reach the VIPs of a group on a candidate, in place of their owner.
 func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
-	if c.Node == d.node || d.view.dead[c.Node] || !d.view.L2().canServe(g, c.Node) {
+	if c.Node == d.node || d.view.dead[c.Node] || !d.view.canServe(g, c.Node) {
 		return false
 	}
 	speaker := d.view.speakers[c.Node]
@@ -161,7 +161,7 @@ func (d Drain) bgpHandovers() (out []handover) {
 		}
 		h := handover{service: svc.Key, orphaned: isOnlyPath(own, paths)}
 		if hasTCPPort(svc) {
-			h.whyBreaks = d.view.connectionHandoff().whyNoChain(announcers(paths))
+			h.whyBreaks = d.view.whyNoChain(announcers(paths))
 		}
 		out = append(out, h)
 	}
@@ -198,7 +198,7 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 			node, api.AnnotationDrain)
 	}
 	if wait {
-		if err := d.view.connectionHandoff().checkCountsConnections(node); err != nil {
+		if err := d.view.checkCountsConnections(node); err != nil {
 			return DrainProgress{}, err
 		}
 	}
@@ -214,7 +214,7 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
 	switch {
-	case state.Rules == nil, d.view.connectionHandoff().whyDataPlanePreventsHandoff(d.node) != "":
+	case state.Rules == nil, d.view.whyDataPlanePreventsHandoff(d.node) != "":
 		// Its connections are not known.
 	case state.Rules.Idle:
 		p.Done = true
@@ -246,5 +246,5 @@ func (d Drain) Warning() string {
 	if len(d.l2Handovers()) == 0 && len(d.bgpHandovers()) == 0 {
 		return ""
 	}
-	return d.view.connectionHandoff().resetWarning(string(d.node))
+	return d.view.resetWarning(string(d.node))
 }

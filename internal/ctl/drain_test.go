@@ -96,7 +96,7 @@ func TestChainLength(t *testing.T) {
 			objects = append(objects, fmt.Sprintf(announcingNode, i))
 		}
 		v := ctl.NewView(read(t, strings.Join(objects, ""), []string{"bgp"}))
-		e, err := v.BGP().Explain(ctl.BGPFilter{Service: key("shop/web")})
+		e, err := v.ExplainBGP(ctl.BGPFilter{Service: key("shop/web")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -102,7 +102,7 @@ func despiteOwner(code reason.Code) bool {
 func (e *explanation) l2WithoutOwner() announcement {
 	why := e.view.announce.Verdict(announce.ProtocolL2, e.key)
 	if why.Code == "" {
-		if e.view.L2().noSpeakerReady(e.key) {
+		if e.view.noSpeakerReady(e.key) {
 			return announcement{code: reason.NoSpeaker}
 		}
 		why = failureOf(condition(e.obj, api.ConditionAnnounced))
@@ -131,7 +131,7 @@ func failureOf(c *metav1.Condition) reason.Reason {
 
 // bgpAnnouncement summarizes which routers have the routes of the Service. Any number of nodes may announce them.
 func (e *explanation) bgpAnnouncement() announcement {
-	paths := e.view.pathTracer().paths(e.svc, BGPFilter{Service: e.key})
+	paths := e.view.tracePaths(e.svc, BGPFilter{Service: e.key})
 	if len(paths) == 1 && paths[0].Node == "" { // one reason applies to all nodes
 		e.advise(paths[0].Fix)
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement)

@@ -157,7 +157,7 @@ func (e *explanation) ownerLine(o owner, group *announce.Group, objection reason
 		why.Text += fmt.Sprintf("; its speaker is unreachable, so %s answers on its behalf (see heraldctl status)",
 			proxy)
 	}
-	if fault := e.view.L2().harmfulFault(group, name); fault.Code != "" {
+	if fault := e.view.harmfulFault(group, name); fault.Code != "" {
 		why.Text += fmt.Sprintf("; it fails a health check: %s (see heraldctl status)", fault.Code)
 	}
 	return nodeLine{name: o.node, reason: why, eligible: true}
@@ -177,7 +177,7 @@ func ownerReason(o owner, objection reason.Reason) reason.Reason {
 
 // candidateReason says why an eligible node does not answer for a VIP group. If hasOwner is true, another node does.
 func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, hasOwner bool) reason.Reason {
-	if fault := e.view.L2().harmfulFault(g, name); fault.Code != "" {
+	if fault := e.view.harmfulFault(g, name); fault.Code != "" {
 		return fault
 	}
 	if e.view.down(api.ComponentSpeaker, string(name)) {

@@ -24,10 +24,10 @@ type FailoverTime struct {
 
 // failoverTimes returns the failover times of the nodes whose speakers report theirs. Nodes with the same time for the
 // same reason share an entry.
-func (l L2) failoverTimes(nodes []model.NodeName) (times []FailoverTime) {
-	backupWait := l.loadBalancingRecoveryTime()
+func (v *View) failoverTimes(nodes []model.NodeName) (times []FailoverTime) {
+	backupWait := v.loadBalancingRecoveryTime()
 	for _, node := range nodes {
-		reported := l.view.speakerState(string(node)).Failover
+		reported := v.speakerState(string(node)).Failover
 		if reported == nil {
 			continue
 		}
@@ -44,8 +44,8 @@ func (l L2) failoverTimes(nodes []model.NodeName) (times []FailoverTime) {
 
 // loadBalancingRecoveryTime returns the longest recovery time of any load-balancing bond. A backup on such a bond waits
 // for that long whichever node has failed, because one of its own members may be at fault.
-func (l L2) loadBalancingRecoveryTime() (longest time.Duration) {
-	for _, state := range l.view.states {
+func (v *View) loadBalancingRecoveryTime() (longest time.Duration) {
+	for _, state := range v.states {
 		if state.Failover == nil {
 			continue
 		}
@@ -94,7 +94,7 @@ func (s *Status) checkFailover(v *View) {
 		return
 	}
 	nodes := slices.Sorted(maps.Keys(v.speakers))
-	s.Failover = v.L2().failoverTimes(nodes)
+	s.Failover = v.failoverTimes(nodes)
 
 	var slowBonds []v1beta1.BondStatus
 	nodesWith := map[v1beta1.BondStatus][]model.NodeName{}
@@ -125,12 +125,12 @@ func (e *explanation) failoverLines() []string {
 	for i, c := range group.Candidates {
 		nodes[i] = c.Node
 	}
-	return failoverLines(e.view.L2().failoverTimes(nodes))
+	return failoverLines(e.view.failoverTimes(nodes))
 }
 
 // hasBalanceALB reports whether a node has a bond that answers for its own IP with the MAC address of any member.
-func (l L2) hasBalanceALB(node model.NodeName) bool {
-	reported := l.view.speakerState(string(node)).Failover
+func (v *View) hasBalanceALB(node model.NodeName) bool {
+	reported := v.speakerState(string(node)).Failover
 	isALB := func(b v1beta1.BondStatus) bool { return b.Mode == string(bond.BalanceALB) }
 	return reported != nil && slices.ContainsFunc(reported.Bonds, isALB)
 }

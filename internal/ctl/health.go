@@ -22,8 +22,8 @@ func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]annou
 
 // harmfulFault returns why the clients of a VIP group would not get through a node. It returns the zero Reason if no
 // health check says so, or if the group has turned them off. The group may be nil.
-func (l L2) harmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
-	fault := l.view.faults[node]
+func (v *View) harmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
+	fault := v.faults[node]
 	if g == nil || g.NoHealthChecks || !fault.Harmful() {
 		return reason.Reason{}
 	}
@@ -31,8 +31,8 @@ func (l L2) harmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
 }
 
 // canServe reports whether a candidate of a VIP group has a ready speaker, and no harmful fault.
-func (l L2) canServe(g *announce.Group, node model.NodeName) bool {
-	return !l.view.down(kindSpeaker, string(node)) && l.harmfulFault(g, node).Code == ""
+func (v *View) canServe(g *announce.Group, node model.NodeName) bool {
+	return !v.down(kindSpeaker, string(node)) && v.harmfulFault(g, node).Code == ""
 }
 
 // checkHealth finds the nodes that fail a health check.

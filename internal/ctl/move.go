@@ -49,12 +49,12 @@ func sharers(g *announce.Group, service model.ServiceKey) []model.ServiceKey {
 
 // Move plans a move of a Service's VIPs to a node, or returns an error that says why they cannot move there. If done is
 // true, that node owns them already.
-func (l L2) Move(key model.ServiceKey, to string) (m Move, done bool, err error) {
-	g, err := l.groupToMove(key)
+func (v *View) Move(key model.ServiceKey, to string) (m Move, done bool, err error) {
+	g, err := v.groupToMove(key)
 	if err != nil {
 		return Move{}, false, err
 	}
-	owners := l.ownership(g).Nodes
+	owners := v.ownership(g).Nodes
 	m = Move{Service: key, From: strings.Join(owners, ","), To: to, With: sharers(g, key)}
 	if slices.Equal(owners, []string{to}) {
 		return m, true, nil
@@ -62,23 +62,23 @@ func (l L2) Move(key model.ServiceKey, to string) (m Move, done bool, err error)
 	if len(owners) == 0 {
 		return Move{}, false, fmt.Errorf("no node answers for Service %s now: see heraldctl explain service %[1]s", key)
 	}
-	if err := l.checkMoveTarget(key, g, owners[0], to); err != nil {
+	if err := v.checkMoveTarget(key, g, owners[0], to); err != nil {
 		return Move{}, false, err
 	}
 	return m, false, nil
 }
 
 // groupToMove returns the VIP group of a Service, or an error that says why it has none.
-func (l L2) groupToMove(key model.ServiceKey) (*announce.Group, error) {
-	svc, ok := l.view.service(key)
+func (v *View) groupToMove(key model.ServiceKey) (*announce.Group, error) {
+	svc, ok := v.service(key)
 	if !ok {
-		return nil, l.view.notServedError(key)
+		return nil, v.notServedError(key)
 	}
 	if len(svc.Assigned) == 0 {
 		//nolint:staticcheck // a kind has a capital letter
 		return nil, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %[1]s", key)
 	}
-	g, ok := l.view.announce.Group(key)
+	g, ok := v.announce.Group(key)
 	if !ok {
 		return nil, fmt.Errorf("no L2Advertisement covers Service %s, so no node answers ARP or NDP requests for it",
 			key)
@@ -87,18 +87,18 @@ func (l L2) groupToMove(key model.ServiceKey) (*announce.Group, error) {
 }
 
 // checkMoveTarget returns an error unless the node to can take over the Service's VIP group g, and would keep it.
-func (l L2) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to string) error {
-	if !l.view.hasNode(to) {
+func (v *View) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to string) error {
+	if !v.hasNode(to) {
 		return fmt.Errorf("there is no node %q", to)
 	}
-	if why := l.view.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
+	if why := v.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
 		return fmt.Errorf("node %q is not eligible to answer for Service %s: %s: %s",
 			to, key, why.Code, trimNodeName(why.Text, to))
 	}
-	if l.view.down(api.ComponentSpeaker, to) {
+	if v.down(api.ComponentSpeaker, to) {
 		return fmt.Errorf("no speaker Pod is ready on node %q", to)
 	}
-	if fault := l.harmfulFault(g, model.NodeName(to)); fault.Code != "" {
+	if fault := v.harmfulFault(g, model.NodeName(to)); fault.Code != "" {
 		return fmt.Errorf("node %q fails a health check: %s: %s", to, fault.Code, trimNodeName(fault.Text, to))
 	}
 	target, _ := g.Candidate(model.NodeName(to))
@@ -226,12 +226,12 @@ func readOwners(ctx context.Context, c client.Client, namespace string, key mode
 
 // Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
 // only to one of its most preferred nodes.
-func (l L2) Balance() []Move {
-	assignments := make([]balance.Assignment, 0, len(l.view.announce.Groups))
+func (v *View) Balance() []Move {
+	assignments := make([]balance.Assignment, 0, len(v.announce.Groups))
 	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
-	for i := range l.view.announce.Groups {
-		g := &l.view.announce.Groups[i]
-		o := l.ownership(g)
+	for i := range v.announce.Groups {
+		g := &v.announce.Groups[i]
+		o := v.ownership(g)
 		if len(o.Nodes) != 1 { // it has no owner, or a handover is in progress
 			continue
 		}
@@ -239,7 +239,7 @@ func (l L2) Balance() []Move {
 		assignments = append(assignments, balance.Assignment{
 			Key:        g.Key,
 			Owner:      model.NodeName(o.Nodes[0]),
-			Candidates: l.preferred(g),
+			Candidates: v.preferredCandidates(g),
 		})
 	}
 	var out []Move
@@ -252,9 +252,9 @@ func (l L2) Balance() []Move {
 	return out
 }
 
-// preferred returns, of a VIP group's candidates that could serve it, those with the highest preference.
-func (l L2) preferred(g *announce.Group) []model.NodeName {
-	return mostPreferred(g, func(c announce.Candidate) bool { return l.canServe(g, c.Node) })
+// preferredCandidates returns, of a VIP group's candidates that could serve it, those with the highest preference.
+func (v *View) preferredCandidates(g *announce.Group) []model.NodeName {
+	return mostPreferred(g, func(c announce.Candidate) bool { return v.canServe(g, c.Node) })
 }
 
 // mostPreferred returns, of a VIP group's candidates that pass a filter, those with the highest preference.
@@ -277,10 +277,10 @@ func mostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []mod
 }
 
 // MoveWarning warns that some moves reset connections for lack of connection handoff, or returns "".
-func (l L2) MoveWarning(moves ...Move) string {
+func (v *View) MoveWarning(moves ...Move) string {
 	for _, m := range moves {
 		// It is the new owner that forwards the connections.
-		if warning := l.view.connectionHandoff().resetWarning(m.To); warning != "" {
+		if warning := v.resetWarning(m.To); warning != "" {
 			return warning
 		}
 	}

@@ -33,7 +33,7 @@ func (v *View) Overview() (Overview, error) {
 	o := Overview{
 		Status:      v.Status(),
 		Addresses:   addresses,
-		Sessions:    v.BGP().desiredSessions(),
+		Sessions:    v.desiredSessions(),
 		Nodes:       map[string]string{},
 		Connections: map[string]int32{},
 		Pods:        map[string]map[string]int{},

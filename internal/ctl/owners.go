@@ -53,26 +53,20 @@ type OwnersFilter struct {
 	Node      string
 }
 
-// L2 determines which node owns each VIP, which nodes could take it over, and how fast.
-type L2 struct{ view *View }
-
-// L2 returns the ownership of the VIPs in L2 mode.
-func (v *View) L2() L2 { return L2{view: v} }
-
 // Owners lists the VIP groups with their owners, sorted by VIP. It returns an error if the filter names a node that
 // does not exist and owns nothing.
-func (l L2) Owners(f OwnersFilter) ([]Ownership, error) {
+func (v *View) Owners(f OwnersFilter) ([]Ownership, error) {
 	out := []Ownership{}
-	nodeKnown := f.Node == "" || l.view.hasNode(f.Node)
+	nodeKnown := f.Node == "" || v.hasNode(f.Node)
 	inNamespace := func(key model.ServiceKey) bool { return admits(f.Namespace, key.Namespace) }
-	for i := range l.view.announce.Groups {
-		o := l.ownership(&l.view.announce.Groups[i])
+	for i := range v.announce.Groups {
+		o := v.ownership(&v.announce.Groups[i])
 		if f.Node != "" && !slices.Contains(o.Nodes, f.Node) {
 			continue
 		}
 		nodeKnown = true
 		if slices.ContainsFunc(o.group.Services, inNamespace) {
-			o.Others = l.otherCandidates(&o)
+			o.Others = v.otherCandidates(&o)
 			out = append(out, o)
 		}
 	}
@@ -83,11 +77,11 @@ func (l L2) Owners(f OwnersFilter) ([]Ownership, error) {
 }
 
 // ownership describes a VIP group, except for the field Others.
-func (l L2) ownership(g *announce.Group) Ownership {
+func (v *View) ownership(g *announce.Group) Ownership {
 	o := Ownership{Addresses: g.Addresses, key: g.Services[0], group: g}
 	for _, key := range g.Services {
 		o.Services = append(o.Services, key.String())
-		for _, reported := range l.view.owners(key) {
+		for _, reported := range v.owners(key) {
 			o.Nodes = append(o.Nodes, reported.node)
 			o.Interfaces = append(o.Interfaces, reported.interfaces...)
 		}
@@ -96,14 +90,14 @@ func (l L2) ownership(g *announce.Group) Ownership {
 	o.Nodes = slices.Compact(o.Nodes)
 	slices.Sort(o.Interfaces)
 	o.Interfaces = slices.Compact(o.Interfaces)
-	o.Reason = string(l.ownershipProblem(&o))
+	o.Reason = string(v.ownershipProblem(&o))
 	return o
 }
 
 // otherCandidates returns the eligible nodes of a VIP group that could serve it and do not own it.
-func (l L2) otherCandidates(o *Ownership) (out []string) {
+func (v *View) otherCandidates(o *Ownership) (out []string) {
 	for _, c := range o.group.Candidates {
-		if node := string(c.Node); l.canServe(o.group, c.Node) && !slices.Contains(o.Nodes, node) {
+		if node := string(c.Node); v.canServe(o.group, c.Node) && !slices.Contains(o.Nodes, node) {
 			out = append(out, node)
 		}
 	}
@@ -112,16 +106,16 @@ func (l L2) otherCandidates(o *Ownership) (out []string) {
 
 // ownershipProblem returns the value of Ownership.Reason: from the plan if that has one, and otherwise from the
 // condition heraldlb.io/Announced of one of the group's Services.
-func (l L2) ownershipProblem(o *Ownership) reason.Code {
+func (v *View) ownershipProblem(o *Ownership) reason.Code {
 	unowned := len(o.Nodes) == 0
-	if verdict := l.view.announce.Verdict(announce.ProtocolL2, o.key); unowned && verdict.Code != "" {
+	if verdict := v.announce.Verdict(announce.ProtocolL2, o.key); unowned && verdict.Code != "" {
 		return verdict.Code
 	}
-	if unowned && l.noSpeakerReady(o.key) {
+	if unowned && v.noSpeakerReady(o.key) {
 		return reason.NoSpeaker
 	}
 	for _, key := range o.group.Services {
-		obj := l.view.objects[key]
+		obj := v.objects[key]
 		if obj == nil {
 			continue
 		}
@@ -134,17 +128,17 @@ func (l L2) ownershipProblem(o *Ownership) reason.Code {
 }
 
 // Shares counts the VIPs of each node, sorted by node. It includes nodes that own nothing.
-func (l L2) Shares() []NodeShare {
+func (v *View) Shares() []NodeShare {
 	byNode := map[string]*NodeShare{}
-	for i := range l.view.snap.Nodes {
-		node := l.view.snap.Nodes[i].Name
-		byNode[string(node)] = l.newShare(node)
+	for i := range v.snap.Nodes {
+		node := v.snap.Nodes[i].Name
+		byNode[string(node)] = v.newShare(node)
 	}
-	for i := range l.view.announce.Groups {
-		o := l.ownership(&l.view.announce.Groups[i])
+	for i := range v.announce.Groups {
+		o := v.ownership(&v.announce.Groups[i])
 		for _, node := range o.Nodes {
 			if byNode[node] == nil { // the Node is deleted, but its reports still exist
-				byNode[node] = l.newShare(model.NodeName(node))
+				byNode[node] = v.newShare(model.NodeName(node))
 			}
 			byNode[node].Addresses += len(o.Addresses)
 			byNode[node].Sets++
@@ -159,12 +153,12 @@ func (l L2) Shares() []NodeShare {
 }
 
 // newShare returns the NodeShare of a node, with no VIPs counted yet.
-func (l L2) newShare(node model.NodeName) *NodeShare {
+func (v *View) newShare(node model.NodeName) *NodeShare {
 	share := &NodeShare{Node: string(node)}
-	if rules := l.view.speakerState(string(node)).Rules; rules != nil && !l.view.dead[node] {
+	if rules := v.speakerState(string(node)).Rules; rules != nil && !v.dead[node] {
 		share.Connections = &rules.Connections
 	}
-	if s := l.view.speakers[node]; s != nil {
+	if s := v.speakers[node]; s != nil {
 		for _, peer := range s.Unreachable {
 			share.Unreachable = append(share.Unreachable, string(peer))
 		}
@@ -219,12 +213,12 @@ func printShares(w io.Writer, shares []NodeShare, format string) error {
 }
 
 // noSpeakerReady reports whether it is known that no speaker is ready on any node that may announce the Service.
-func (l L2) noSpeakerReady(key model.ServiceKey) bool {
-	g, ok := l.view.announce.Group(key)
+func (v *View) noSpeakerReady(key model.ServiceKey) bool {
+	g, ok := v.announce.Group(key)
 	if !ok {
 		return false
 	}
 	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-		return !l.view.down(api.ComponentSpeaker, string(c.Node))
+		return !v.down(api.ComponentSpeaker, string(c.Node))
 	})
 }

@@ -329,12 +329,12 @@ func (s *Status) checkSessions(v *View) {
 			"speakers do not write these objects, because nodes times BGP Services exceeds %d. "+
 				"Herald does not need them. If other tools do, raise the speaker.bgpStatusLimit chart value", limit)
 	}
-	for _, session := range v.BGP().desiredSessions() {
+	for _, session := range v.desiredSessions() {
 		s.Sessions.Total++
 		about := named("BGP session", session.Node+" to "+session.Peer)
 		if !session.working() {
 			f := newFinding(about, reason.NoSession, cmp.Or(session.Problem, "the session is "+orDash(session.State)))
-			f.Fix = v.BGP().sessionFix(model.NodeName(session.Node))
+			f.Fix = v.sessionFix(model.NodeName(session.Node))
 			s.Problems = append(s.Problems, f)
 			continue
 		}
@@ -430,7 +430,7 @@ func (v *View) whyNotAnnounced(key model.ServiceKey) reason.Reason {
 	if why := v.announce.Verdict(protocol, key); why.Code != "" {
 		return why
 	}
-	if v.L2().noSpeakerReady(key) {
+	if v.noSpeakerReady(key) {
 		return reason.New(reason.NoSpeaker, "no speaker is ready on any eligible node")
 	}
 	return reason.Reason{Text: "no node reports announcing the Service"}
