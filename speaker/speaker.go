@@ -81,7 +81,7 @@ type router interface {
 type signals struct {
 	// plan triggers the planReconciler.
 	plan latest.Signal
-	// report triggers the reportReconciler. alarm does so sooner, for a dead node or a blocked API port.
+	// report triggers the reportReconciler. alarm does so sooner, when another speaker fails or recovers.
 	report, alarm latest.Signal
 	// save triggers the saveReconciler.
 	save latest.Signal

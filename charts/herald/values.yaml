@@ -20,9 +20,9 @@ global:
 # -- Class of the Services to handle. Empty: those without a class.
 loadBalancerClass: ""
 
-# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default` in the lists.
+# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. Those from earlier values are deleted unless still listed.
 addresses: []
-# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`.
+# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. Those from earlier values are deleted unless still listed.
 dhcp: false
 
 # -- IPAddressPools, as a list of `{name, labels, spec}` (docs/how-to/helm-values.md).

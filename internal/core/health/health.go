@@ -4,7 +4,8 @@
 //
 // It sees only the TCP SYNs that arrive for VIPs. A client that retransmits its SYN has got no answer. That says
 // nothing about the cause: a broken node, a stalled Pod, a NetworkPolicy and forged SYNs all look the same. So the
-// results are only reported, and never move a VIP or withdraw a route.
+// results are only reported, and never move a VIP or withdraw a route. It sees no replies, so every other attempt
+// counts as answered, even one that was refused.
 //
 // The package has no I/O and reads no clock.
 package health

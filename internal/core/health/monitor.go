@@ -36,7 +36,7 @@ type Monitor struct {
 	skipped  uint64
 
 	windows map[Port]*window
-	// failedAt has the end of each port's last window in which most attempts were unanswered, for holdTime.
+	// failedAt is when each port last closed a window with mostly unanswered attempts. Entries expire after holdTime.
 	failedAt map[Port]time.Time
 	// reported has the keys of failedAt, sorted. It lags behind while reportBudget is used up.
 	reported     []Port
@@ -58,7 +58,8 @@ type attempt struct {
 	retransmitted bool
 }
 
-// window counts the attempts to a port, beginning with an unanswered one.
+// window counts the attempts to a port, beginning with an unanswered one. A port whose clients all get an answer has no
+// window.
 type window struct {
 	start                time.Time
 	answered, unanswered int
