@@ -347,7 +347,7 @@ speaker:
     mlSecretKeyPath: /etc/ml_secret_key
   # -- Time without heartbeats before failover, 250ms to 10s. Use 1s to 3s for VMs that pause. Empty: 250ms.
   failoverAfter: ""
-  # -- Duration of conflict detection for a new VIP. `0s` disables it. Empty: 1.2s.
+  # -- Duration of conflict detection for a new VIP. `0s` disables it. Empty: 1s.
   l2Probe: ""
   # -- Maximum probe interval for a conflicting VIP. Empty: 20s.
   l2ProbeMaxBackoff: ""

@@ -86,7 +86,7 @@ const (
 	ReportDelay = time.Second
 	// Debounce is how long it must stay true that nobody announces a Service, or that several nodes do. Both are
 	// inferred from missing reports, and are true for a moment while a Service comes up or a VIP moves: a new VIP is
-	// probed for 1.2 s, and its owner reports it a second later.
+	// probed for a second, and its owner reports it a second later.
 	Debounce = 5 * ReportDelay
 )
 

@@ -125,7 +125,9 @@ func (t *target) mustBeReplaced(vip VIP) bool {
 		return true
 	}
 	passedProbing := t.state == announcing && t.Probe != NoProbe
-	return t.Probe != vip.Probe && !passedProbing
+	// Probes that no host has answered also show that no node has.
+	probesStillCount := t.state == probing && t.failedProbes == 0 && vip.Probe == ProbeNodes
+	return t.Probe != vip.Probe && !passedProbing && !probesStillCount
 }
 
 // isProxy reports whether the target exists to answer for another node, even if that has ended.

@@ -12,9 +12,9 @@ const (
 	// the other host may be a node of the cluster that is about to stop, or may have backed off as well.
 	initialProbeBackoff = time.Second
 
-	// defaultProbe is the default of Config.Probe. By then kube-proxy, which syncs at most once a second, has the rules
-	// of a new Service.
-	defaultProbe = 1200 * time.Millisecond
+	// defaultProbe is the default of Config.Probe. It is as long as kube-proxy may need for the rules of a new
+	// Service, and no longer than a client needs to retransmit its first SYN.
+	defaultProbe = time.Second
 
 	// probeCount is the number of probes that are spread over Config.Probe (PROBE_NUM of RFC 5227).
 	probeCount = 3
