@@ -170,8 +170,8 @@ test-arm64: deps bin/gotestsum arm64-programs ## 15m | 7m | levels 1 to 4 and on
 SEEDS ?= 600000
 FIRST_SEED ?= 1001
 .PHONY: sim
-sim: ## 130m | 125m | simulate histories of clusters: SEEDS short ones and a tenth as many long ones, from FIRST_SEED on; a failure names its seed
-	go test ./internal/testing/sim -run '^Test(Long)?Histories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
+sim: ## 190m | 185m | simulate histories of clusters: SEEDS short ones, as many beside MetalLB, and a tenth as many long ones, from FIRST_SEED on; a failure names its seed
+	go test ./internal/testing/sim -run '^Test(Histories|LongHistories|NeverWorseThanMetalLB)$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 FUZZTIME ?= 1m
 .PHONY: fuzz

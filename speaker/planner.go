@@ -211,7 +211,6 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 	r.engine.SetPlan(failover.Plan{
 		Plan:      election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
 		Directory: &p.plan,
-		Leaving:   input.Leaving,
 		VIPs:      slices.Collect(maps.Keys(vips)),
 	})
 	r.planned.Store(p)

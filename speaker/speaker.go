@@ -135,9 +135,11 @@ type speaker struct {
 	planner  *planReconciler
 	reporter *reportReconciler
 	audit    *audit.Log
+	// cache and apiReader read from the cache and from the API server.
+	cache, apiReader client.Reader
 }
 
-// Run runs a speaker until ctx ends. If the node is leaving the cluster, it then hands its VIPs over to the other
+// Run runs a speaker until ctx ends. Unless a new speaker will follow, it then hands its VIPs over to the other
 // speakers. It returns an error if the options are invalid, or if a driver or a port fails.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.Validate(); err != nil {
@@ -344,7 +346,17 @@ func newSpeaker(
 		metrics: metrics,
 		budget:  pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
 	}
-	return &speaker{opts: o, drivers: d, engine: engine, gate: g, planner: p, reporter: r, audit: auditLog}, nil
+	return &speaker{
+		opts:      o,
+		drivers:   d,
+		engine:    engine,
+		gate:      g,
+		planner:   p,
+		reporter:  r,
+		audit:     auditLog,
+		cache:     mgr.GetClient(),
+		apiReader: mgr.GetAPIReader(),
+	}, nil
 }
 
 // newEngine creates the failover engine. It fails if the file with excluded interfaces cannot be loaded.
@@ -369,6 +381,7 @@ func newEngine(
 		Election: election.Config{
 			Self:                     model.NodeName(o.NodeName),
 			Addr:                     o.bind().Addr(),
+			NeedsEvidence:            true,
 			ProxyTimeout:             o.L2ProxyTimeout,
 			Rules:                    o.NetAdmin,
 			ConnectionHandoffTimeout: o.connectionHandoffTimeout(),
@@ -439,13 +452,25 @@ func (s *speaker) followControlPlane(ctx context.Context) error {
 func (s *speaker) runEngine(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
+	engineCtx, stopEngine := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopEngine()
+	terminated := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	for _, d := range s.drivers.tasks {
 		g.Go(func() error { return d(driverCtx) })
 	}
 	g.Go(func() error {
 		defer stopDrivers()
-		return s.engine.Run(ctx)
+		return s.engine.Run(engineCtx)
+	})
+	g.Go(func() error {
+		defer stopEngine()
+		<-ctx.Done()
+		// After an error, the kubelet restarts the container, as it does after a crash.
+		if terminated.Err() != nil && !s.willRestart(engineCtx) {
+			s.engine.SetLeaving()
+		}
+		return nil
 	})
 	g.Go(func() error { return s.gate.run(ctx) })
 	g.Go(func() error { return s.drivers.router.Run(ctx) })

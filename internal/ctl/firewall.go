@@ -34,7 +34,7 @@ func (s *Status) checkFirewalls(v *View) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(blockedFrom)) {
 		s.warning(named("Node", node), "", "neither %s nor the kubelet responds to the health checks of %s, "+
-			"so its VIPs would not fail over if it hung: open TCP port 10256 between the nodes",
+			"so its VIPs move if its speaker stalls for 5 s: open TCP port 10256 between the nodes",
 			v.serviceProxy(), enumerate(blockedFrom[node], 3))
 	}
 }

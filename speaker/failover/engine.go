@@ -27,6 +27,7 @@ type Engine struct {
 	openVIPs    latest.Value[map[netip.Addr]bool]
 	queries     chan func(*election.Machine)
 	ended       chan struct{} // closed when Run returns
+	leaving     atomic.Bool
 	takeovers   atomic.Uint64
 	longestStep atomic.Int64 // a time.Duration
 	bonds       atomic.Pointer[[]bond.Bond]
@@ -92,7 +93,10 @@ func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 // LongestStep returns the longest time that Run has needed for one step.
 func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestStep.Load()) }
 
-// Run works until ctx ends. If the node is leaving, it then goes on until it has handed over its VIPs. It may be
+// SetLeaving tells that no speaker will follow this one. Call it before the context of Run ends.
+func (e *Engine) SetLeaving() { e.leaving.Store(true) }
+
+// Run works until ctx ends. After SetLeaving, it then goes on until it has handed over its VIPs. It may be
 // called once, and always returns nil.
 func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
@@ -193,10 +197,11 @@ func (e *Engine) receive(event gossip.Event) {
 
 // stop begins the shutdown of the machine.
 func (e *Engine) stop() {
-	if e.plan.Leaving {
+	leaving := e.leaving.Load()
+	if leaving {
 		e.cfg.Logger.Info("this node is leaving: handing over its addresses")
 	}
-	e.machine.Stop(e.plan.Leaving)
+	e.machine.Stop(leaving)
 }
 
 // setPlan takes a new plan. The machine gets it from applyPlan.

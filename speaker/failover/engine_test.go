@@ -73,19 +73,15 @@ func (n *testNode) Send(to []model.NodeName, msg *replication.Message) {
 	n.Member.Send(to, msg)
 }
 
-func (p *pair) plan(leaving bool, g announce.Group) {
+func (p *pair) plan(g announce.Group) {
 	g.Key = vip
 	g.Addresses = append([]netip.Addr{vip}, g.Addresses...)
 	g.IDs = []uint64{1}
 	for name, n := range p.nodes {
 		peers := map[model.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
-		n.engine.SetPlan(
-			Plan{
-				Plan:    election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers},
-				Leaving: leaving,
-			},
-		)
+		plan := election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}
+		n.engine.SetPlan(Plan{Plan: plan})
 	}
 }
 
@@ -147,7 +143,7 @@ func withPair(t *testing.T, test func(*testing.T, *pair), newer ...model.NodeNam
 		for _, name := range []model.NodeName{"a", "b"} {
 			defer p.start(t, name, slices.Contains(newer, name)).stop()
 		}
-		p.plan(false, announce.Group{Candidates: candidates("a", "b"), Owner: "a"})
+		p.plan(announce.Group{Candidates: candidates("a", "b"), Owner: "a"})
 		p.expect(t, 5*time.Second, "a answers", "a claims")
 		test(t, p)
 	})
@@ -156,8 +152,7 @@ func withPair(t *testing.T, test func(*testing.T, *pair), newer ...model.NodeNam
 // expectHandover stops a while it is leaving. The new owner answers, then sends its claim, and only then the previous
 // owner stops.
 func expectHandover(t *testing.T, p *pair) {
-	p.plan(true, announce.Group{Candidates: candidates("a", "b")})
-	synctest.Wait()
+	p.nodes["a"].engine.SetLeaving()
 	p.nodes["a"].stop()
 	p.expect(t, 0, "b answers", "b claims", "a stops")
 	if n := p.nodes["b"].engine.Takeovers(); n != 1 || p.nodes["a"].engine.Query(func(*election.Machine) {}) {
@@ -208,7 +203,6 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 			set("b", "2001:db8:1::b/64", "2001:db8:2::b/64")
 			p.expect(t, time.Second)
 			p.plan(
-				false,
 				announce.Group{
 					Candidates: candidates("a", "b"),
 					Addresses:  []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(second)},
@@ -233,7 +227,7 @@ func TestStopKeepsTheClaim(t *testing.T) {
 func TestTerminatingTimeout(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
-		p.plan(false, announce.Group{Local: true, Candidates: candidates("b"), Terminating: candidates("a")})
+		p.plan(announce.Group{Local: true, Candidates: candidates("b"), Terminating: candidates("a")})
 		p.expect(t, 29*time.Second)
 		p.expect(t, 2*time.Second, "b answers", "b claims", "a stops")
 	})

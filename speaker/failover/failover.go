@@ -122,8 +122,6 @@ type Config struct {
 // Plan is the Engine's input from the plan loop.
 type Plan struct {
 	election.Plan
-	// Leaving means that this node is about to leave the cluster. If its speaker stops now, it hands over its VIPs.
-	Leaving bool
 	// VIPs are those whose clients to watch, and Directory has their Services. They matter only with Drivers.Tap.
 	VIPs      []netip.Addr
 	Directory health.Directory

@@ -67,8 +67,9 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	e.ranker.sortByRank(g, backups)
 	index := max(0, slices.Index(backups, e.cfg.Self))
 	turn := f.at.Add(e.skewTime(index))
-	// Without probeFirst, the owner is known to have failed, or its speaker answers by itself.
-	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown
+	// Without probeFirst, the owner is known to have failed, or its speaker answers by itself. So does that of a node
+	// that has just won a conflict.
+	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown && g.conflicts.winner != c.Owner
 	if e.now.Before(turn) {
 		e.scheduler.schedule(g, turn)
 		if index == 0 && ownerMayServe {
@@ -102,9 +103,7 @@ func (e *elector) findFailover(g *group, c replication.Claim) (f failover, found
 	case probesFail && !disputed:
 		return e.nodeFailed(g, record, failedAt), true
 	case g.invalidClaim.holds:
-		// An owner with the same plan would hand over by itself, so it gets the time for that.
-		at := g.invalidClaim.since.Add(e.handoverTime())
-		return failover{cause: CauseInvalidClaim, at: at, probeFirst: !e.alive(c.Owner)}, true
+		return e.invalidClaim(g, c), true
 	case !speakerRuns && e.ownerHangs(g, c):
 		return e.nodeHung(g), true
 	case !speakerRuns:
@@ -127,6 +126,16 @@ func (e *elector) nodeFailed(g *group, owner replication.NodeRecord, failedAt ti
 		e.peers.HeartbeatInterfaceIsolated() ||
 		e.peers.HeartbeatsBlocked(e.cluster.localClientInterfaces(g), owner.Node)
 	return failover{cause: CauseNodeFailed, at: at, probeFirst: tableMayBeStale}
+}
+
+// invalidClaim is the failover from an owner whose claim the plan no longer allows. A speaker with the same plan would
+// hand over by itself, so it gets the time for that, unless it has said that it has stopped.
+func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
+	if e.cluster.hasStopped(c.Owner) && c.OfferedTo == "" {
+		return failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
+	}
+	at := g.invalidClaim.since.Add(e.handoverTime())
+	return failover{cause: CauseInvalidClaim, at: at, probeFirst: !e.alive(c.Owner)}
 }
 
 // interfaceDown is the failover from an owner that reports its client interface as down, although no probes
@@ -153,11 +162,16 @@ func (e *elector) nodeHung(g *group) failover {
 	return failover{cause: CauseNodeHung, at: e.peers.HungSince(g.monitor.owner), probeFirst: true}
 }
 
-// speakerDown is the failover from an owner whose speaker does not come back. The first backup proxies until then.
+// speakerDown is the failover from an owner whose node answers probes while its speaker does not run. The first backup
+// proxies until then. The kernel's replies do not show that the node serves its clients, so the owner gets more time
+// than MetalLB would give it only if there is other evidence.
 func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	g.monitor.setStatus(e.now, ownerSpeakerDown)
 	downSince := g.monitor.statusSince
 	timeout := e.cfg.ProxyTimeout
+	if e.needsEvidence(g, c.Owner) {
+		timeout = min(timeout, e.evidenceExpiry(g, c).Sub(downSince))
+	}
 	if !e.cluster.hasSpeaker(c.Owner) {
 		// The time for a new Pod counts from when the old one left the plan, if that was later.
 		untilPodLeft := max(0, e.cluster.lastDeparture.Sub(downSince))
@@ -168,4 +182,32 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	}
 	timeout = max(timeout, e.grace+e.peers.RecoveryTime(c.Owner))
 	return failover{cause: CauseSpeakerDown, at: downSince.Add(timeout), probeFirst: true}
+}
+
+// needsEvidence reports whether an owner whose speaker is down must keep showing that it serves a group.
+func (e *elector) needsEvidence(g *group, owner model.NodeName) bool {
+	// An announced restart tells only how the node was then. It is trusted where the checks cannot tell more.
+	trustRestart := e.cluster.hasStopped(owner) && e.peers.LastServed(owner).IsZero()
+	// If no host has ever answered on a client interface, this node may be the one that is cut off. A node that only
+	// proxies has no such interface, and nobody could take over from it.
+	reachesClients := slices.ContainsFunc(e.cluster.localClientInterfaces(g), e.peers.Verified)
+	return e.cfg.NeedsEvidence && !trustRestart && reachesClients
+}
+
+// evidenceExpiry returns until when the owner of a group is believed to serve its clients although its speaker does
+// not: for silenceTimeout after the last heartbeat, or after the last check that showed it.
+func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
+	// A slow failover that the user has configured, or that a bond needs, must not be overtaken.
+	timeout := max(silenceTimeout, e.takeoverTimeoutWithGrace()+e.peers.RecoveryTime(c.Owner))
+	expiry := g.monitor.statusSince.Add(timeout)
+	if onlyOnService := c.Epoch == 0; onlyOnService {
+		// No running speaker has heard from this owner, as after a cold start. It gets the time for one check.
+		expiry = e.peers.MonitoredSince(c.Owner).Add(takeoverTimeout)
+	}
+	for _, evidence := range []time.Time{e.peers.LastHeartbeat(c.Owner), e.peers.LastServed(c.Owner)} {
+		if until := evidence.Add(timeout); until.After(expiry) {
+			expiry = until
+		}
+	}
+	return expiry
 }

@@ -55,6 +55,12 @@ func (c *cluster) hasRecord(node model.NodeName) bool {
 	return record.Known()
 }
 
+// hasStopped reports whether the last speaker of a node has said that it shuts down.
+func (c *cluster) hasStopped(node model.NodeName) bool {
+	record := c.table.Record(node)
+	return record.Known() && record.Stage == replication.StageStopped
+}
+
 // missesSpeaker reports whether another node should run a speaker, and this one has never heard of it.
 func (c *cluster) missesSpeaker() bool {
 	return slices.ContainsFunc(c.speakers, func(p ring.Position) bool { return p != c.self && !c.hasRecord(p.Node) })

@@ -57,9 +57,12 @@ type Config struct {
 	Addr netip.Addr
 	// Liveness configures the failure detector. Its Clock is required.
 	Liveness liveness.Config
-	// ProxyTimeout is how long a VIP stays on a node that answers probes while its speaker is down. With 0, the VIP
-	// fails over as soon as the speaker is down.
+	// ProxyTimeout is the longest that a VIP stays on a node whose speaker is down (section 6.6). With 0, the VIP fails
+	// over as soon as the speaker is down.
 	ProxyTimeout time.Duration
+	// NeedsEvidence means that the VIP stays that long only with evidence that the node serves. The control-plane VIP
+	// does without: its user space checks ask the API server itself, so a node that does not serve counts as hung.
+	NeedsEvidence bool
 	// Rules means that this speaker maintains nftables rules: it gets Ready.Assignments, and must confirm them with
 	// SetRulesApplied.
 	Rules bool

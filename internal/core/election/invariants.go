@@ -103,7 +103,7 @@ func (m *Machine) stateMatchesClaim(g *group) bool {
 func (m *Machine) timerMatchesState(g *group) bool {
 	switch g.state {
 	case Electing, Proxying, Accepting, Offering:
-		return g.timer.armed
+		return g.timer.armed || g.gated // the gate wakes it
 	}
 	return true
 }

@@ -41,6 +41,14 @@ func (n *localNode) interfaceNamed(name string) *localInterface {
 	return nil
 }
 
+// hasLostSpeakerIP reports whether a NIC had the speaker's IP, and no NIC has it now, as when a DHCP lease has expired.
+// The node can then send no reply to a client, although its link still works.
+func (n *localNode) hasLostSpeakerIP(nic *localInterface) bool {
+	isSpeakerIP := func(p netip.Prefix) bool { return p.Addr() == n.cfg.Addr }
+	hasSpeakerIP := func(other *localInterface) bool { return slices.ContainsFunc(other.Assigned, isSpeakerIP) }
+	return slices.ContainsFunc(nic.Addrs, isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
+}
+
 // localInterface is a NIC of this node (section 5.2).
 type localInterface struct {
 	liveness.Interface

@@ -40,6 +40,29 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	e.actAsOwner(g, e.claim(g))
 }
 
+// silentOwnerIsBack reports whether this node has taken a group because its owner's speaker was silent, and has heard
+// from that speaker before it has announced anything.
+func (e *elector) silentOwnerIsBack(g *group, c replication.Claim) bool {
+	wasSilent := g.conflicts.cause == CauseSpeakerDown || g.conflicts.cause == CauseNodeHung
+	if !wasSilent || c.Announced || g.state != Probing {
+		return false
+	}
+	aliveSince, alive := e.peers.AliveSince(g.conflicts.rival)
+	return alive && aliveSince.After(g.conflicts.takenAt)
+}
+
+// abandonTakeover returns a group to the node that this one has taken it from. That node still has the connections.
+func (e *elector) abandonTakeover(g *group, c replication.Claim) {
+	restored := replication.Claim{Owner: g.conflicts.rival, ServiceID: c.ServiceID}
+	flag := announcedAll
+	if len(g.Tentative) > 0 {
+		flag = announcedNone // it may never have finished its own probes
+	}
+	e.claims.write(g, restored, flag)
+	g.becomeObserver()
+	e.scheduler.schedule(g, e.now)
+}
+
 // actAsOwner handles a group whose claim names this node. It keeps the claim up to date, answers for the VIPs, and
 // offers the group to a node that ranks higher (section 6.7).
 func (e *elector) actAsOwner(g *group, current replication.Claim) {

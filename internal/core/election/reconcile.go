@@ -73,6 +73,8 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 	switch {
 	case e.sync.state == joining || e.local.lifecycle == restarting:
 		g.becomeInactive()
+	case c.Owner == e.cfg.Self && e.silentOwnerIsBack(g, c):
+		e.abandonTakeover(g, c)
 	case c.Owner == e.cfg.Self:
 		e.actAsOwner(g, c)
 	case e.canAcceptOffer(g, c):
@@ -91,6 +93,11 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admits(g) {
 		g.becomeUnowned()
+		return
+	}
+	if begin := e.sync.electionsBegin(); e.now.Before(begin) {
+		g.becomeUnowned()
+		e.scheduler.schedule(g, begin)
 		return
 	}
 	g.becomeElecting(e.now)

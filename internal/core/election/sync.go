@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
-
-// maxJoinWaits is how many times a speaker that starts waits for joinTimeout while other speakers keep appearing.
-const maxJoinWaits = 5
 
 // syncState tells whether a speaker can trust its table (section 5.1).
 //
@@ -100,7 +98,7 @@ func (s *synchronizer) detectPause(previousTick time.Time) {
 
 // onMatchingDigest takes a heartbeat, sent after the given time, whose digest equals that of this node's table.
 func (s *synchronizer) onMatchingDigest(peer model.NodeName, sentAfter time.Time) {
-	if s.table.Record(peer).Stage != replication.StageReady {
+	if !s.isReady(peer) {
 		return
 	}
 	sentAfterPause := s.state == resyncing && !sentAfter.Before(s.resumedAt)
@@ -143,16 +141,42 @@ func (s *synchronizer) expireJoin() {
 	}
 }
 
-// joinTimedOut reports whether the speaker has waited long enough for the table. It waits longer while speakers keep
-// appearing, because they would get none of the VIPs that it took now. That includes the last one: its record may
-// arrive before it counts as alive.
+// joinTimedOut reports whether the speaker has waited long enough for the table. It waits longer if it hears from a
+// speaker that has one.
 func (s *synchronizer) joinTimedOut() bool {
-	waited := s.now.Sub(s.plan.firstAt)
-	if waited < joinTimeout+s.grace {
-		return false
+	timeout := firstContactTimeout
+	if slices.ContainsFunc(s.peers.HeartbeatPeers(), s.isReady) {
+		timeout = joinTimeout
 	}
-	speakersArriving := s.now.Sub(s.lastArrival) < joinTimeout
-	return !speakersArriving || waited >= maxJoinWaits*joinTimeout
+	return s.now.Sub(s.plan.firstAt) >= timeout+s.grace
+}
+
+func (s *synchronizer) isReady(node model.NodeName) bool {
+	return s.table.Record(node).Stage == replication.StageReady
+}
+
+// electionsBegin returns from when this speaker takes part in first elections (section 6.4). After its start, it waits
+// for the other speakers while they keep appearing, because they would get none of the VIPs that it took now.
+func (s *synchronizer) electionsBegin() time.Time {
+	latest := s.plan.firstAt.Add(maxElectionDelay)
+	if !s.now.Before(latest) || s.allPeersAlive() {
+		return time.Time{}
+	}
+	earliest := s.plan.firstAt.Add(arrivalTimeout + s.grace)
+	if quiet := s.lastArrival.Add(arrivalTimeout); quiet.After(earliest) {
+		return pace.Earlier(quiet, latest)
+	}
+	return earliest
+}
+
+// allPeersAlive reports whether all other speakers are alive, and have published their records.
+func (s *synchronizer) allPeersAlive() bool {
+	for node := range s.cluster.speakerAddrs {
+		if !s.alive(node) || !s.cluster.hasRecord(node) {
+			return false
+		}
+	}
+	return true
 }
 
 // allPeersJoining reports whether all other speakers are alive, and wait for the table too.
@@ -214,7 +238,7 @@ func (s *synchronizer) stage() replication.Stage {
 // Usually a heartbeat ends it sooner; see onMatchingDigest.
 func (s *synchronizer) updateIsolation(nic *localInterface) {
 	hasPeers := len(s.cluster.speakerAddrs) > 0
-	if hasPeers && s.peers.Isolated(nic.Name) {
+	if hasPeers && (s.peers.Isolated(nic.Name) || s.local.hasLostSpeakerIP(nic)) {
 		nic.isolated = true
 		nic.isolatedAt = s.now
 		nic.lastOutage = s.now

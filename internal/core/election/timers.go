@@ -18,9 +18,15 @@ const (
 // The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a
 // comment says "plus grace", view.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
 const (
-	// joinTimeout, plus grace, is how long a speaker that starts waits for its peers and their table. It needs that
-	// long to find the others.
+	// firstContactTimeout, plus grace, is how long a speaker that starts waits to hear from one that has the table.
+	// That takes milliseconds if there is one, and after a cold start every client is waiting.
+	firstContactTimeout = 500 * time.Millisecond
+	// joinTimeout, plus grace, is how long it waits for the table itself. Their plans may differ for a moment.
 	joinTimeout = 3 * time.Second
+	// arrivalTimeout is how long a speaker that starts waits for the next of its missing peers before it takes part in
+	// first elections, and maxElectionDelay is how long it waits for all of them.
+	arrivalTimeout   = 3 * time.Second
+	maxElectionDelay = 15 * time.Second
 	// pauseThreshold, plus grace, is the gap between two ticks after which a backup may have taken over. It is shorter
 	// than the dead interval because the gap may begin just before a heartbeat is due.
 	pauseThreshold = 200 * time.Millisecond
@@ -37,6 +43,9 @@ const (
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
 	// That takes a round trip, or a round of anti-entropy if a message is lost.
 	staleRecordTimeout = 2 * time.Second
+	// silenceTimeout is how long a node whose speaker is down keeps its groups without evidence that it serves them.
+	// With the dead interval before it and the VIP probe after it, that makes the 5 s after which MetalLB fails over.
+	silenceTimeout = 3700 * time.Millisecond
 	// podReplacementTimeout replaces Config.ProxyTimeout for a node without a speaker Pod. A DaemonSet is faster.
 	podReplacementTimeout = 10 * time.Second
 	// unannouncedProxyTimeout replaces Config.ProxyTimeout for a group that was never announced, and so has no

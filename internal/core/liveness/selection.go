@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ring"
@@ -187,6 +188,14 @@ func (p *peer) stopMonitoring() {
 
 // Monitors reports whether this node monitors another one.
 func (d *Detector) Monitors(node model.NodeName) bool { return d.peers.monitored(node) }
+
+// MonitoredSince returns since when this node has monitored another one. If it does not yet, that is now.
+func (d *Detector) MonitoredSince(node model.NodeName) time.Time {
+	if !d.Monitors(node) {
+		return d.now
+	}
+	return d.peers.byName[node].monitoredSince
+}
 
 // WouldNoticeOutage reports whether this node has monitored another one for long enough to find it unreachable.
 func (d *Detector) WouldNoticeOutage(node model.NodeName) bool {

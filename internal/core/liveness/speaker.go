@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
 
 // maxLowPriorityHeartbeats is the number of heartbeats per interval that all low-priority peers which are down share.
@@ -234,6 +235,14 @@ func (d *Detector) AliveSince(node model.NodeName) (since time.Time, alive bool)
 	return time.Time{}, false
 }
 
+// LastHeartbeat returns when a speaker was last known to run. It is zero if it never was.
+func (d *Detector) LastHeartbeat(node model.NodeName) time.Time {
+	if p := d.peers.byName[node]; p != nil {
+		return p.lastHeartbeat
+	}
+	return time.Time{}
+}
+
 // UnheardBy reports whether the heartbeats of a monitored speaker keep arriving, while their echoes show that it has
 // stopped receiving those of this node.
 func (d *Detector) UnheardBy(node model.NodeName) bool {
@@ -258,7 +267,7 @@ func (d *Detector) Late(node model.NodeName) bool {
 
 // HeartbeatsBlocked reports whether no heartbeats arrive at all, although a node other than except answers probes on
 // one of the named interfaces. A firewall may then block the speakers' port, and other speakers may own VIPs on that
-// segment without this one knowing.
+// segment without this one knowing. The silence of a speaker that has said that it shuts down suggests no firewall.
 func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool {
 	answers := func(path *path) bool {
 		aboutToFail := path.misses >= maxMisses/2
@@ -269,7 +278,9 @@ func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool 
 		if !d.overdue(p) {
 			return false
 		}
-		if p.name != except && slices.ContainsFunc(p.paths, answers) {
+		record := d.topology.directory.Record(p.name)
+		hasStopped := record.Known() && record.Stage == replication.StageStopped
+		if p.name != except && !hasStopped && slices.ContainsFunc(p.paths, answers) {
 			nodeAnswers = true
 		}
 	}

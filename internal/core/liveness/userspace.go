@@ -21,6 +21,9 @@ const (
 	UserSpaceSilent
 	// UserSpaceResponds means that a process has responded, with any status.
 	UserSpaceResponds
+	// UserSpaceServes means that kube-proxy is healthy and has written its rules. The kubelet cannot show that a node
+	// serves: it starts before the containers, and outlives them.
+	UserSpaceServes
 )
 
 const (
@@ -40,6 +43,8 @@ type userSpace struct {
 	lastResult UserSpaceResult
 	// lastResponse is when a process last responded. It is zero if none has, or if the checks have proved wrong.
 	lastResponse time.Time
+	// lastServed is when the result was last UserSpaceServes. It is zero if it never was.
+	lastServed time.Time
 	// failuresWhileUp counts the checks in a row that have failed although the peer's speaker was running.
 	failuresWhileUp int
 	// blocked is whether Detector.BlockedPeers has the peer.
@@ -106,12 +111,23 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 		return
 	}
 	p.userSpace.lastResult = result
-	if result == UserSpaceResponds {
+	if result == UserSpaceServes {
+		p.userSpace.lastServed = d.now
+	}
+	if result >= UserSpaceResponds {
 		p.userSpace.lastResponse = d.now
 		p.userSpace.failuresWhileUp = 0
 	} else if p.state == Up {
 		p.userSpace.failuresWhileUp++
 	}
+}
+
+// LastServed returns when a check last showed that a monitored peer serves its clients. It is zero if none has.
+func (d *Detector) LastServed(node model.NodeName) time.Time {
+	if p := d.peers.byName[node]; p != nil {
+		return p.userSpace.lastServed
+	}
+	return time.Time{}
 }
 
 // DistrustUserSpaceChecks tells that a peer's speaker runs, although this node cannot reach it. A firewall that rejects

@@ -3,10 +3,13 @@
 package healthcheck
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"net/http"
 	"syscall"
 	"time"
 )
@@ -14,12 +17,14 @@ import (
 // Request is what Probe sends on its connection.
 type Request uint8
 
-// The HTTP request is "OPTIONS *" (RFC 9110 section 9.3.7), which a server answers without credentials, work or a log
-// line.
 const (
+	// NoRequest closes the connection as soon as it is open.
 	NoRequest Request = iota
-	HTTPRequest
+	// HTTPSRequest is "OPTIONS *" (RFC 9110 section 9.3.7), which a server answers without credentials, work or a log
+	// line.
 	HTTPSRequest
+	// KubeProxyHealthRequest asks for /healthz, which the replacements of kube-proxy have too.
+	KubeProxyHealthRequest
 )
 
 // Answer is how far a Probe got.
@@ -31,6 +36,8 @@ const (
 	KernelRefused
 	KernelAccepted
 	ProcessResponded
+	// KubeProxySynced means that the response to a KubeProxyHealthRequest shows that the node has Service rules.
+	KubeProxySynced
 )
 
 // Probe opens a new TCP connection, sends the request, and returns who has answered before ctx ends.
@@ -49,19 +56,43 @@ func Probe(ctx context.Context, address string, request Request) Answer {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Now()) })
 	defer stop()
-	conn := tcp
+	synced := false
 	if request == HTTPSRequest {
-		// Nothing secret is sent, and it does not matter which process responds.
-		conn = tls.Client(tcp, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // see above
-	}
-	_, err = conn.Write([]byte("OPTIONS * HTTP/1.0\r\n\r\n"))
-	if err == nil {
-		var response [512]byte
-		_, err = conn.Read(response[:])
+		err = sendOptions(tcp)
+	} else {
+		synced, err = getKubeProxyHealth(tcp)
 	}
 	// Any other error, such as a TLS alert or a closed connection, comes from a process too.
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return KernelAccepted
 	}
+	if synced {
+		return KubeProxySynced
+	}
 	return ProcessResponded
+}
+
+// sendOptions sends an HTTPSRequest, and waits for the beginning of the response.
+func sendOptions(tcp net.Conn) error {
+	// Nothing secret is sent, and it does not matter which process responds.
+	conn := tls.Client(tcp, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // see above
+	if _, err := conn.Write([]byte("OPTIONS * HTTP/1.0\r\n\r\n")); err != nil {
+		return err
+	}
+	var response [512]byte
+	_, err := conn.Read(response[:])
+	return err
+}
+
+// getKubeProxyHealth sends a KubeProxyHealthRequest, and reports whether kube-proxy is healthy and has written rules.
+func getKubeProxyHealth(conn net.Conn) (synced bool, err error) {
+	if _, err := conn.Write([]byte("GET /healthz HTTP/1.0\r\n\r\n")); err != nil {
+		return false, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxResponseSize)), nil)
+	if err != nil {
+		return false, err
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK && !neverSynced(resp.Body), nil
 }

@@ -21,12 +21,14 @@ const (
 
 // Daemon is an HTTP server that runs on every node.
 type Daemon struct {
-	Port uint16
-	TLS  bool
+	Port    uint16
+	Request Request
 }
 
 // NodeDaemons returns the health endpoint of kube-proxy and the kubelet, at their default ports.
-func NodeDaemons() []Daemon { return []Daemon{{Port: 10256}, {Port: 10250, TLS: true}} }
+func NodeDaemons() []Daemon {
+	return []Daemon{{Port: 10256, Request: KubeProxyHealthRequest}, {Port: 10250, Request: HTTPSRequest}}
+}
 
 // UserSpaceResult is the result of one check of a node.
 type UserSpaceResult struct {
@@ -34,7 +36,7 @@ type UserSpaceResult struct {
 	Result liveness.UserSpaceResult
 }
 
-// UserSpace finds out whether any process runs on another node.
+// UserSpace finds out whether any process runs on another node, and whether the node serves its clients.
 type UserSpace struct {
 	daemons []Daemon
 	checks  chan userSpaceCheck
@@ -86,7 +88,7 @@ func (u *UserSpace) Run(ctx context.Context) error {
 	}
 }
 
-// check returns the best result of all daemons of a node.
+// check returns the result of the first daemon of a node that responds, or else the best of all.
 func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
 	ctx, cancel := context.WithTimeout(ctx, liveness.UserSpaceTimeout)
 	var requests sync.WaitGroup
@@ -97,7 +99,7 @@ func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpa
 		requests.Go(func() {
 			select {
 			case <-time.After(time.Duration(i) * nextDaemonDelay):
-				results <- ask(ctx, netip.AddrPortFrom(addr, daemon.Port), daemon.TLS)
+				results <- daemon.ask(ctx, addr)
 			case <-ctx.Done():
 				results <- liveness.UserSpaceUnreachable
 			}
@@ -106,24 +108,22 @@ func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpa
 	best := liveness.UserSpaceUnreachable
 	for range u.daemons {
 		best = max(best, <-results)
-		if best == liveness.UserSpaceResponds {
+		if best >= liveness.UserSpaceResponds {
 			break
 		}
 	}
 	return best
 }
 
-// ask probes one daemon.
-func ask(ctx context.Context, daemon netip.AddrPort, useTLS bool) liveness.UserSpaceResult {
-	request := HTTPRequest
-	if useTLS {
-		request = HTTPSRequest
-	}
-	switch Probe(ctx, daemon.String(), request) {
+// ask probes the daemon on one node.
+func (d Daemon) ask(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
+	switch Probe(ctx, netip.AddrPortFrom(addr, d.Port).String(), d.Request) {
 	case NoAnswer:
 		return liveness.UserSpaceUnreachable
 	case ProcessResponded:
 		return liveness.UserSpaceResponds
+	case KubeProxySynced:
+		return liveness.UserSpaceServes
 	default:
 		return liveness.UserSpaceSilent
 	}

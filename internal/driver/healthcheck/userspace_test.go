@@ -4,6 +4,7 @@ package healthcheck
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,53 +16,70 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 )
 
-func daemonAt(addr net.Addr, useTLS bool) Daemon {
-	return Daemon{Port: netip.MustParseAddrPort(addr.String()).Port(), TLS: useTLS}
+// at returns a daemon with the port of an address.
+func at(addr net.Addr, daemon Daemon) Daemon {
+	daemon.Port = netip.MustParseAddrPort(addr.String()).Port()
+	return daemon
 }
 
-// runningDaemon returns an HTTP server. The check must not reach its handler, which may demand credentials.
-func runningDaemon(t *testing.T, useTLS bool) Daemon {
+// withTLS returns a daemon at an HTTPS server. The check must not reach its handler, which may demand credentials.
+func withTLS(t *testing.T, daemon Daemon) Daemon {
 	t.Helper()
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("the handler has got %s %s", r.Method, r.RequestURI)
 	}))
-	if useTLS {
-		server.StartTLS()
-	} else {
-		server.Start()
-	}
 	t.Cleanup(server.Close)
-	return daemonAt(server.Listener.Addr(), useTLS)
+	return at(server.Listener.Addr(), daemon)
 }
 
-// hungDaemon returns a port at which only the kernel accepts connections.
-func hungDaemon(t *testing.T, useTLS bool) Daemon {
+// kubeProxyWith returns a kube-proxy whose /healthz has a status and a time of the last sync.
+func kubeProxyWith(t *testing.T, status int, lastUpdated string) Daemon {
+	t.Helper()
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		_, _ = fmt.Fprintf(w, `{"lastUpdated": %q}`, lastUpdated)
+	})
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	return at(server.Listener.Addr(), NodeDaemons()[0])
+}
+
+// hung returns a daemon at whose port only the kernel accepts connections.
+func hung(t *testing.T, daemon Daemon) Daemon {
 	t.Helper()
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
-	return daemonAt(listener.Addr(), useTLS)
+	return at(listener.Addr(), daemon)
 }
 
 func TestUserSpace(t *testing.T) {
 	t.Parallel()
+	const (
+		synced = "2026-01-02T03:04:05Z"
+		never  = "0001-01-01T00:00:00Z"
+	)
 	loopback := netip.MustParseAddr("127.0.0.1")
-	ended := Daemon{Port: 1}
+	kubeProxy := NodeDaemons()[0]
+	kubelet := NodeDaemons()[1]
+	ended := kubeProxy
+	ended.Port = 1
 	for name, c := range map[string]struct {
 		addr    netip.Addr
 		daemons []Daemon
 		want    liveness.UserSpaceResult
 	}{
-		"the first responds":  {loopback, []Daemon{runningDaemon(t, false), ended}, liveness.UserSpaceResponds},
-		"the first has ended": {loopback, []Daemon{ended, runningDaemon(t, true)}, liveness.UserSpaceResponds},
-		"the first hangs": {
-			loopback, []Daemon{hungDaemon(t, false), runningDaemon(t, true)}, liveness.UserSpaceResponds,
-		},
-		"all hang":       {loopback, []Daemon{hungDaemon(t, false), hungDaemon(t, true)}, liveness.UserSpaceSilent},
-		"all have ended": {loopback, []Daemon{ended}, liveness.UserSpaceSilent},
-		"no route":       {netip.MustParseAddr("ff02::1"), []Daemon{ended}, liveness.UserSpaceUnreachable},
+		"kube-proxy is healthy":       {loopback, []Daemon{kubeProxyWith(t, 200, synced), ended}, liveness.UserSpaceServes},
+		"kube-proxy has no rules yet": {loopback, []Daemon{kubeProxyWith(t, 200, never)}, liveness.UserSpaceResponds},
+		"kube-proxy is unhealthy":     {loopback, []Daemon{kubeProxyWith(t, 503, synced)}, liveness.UserSpaceResponds},
+		"kube-proxy has ended":        {loopback, []Daemon{ended, withTLS(t, kubelet)}, liveness.UserSpaceResponds},
+		"kube-proxy hangs":            {loopback, []Daemon{hung(t, kubeProxy), withTLS(t, kubelet)}, liveness.UserSpaceResponds},
+		"all hang":                    {loopback, []Daemon{hung(t, kubeProxy), hung(t, kubelet)}, liveness.UserSpaceSilent},
+		"all have ended":              {loopback, []Daemon{ended}, liveness.UserSpaceSilent},
+		"no route":                    {netip.MustParseAddr("ff02::1"), []Daemon{ended}, liveness.UserSpaceUnreachable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

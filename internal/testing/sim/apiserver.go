@@ -58,7 +58,9 @@ func (c *Cluster) SetAPIReachable(name model.NodeName, reachable bool) {
 	c.distributePlans()
 }
 
-func (c *Cluster) reachesAPIServer(n *node) bool { return !n.apiBlocked && c.reachesClient(n, LAN) }
+func (c *Cluster) reachesAPIServer(n *node) bool {
+	return !n.apiBlocked && n.runs(Rules) && c.isOnline(n)
+}
 
 // runController models the controller. If exactly one speaker reports that it answers for a VIP, the controller records
 // that node as the owner in the status of the Service.
@@ -111,4 +113,5 @@ func (c *Cluster) deliverPlan(n *node) {
 		}
 	}
 	c.step(n, func(m *election.Machine) { m.SetPlan(plan) })
+	c.planGate(n, plan.Groups)
 }

@@ -34,10 +34,10 @@ func (c *Cluster) Owner(vip netip.Addr) model.NodeName {
 // can reach. It lets the time of one round trip pass.
 func (c *Cluster) Served(vip netip.Addr) bool {
 	seg := c.clientSegment(vip)
-	repliesBefore := c.segments[seg].clientReplies
+	delete(c.segments[seg].replies, vip)
 	c.resolve(vip)
 	c.Run(2 * maxLatency)
-	answered := c.segments[seg].clientReplies > repliesBefore
+	answered := len(c.segments[seg].replies[vip]) > 0
 	owner := c.Owner(vip)
 	return answered && owner != "" && c.reachesClient(c.byName[owner], seg)
 }
@@ -70,10 +70,10 @@ func (c *Cluster) resolve(vip netip.Addr) {
 // updateClientCache lets the client of a segment learn from a packet, and records the move if an entry changes.
 func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
 	s := &c.segments[seg]
-	if p.IsUnicastReply() {
-		s.clientReplies++
-	}
 	ip, mac := p.Claim()
+	if p.IsUnicastReply() {
+		s.recordReply(ip, c.byName[c.nodeWithMAC(mac)])
+	}
 	old, cached := s.clientCache[ip]
 	if old == mac || !updatesCache(&p, cached) {
 		return
@@ -88,6 +88,12 @@ func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
 	move := Move{At: c.now, VIP: ip, From: c.nodeWithMAC(old), To: c.nodeWithMAC(mac), Forgotten: c.forgotten[ip]}
 	c.recordMove(move)
 	c.trace("%v moves from %s to %s", ip, move.From, move.To)
+}
+
+func (s *segment) recordReply(vip netip.Addr, owner *node) {
+	if !slices.Contains(s.replies[vip], owner) {
+		s.replies[vip] = append(s.replies[vip], owner)
+	}
 }
 
 // updatesCache reports whether a client believes a packet. Only a reply creates an entry. Any ARP packet changes one,

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/election"
@@ -56,13 +57,31 @@ func (c *Cluster) connects(from, to *node, seg Segment) bool {
 
 // checkUserSpace returns the result of a user space check, and how long that takes.
 func (c *Cluster) checkUserSpace(from, to *node) (liveness.UserSpaceResult, time.Duration) {
+	var result liveness.UserSpaceResult
+	var took time.Duration
+	for _, daemon := range []Part{KubeProxy, Kubelet} {
+		answer, latency := c.askDaemon(from, to, daemon)
+		if answer >= liveness.UserSpaceResponds {
+			return answer, latency
+		}
+		result = max(result, answer)
+		took = max(took, latency)
+	}
+	return result, took
+}
+
+// askDaemon returns what one daemon of a node shows to another node, and how long that takes.
+func (c *Cluster) askDaemon(from, to *node, daemon Part) (liveness.UserSpaceResult, time.Duration) {
+	haveIPs := from.runs(IP) && to.runs(IP)
 	switch {
-	case !c.connects(from, to, LAN):
+	case !haveIPs || !c.connects(from, to, LAN) || slices.Contains(c.cfg.ClosedPorts, daemon):
 		return liveness.UserSpaceUnreachable, liveness.UserSpaceTimeout
-	case to.rejecting:
+	case to.rejecting || !to.runs(daemon):
 		return liveness.UserSpaceSilent, checkLatency
 	case to.hung:
 		return liveness.UserSpaceSilent, liveness.UserSpaceTimeout
+	case daemon == KubeProxy && to.runs(Rules):
+		return liveness.UserSpaceServes, checkLatency
 	}
 	return liveness.UserSpaceResponds, checkLatency
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
@@ -93,19 +92,23 @@ func TestNoGapAfterProxying(t *testing.T) {
 	)
 }
 
+// Without health checks, a node that hangs is a node whose speaker is silent: it loses its VIPs when it would with
+// MetalLB, and no sooner.
 func TestHealthChecksOff(t *testing.T) {
 	t.Parallel()
 	hang := func(w *world, owner model.NodeName) {
 		w.HangNode(owner, true)
-		w.Run(30 * time.Second)
+		w.Run(4500 * ms)
 		w.wantOwner(w.vip, owner)
+		w.Run(time.Second)
+		w.wantMovedFrom(w.vip, owner)
 		w.HangNode(owner, false)
 	}
 	t.Run("for the cluster", func(t *testing.T) {
 		t.Parallel()
 		runHealthScenario(t, sim.Config{NoHealthChecks: true}, []int{3}, func(w *world, owner model.NodeName) nodeList {
 			hang(w, owner)
-			return nil
+			return nodeList{owner}
 		})
 	})
 	t.Run("for a Service", func(t *testing.T) {
@@ -113,9 +116,6 @@ func TestHealthChecksOff(t *testing.T) {
 		runHealthScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {
 			w.editGroup(w.vip, func(g *announce.Group) { g.NoHealthChecks = true })
 			hang(w, owner)
-			if state := w.State(w.other(owner), w.vip); state == election.Owner {
-				w.fail("a backup is in the state %v", state)
-			}
 			return nodeList{owner}
 		})
 	})

@@ -34,7 +34,7 @@ const (
 	// claimSpreadTime is for how long after a takeover the previous owner, if it is back, may not know of it.
 	claimSpreadTime = 200 * ms
 	// aftermath is for how long after the end of a fault a VIP may still move because of it: the responder waits for
-	// 2 s after a conflict, and then probes the VIP for 1.2 s.
+	// 2 s after a conflict, and then probes the VIP for a second.
 	aftermath = 3500 * ms
 	// maxFailedHistories is the number of failures after which runHistories gives up.
 	maxFailedHistories = 20
@@ -91,6 +91,8 @@ func TestRegressionHistories(t *testing.T) {
 		81024858,
 		// A node believed the stale table of one that had been isolated.
 		40169403,
+		// A backup took a VIP from a silent owner, and kept it although that was back before the probes had ended.
+		910016612,
 	} {
 		if failure, met := runHistory(seed); failure != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, failure, met)

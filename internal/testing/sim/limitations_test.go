@@ -27,6 +27,13 @@ const (
 	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
 )
 
+// The ways in which several faults at once can cost more than with MetalLB.
+const (
+	faultWithoutSpeaker limitation = "A node that breaks while its speaker is down can keep its VIPs for longer."
+	slowRelearning      limitation = "A speaker that was itself out of touch needs up to 6 seconds more to take over."
+	noFailback          limitation = "A VIP does not return to a node that has recovered, although its connections would."
+)
+
 // TestLimitationsAreDocumented checks that the simulation excuses nothing that users are not told.
 func TestLimitationsAreDocumented(t *testing.T) {
 	t.Parallel()
@@ -37,6 +44,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
+		faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
 			t.Errorf("%s lacks the sentence %q", path, sentence)

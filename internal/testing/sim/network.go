@@ -88,8 +88,8 @@ const (
 // segment is the switch and the clients of a Segment.
 type segment struct {
 	switchStopped bool
-	clientCache   map[netip.Addr]l2.MAC // the client's ARP or neighbour cache
-	clientReplies int                   // how many replies the client has received
+	clientCache   map[netip.Addr]l2.MAC  // the client's ARP or neighbour cache
+	replies       map[netip.Addr][]*node // the nodes named in replies to the client; a reader first deletes its VIP
 	idleClients   [2]idleClient
 }
 
@@ -177,7 +177,7 @@ func (c *Cluster) reachesClient(n *node, seg Segment) bool {
 
 // canGossip reports whether messages pass from the speaker of one node to that of another.
 func (c *Cluster) canGossip(from, to *node) bool {
-	return !from.firewalled && !to.firewalled && c.passes(from, to, LAN)
+	return !from.firewalled && !to.firewalled && from.runs(IP) && to.runs(IP) && c.passes(from, to, LAN)
 }
 
 // dropsPacket reports whether Cluster.DropPacket applies to a packet, and drops it.
@@ -285,6 +285,8 @@ func (c *Cluster) kernelAnswers(n *node, seg Segment, host uint16, ip netip.Addr
 		return !c.StrictARP && ip.Is4() && ip == c.address(LAN, host)
 	case ip.IsLinkLocalUnicast():
 		return !c.cfg.IPv6Disabled && ip == l2.LinkLocal(interfaceOn(seg, host).MAC)
+	case n != nil && seg == LAN && !n.runs(IP):
+		return false
 	}
 	return ip == c.address(seg, host)
 }

@@ -34,6 +34,10 @@ type node struct {
 	hung      bool // none of its processes runs; it is paused too
 	rejecting bool // a firewall rejects all connections to it; it is firewalled too
 
+	parts          [partCount]partState
+	endpoint       endpoint
+	leftGracefully bool // its speaker has just got SIGTERM; the model of MetalLB resets it
+
 	otherLB map[netip.Addr]OtherLB // the VIPs that another load balancer on it answers for
 
 	hasPod       bool     // the API server has a speaker Pod for it
@@ -113,7 +117,7 @@ func (c *Cluster) removeSpeaker(n *node) {
 func (c *Cluster) PauseSpeaker(name model.NodeName, paused bool) {
 	c.trace("speaker of %s is paused: %v", name, paused)
 	n := c.byName[name]
-	n.kernelDown = false
+	n.kernelDown = !n.runs(Kernel)
 	c.setPaused(n, paused)
 }
 
@@ -220,12 +224,14 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
 		case !c.hasIPs(seg):
 		case carrier: // as with systemd-networkd, an interface without a carrier has no IP
-			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-hostBits)}
+			if seg != LAN || n.runs(IP) {
+				nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-hostBits)}
+			}
 			if !c.cfg.IPv6Disabled {
 				nic.Addrs = append(nic.Addrs, netip.PrefixFrom(l2.LinkLocal(id.MAC), 64))
 			}
 		}
-		if seg == LAN && carrier && !c.cfg.NoGateway {
+		if seg == LAN && carrier && n.runs(IP) && !c.cfg.NoGateway {
 			nic.Gateway = c.address(LAN, gatewayHost)
 		}
 		nics = append(nics, nic)

@@ -105,6 +105,44 @@ func TestProxyWithoutBackup(t *testing.T) {
 	})
 }
 
+// Where kube-proxy cannot be checked, nothing shows that the node of a crashed speaker still serves. It keeps its VIPs
+// for as long as with MetalLB, also if the new speaker appears while a backup is already probing them.
+func TestCrashWithoutEvidence(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy}}
+	runScenario(t, cfg, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Kill(owner)
+		w.Run(failoverTime)
+		w.wantServedFor(4300*ms, w.vip)
+		w.Start(owner)
+		w.Run(5 * time.Second)
+		w.wantNoMoves()
+
+		w.Kill(owner)
+		w.Run(5500 * ms)
+		w.wantMovedFrom(w.vip, owner)
+		w.Start(owner)
+		return nodeList{owner}
+	})
+}
+
+// While the switch is down, the owner's speaker stalls, and so probes its VIPs again. Its backup must not take that
+// for a VIP without clients, although it gets the claim before the owner's heartbeats.
+func TestOwnerProbesAgainWhileUnheard(t *testing.T) {
+	t.Parallel()
+	runWithSeeds(t, sim.Config{}, []int{3}, 16, func(w *world, _ model.NodeName) nodeList {
+		owner := w.Owner(w.secondVIP)
+		w.SetSwitch(sim.LAN, false)
+		w.Run(time.Second)
+		w.PauseSpeaker(owner, true)
+		w.Run(260 * ms)
+		w.PauseSpeaker(owner, false)
+		w.Run(2200 * ms)
+		w.SetSwitch(sim.LAN, true)
+		return nil
+	})
+}
+
 // The Pod of a speaker that has long been down is deleted. The time for its replacement counts from then.
 func TestSpeakerReplacedLate(t *testing.T) {
 	t.Parallel()

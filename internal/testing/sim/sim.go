@@ -28,6 +28,10 @@
 //	health.go             hung nodes, and the checks that find them
 //	otherlb.go            another load balancer on the nodes, as during a migration
 //	connectionhandoff.go  the nftables rules for connection handoff
+//	gate.go               the readiness gate
+//	parts.go              the parts of a node that stop and start separately, and what Kubernetes does about it
+//	metallb.go            a model of MetalLB that goes through the same history
+//	comparison.go         what the clients experience with each of the two
 //	fingerprint.go        a hash of a whole run, to verify a refactoring
 package sim
 
@@ -77,6 +81,10 @@ type Config struct {
 	RateLimit int
 	// NoHealthChecks turns off the checks of user space.
 	NoHealthChecks bool
+	// ClosedPorts are the daemons that a firewall hides from the other nodes: KubeProxy, Kubelet, or both.
+	ClosedPorts []Part
+	// Gated gives each speaker a readiness gate.
+	Gated bool
 	// FixedDelays replaces each random delay by a third of its limit, so that an extra packet shifts no other.
 	FixedDelays bool
 	// Fingerprint enables Cluster.Fingerprint.
@@ -95,6 +103,8 @@ type Cluster struct {
 	GatewayDown bool
 	// StrictARP means that a kernel answers ARP only for the IP of the interface that gets the request, as for NDP.
 	StrictARP bool
+	// LocalVIPs are the VIPs whose Services have externalTrafficPolicy Local; see RunKubernetes.
+	LocalVIPs map[netip.Addr]bool
 
 	// DropPacket reports whether the LAN loses a packet of any kind from one node to another. For the client and the
 	// gateway, to is empty. memberlist does not notice these losses. Optional.
@@ -151,6 +161,7 @@ func New(cfg Config) *Cluster {
 	}
 	for i := range c.segments {
 		c.segments[i].clientCache = map[netip.Addr]l2.MAC{}
+		c.segments[i].replies = map[netip.Addr][]*node{}
 		c.segments[i].idleClients = [2]idleClient{newIdleClient(Forwarding), newIdleClient(Partitioned)}
 	}
 	if !cfg.Large {

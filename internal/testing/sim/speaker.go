@@ -20,6 +20,7 @@ import (
 type speaker struct {
 	election  *election.Machine
 	responder *l2.Machine
+	gate      *gate // used only with Config.Gated
 
 	lease      time.Time // the responder sends nothing from then on; see election.Machine.Lease
 	nextStep   time.Time // see election.Machine.Next
@@ -60,11 +61,14 @@ func (c *Cluster) newSpeaker(n *node) *speaker {
 				Clock:          1 + (c.rng.next() >> 2),
 				CheckUserSpace: !c.cfg.NoHealthChecks,
 			},
+			Gated:                    c.cfg.Gated,
+			NeedsEvidence:            true,
 			ProxyTimeout:             c.cfg.ProxyTimeout,
 			Rules:                    c.cfg.ConnectionHandoffTimeout > 0,
 			ConnectionHandoffTimeout: c.cfg.ConnectionHandoffTimeout,
 		}),
 		responder: l2.New(responderConfig),
+		gate:      newGate(n),
 		members:   make([]member, len(c.nodes)),
 	}
 }

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/readiness"
+)
+
+const (
+	// announceDelay is the default of --announce-delay.
+	announceDelay = 25 * time.Millisecond
+	// healthCheckNodePort is that of all local VIPs.
+	healthCheckNodePort = 30000
+)
+
+// gate is the readiness gate of a speaker, with its inputs.
+type gate struct {
+	core readiness.Gate
+	// vips are those for which the node is a candidate, each with its health check node port or 0. The map is nil until
+	// the speaker has a plan.
+	vips map[netip.Addr]uint16
+	node readiness.Node
+}
+
+func newGate(n *node) *gate {
+	askPort := func(uint16) readiness.PortState {
+		if n.responds(KubeProxy) && n.runs(Rules) {
+			return readiness.Serving
+		}
+		return readiness.NoAnswer
+	}
+	return &gate{core: readiness.Gate{Delay: announceDelay, Port: askPort}}
+}
+
+// planGate gives the gate of a node's speaker a new plan.
+func (c *Cluster) planGate(n *node, groups []announce.Group) {
+	if !c.cfg.Gated || n.speaker == nil {
+		return
+	}
+	vips := map[netip.Addr]uint16{}
+	for i := range groups {
+		g := &groups[i]
+		if _, isCandidate := g.Candidate(n.name); !isCandidate {
+			continue
+		}
+		vips[g.Key] = 0
+		if c.LocalVIPs[g.Key] {
+			vips[g.Key] = healthCheckNodePort
+		}
+	}
+	n.speaker.gate.vips = vips
+	c.stepGate(n)
+}
+
+// stepGate looks at the data plane of a node, and tells its speaker which VIPs it may take.
+func (c *Cluster) stepGate(n *node) {
+	s := n.speaker
+	if s == nil || s.gate.vips == nil {
+		return
+	}
+	g := s.gate
+	g.node.HasRules = g.node.HasRules || n.runs(Rules)
+	switch {
+	case n.runs(KubeProxy, Rules):
+		g.node.KubeProxy = readiness.KubeProxyHealthy
+	case g.node.KubeProxy != readiness.KubeProxyAbsent && !n.runs(KubeProxy):
+		g.node.KubeProxy = readiness.KubeProxyDown
+	}
+	now := c.clock(n)
+	state, next := g.core.Step(now, g.vips, g.node)
+	c.step(n, func(m *election.Machine) { m.SetOpenVIPs(state.Open) })
+	if next.IsZero() {
+		return
+	}
+	c.After(next.Sub(now), func() {
+		if n.speaker == s {
+			c.stepGate(n)
+		}
+	})
+}

@@ -1,0 +1,362 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/sim"
+)
+
+const (
+	// bootTime is how long after the end of all faults the parts of a node may need to start, one after the other, and
+	// the VIPs to settle.
+	bootTime = 12 * time.Second
+	// maxRelearningTime is how long a speaker that was out of touch itself may need to give up on a silent owner.
+	maxRelearningTime = 6 * time.Second
+)
+
+// TestNeverWorseThanMetalLB runs random histories against Herald and a model of MetalLB. Herald's clients must not be
+// without service for noticeably longer, nor lose more connections.
+func TestNeverWorseThanMetalLB(t *testing.T) {
+	t.Parallel()
+	runHistories(t, runTrial, *seedCount, 5+*seedCount/75)
+}
+
+// trial is a cluster whose clients compare Herald with MetalLB. It has one Service for each externalTrafficPolicy.
+type trial struct {
+	*world
+	rng            *rand.Rand
+	cluster, local *sim.Comparison
+
+	events []event
+	// endsAt is when the last fault ends.
+	endsAt time.Duration
+	// unreachable are the nodes that were unreachable or hung for longer than Herald tolerates.
+	unreachable nodeList
+}
+
+// event is a fault that has begun on a node.
+type event struct {
+	kind eventKind
+	node model.NodeName
+}
+
+// newTrial returns a trial in which both load balancers serve both VIPs.
+func newTrial(cfg sim.Config, fail func(format string, args ...any)) *trial {
+	cfg.Gated = true
+	w := newWorld(cfg, fail)
+	cluster := w.NewGroup(sim.LAN, 128)
+	local := w.NewGroup(sim.LAN, 129)
+	w.SetGroups(cluster, local)
+	w.LocalVIPs = map[netip.Addr]bool{local.Key: true}
+	w.RunKubernetes()
+	w.start()
+	comparisons := w.CompareWithMetalLB(cluster.Key, local.Key)
+	t := &trial{world: w, rng: rand.New(rand.NewPCG(cfg.Seed, 4)), cluster: comparisons[0], local: comparisons[1]}
+	t.Run(500 * ms) // the clients connect
+	return t
+}
+
+// runTrial is the historyFunc of TestNeverWorseThanMetalLB: up to three faults, which begin within seconds.
+func runTrial(seed uint64) (failure string, met limitation) {
+	rng := rand.New(rand.NewPCG(seed, 3))
+	cfg := sim.Config{
+		Seed:        seed,
+		Nodes:       pick(rng, 2, 3, 3, 4),
+		IPv6:        pick(rng, true, false),
+		ClosedPorts: pick(rng, nil, nil, []sim.Part{sim.KubeProxy}, []sim.Part{sim.KubeProxy, sim.Kubelet}),
+	}
+	t := newTrial(cfg, func(format string, args ...any) { failure = cmp.Or(failure, fmt.Sprintf(format, args...)) })
+	for range pick(rng, 1, 1, 2, 2, 3) {
+		node := pick(rng, t.cluster.FirstOwner, t.local.FirstOwner, pick(rng, t.Nodes()...))
+		t.begin(pick(rng, eventKinds()...), node, t.upTo(pick(rng, time.Second, 8*time.Second, 20*time.Second)))
+		t.Run(t.upTo(4 * time.Second))
+	}
+	t.Run(max(0, t.endsAt-t.Now()) + bootTime)
+	for _, comparison := range []*sim.Comparison{t.cluster, t.local} {
+		if answering := t.Answering(comparison.VIP); len(answering) != 1 {
+			t.fail("%v: in the end, %v answer for %v", t.events, answering, comparison.VIP)
+		}
+		met = cmp.Or(met, t.judge(comparison))
+	}
+	return failure, met
+}
+
+// judge checks that Herald was no worse for a VIP. It returns the limitation that excuses it if it was.
+func (t *trial) judge(comparison *sim.Comparison) limitation {
+	herald := comparison.Herald()
+	metalLB := comparison.MetalLB()
+	if len(t.events) > 1 {
+		metalLB = comparison.UnluckyMetalLB()
+	}
+	excess := max(herald.NewClients-metalLB.NewClients, herald.KnownClients-metalLB.KnownClients)
+	moreResets := herald.Resets-t.fastFailovers(comparison.VIP) > metalLB.Resets
+	if excess <= sim.Noticeable && !moreResets {
+		return ""
+	}
+	excuse := t.excuse(excess, moreResets)
+	if excuse == "" {
+		t.fail("%v: the cost for %v is %+v with Herald, and %+v with MetalLB", t.events, comparison.VIP, herald, metalLB)
+	}
+	return excuse
+}
+
+// fastFailovers counts the moves of a VIP that are the accepted price of a fast failover: its owner was unreachable or
+// hung for longer than Herald tolerates. Each such fault pays for one move.
+func (t *trial) fastFailovers(vip netip.Addr) (count int) {
+	unreachable := slices.Clone(t.unreachable)
+	for _, move := range t.Moves {
+		if i := slices.Index(unreachable, move.From); i >= 0 && move.VIP == vip {
+			unreachable = slices.Delete(unreachable, i, i+1)
+			count++
+		}
+	}
+	return count
+}
+
+// excuse returns the limitation that the events have met. A single fault has no excuse.
+func (t *trial) excuse(excess time.Duration, moreResets bool) limitation {
+	switch {
+	case len(t.events) == 1:
+		return ""
+	case !moreResets && t.hitsNodeWithoutSpeaker():
+		return faultWithoutSpeaker
+	case !moreResets && excess <= maxRelearningTime:
+		return slowRelearning
+	case excess <= maxRelearningTime:
+		return noFailback
+	}
+	return ""
+}
+
+// hitsNodeWithoutSpeaker reports whether one event has stopped the speaker of a node that another one has hit.
+func (t *trial) hitsNodeWithoutSpeaker() bool {
+	for i, first := range t.events {
+		for j, second := range t.events {
+			sameNode := first.node == second.node || first.kind.allNodes || second.kind.allNodes
+			if i != j && sameNode && first.kind.stopsOnlySpeaker {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// upTo returns a random duration that is less than limit.
+func (t *trial) upTo(limit time.Duration) time.Duration {
+	return time.Duration(t.rng.Int64N(int64(limit)))
+}
+
+// begin begins an event that lasts for a time.
+func (t *trial) begin(kind eventKind, node model.NodeName, duration time.Duration) {
+	t.events = append(t.events, event{kind: kind, node: node})
+	kind.begin(t, node, duration)
+}
+
+// stop stops a part of a node after a delay, and keeps it from starting for a time.
+func (t *trial) stop(delay time.Duration, node model.NodeName, part sim.Part, how sim.Ending, hold time.Duration) {
+	t.endsAt = max(t.endsAt, t.Now()+delay+hold)
+	t.After(delay, func() { t.StopPart(node, part, how, hold) })
+}
+
+// during sets a fault now, and clears it after a time.
+func (t *trial) during(duration time.Duration, set func(active bool)) {
+	t.endsAt = max(t.endsAt, t.Now()+duration)
+	set(true)
+	t.After(duration, func() { set(false) })
+}
+
+func (e event) String() string { return fmt.Sprintf("%s on %s", e.kind.name, e.node) }
+
+// eventKind is something that happens to a node, or to all.
+type eventKind struct {
+	name  string
+	begin func(t *trial, node model.NodeName, duration time.Duration)
+	// allNodes means that it hits all nodes.
+	allNodes bool
+	// stopsOnlySpeaker means that the node goes on serving without its speaker, so that Herald leaves the VIPs there.
+	stopsOnlySpeaker bool
+}
+
+// eventKinds returns all that a trial picks from.
+func eventKinds() []eventKind {
+	kinds := []eventKind{
+		{name: "cut cable", begin: failLink(sim.Unplugged)},
+		{name: "blocked port", begin: failLink(sim.Blocked)},
+		{name: "hang", begin: (*trial).hang},
+		{name: "power cut", begin: (*trial).cutPower},
+		{name: "cold start", begin: (*trial).coldStart, allNodes: true},
+		{name: "reboot", begin: (*trial).reboot},
+		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
+		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
+		{name: "terminated speaker", begin: stopPart(sim.Speaker, sim.Terminated)},
+		{name: "stalled speaker", begin: (*trial).stallSpeaker, stopsOnlySpeaker: true},
+		{name: "deleted speaker", begin: stopPart(sim.Speaker, sim.Deleted), stopsOnlySpeaker: true},
+		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, stopsOnlySpeaker: true},
+	}
+	for part := sim.IP; part <= sim.Pod; part++ {
+		kinds = append(kinds, eventKind{
+			name:             "lost " + part.String(),
+			begin:            stopPart(part, sim.Killed),
+			stopsOnlySpeaker: part == sim.Speaker,
+		})
+	}
+	return kinds
+}
+
+// stopPart returns an event in which a single part stops.
+func stopPart(part sim.Part, how sim.Ending) func(*trial, model.NodeName, time.Duration) {
+	return func(t *trial, node model.NodeName, duration time.Duration) { t.stop(0, node, part, how, duration) }
+}
+
+// failLink returns an event that puts a node's port into a state.
+func failLink(state sim.Port) func(*trial, model.NodeName, time.Duration) {
+	return func(t *trial, node model.NodeName, duration time.Duration) {
+		if duration > toleratedFlap {
+			t.unreachable = append(t.unreachable, node)
+		}
+		t.during(duration, func(active bool) {
+			if active {
+				t.SetPort(node, sim.LAN, state)
+			} else {
+				t.SetPort(node, sim.LAN, sim.Forwarding)
+			}
+		})
+	}
+}
+
+// stopRuntime returns an event in which the container runtime ends with its containers, while the kubelet runs on.
+func stopRuntime(how sim.Ending) func(*trial, model.NodeName, time.Duration) {
+	return func(t *trial, node model.NodeName, duration time.Duration) {
+		t.stop(0, node, sim.Runtime, sim.Killed, duration)
+		for _, container := range []sim.Part{sim.KubeProxy, sim.Speaker, sim.Pod} {
+			t.stop(t.upTo(500*ms), node, container, how, 0)
+		}
+	}
+}
+
+func (t *trial) hang(node model.NodeName, duration time.Duration) {
+	if duration > liveness.UserSpaceTimeout {
+		t.unreachable = append(t.unreachable, node)
+	}
+	t.during(duration, func(active bool) { t.HangNode(node, active) })
+}
+
+func (t *trial) stallSpeaker(node model.NodeName, duration time.Duration) {
+	t.during(duration, func(active bool) { t.PauseSpeaker(node, active) })
+}
+
+func (t *trial) deleteAllSpeakers(_ model.NodeName, duration time.Duration) {
+	for _, node := range t.Nodes() {
+		t.stop(t.upTo(200*ms), node, sim.Speaker, sim.Deleted, t.upTo(duration+1))
+	}
+}
+
+// cutPower turns a node off for a part of the time. When it boots, one of its parts is late.
+func (t *trial) cutPower(node model.NodeName, duration time.Duration) {
+	t.stop(0, node, sim.Kernel, sim.Killed, t.upTo(duration+1))
+	late := sim.IP + sim.Part(t.rng.IntN(int(sim.Pod)))
+	t.stop(0, node, late, sim.Killed, duration)
+}
+
+// coldStart cuts the power of all nodes. One of them needs the whole time to boot.
+func (t *trial) coldStart(slow model.NodeName, duration time.Duration) {
+	t.cutPower(slow, duration)
+	for _, node := range t.allExcept(slow) {
+		t.cutPower(node, t.upTo(duration+1))
+	}
+}
+
+// reboot restarts a node without a drain. Its programs get SIGTERM in any order, and the network stays up for a while.
+func (t *trial) reboot(node model.NodeName, duration time.Duration) {
+	shutdown := t.upTo(duration + 1)
+	for _, part := range []sim.Part{sim.Kubelet, sim.Runtime, sim.KubeProxy, sim.Speaker, sim.Pod} {
+		delay := t.upTo(min(shutdown, 2*time.Second) + 1)
+		t.stop(delay, node, part, sim.Terminated, shutdown-delay)
+	}
+	t.stop(shutdown, node, sim.Kernel, sim.Killed, duration-shutdown)
+}
+
+// TestKnownEvents checks the model against the figures that MetalLB 0.16.2 has in the lab, and Herald against its own
+// goals. The event hits the owner of a Service with externalTrafficPolicy Local, and lasts for 25 s.
+func TestKnownEvents(t *testing.T) {
+	t.Parallel()
+	const duration = 25 * time.Second
+	bothPorts := []sim.Part{sim.KubeProxy, sim.Kubelet}
+	shutDown := func(t *trial, node model.NodeName, duration time.Duration) {
+		for part := sim.Kubelet; part <= sim.Pod; part++ {
+			if part != sim.Rules {
+				t.stop(0, node, part, sim.Terminated, duration)
+			}
+		}
+	}
+	tests := []struct {
+		name        string
+		begin       func(*trial, model.NodeName, time.Duration)
+		closedPorts []sim.Part
+		// metalLB is for how long new connections fail with the real MetalLB, and herald is the most for Herald.
+		metalLB, herald time.Duration
+	}{
+		{name: "cut cable", begin: failLink(sim.Unplugged), metalLB: 5000 * ms, herald: 400 * ms},
+		{name: "hang", begin: (*trial).hang, metalLB: 5200 * ms, herald: 4000 * ms},
+		{name: "hang, closed ports", begin: (*trial).hang, closedPorts: bothPorts, metalLB: 5200 * ms, herald: 5200 * ms},
+		{name: "shutdown", begin: shutDown, metalLB: 0, herald: 0},
+		{name: "runtime stop", begin: stopRuntime(sim.Terminated), metalLB: 200 * ms, herald: 400 * ms},
+		{name: "lost IP", begin: stopPart(sim.IP, sim.Killed), metalLB: duration, herald: 5200 * ms},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			trial := newTrial(sim.Config{Seed: 1, Nodes: 3, ClosedPorts: tt.closedPorts}, t.Fatalf)
+			owner := trial.local.FirstOwner
+			tt.begin(trial, owner, duration)
+			trial.Run(duration)
+			if got := trial.local.MetalLB().NewClients; (got - tt.metalLB).Abs() > 400*ms {
+				t.Errorf("with the model, new connections fail for %v, want about %v", got, tt.metalLB)
+			}
+			if got := trial.local.Herald().NewClients; got > tt.herald {
+				t.Errorf("with Herald, new connections fail for %v, want at most %v", got, tt.herald)
+			}
+		})
+	}
+}
+
+// TestGainsOverMetalLB checks that the events in which Herald deviates on evidence cost its clients nothing, while
+// MetalLB's lose their connections.
+func TestGainsOverMetalLB(t *testing.T) {
+	t.Parallel()
+	tests := []struct {
+		name        string
+		begin       func(*trial, model.NodeName, time.Duration)
+		closedPorts []sim.Part
+	}{
+		{name: "slow image pull", begin: stopPart(sim.Speaker, sim.Deleted)},
+		{"slow image pull, closed ports", stopPart(sim.Speaker, sim.Deleted), []sim.Part{sim.KubeProxy, sim.Kubelet}},
+		{name: "crash loop", begin: stopPart(sim.Speaker, sim.Killed)},
+		{name: "stalled speaker", begin: (*trial).stallSpeaker},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			trial := newTrial(sim.Config{Seed: 1, Nodes: 3, ClosedPorts: tt.closedPorts}, t.Fatalf)
+			owner := trial.local.FirstOwner
+			tt.begin(trial, owner, time.Minute)
+			trial.Run(time.Minute + bootTime)
+			if got := trial.local.MetalLB(); got.Resets == 0 {
+				t.Errorf("the cost with the model is %+v, want resets", got)
+			}
+			if got := trial.local.Herald(); got.Resets > 0 || got.KnownClients > 0 || got.NewClients > 400*ms {
+				t.Errorf("the cost with Herald is %+v, want none but a delayed ARP reply", got)
+			}
+		})
+	}
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Part is a part of a node that stops and starts by itself.
+type Part int
+
+// The parts, in the order in which they start.
+const (
+	Kernel Part = iota
+	// IP is the node's IP on the LAN. The link stays up without it.
+	IP
+	Kubelet
+	// Runtime is the container runtime. Its containers can outlive it.
+	Runtime
+	// KubeProxy is the container of kube-proxy. Its rules outlive it.
+	KubeProxy
+	// Rules are kube-proxy's rules. Without them, a node reaches neither Pods nor the API server's ClusterIP.
+	Rules
+	// Speaker is the container of the speaker, both Herald's and that of the model of MetalLB.
+	Speaker
+	// Pod is the node's endpoint for the Services with externalTrafficPolicy Local.
+	Pod
+
+	partCount
+)
+
+// String returns the name of the part.
+func (p Part) String() string {
+	return [...]string{"kernel", "IP", "kubelet", "runtime", "kube-proxy", "rules", "speaker", "Pod"}[p]
+}
+
+// Ending is how a part is stopped. It matters only to a speaker.
+type Ending int
+
+const (
+	// Killed is SIGKILL, a crash or a power cut.
+	Killed Ending = iota
+	// Terminated is SIGTERM from the init system or the runtime, while the Pod object stays.
+	Terminated
+	// Deleted is SIGTERM from the kubelet after the Pod object was deleted, as in a rollout.
+	Deleted
+)
+
+// The times of Kubernetes.
+const (
+	// kubeletInterval is how often the model starts parts and updates the endpoints.
+	kubeletInterval = 100 * time.Millisecond
+	// maxStartTime is the longest that a part needs to start once nothing keeps it from starting.
+	maxStartTime = 1500 * time.Millisecond
+	// podStatusDelay is how long a kubelet needs to report that a Pod has stopped or started.
+	podStatusDelay = time.Second
+	// nodeMonitorGracePeriod is how long the Pods of a node stay ready after the last report of its kubelet.
+	nodeMonitorGracePeriod = 50 * time.Second
+)
+
+// partState is the state of a Part. The zero value is a part that runs.
+type partState struct {
+	stopped bool
+	// holds counts the faults that keep the part from starting.
+	holds int
+	// startAt is when the part has started up. It is 0 unless the part is starting.
+	startAt time.Duration
+	// stops counts how often the part has stopped.
+	stops int
+}
+
+// endpoint is what the API server knows of the Pod of a node.
+type endpoint struct {
+	notReady bool
+	// accurateAt is when notReady last agreed with the Pod, and reportedAt is when the kubelet last reported.
+	accurateAt, reportedAt time.Duration
+}
+
+// runs reports whether all of these parts run on a node.
+func (n *node) runs(parts ...Part) bool {
+	for _, part := range parts {
+		if n.parts[part].stopped {
+			return false
+		}
+	}
+	return true
+}
+
+// responds reports whether a process on a node runs, and is scheduled.
+func (n *node) responds(part Part) bool { return n.runs(part) && !n.hung && !n.kernelDown }
+
+// RunKubernetes lets stopped parts start again from now on, and makes the candidates of the local VIPs follow the
+// readiness of the Pods, as with externalTrafficPolicy Local.
+func (c *Cluster) RunKubernetes() {
+	c.every(kubeletInterval, func() {
+		changed := false
+		for _, n := range c.nodes {
+			c.startParts(n)
+			changed = c.updateEndpoint(n) || changed
+		}
+		if changed {
+			c.updateLocalCandidates()
+		}
+	})
+}
+
+// StopPart stops a part of a node, and keeps it from starting for a time. All other parts stop with the kernel.
+func (c *Cluster) StopPart(name model.NodeName, part Part, how Ending, hold time.Duration) {
+	c.trace("%v of %s stops (ending %d) for %v", part, name, how, hold)
+	n := c.byName[name]
+	n.parts[part].holds++
+	c.After(hold, func() { n.parts[part].holds-- })
+	if part != Kernel {
+		c.stopPart(n, part, how)
+		return
+	}
+	for other := range partCount {
+		c.stopPart(n, other, Killed)
+	}
+}
+
+func (c *Cluster) stopPart(n *node, part Part, how Ending) {
+	state := &n.parts[part]
+	state.startAt = 0
+	if state.stopped {
+		return
+	}
+	state.stopped = true
+	state.stops++
+	switch part {
+	case Kernel:
+		n.hung = false
+		c.PowerOff(n.name)
+	case Speaker:
+		c.stopSpeaker(n, how)
+	default:
+		c.onPartChanged(n)
+	}
+}
+
+// stopSpeaker ends a speaker. As in package speaker, one that gets SIGTERM restarts only if its Pod was deleted.
+func (c *Cluster) stopSpeaker(n *node, how Ending) {
+	n.leftGracefully = how != Killed && !n.paused
+	if !n.leftGracefully {
+		c.Kill(n.name)
+		return
+	}
+	leaving := how != Deleted || !c.reachesAPIServer(n)
+	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
+}
+
+// startParts starts the stopped parts of a node, each a random time after it could.
+func (c *Cluster) startParts(n *node) {
+	for part := range partCount {
+		state := &n.parts[part]
+		switch {
+		case !state.stopped:
+		case state.holds > 0 || !c.canStart(n, part):
+			state.startAt = 0
+		case state.startAt == 0:
+			state.startAt = c.now + c.upTo(maxStartTime)
+		case c.now >= state.startAt:
+			c.startPart(n, part)
+		}
+	}
+}
+
+// canStart reports whether all that a part needs to start is there.
+func (c *Cluster) canStart(n *node, part Part) bool {
+	switch part {
+	case Kernel:
+		return true
+	case IP, Kubelet, Runtime:
+		return n.responds(Kernel)
+	case Rules:
+		return n.responds(KubeProxy) && c.isOnline(n)
+	}
+	return c.kubeletWorks(n)
+}
+
+func (c *Cluster) startPart(n *node, part Part) {
+	c.trace("%v of %s starts", part, n.name)
+	n.parts[part].stopped = false
+	n.parts[part].startAt = 0
+	switch part {
+	case Kernel:
+		n.kernelDown = false
+	case Speaker:
+		c.Start(n.name)
+	default:
+		c.onPartChanged(n)
+	}
+}
+
+// onPartChanged tells the speaker of a node what it can observe there.
+func (c *Cluster) onPartChanged(n *node) {
+	c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
+	c.stepGate(n)
+	c.distributePlans()
+}
+
+// isOnline reports whether a node can exchange IP packets with the hosts of the LAN that are not nodes.
+func (c *Cluster) isOnline(n *node) bool { return n.runs(IP) && c.reachesClient(n, LAN) }
+
+// kubeletWorks reports whether the kubelet of a node can start containers, and report their status.
+func (c *Cluster) kubeletWorks(n *node) bool {
+	return n.responds(Kubelet) && n.runs(Runtime) && c.isOnline(n)
+}
+
+// updateEndpoint models the kubelet and the node lifecycle controller. It reports whether the readiness of the node's
+// Pod has changed.
+func (c *Cluster) updateEndpoint(n *node) (changed bool) {
+	e := &n.endpoint
+	wasNotReady := e.notReady
+	podStopped := !n.runs(Pod)
+	if !c.kubeletWorks(n) {
+		e.accurateAt = c.now
+		e.notReady = e.notReady || c.now-e.reportedAt >= nodeMonitorGracePeriod
+		return e.notReady != wasNotReady
+	}
+	e.reportedAt = c.now
+	if e.notReady == podStopped || c.now-e.accurateAt >= podStatusDelay {
+		e.notReady = podStopped
+		e.accurateAt = c.now
+	}
+	return e.notReady != wasNotReady
+}
+
+// updateLocalCandidates makes the nodes with a ready Pod the candidates of the local VIPs.
+func (c *Cluster) updateLocalCandidates() {
+	groups := c.Groups()
+	for i := range groups {
+		g := &groups[i]
+		if !c.LocalVIPs[g.Key] {
+			continue
+		}
+		g.Candidates = nil
+		for _, candidate := range c.allCandidates {
+			if !c.byName[candidate.Node].endpoint.notReady {
+				g.Candidates = append(g.Candidates, candidate)
+			}
+		}
+	}
+	c.SetGroups(groups...)
+}
+
+// serves reports whether a connection that enters through a node reaches a Pod. local is for externalTrafficPolicy
+// Local. The Pods of other Services never fail: they would do so whichever node has the VIP.
+func (c *Cluster) serves(n *node, local bool) bool {
+	if n == nil || !c.isOnline(n) || !n.runs(Rules) {
+		return false
+	}
+	return !local || n.responds(Pod)
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package speaker
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// TestSIGTERM: a speaker leaves its VIP on the node only if it knows that another speaker will follow.
+func TestSIGTERM(t *testing.T) {
+	t.Parallel()
+	podOf := func(node model.NodeName) string { return "pods/" + worldNamespace + "/speaker-" + string(node) }
+	deletePod := func(w *world, node model.NodeName) {
+		w.api.edit(podOf(node), func(pod fakeObject) { metaOf(pod)["deletionTimestamp"] = "2026-01-02T03:04:05Z" })
+	}
+	tests := []struct {
+		name         string
+		before       func(w *world, owner model.NodeName)
+		wantHandover bool
+	}{
+		{name: "reboot", before: func(*world, model.NodeName) {}, wantHandover: true},
+		{
+			name:         "reboot without the API server",
+			before:       func(w *world, _ model.NodeName) { w.api.down.Store(true) },
+			wantHandover: true,
+		},
+		{name: "rollout", before: deletePod},
+		{name: "rollout, then the API server fails", before: func(w *world, owner model.NodeName) {
+			deletePod(w, owner)
+			synctest.Wait()
+			w.api.down.Store(true)
+		}},
+		{name: "forced deletion", before: func(w *world, owner model.NodeName) {
+			w.api.mu.Lock()
+			defer w.api.mu.Unlock()
+			w.api.drop(podOf(owner))
+		}},
+		{name: "rollout on a cordoned node", wantHandover: true, before: func(w *world, owner model.NodeName) {
+			w.api.edit("nodes//"+string(owner), func(node fakeObject) { node["spec"] = fakeObject{"unschedulable": true} })
+			time.Sleep(time.Second)
+			deletePod(w, owner)
+		}},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, "n1", "n2", "n3")
+				defer w.stopAll()
+				w.advertise(true, false)
+				w.startAll()
+				owner := w.answering()[0]
+				tt.before(w, owner)
+				stopped := w.alive[owner]
+				delete(w.alive, owner)
+				stopped.end(t)
+				if got := len(w.answering()) > 0; got != tt.wantHandover {
+					t.Errorf("when the speaker has ended, another node answers: %v, want %v", got, tt.wantHandover)
+				}
+			})
+		})
+	}
+}
