@@ -272,10 +272,15 @@ func (e *Engine) execute(r *election.Ready) {
 	}
 }
 
-// setResponder adds the MAC addresses of this node to the responder's desired state, and sets that.
+// setResponder adds the MAC addresses and the shims of this node to the responder's desired state, and sets that.
 func (e *Engine) setResponder(desired l2.Desired) {
 	for _, iface := range e.cfg.Interfaces.Snapshot() {
 		desired.LocalMACs = append(desired.LocalMACs, iface.MAC)
+		// The election's interfaces leave out the excluded ones.
+		if iface.MacvlanOf != 0 && slices.Contains(desired.ProbeInterfaces, iface.Index) {
+			shim := l2.Interface{Name: iface.Name, Index: iface.Index, MAC: iface.MAC}
+			desired.Shims = append(desired.Shims, l2.Shim{Interface: shim, Parent: iface.MacvlanOf})
+		}
 	}
 	e.cfg.Responder.Set(desired)
 	e.cfg.Changed()

@@ -23,12 +23,15 @@ func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
 			}
 			probe = r.probeMode(g, vip)
 		}
+		candidate, _ := g.CandidateFor(i, r.cfg.Self)
 		nics := r.answeringInterfaces(g, i)
 		if probe != l2.NoProbe {
 			nics = r.probedInterfaces(g, vip, nics)
 		}
 		for _, nic := range nics {
-			answers = append(answers, r.ownerAnswer(g, vip, nic, probe))
+			answer := r.ownerAnswer(g, vip, nic, probe)
+			answer.OnShims = candidate.Interfaces == nil
+			answers = append(answers, answer)
 		}
 	}
 	return answers

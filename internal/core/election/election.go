@@ -100,7 +100,7 @@ type Interface struct {
 // previous owner that it may stop answering, so this node must answer by then.
 type Ready struct {
 	// Responder is everything that this node answers ARP and NDP for, or nil if that is unchanged. The caller fills in
-	// its LocalMACs.
+	// its LocalMACs and Shims.
 	Responder *l2.Desired
 	// Assignments is the input for the nftables rules, or nil if it is unchanged.
 	Assignments *Assignments

@@ -22,18 +22,24 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	}
 	t := m.target(in.TargetIP, in.Interface)
 	if t == nil {
-		return Packet{}, false
+		return m.answerOnShim(now, &in)
 	}
+	m.noteSender(now, &in)
 	if !t.repliesTo(&in) {
 		if in.isAddressProbe() {
 			m.handleRivalProbe(now, t, senderMAC)
 		}
 		return Packet{}, false
 	}
+	return m.answer(now, t, t.Interface, &in)
+}
+
+// answer returns the reply to a request that has arrived on an interface: that of the target, or a shim of it.
+func (m *Machine) answer(now time.Time, t *target, nic Interface, in *Packet) (Packet, bool) {
 	if in.Kind == ARPRequest {
-		return m.answerARP(now, t, &in)
+		return m.answerARP(now, t, nic, in)
 	}
-	return t.answerSolicitation(&in)
+	return t.answerSolicitation(nic, in)
 }
 
 // repliesTo reports whether the state of the target allows a reply to a request. A proxy ignores address probes: their
@@ -58,8 +64,8 @@ func (t *target) proxiedMAC() MAC {
 
 // answerARP returns the reply to an ARP request (RFC 826), unless the request is gratuitous or for another host,
 // or the reply would exceed Config.Limit.
-func (m *Machine) answerARP(now time.Time, t *target, in *Packet) (Packet, bool) {
-	forThisNode := in.Dst == broadcastMAC() || in.Dst == t.Interface.MAC
+func (m *Machine) answerARP(now time.Time, t *target, nic Interface, in *Packet) (Packet, bool) {
+	forThisNode := in.Dst == broadcastMAC() || in.Dst == nic.MAC
 	if !forThisNode || in.isGratuitous() {
 		return Packet{}, false
 	}
@@ -70,10 +76,10 @@ func (m *Machine) answerARP(now time.Time, t *target, in *Packet) (Packet, bool)
 	t.responses++
 	return Packet{
 		Kind:      ARPReply,
-		Interface: t.Interface.Index,
-		Src:       t.Interface.MAC,
+		Interface: nic.Index,
+		Src:       nic.MAC,
 		Dst:       in.SenderMAC,
-		SenderMAC: cmp.Or(t.proxiedMAC(), t.Interface.MAC),
+		SenderMAC: cmp.Or(t.proxiedMAC(), nic.MAC),
 		SenderIP:  t.IP,
 		TargetMAC: in.SenderMAC,
 		TargetIP:  in.SenderIP,
@@ -82,13 +88,16 @@ func (m *Machine) answerARP(now time.Time, t *target, in *Packet) (Packet, bool)
 
 // answerSolicitation follows RFC 4861 section 7.2.4. The sender gets a solicited advertisement. If the sender has no
 // address yet (duplicate address detection), all nodes get an unsolicited one.
-func (t *target) answerSolicitation(in *Packet) (Packet, bool) {
-	if in.Dst != t.Interface.MAC && in.Dst != groupMAC(in.DestIP) {
+func (t *target) answerSolicitation(nic Interface, in *Packet) (Packet, bool) {
+	if in.Dst != nic.MAC && in.Dst != groupMAC(in.DestIP) {
 		return Packet{}, false
 	}
 	t.requests++
 	t.responses++
 	out := t.advertisement()
+	out.Interface = nic.Index
+	out.Src = nic.MAC
+	out.SenderMAC = nic.MAC
 	if in.isAddressProbe() {
 		return out, true
 	}

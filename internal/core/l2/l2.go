@@ -91,6 +91,8 @@ type VIP struct {
 	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a handover, because
 	// clients follow the last announcement that they receive. Clearing it restarts the announcements.
 	AnswerOnly bool
+	// OnShims makes the node also answer on the shims of the interface, once it announces the VIP. See Shim.
+	OnShims bool
 }
 
 // Desired is the whole desired state of a Machine.
@@ -100,6 +102,8 @@ type Desired struct {
 	// LocalMACs are the MACs of all interfaces of this node, including those without a VIP. Two interfaces on one L2
 	// segment receive each other's packets, which is no conflict.
 	LocalMACs []MAC
+	// Shims are the macvlan interfaces of this node. They must be among ProbeInterfaces.
+	Shims []Shim
 	// PeerMACs are the MACs of the other nodes of the cluster. They may claim a VIP of this node while it moves.
 	PeerMACs []MAC
 	// Gateways has the IP of a router for the indices of the interfaces that have one. That router's replies for VIPs

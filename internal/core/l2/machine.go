@@ -22,6 +22,9 @@ type Machine struct {
 
 	routers map[int]*router // by the index of the interface
 
+	shims         []Shim // from the last Set
+	recentSenders recentSenders
+
 	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
 	probeBatchSize int       // number of VIPs in that batch
 
@@ -77,6 +80,7 @@ func New(cfg Config) *Machine {
 func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
 	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
+	m.shims = append(m.shims[:0], desired.Shims...)
 	m.setRouters(desired.Gateways)
 	m.setCount++
 	m.order = m.order[:0]

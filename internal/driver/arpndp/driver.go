@@ -73,7 +73,8 @@ func (d *Driver) Set(desired l2.Desired) {
 	vipsChanged := d.machine.Set(time.Now(), desired)
 	probingChanged := desired.ReceiveAll != d.desired.ReceiveAll ||
 		!slices.Equal(desired.ProbeInterfaces, d.desired.ProbeInterfaces)
-	if vipsChanged || probingChanged {
+	shimsChanged := !slices.Equal(desired.Shims, d.desired.Shims)
+	if vipsChanged || probingChanged || shimsChanged {
 		d.desired = desired
 		d.desiredChanged = true
 		d.updateFilters()
@@ -234,7 +235,7 @@ func (d *Driver) loop(ctx context.Context) error {
 			interfaces := interfacesOf(desired)
 			d.arp.closeSendersExcept(interfaces)
 			d.ndp.closeSendersExcept(interfaces)
-			groupVIPs.Put(desired.VIPs)
+			groupVIPs.Put(solicitedVIPs(desired))
 		}
 		timer.Reset(d.scheduleWakeup())
 	}

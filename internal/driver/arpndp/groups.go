@@ -38,6 +38,23 @@ type group struct {
 	ip    netip.Addr
 }
 
+// solicitedVIPs returns the IPv6 VIPs, once for each interface that must receive solicitations for them: their own, and
+// its shims.
+func solicitedVIPs(desired l2.Desired) (vips []l2.VIP) {
+	for _, vip := range desired.VIPs {
+		if vip.IP.Is4() {
+			continue
+		}
+		vips = append(vips, vip)
+		for _, shim := range desired.Shims {
+			if shim.Parent == vip.Interface.Index {
+				vips = append(vips, l2.VIP{IP: vip.IP, Interface: shim.Interface})
+			}
+		}
+	}
+	return vips
+}
+
 // syncGroups keeps this node in the groups of the VIPs that it has last received. When the channel is closed, it leaves
 // all groups and returns.
 func syncGroups(updates <-chan []l2.VIP, log *slog.Logger) {

@@ -34,6 +34,8 @@ type Interface struct {
 	NoARP bool
 	// Bridge is the index of the bridge that the interface is a port of, or 0.
 	Bridge int
+	// MacvlanOf is the index of the interface on which this one is a macvlan, or 0.
+	MacvlanOf int
 	// Veth means that the interface is one end of a veth pair, as those of Pods are.
 	Veth bool
 	// Bond is the bond that carries the interface's packets: the interface itself, or one below it. It is zero if there
@@ -48,7 +50,7 @@ func equalInterfaces(a, b Interface) bool {
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
 	sameIPConfig := sameAddrs && a.Gateway == b.Gateway && a.DefaultRoute == b.DefaultRoute
-	sameMaster := a.Bridge == b.Bridge && a.Bond == b.Bond
+	sameMaster := a.Bridge == b.Bridge && a.Bond == b.Bond && a.MacvlanOf == b.MacvlanOf
 	sameLink := sameFlags && sameMaster && slices.Equal(a.MemberMACs, b.MemberMACs)
 	return sameDevice && sameLink && sameIPConfig
 }

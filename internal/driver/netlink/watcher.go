@@ -183,6 +183,9 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 		if bridges[attrs.MasterIndex] {
 			iface.Bridge = attrs.MasterIndex
 		}
+		if link.Type() == "macvlan" && attrs.NetNsID < 0 { // otherwise ParentIndex is a link of another namespace
+			iface.MacvlanOf = attrs.ParentIndex
+		}
 		if len(attrs.HardwareAddr) == len(iface.MAC) {
 			iface.MAC = l2.MAC(attrs.HardwareAddr)
 		}
