@@ -5,7 +5,6 @@ package ctl
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -138,16 +137,7 @@ func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	if speaker == nil {
 		return true // nothing is known about its interfaces
 	}
-	if g.IdleReason(c.Node, speaker).Code == reason.NodeNoInterface {
-		return false
-	}
-	outsideSubnet := func(vip netip.Addr) bool { return d.hasSubnetOf(d.node, vip) && !d.hasSubnetOf(c.Node, vip) }
-	return c.Interfaces != nil || !slices.ContainsFunc(g.Addresses, outsideSubnet)
-}
-
-// hasSubnetOf reports whether a node reports an interface in the subnet of an IP.
-func (d Drain) hasSubnetOf(node model.NodeName, ip netip.Addr) bool {
-	return anyContains(d.view.speakerState(string(node)).Subnets, ip)
+	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
 }
 
 // bgpHandovers returns a handover for each Service that the node announces with BGP.

@@ -30,9 +30,11 @@ func (v *View) harmfulFault(g *announce.Group, node model.NodeName) reason.Reaso
 	return fault.Reason
 }
 
-// canServe reports whether a candidate of a VIP group has a ready speaker, and no harmful fault.
+// canServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not in
+// another network.
 func (v *View) canServe(g *announce.Group, node model.NodeName) bool {
-	return !v.down(kindSpeaker, string(node)) && v.harmfulFault(g, node).Code == ""
+	healthy := !v.down(kindSpeaker, string(node)) && v.harmfulFault(g, node).Code == ""
+	return healthy && !v.inOtherNetwork(g, node)
 }
 
 // checkHealth finds the nodes that fail a health check.

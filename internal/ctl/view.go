@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -41,6 +42,9 @@ type View struct {
 	proxiedOwners map[model.ServiceKey]model.NodeName
 	// clients is the result of AskSpeakers.
 	clients []clientReport
+
+	// segments caches the results of segmentOf, by VIP. The web UI reads a View concurrently.
+	segments sync.Map
 
 	// Indexes of the cluster's objects.
 	objects        map[model.ServiceKey]*corev1.Service

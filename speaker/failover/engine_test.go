@@ -187,9 +187,16 @@ func TestPeerOfNewerVersion(t *testing.T) {
 // A prefix does not begin and end on all nodes at the same moment.
 func TestOwnerLacksOnePrefix(t *testing.T) {
 	t.Parallel()
-	for second, want := range map[string][]string{
-		"2001:db8:2::7": nil,
-		"2001:db8:2::8": {"b answers", "b claims", "a stops"}, // no renumbering, so perhaps another subnet
+	both := []string{"2001:db8:1::b/64", "2001:db8:2::b/64"}
+	for _, tc := range []struct {
+		secondVIP string
+		a         string // the IPv6 addresses that the nodes are left with
+		b         []string
+		want      []string
+	}{
+		{"2001:db8:2::7", "2001:db8:2::a/64", both[:1], nil}, // renumbering: either prefix will do
+		{"2001:db8:2::8", "2001:db8:2::a/64", both, nil},     // b shows that the prefixes share a segment
+		{"2001:db8:2::8", "2001:db8:3::a/64", both, []string{"b answers", "b claims", "a stops"}},
 	} {
 		withPair(t, func(t *testing.T, p *pair) {
 			set := func(node model.NodeName, addrs ...string) {
@@ -200,17 +207,18 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 				p.nodes[node].engine.cfg.Interfaces.(*fake.Interfaces).Set(l)
 			}
 			set("a", "2001:db8:1::a/64", "2001:db8:2::a/64")
-			set("b", "2001:db8:1::b/64", "2001:db8:2::b/64")
+			set("b", both...)
 			p.expect(t, time.Second)
 			p.plan(
 				announce.Group{
 					Candidates: candidates("a", "b"),
-					Addresses:  []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(second)},
+					Addresses:  []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(tc.secondVIP)},
 				},
 			)
 			p.expect(t, 5*time.Second, "a claims")
-			set("a", "2001:db8:2::a/64")
-			p.expect(t, 10*time.Second, want...)
+			set("a", tc.a)
+			set("b", tc.b...)
+			p.expect(t, 10*time.Second, tc.want...)
 		})
 	}
 }

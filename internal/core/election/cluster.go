@@ -31,7 +31,8 @@ type cluster struct {
 	// lastDeparture is when a node last dropped out of the ring, as when its speaker Pod is deleted.
 	lastDeparture time.Time
 
-	subnets subnetIndex
+	subnets  subnetIndex
+	segments segmentIndex
 	// topology counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
 	// were computed for.
 	topology uint64
@@ -96,6 +97,8 @@ func (c *cluster) onRecordChanged(change replication.RecordChange) {
 	for subnet := range change.After.Subnets() {
 		c.subnets.add(subnet, change.After.Node)
 	}
+	c.segments.count(&change.Before, -1)
+	c.segments.count(&change.After, +1)
 }
 
 type nodeSet map[model.NodeName]bool

@@ -39,8 +39,10 @@ func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfac
 // allowedInterfaces returns the interfaces, up or down, on which a node may answer for the i-th VIP of a group:
 //
 //  1. those that the L2Advertisement names, if it names any;
-//  2. else those on the VIP's subnet, if any candidate is on that subnet;
-//  3. else all.
+//  2. else all, if no candidate is on the VIP's subnet;
+//  3. else those on that subnet, if the node has any;
+//  4. else all, if the node is on that subnet's L2 segment. Another node's IP thus takes nothing away from it;
+//  5. else none: the node is in another network, such as another rack.
 func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*replication.Interface {
 	candidate, isCandidate := g.CandidateFor(i, node)
 	if !isCandidate {
@@ -57,11 +59,29 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	}
 	// During IPv6 renumbering, a Service has the same VIP in the old and the new prefix. The nodes do not gain and lose
 	// a prefix at the same moment, and that must not move the group. So an interface in either prefix will do.
-	return selectInterfaces(all, func(nic *replication.Interface) bool {
+	nics = selectInterfaces(all, func(nic *replication.Interface) bool {
 		return slices.ContainsFunc(g.Addresses, func(other netip.Addr) bool {
 			return sameInterfaceID(other, vip) && nic.OnSubnet(other)
 		})
 	})
+	if len(nics) > 0 {
+		return nics
+	}
+	onSegment := slices.ContainsFunc(all, func(nic replication.Interface) bool { return c.segments.connects(&nic, vip) })
+	return selectInterfaces(all, func(*replication.Interface) bool { return onSegment })
+}
+
+// inSubnets reports whether a node is on the subnet of each VIP of a group, as far as any candidate is. Such nodes are
+// preferred as new owners.
+func (c *cluster) inSubnets(g *group, node model.NodeName) bool {
+	nics := c.table.Record(node).Interfaces
+	for i, vip := range g.Addresses {
+		onSubnet := func(nic replication.Interface) bool { return nic.OnSubnet(vip) }
+		if g.onSubnet[i] && !slices.ContainsFunc(nics, onSubnet) {
+			return false
+		}
+	}
+	return true
 }
 
 // selectInterfaces returns pointers to the interfaces that match.
@@ -88,11 +108,14 @@ func sameInterfaceID(a, b netip.Addr) bool {
 // the speaker's IP, if there is one.
 func (c *cluster) clientInterfaces(g *group, i int, node model.NodeName) []*replication.Interface {
 	nics := c.allowedInterfaces(g, i, node)
-	if g.onSubnet[i] {
+	if len(nics) <= 1 {
 		return nics
 	}
 	if candidate, _ := g.CandidateFor(i, node); candidate.Interfaces != nil {
 		return nics
+	}
+	if g.onSubnet[i] {
+		return c.segments.narrow(nics, g.Addresses[i])
 	}
 	speakerAddr := cmp.Or(c.SpeakerAddr(node), c.cfg.Addr)
 	for j, nic := range nics {

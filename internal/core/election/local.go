@@ -142,26 +142,26 @@ func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
 func (m *Machine) Interfaces() []replication.Interface { return m.table.Record(m.cfg.Self).Interfaces }
 
 // vipInterfaces returns the names of this node's interfaces on whose segments there is a VIP.
-func (n *localNode) vipInterfaces(groups []*group) (names []string) {
+func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names []string) {
 	hasSpeakerIP := func(nic *localInterface) bool { return nic.OnSubnet(n.cfg.Addr) }
 	speakerIPOnNoNIC := !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 	for _, nic := range n.interfaces {
 		// The clients of a VIP that is in no subnet of this node are expected here; see clientInterfaces.
 		isDefault := speakerIPOnNoNIC || hasSpeakerIP(nic)
-		if slices.ContainsFunc(groups, func(g *group) bool { return n.hasVIPOn(g, nic, isDefault) }) {
+		if slices.ContainsFunc(groups, func(g *group) bool { return n.hasVIPOn(g, nic, segments, isDefault) }) {
 			names = append(names, nic.Name)
 		}
 	}
 	return names
 }
 
-// hasVIPOn reports whether a VIP of a group is in the subnet of a local interface, is advertised on it by name, or is
-// in no node's subnet while the interface is the default for such VIPs.
-func (n *localNode) hasVIPOn(g *group, nic *localInterface, isDefault bool) bool {
+// hasVIPOn reports whether a VIP of a group is on the segment of a local interface, is advertised on it by name, or
+// is in no node's subnet while the interface is the default for such VIPs.
+func (n *localNode) hasVIPOn(g *group, nic *localInterface, segments segmentIndex, isDefault bool) bool {
 	for i, vip := range g.Addresses {
 		candidate, _ := g.CandidateFor(i, n.cfg.Self)
 		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
-		if nic.OnSubnet(vip) || slices.Contains(candidate.Interfaces, nic.Name) {
+		if segments.connects(&nic.Interface.Interface, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
 			return true
 		}
 		if offSubnet && isDefault {

@@ -50,7 +50,7 @@ func New(cfg Config) *Machine {
 		grace: max(0, cfg.Liveness.DeadInterval-liveness.DefaultDeadInterval),
 		table: replication.NewTable(),
 	}}
-	m.cluster = &cluster{view: m.view, self: ring.PositionOf(cfg.Self), subnets: subnetIndex{}}
+	m.cluster = &cluster{view: m.view, self: ring.PositionOf(cfg.Self), subnets: subnetIndex{}, segments: segmentIndex{}}
 	m.peers = liveness.New(cfg.Liveness, m.cluster)
 	replicatorConfig := replication.Config{Self: cfg.Self, Seed: cfg.Liveness.Clock}
 	m.replicator = replication.NewReplicator(replicatorConfig, m.table, m.peers)
@@ -193,7 +193,7 @@ func (m *Machine) selectPeers() {
 		Speakers:      m.cluster.speakers,
 		Wanted:        m.wantedPeers,
 		Required:      m.connectionHandoff.previousOwnersToMonitor(),
-		VIPInterfaces: m.local.vipInterfaces(m.plan.groups),
+		VIPInterfaces: m.local.vipInterfaces(m.plan.groups, m.cluster.segments),
 		Idle:          m.idle(),
 	})
 	m.scheduler.reselectPeers = false

@@ -75,10 +75,14 @@ func (rk *ranker) movePending(g *group) bool {
 	return g.Move != g.fulfilledMove && rk.now.Sub(g.Move.At).Abs() <= moveRequestTTL
 }
 
-// compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first. Ties are broken in
-// the same order as in MetalLB, so that a cluster which migrates keeps its owners.
+// compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first, and then a node in
+// the VIPs' subnets. That is no part of the rank, because it is no reason for a handover. Ties are broken in the same
+// order as in MetalLB, so that a cluster which migrates keeps its owners.
 func (rk *ranker) compareNodes(g *group, a, b model.NodeName) int {
 	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
+		return order
+	}
+	if order := compareBool(rk.cluster.inSubnets(g, b), rk.cluster.inSubnets(g, a)); order != 0 {
 		return order
 	}
 	rk.scheduler.work += workPerTieBreak
@@ -102,19 +106,28 @@ func (rk *ranker) sortByRank(g *group, nodes []model.NodeName) {
 }
 
 // backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, chosen by
-// score, and then by their distance from the owner in the ring. Because the ring is the same for all groups, a node has
-// few owners to monitor, however many groups there are.
+// score, then by whether they are in the VIPs' subnets, and then by their distance from the owner in the ring. Because
+// the ring is the same for all groups, a node has few owners to monitor, however many groups there are.
 func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	backups := make([]model.NodeName, 0, maxBackups)
 	for _, r := range g.rings {
+		var outsideSubnets []model.NodeName
 		for node := range r.Around(owner) {
 			if !rk.canOwn(g, node) {
+				continue
+			}
+			if !rk.cluster.inSubnets(g, node) {
+				outsideSubnets = append(outsideSubnets, node)
 				continue
 			}
 			backups = append(backups, node)
 			if len(backups) == maxBackups {
 				return backups
 			}
+		}
+		backups = append(backups, outsideSubnets...)
+		if len(backups) >= maxBackups {
+			return backups[:maxBackups]
 		}
 	}
 	return backups

@@ -119,6 +119,7 @@ func (rk *ranker) scopeKeyOf(g *group) scopeKey {
 
 // scopeLength returns how far the scope of a group extends in a direction of the ring: +1 or -1.
 func (rk *ranker) scopeLength(g *group, direction int) uint64 {
+	selfInSubnets := rk.cluster.inSubnets(g, rk.cfg.Self)
 	for _, r := range g.rings {
 		self, inRing := r.Index(rk.cluster.self)
 		if !inRing {
@@ -127,7 +128,8 @@ func (rk *ranker) scopeLength(g *group, direction int) uint64 {
 		found := 0
 		for distance := 1; distance < min(len(r), maxScopeSearch); distance++ {
 			p := r.At(self + distance*direction)
-			if rk.canOwn(g, p.Node) {
+			comesAfterSelf := selfInSubnets && !rk.cluster.inSubnets(g, p.Node) // however near it is to the owner
+			if rk.canOwn(g, p.Node) && !comesAfterSelf {
 				found++
 			}
 			if found == maxBackups {

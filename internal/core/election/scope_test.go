@@ -38,7 +38,7 @@ func oneOfForty(rng *rand.Rand) (*Machine, Plan) {
 	return m, p
 }
 
-// randomizeNodes puts each node on one or two subnets, and makes some nodes dead.
+// randomizeNodes puts each node on one or two subnets, some on a third one too, and makes some nodes dead.
 func randomizeNodes(rng *rand.Rand, m *Machine) {
 	for i, node := range m.cluster.nodes {
 		before := m.table.Record(node)
@@ -53,6 +53,10 @@ func randomizeNodes(rng *rand.Rand, m *Machine) {
 				Addrs: []netip.Prefix{own},
 			}
 			after.Interfaces = append(after.Interfaces, nic)
+		}
+		if rng.IntN(4) == 0 {
+			third := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 2, byte(1 + i)}), 24)
+			after.Interfaces[0].Addrs = append(after.Interfaces[0].Addrs, third)
 		}
 		m.table.MergeRecord(after)
 		m.cluster.onRecordChanged(replication.RecordChange{Before: before, After: after})

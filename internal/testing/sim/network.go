@@ -5,6 +5,7 @@ package sim
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 	Second
 	// mesh stands for the interface of a CNI plugin. It carries no packets.
 	mesh
-	// OffSubnet is a subnet in which no node has an IP. The clients of its VIPs are on the LAN.
+	// OffSubnet is a subnet in which no node has an IP, except by SetSubnets. The clients of its VIPs are on the LAN.
 	OffSubnet
 )
 
@@ -128,6 +129,34 @@ func (c *Cluster) SetPort(name model.NodeName, seg Segment, state Port) {
 		c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 	})
 	c.distributePlans()
+}
+
+// SetSubnets replaces the IPs of a node's NIC on a segment with one in the subnet of each of some segments.
+func (c *Cluster) SetSubnets(name model.NodeName, seg Segment, subnets ...Segment) {
+	c.trace("subnets of %s on segment %d: %v", name, seg, subnets)
+	n := c.byName[name]
+	if n.subnets == nil {
+		n.subnets = map[Segment][]Segment{}
+	}
+	n.subnets[seg] = subnets
+	c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
+}
+
+// subnetsOn returns the subnets in which a node's NIC on a segment has an IP.
+func (n *node) subnetsOn(seg Segment) []Segment {
+	if subnets, replaced := n.subnets[seg]; replaced {
+		return subnets
+	}
+	return []Segment{seg}
+}
+
+// addressesOn returns the global IPs of a node's NIC on a segment.
+func (c *Cluster) addressesOn(n *node, seg Segment) (addrs []netip.Prefix) {
+	for _, subnet := range n.subnetsOn(seg) {
+		ip := c.address(subnet, n.host)
+		addrs = append(addrs, netip.PrefixFrom(ip, ip.BitLen()-hostBits))
+	}
+	return addrs
 }
 
 // SetBond tells a node's speaker that its ports are on a bond. The bond itself is not simulated: a test blocks a port,
@@ -287,6 +316,9 @@ func (c *Cluster) kernelAnswers(n *node, seg Segment, host uint16, ip netip.Addr
 		return !c.cfg.IPv6Disabled && ip == l2.LinkLocal(interfaceOn(seg, host).MAC)
 	case n != nil && seg == LAN && !n.runs(IP):
 		return false
+	}
+	if n != nil {
+		return slices.ContainsFunc(n.subnetsOn(seg), func(subnet Segment) bool { return ip == c.address(subnet, host) })
 	}
 	return ip == c.address(seg, host)
 }

@@ -38,6 +38,8 @@ type node struct {
 	endpoint       endpoint
 	leftGracefully bool // its speaker has just got SIGTERM; the model of MetalLB resets it
 
+	subnets map[Segment][]Segment // see Cluster.SetSubnets
+
 	otherLB map[netip.Addr]OtherLB // the VIPs that another load balancer on it answers for
 
 	hasPod       bool     // the API server has a speaker Pod for it
@@ -225,7 +227,7 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		case !c.hasIPs(seg):
 		case carrier: // as with systemd-networkd, an interface without a carrier has no IP
 			if seg != LAN || n.runs(IP) {
-				nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-hostBits)}
+				nic.Addrs = c.addressesOn(n, seg)
 			}
 			if !c.cfg.IPv6Disabled {
 				nic.Addrs = append(nic.Addrs, netip.PrefixFrom(l2.LinkLocal(id.MAC), 64))

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// segmentIndex tells which subnets are on the same L2 segment (section 6.3). The evidence is an interface of some node
+// with an IP in each. For each subnet, it has the others of the same IP family, with the number of such interfaces.
+//
+// Subnets of different families are unrelated: a node that has only IPv4 on a segment cannot reply to IPv6 clients.
+type segmentIndex map[netip.Prefix]map[netip.Prefix]int
+
+// count adds delta for each pair of subnets on an interface of a record: +1 for a new record, and -1 for an old one.
+func (x segmentIndex) count(record *replication.NodeRecord, delta int) {
+	for _, nic := range record.Interfaces {
+		for _, a := range nic.Addrs {
+			for _, b := range nic.Addrs {
+				if a != b && hasGlobalSubnet(a) && hasGlobalSubnet(b) && a.Addr().Is4() == b.Addr().Is4() {
+					x.countPair(a.Masked(), b.Masked(), delta)
+				}
+			}
+		}
+	}
+}
+
+func (x segmentIndex) countPair(subnet, other netip.Prefix, delta int) {
+	if x[subnet] == nil {
+		x[subnet] = map[netip.Prefix]int{}
+	}
+	x[subnet][other] += delta
+	if x[subnet][other] == 0 {
+		delete(x[subnet], other)
+	}
+	if len(x[subnet]) == 0 {
+		delete(x, subnet)
+	}
+}
+
+// hasGlobalSubnet reports whether an interface's address is neither link-local nor a host address (/32, /128).
+func hasGlobalSubnet(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && !p.IsSingleIP() }
+
+// connects reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or shares
+// another subnet with an interface that is.
+func (x segmentIndex) connects(nic *replication.Interface, vip netip.Addr) bool {
+	if nic.OnSubnet(vip) {
+		return true
+	}
+	for _, own := range nic.Addrs {
+		for other := range x[own.Masked()] {
+			if other.Contains(vip) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// narrow returns those of some interfaces that are on the L2 segment of a VIP, in their memory. If none is known to be,
+// it returns all.
+func (x segmentIndex) narrow(nics []*replication.Interface, vip netip.Addr) []*replication.Interface {
+	connects := func(nic *replication.Interface) bool { return x.connects(nic, vip) }
+	if !slices.ContainsFunc(nics, connects) {
+		return nics
+	}
+	return slices.DeleteFunc(nics, func(nic *replication.Interface) bool { return !connects(nic) })
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// This file applies the speakers' rule for subnets (docs/protocol.md, section 6.3) to what they report.
+
+// inOtherNetwork reports whether the speakers rule out a candidate of a VIP group because of its subnets: another
+// candidate is in the subnet of a VIP, and this one is not on that L2 segment.
+func (v *View) inOtherNetwork(g *announce.Group, node model.NodeName) bool {
+	state := v.states[string(node)]
+	if state == nil || state.Interfaces == nil {
+		return false // nothing is known about its interfaces
+	}
+	for i, vip := range g.Addresses {
+		if candidate, _ := g.CandidateFor(i, node); candidate.Interfaces != nil {
+			continue
+		}
+		segment := v.segmentOf(g, vip)
+		onSegment := slices.ContainsFunc(state.Subnets, func(s string) bool { return slices.Contains(segment, s) })
+		if len(segment) > 0 && !onSegment {
+			return true
+		}
+	}
+	return false
+}
+
+// segmentOf returns the subnets that are known to be on the L2 segment of a group's VIP. It returns none if no
+// candidate is in the VIP's subnet.
+func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
+	cached, _ := v.segments.Load(vip)
+	segment, found := cached.([]string)
+	if found {
+		return segment
+	}
+	inSubnet := func(c announce.Candidate) bool { return anyContains(v.speakerState(string(c.Node)).Subnets, vip) }
+	if slices.ContainsFunc(g.Candidates, inSubnet) {
+		for _, state := range v.states {
+			segment = append(segment, subnetsBeside(state, vip)...)
+		}
+	}
+	slices.Sort(segment)
+	segment = slices.Clone(slices.Compact(segment)) // the clone frees the duplicates
+	v.segments.Store(vip, segment)
+	return segment
+}
+
+// subnetsBeside returns a node's subnets of a VIP's family on the interface that is in the VIP's subnet. The status
+// tells only which subnets share the interface of the default route. Each other one counts as an interface of its own.
+func subnetsBeside(state *v1beta1.ConfigurationStateStatus, vip netip.Addr) (subnets []string) {
+	onDefaultInterface := anyContains(state.Subnets, vip) && !anyContains(state.SecondarySubnets, vip)
+	for _, text := range state.Subnets {
+		subnet, err := netip.ParsePrefix(text)
+		if err != nil || subnet.Addr().Is4() != vip.Is4() {
+			continue
+		}
+		sharesInterface := onDefaultInterface && !slices.Contains(state.SecondarySubnets, text)
+		if sharesInterface || subnet.Contains(vip) {
+			subnets = append(subnets, text)
+		}
+	}
+	return subnets
+}
