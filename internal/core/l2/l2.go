@@ -76,6 +76,9 @@ type VIP struct {
 	// PreviouslyAnnounced means that a node of the cluster has announced the VIP before. Such a VIP is probed even if
 	// Config.Probe is 0.
 	PreviouslyAnnounced bool
+	// Held keeps a VIP with Probe from being announced, even after its probes have ended or if Config.Probe is 0. It
+	// has no effect on a VIP that is announced already.
+	Held bool
 	// SolicitFrom is an IPv6 address of the interface. If it is valid, an ordinary neighbour solicitation from it
 	// accompanies each probe. MetalLB answers those, but no duplicate address detection. So does a node that proxies.
 	SolicitFrom netip.Addr

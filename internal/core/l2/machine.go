@@ -114,6 +114,10 @@ func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
 	case t.Generation != vip.Generation, t.AnswerOnly && !vip.AnswerOnly:
 		m.restart(now, t)
 	}
+	if t.isHeld() && !vip.Held {
+		t.due = now
+		m.wakeBy(now)
+	}
 	t.VIP = vip
 	t.lastSet = m.setCount
 	m.order = append(m.order, t)
@@ -134,6 +138,9 @@ func (t *target) mustBeReplaced(vip VIP) bool {
 	return t.Probe != vip.Probe && !passedProbing && !probesStillCount
 }
 
+// isHeld reports whether the probes of a target have ended, and only VIP.Held keeps it from being announced.
+func (t *target) isHeld() bool { return t.state == probing && t.due.IsZero() }
+
 // isProxy reports whether the target exists to answer for another node, even if that has ended.
 func (t *target) isProxy() bool { return !t.ProxyFor.isZero() }
 
@@ -151,6 +158,9 @@ func (m *Machine) newTarget(now time.Time, vip VIP) *target {
 		t.state = proxying
 	case vip.Probe != NoProbe && probingEnabled:
 		m.startProbing(now, t)
+	case vip.Probe != NoProbe && vip.Held:
+		t.state = probing
+		t.step = probeCount
 	default:
 		m.startBurst(now, t)
 	}

@@ -54,6 +54,10 @@ func (m *Machine) continueProbing(now time.Time, t *target, out []Packet) []Pack
 		m.startProbing(now, t)
 		return out
 	}
+	if t.step == probeCount && t.Held {
+		t.due = time.Time{} // until a Set releases it
+		return out
+	}
 	if t.step == probeCount {
 		m.finishProbing(now, t)
 		return out

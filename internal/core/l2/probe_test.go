@@ -505,3 +505,29 @@ func TestConflictEndsSoon(t *testing.T) {
 		t.Errorf("state: %+v", m.State())
 	}
 }
+
+// A held VIP is announced when both its probes and the hold have ended.
+func TestHeld(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ probe, release, want time.Duration }{
+		{probe: 300 * ms, release: 150 * ms, want: 300 * ms},
+		{probe: 300 * ms, release: 5 * time.Second, want: 5 * time.Second},
+		{probe: 0, release: 150 * ms, want: 150 * ms},
+	} {
+		cfg := prober()
+		cfg.Probe = tt.probe
+		m := New(cfg)
+		held := probeDesired(ip6)
+		held.VIPs[0].Held = true
+		m.Set(start, held)
+		sent(m, start.Add(tt.release))
+		if m.Announces(ip6, eth0.Index) {
+			t.Errorf("%+v: announced while held", tt)
+		}
+		m.Set(start.Add(tt.release), probeDesired(ip6))
+		lines := sent(m, start.Add(time.Minute))
+		if want := fmt.Sprintf("%v advertise %v at %v", tt.want, ip6, eth0.MAC); !slices.Contains(lines, want) {
+			t.Errorf("%+v: sent %q, want %q", tt, lines, want)
+		}
+	}
+}

@@ -117,7 +117,7 @@ func (f *fingerprint) responder(d *l2.Desired) {
 		f.ips(v.IP)
 		f.macs(v.ProxyFor, v.ProxyWhileProbing)
 		f.numbers(uint64(v.Interface.Index), uint64(v.Probe), v.Generation)
-		f.flags(v.PreviouslyAnnounced, v.AnswerOnly)
+		f.flags(v.PreviouslyAnnounced, v.AnswerOnly, v.Held)
 	}
 }
 
