@@ -38,6 +38,8 @@ const (
 const (
 	// dataPlaneInterval is the pause between two checks. A check may take half as long.
 	dataPlaneInterval = 2 * time.Second
+	// noRulesInterval replaces that pause until the node has rules, because announcements are waiting.
+	noRulesInterval = 250 * time.Millisecond
 	// checksPerObservation is how many checks pass until the data plane is identified again.
 	checksPerObservation = 30
 	// maxResponseSize is how many bytes of a response are read.
@@ -93,7 +95,7 @@ func (d *DataPlane) Run(ctx context.Context) error {
 			checksLeft = 0
 		}
 		// The gate has its answer by now, so it does not wait for an unreachable API server.
-		if checksLeft <= 0 {
+		if checksLeft <= 0 && (first || node.HasRules) {
 			seen := d.observe(ctx)
 			last.DataPlane = node.Identify(seen)
 			if seen.Connected {
@@ -104,7 +106,11 @@ func (d *DataPlane) Run(ctx context.Context) error {
 		if last != node {
 			d.state.Put(last)
 		}
-		sleep.For(ctx, dataPlaneInterval)
+		pause := dataPlaneInterval
+		if !node.HasRules {
+			pause = noRulesInterval
+		}
+		sleep.For(ctx, pause)
 	}
 }
 
@@ -120,7 +126,7 @@ func (d *DataPlane) Inspect(ctx context.Context) readiness.Node {
 func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
 	node.KubeProxy = d.askKubeProxy(ctx)
 	healthy := node.KubeProxy == readiness.KubeProxyHealthy
-	node.HasRules = node.HasRules || healthy || d.reachesAPIServer(ctx)
+	node.HasRules = node.HasRules || healthy || d.reachesClusterIP(ctx)
 	if healthy && node.ProxyMode == "" {
 		node.ProxyMode = d.askProxyMode(ctx)
 	}
@@ -191,9 +197,12 @@ func neverSynced(body io.Reader) bool {
 	return strings.HasPrefix(livez.LastUpdated, "0001-")
 }
 
-// reachesAPIServer reports whether a connection to the API server is accepted or refused.
-func (d *DataPlane) reachesAPIServer(ctx context.Context) bool {
-	address := addressOf(d.apiServer)
+// clusterIPAddress returns the host and port of the API server's ClusterIP, or "" if they are unknown.
+func (d *DataPlane) clusterIPAddress() string { return addressOf(cmp.Or(d.ClusterIP, d.apiServer)) }
+
+// reachesClusterIP reports whether a connection to the API server's ClusterIP is accepted or refused.
+func (d *DataPlane) reachesClusterIP(ctx context.Context) bool {
+	address := d.clusterIPAddress()
 	if address == "" {
 		return true // there is nothing to check with, and that must not keep the node from announcing
 	}

@@ -82,6 +82,17 @@ func TestNoKubeProxy(t *testing.T) {
 	}
 }
 
+// A speaker may reach the API server at its node's IP. That says nothing about Service rules.
+func TestDirectAPIServerAddress(t *testing.T) {
+	t.Parallel()
+	d := NewDataPlane(refusingURL)
+	d.livez = refusingURL
+	d.ClusterIP = unroutableURL
+	if got := firstState(t, d); got.HasRules {
+		t.Errorf("got %+v, want no rules", got)
+	}
+}
+
 // Replacements of kube-proxy may listen on its health port. They have no mode, and may use direct server return.
 func TestProxyMode(t *testing.T) {
 	t.Parallel()

@@ -21,13 +21,15 @@ const (
 	nodePortInterval = 20 * time.Millisecond
 	// nodePortTimeout limits one request.
 	nodePortTimeout = 500 * time.Millisecond
+	// endpointsHeader has the number of local endpoints in a response of kube-proxy.
+	endpointsHeader = "X-Load-Balancing-Endpoint-Weight"
 )
 
 // NodePorts polls the health check node ports of this node. Its methods are safe for concurrent use.
 //
-// A Service with externalTrafficPolicy Local has such a port. kube-proxy answers there with 200 if the node has
-// endpoints of the Service, and with 503 if it has none. It answers 200 only after it has written its rules, so the
-// node is ready for traffic then. NodePorts polls a port until the answer is 200, and then leaves it alone.
+// A Service with externalTrafficPolicy Local has such a port. kube-proxy reports there how many endpoints of the
+// Service the node has. It counts an endpoint only after it has written its rules, so the node is ready for traffic
+// then. NodePorts polls a port until it reports an endpoint, and then leaves it alone.
 type NodePorts struct {
 	client       *http.Client
 	portsChanged latest.Signal // wakes Run
@@ -141,8 +143,10 @@ func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) 
 		if err != nil {
 			continue
 		}
-		_ = resp.Body.Close() // only the status matters
-		if resp.StatusCode == http.StatusOK {
+		_ = resp.Body.Close() // only the status and the header matter
+		// The status is also 503 if kube-proxy is unhealthy for any reason, such as a failure in the other IP family.
+		endpoints, _ := strconv.Atoi(resp.Header.Get(endpointsHeader))
+		if resp.StatusCode == http.StatusOK || endpoints > 0 {
 			return readiness.Serving
 		}
 		return readiness.NotServing

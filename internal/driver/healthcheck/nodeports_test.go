@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,9 +17,10 @@ import (
 
 // proxy answers at a port of the loopback as kube-proxy does.
 type proxy struct {
-	port   uint16
-	status atomic.Int32
-	asked  atomic.Int32
+	port      uint16
+	status    atomic.Int32
+	asked     atomic.Int32
+	endpoints atomic.Int32
 }
 
 func newProxy(t *testing.T, status int) *proxy {
@@ -32,6 +34,7 @@ func newProxy(t *testing.T, status int) *proxy {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		p.asked.Add(1)
 		w.Header().Set("Location", "http://127.0.0.1:1/")
+		w.Header().Set(endpointsHeader, strconv.Itoa(int(p.endpoints.Load())))
 		w.WriteHeader(int(p.status.Load()))
 	})}
 	go func() { _ = server.Serve(l) }()
@@ -127,5 +130,16 @@ func TestRedirect(t *testing.T) {
 	p := newProxy(t, http.StatusFound)
 	if got := withLongTimeout().check(t.Context(), hosts, p.port); got != readiness.NotServing {
 		t.Errorf("redirect: health %d, want not serving", got)
+	}
+}
+
+// An unhealthy kube-proxy responds with 503 even if it has programmed a local endpoint.
+func TestUnhealthyProxyWithEndpoint(t *testing.T) {
+	t.Parallel()
+	p := newProxy(t, http.StatusServiceUnavailable)
+	p.endpoints.Store(1)
+	hosts := []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	if got := withLongTimeout().check(t.Context(), hosts, p.port); got != readiness.Serving {
+		t.Errorf("got %v, want Serving", got)
 	}
 }

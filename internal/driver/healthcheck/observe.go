@@ -4,7 +4,6 @@ package healthcheck
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -34,7 +33,7 @@ func (d *DataPlane) observe(ctx context.Context) readiness.Observation {
 		server, _ = netip.ParseAddrPort(address)
 		return raw.Control(func(fd uintptr) { socket, _ = os.Readlink(fmt.Sprint("/proc/self/fd/", fd)) })
 	}
-	conn, err := dialer.DialContext(ctx, "tcp", addressOf(cmp.Or(d.ClusterIP, d.apiServer)))
+	conn, err := dialer.DialContext(ctx, "tcp", d.clusterIPAddress())
 	if err != nil {
 		return readiness.Observation{}
 	}
