@@ -19,6 +19,9 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
+// unreportedDelay is the longest announce delay for which a speaker does not report that routes are waiting.
+const unreportedDelay = 500 * time.Millisecond
+
 // nodePorts polls kube-proxy's health check node ports (internal/driver/healthcheck).
 type nodePorts interface {
 	// Set takes the node's addresses and the ports to poll. It does not block.
@@ -55,6 +58,8 @@ type gateStatus struct {
 	node readiness.Node
 	// kubeProxyFault is readiness.State.Fault.
 	kubeProxyFault readiness.KubeProxyState
+	// overdue is readiness.State.Overdue.
+	overdue []readiness.Condition
 	// waiting are the Services whose routes are held back, sorted.
 	waiting []model.ServiceKey
 }
@@ -66,7 +71,7 @@ func newGate(delay time.Duration, d drivers, engine *failover.Engine, report lat
 		report:  report,
 		log:     log,
 		inputs:  latest.New[gateInput](),
-		core:    readiness.Gate{Delay: delay, Port: d.nodePorts.Health},
+		core:    readiness.Gate{Delay: delay, Booted: d.booted, Port: d.nodePorts.Health},
 	}
 	g.status.Store(&gateStatus{})
 	return g
@@ -121,13 +126,16 @@ func (g *gate) setNode(node readiness.Node) {
 // apply passes the state of the gate on.
 func (g *gate) apply(p *planned, state *readiness.State) {
 	g.drivers.nodePorts.Set(healthCheckHosts(p.snapshot, p.plan.Self), state.Ports)
-	g.engine.SetOpenVIPs(state.Open)
+	g.engine.SetGate(*state)
 	open, _ := announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return state.Open[vip] })
 	g.drivers.router.Set(p.snapshot, open)
 
-	status := &gateStatus{node: g.status.Load().node, kubeProxyFault: state.Fault}
+	status := &gateStatus{node: g.status.Load().node, kubeProxyFault: state.Fault, overdue: state.Overdue}
 	if len(state.Waiting) > 0 {
-		_, status.waiting = announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return !state.Waiting[vip] })
+		_, status.waiting = announce.Partition(p.plan.BGP, func(vip netip.Addr) bool {
+			opensSoon := state.Waiting[vip] == readiness.AnnounceDelay && g.core.Delay <= unreportedDelay
+			return state.Open[vip] || opensSoon
+		})
 	}
 	g.status.Store(status)
 	g.report.Notify()

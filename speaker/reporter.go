@@ -146,6 +146,9 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.HasKubeProxy = gated.node.HasKubeProxy()
 	n.State.DataPlane = string(gated.node.DataPlane)
 	n.KubeProxyFault = gated.kubeProxyFault
+	for _, condition := range gated.overdue {
+		n.State.WaitingFor = append(n.State.WaitingFor, string(condition))
+	}
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
 	r.sysctls.Store(new(n.Sysctls))
 	for _, addState := range r.drivers.features.report {

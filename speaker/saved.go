@@ -74,6 +74,31 @@ func currentBoot() boot {
 	return b
 }
 
+// errRebooted is the error for a file that was saved during an earlier boot.
+var errRebooted = errors.New("the node has rebooted since it was saved")
+
+// maxBootTime is how long a node may need from the start of its kernel to that of its speaker.
+const maxBootTime = 5 * time.Minute
+
+// isFirstSinceBoot reports whether this is the first speaker since the node has booted. The saved file tells, if there
+// is one. A new Pod has none, and goes by the uptime.
+func isFirstSinceBoot(savedPlan string, node model.NodeName, uptime time.Duration) bool {
+	f, err := os.Open(savedPlan)
+	if err != nil {
+		return uptime < maxBootTime
+	}
+	defer func() { _ = f.Close() }()
+	_, err = decodeInput(f, node)
+	return errors.Is(err, errRebooted)
+}
+
+// kernelUptime returns how long ago the kernel has started.
+func kernelUptime() time.Duration {
+	var uptime unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime) // every supported kernel has this clock
+	return time.Duration(uptime.Nano())
+}
+
 // planInput is everything that a plan is computed from. Its exported fields are the format of the saved file.
 type planInput struct {
 	// Node is the node of this speaker.
@@ -124,7 +149,7 @@ func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 		return planInput{}, fmt.Errorf("its format has version %d, want %d", header.Version, savedVersion)
 	}
 	if header.Boot != currentBoot() {
-		return planInput{}, errors.New("the node has rebooted since it was saved")
+		return planInput{}, errRebooted
 	}
 	r := header.planInput
 	if r.Node != node || r.Snapshot == nil {

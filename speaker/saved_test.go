@@ -214,6 +214,36 @@ func TestSavedReading(t *testing.T) {
 	}
 }
 
+func TestIsFirstSinceBoot(t *testing.T) {
+	t.Parallel()
+	savedDuring := func(b boot) string {
+		var data bytes.Buffer
+		z := gzip.NewWriter(&data)
+		err := json.NewEncoder(z).Encode(savedHeader{Version: savedVersion, Boot: b, planInput: savedInput()})
+		path := filepath.Join(t.TempDir(), "plan")
+		if err := errors.Join(err, z.Close(), os.WriteFile(path, data.Bytes(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	missing := filepath.Join(t.TempDir(), "plan")
+	for _, tt := range []struct {
+		name   string
+		file   string
+		uptime time.Duration
+		want   bool
+	}{
+		{"a crash soon after a boot", savedDuring(currentBoot()), time.Minute, false},
+		{"a slow boot", savedDuring(boot{Kernel: "earlier"}), time.Hour, true},
+		{"a new Pod after a boot", missing, time.Minute, true},
+		{"an upgrade", missing, time.Hour, false},
+	} {
+		if got := isFirstSinceBoot(tt.file, "n1", tt.uptime); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
 // TestBadSavedPlan: the speaker says what is wrong, once, and waits for the API server.
 func TestBadSavedPlan(t *testing.T) {
 	t.Parallel()

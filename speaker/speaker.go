@@ -109,7 +109,8 @@ func newSignals() signals {
 type drivers struct {
 	failover.Drivers
 	router router
-	// dataPlane and nodePorts are the inputs of the readiness gate.
+	// booted, dataPlane and nodePorts are the inputs of the readiness gate.
+	booted    bool
 	dataPlane <-chan readiness.Node
 	nodePorts nodePorts
 	// features are the optional features that are built in and enabled.
@@ -250,6 +251,7 @@ func newDrivers(
 	})
 	d := drivers{
 		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Interfaces: watcher},
+		booted:       isFirstSinceBoot(o.SavedPlan, self, kernelUptime()),
 		dataPlane:    dataPlane.State(),
 		nodePorts:    ports,
 		router:       routers,

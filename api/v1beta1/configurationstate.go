@@ -91,6 +91,12 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Health *HealthStatus `json:"health,omitempty"`
 
+	// waitingFor lists what has delayed an announcement for more than two seconds: ServiceRules, AnnounceDelay or
+	// HealthCheckNodePort.
+	// +optional
+	// +listType=atomic
+	WaitingFor []string `json:"waitingFor,omitempty"`
+
 	// proxyingFor lists nodes for which this speaker proxies ARP and NDP.
 	// +optional
 	// +listType=atomic

@@ -607,6 +607,11 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = new(HealthStatus)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.WaitingFor != nil {
+		in, out := &in.WaitingFor, &out.WaitingFor
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.ProxyingFor != nil {
 		in, out := &in.ProxyingFor, &out.ProxyingFor
 		*out = make([]string, len(*in))

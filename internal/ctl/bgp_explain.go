@@ -197,7 +197,7 @@ func (v *View) explainSession(
 	case len(sendable) == 0:
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
 	case v.holdsBack(node.Name, svc.Key):
-		return v.whyHeldBack(svc)
+		return v.whyHeldBack(node.Name, svc)
 	case v.routesMissing(&s, desired, plan):
 		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
 			s.Prefixes, plural(s.Desired, "route"), lastError)
@@ -218,7 +218,10 @@ func (v *View) explainSession(
 }
 
 // whyHeldBack says why a node whose session is up does not announce a Service yet.
-func (v *View) whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
+func (v *View) whyHeldBack(node model.NodeName, svc *model.Service) (why reason.Reason, fix string) {
+	if text := v.speakers[node].WaitText(svc.HealthPort); text != "" {
+		return reason.New(reason.ProxyNotReady, "the session is up; %s", text), fixOf(reason.ProxyNotReady)
+	}
 	if svc.HealthPort == 0 {
 		why = reason.New(reason.ProxyNotReady, "the session is up, but the speaker does not advertise the Service yet")
 		return why, "If this persists, check the speaker's log."

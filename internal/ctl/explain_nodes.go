@@ -187,7 +187,7 @@ func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, ha
 		return reason.New(reason.NodeNotAlive, "is unreachable from the other speakers")
 	}
 	if s := e.view.speakers[name]; !hasOwner && s != nil {
-		if why := g.IdleReason(name, s); why.Code == reason.NodeNoInterface {
+		if why := g.IdleReason(name, s); why.Code != reason.NodeNotElected {
 			return why
 		}
 	}

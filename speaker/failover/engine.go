@@ -4,7 +4,6 @@ package failover
 
 import (
 	"context"
-	"net/netip"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
@@ -24,7 +24,7 @@ import (
 type Engine struct {
 	cfg         Config
 	plans       latest.Value[Plan]
-	openVIPs    latest.Value[map[netip.Addr]bool]
+	gateStates  latest.Value[readiness.State]
 	queries     chan func(*election.Machine)
 	ended       chan struct{} // closed when Run returns
 	leaving     atomic.Bool
@@ -56,7 +56,7 @@ func New(cfg Config) *Engine {
 		ended:       make(chan struct{}),
 		machine:     election.New(cfg.Election),
 		terminating: election.TerminatingEndpoints{Limit: cfg.TerminatingTimeout},
-		openVIPs:    latest.New[map[netip.Addr]bool](),
+		gateStates:  latest.New[readiness.State](),
 		clients:     health.NewMonitor(),
 	}
 }
@@ -68,8 +68,8 @@ func (e *Engine) SetPlan(p Plan) {
 	e.plans.Put(p)
 }
 
-// SetOpenVIPs gives the VIPs for which the readiness gate is open. It does not block.
-func (e *Engine) SetOpenVIPs(vips map[netip.Addr]bool) { e.openVIPs.Put(vips) }
+// SetGate gives the state of the readiness gate. It does not block.
+func (e *Engine) SetGate(state readiness.State) { e.gateStates.Put(state) }
 
 // Query runs fn in the goroutine of Run, and waits for it. It returns false without running fn if Run has ended.
 func (e *Engine) Query(fn func(*election.Machine)) bool {
@@ -115,8 +115,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(func() { e.receive(event) })
 		case packet := <-e.cfg.Responder.Received():
 			e.step(func() { e.machine.ReceivePacket(packet) })
-		case vips := <-e.openVIPs:
-			e.step(func() { e.machine.SetOpenVIPs(vips) })
+		case state := <-e.gateStates:
+			e.step(func() { e.machine.SetGate(state) })
 		case checked := <-optional.userSpaceResults:
 			e.step(func() { e.machine.ReceiveUserSpaceResult(checked.Node, checked.Result) })
 		case <-e.cfg.Interfaces.Changed():

@@ -4,7 +4,7 @@
 //
 //	plan loop ---SetPlan-->  +--------+ <--Set, SendProbe, Received--> ARP and NDP (driver/arpndp)
 //	driver/netlink ------->  | Engine | <--Send, Events--------------> other speakers (driver/gossip)
-//	gate --SetOpenVIPs---->  |        | <--Check, results, SYNs------> health checks (driver/healthcheck)
+//	gate --SetGate-------->  |        | <--Check, results, SYNs------> health checks (driver/healthcheck)
 //	                         +--------+ ---Changed-------------------> report loop
 //
 // core/election decides. The Engine gives it the time and its inputs, and carries out its work. The API server takes

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
 
@@ -72,13 +73,13 @@ func TestReadinessGate(t *testing.T) {
 				}
 			}
 		}
-		open := map[netip.Addr]bool{vip: true}
+		open := readiness.State{Open: map[netip.Addr]bool{vip: true}}
 		expect(nil, "both gates are closed")
-		b.SetOpenVIPs(open)
+		b.SetGate(open)
 		expect(b, "the gate of b is open")
-		a.SetOpenVIPs(open)
+		a.SetGate(open)
 		expect(a, "both are open")
-		a.SetOpenVIPs(nil)
+		a.SetGate(readiness.State{})
 		expect(a, "a is not ready any more")
 	})
 }

@@ -3,6 +3,7 @@
 package announce
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -68,8 +69,7 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 		return reason.Reason{}
 	case slices.ContainsFunc(paths, sessionUp):
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
-		return reason.New(reason.ProxyNotReady,
-			"but not %s: its routes are waiting for %s", ip, r.reports.Speakers[node].ServiceProxy())
+		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, r.waitText(r.service(key), node))
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 	case inGroup:
@@ -97,7 +97,11 @@ func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) Outc
 	}
 	var texts []string
 	for _, c := range firstListed(group.Candidates) {
-		texts = append(texts, group.IdleReason(c.Node, speakers[c.Node]).Text)
+		idle := group.IdleReason(c.Node, speakers[c.Node])
+		if idle.Code == reason.ProxyNotReady {
+			code = idle.Code
+		}
+		texts = append(texts, idle.Text)
 	}
 	details := perNode(texts, len(group.Candidates))
 	why := reason.New(code, "no node answers for %s yet; %s", list(group.Addresses), details)
@@ -129,6 +133,9 @@ func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason 
 			}
 			return reason.New(reason.NodeNoInterface, "%s", text)
 		}
+	}
+	if text := speaker.WaitText(g.HealthPort); text != "" {
+		return reason.New(reason.ProxyNotReady, "node %q is %s", node, text)
 	}
 	return reason.New(reason.NodeNotElected,
 		"node %q is eligible to answer for %s, which has no owner yet", node, list(g.Addresses))
@@ -174,13 +181,14 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 	case len(p.Up) == 0:
 		return fmt.Sprintf("node %q is eligible to advertise the Service, but has no session with %s; "+
 			"see BGPSession objects", p.Node, list(p.Peers))
-	case svc.HealthPort != 0:
-		return fmt.Sprintf("node %q does not advertise the Service yet: %s does not report it as healthy on port %d",
-			p.Node, r.reports.Speakers[p.Node].ServiceProxy(), svc.HealthPort)
 	}
-	return fmt.Sprintf("node %q does not advertise the Service yet: "+
-		"waiting for --announce-delay and for %s to become healthy",
-		p.Node, r.reports.Speakers[p.Node].ServiceProxy())
+	return fmt.Sprintf("node %q does not advertise the Service yet: %s", p.Node, r.waitText(svc, p.Node))
+}
+
+// waitText says why a node holds back the routes of a Service. Its speaker reports the details only if that lasts.
+func (r *Outcomes) waitText(svc *model.Service, node model.NodeName) string {
+	speaker := r.reports.Speakers[node]
+	return cmp.Or(speaker.WaitText(svc.HealthPort), "waiting for "+speaker.ServiceProxy())
 }
 
 // uncarriedIPs returns the IPs of a Service that a BGPAdvertisement covers, but whose family a path does not carry.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -561,8 +562,7 @@ func TestOutcomeBGP(t *testing.T) {
 			none,
 			`ProxyNotReady: node "a" is eligible to advertise the Service, but has no session with tor; ` +
 				`see BGPSession objects; ` +
-				`node "b" does not advertise the Service yet: kube-proxy does not report it as healthy on ` +
-				`port 30000`,
+				`node "b" does not advertise the Service yet: waiting for kube-proxy`,
 			announce.Debounce,
 		},
 		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, none, "NoCandidate: ", announce.Debounce},
@@ -642,6 +642,16 @@ func TestIdle(t *testing.T) {
 			reason.Reason{
 				Code: reason.NodeNoInterface,
 				Text: `node "a" has none of the interfaces eth7 up (required for 192.0.2.1)`,
+			}},
+		{&announce.Speaker{WaitingFor: []readiness.Condition{readiness.ServiceRules}},
+			reason.Reason{
+				Code: reason.ProxyNotReady,
+				Text: `node "a" is waiting for kube-proxy to program the node's first Service rules`,
+			}},
+		{&announce.Speaker{WaitingFor: []readiness.Condition{readiness.HealthCheckNodePort}}, // of another Service
+			reason.Reason{
+				Code: reason.NodeNotElected,
+				Text: `node "a" is eligible to answer for 192.0.2.1, 2001:db8::1, which has no owner yet`,
 			}},
 		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}},
 			reason.Reason{

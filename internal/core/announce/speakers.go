@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -33,6 +34,8 @@ type Speaker struct {
 	Hung []model.NodeName
 	// Health is what the health checks have found wrong on its node.
 	Health Health
+	// WaitingFor is what its readiness gate has been waiting for unusually long.
+	WaitingFor []readiness.Condition
 	// Proxying are the nodes for which it does proxy ARP and NDP, because their own speakers are down.
 	Proxying []model.NodeName
 	// Port is where it listens for other speakers, or 0 if it does not report that.
@@ -60,6 +63,22 @@ func (s *Speaker) ServiceProxy() string {
 		return model.DataPlaneKubeProxy.Component()
 	}
 	return s.DataPlane.Component()
+}
+
+// WaitText says what the speaker's readiness gate waits for. healthPort is the health check node port of the Service in
+// question, or 0. It returns "" if the speaker reports nothing that applies to that Service. The Speaker may be nil.
+func (s *Speaker) WaitText(healthPort uint16) string {
+	switch {
+	case s == nil:
+		return ""
+	case slices.Contains(s.WaitingFor, readiness.ServiceRules):
+		return fmt.Sprintf("waiting for %s to program the node's first Service rules", s.ServiceProxy())
+	case slices.Contains(s.WaitingFor, readiness.AnnounceDelay):
+		return "waiting for --announce-delay to pass"
+	case slices.Contains(s.WaitingFor, readiness.HealthCheckNodePort) && healthPort != 0:
+		return fmt.Sprintf("waiting for %s to report a local endpoint on port %d", s.ServiceProxy(), healthPort)
+	}
+	return ""
 }
 
 // reaches reports whether the speaker does not list a node as unreachable.

@@ -43,6 +43,7 @@ func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, 
 	if probe == l2.NoProbe {
 		return answer
 	}
+	answer.Held = r.gate.holds(g, vip)
 	answer.PreviouslyAnnounced = g.Owner != ""
 	answer.ProxyWhileProbing = g.proxiedMAC(vip, nic)
 	if vip.Is6() && g.isInherited(vip) {

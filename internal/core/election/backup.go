@@ -83,8 +83,13 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if ownerMayServe {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	if e.gate.admits(g) {
+	// If no backup is ready, the clients of an owner that does not serve have nothing to lose.
+	deadline := turn.Add(gateTimeout + e.grace)
+	switch {
+	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
 		e.takeOver(g, c, f.cause, f.probeFirst)
+	case !ownerMayServe:
+		e.scheduler.schedule(g, deadline)
 	}
 }
 

@@ -69,7 +69,7 @@ type Config struct {
 	// ConnectionHandoffTimeout is how long after a move the previous owners keep serving their connections. 0 turns
 	// connection handoff off, also for BGP. It needs Rules.
 	ConnectionHandoffTimeout time.Duration
-	// Gated means that the node takes only those VIPs for which SetOpenVIPs has opened the gate.
+	// Gated means that the node takes only those VIPs for which SetGate has opened the gate.
 	Gated bool
 }
 

@@ -5,19 +5,21 @@ package election
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
-// gate holds back the groups that this node is not ready to announce (section 6.12).
+// gate holds back the groups that this node is not ready to announce (section 6.12). A group that it has held back is
+// reconciled again when the gate changes.
 type gate struct {
 	*view
 
-	// open has the VIPs for which the readiness gate is open.
-	open map[netip.Addr]bool
+	state readiness.State
 }
 
-// SetOpenVIPs sets the VIPs for which the readiness gate is open; see readiness.State.
-func (m *Machine) SetOpenVIPs(vips map[netip.Addr]bool) {
-	m.gate.open = vips
+// SetGate sets the state of the readiness gate.
+func (m *Machine) SetGate(state readiness.State) {
+	m.gate.state = state
 	for _, g := range m.plan.groups {
 		if g.gated {
 			g.gated = false
@@ -26,10 +28,33 @@ func (m *Machine) SetOpenVIPs(vips map[netip.Addr]bool) {
 	}
 }
 
-// admits reports whether this node is ready to begin announcing a group. If it is not, the group is reconciled again
-// when the gate changes. One open VIP is enough: a VIP that has just joined must not delay a failover.
+// admits reports whether this node is ready to begin announcing a group. One open VIP is enough: a VIP that has just
+// joined must not delay a failover.
 func (ga *gate) admits(g *group) bool {
-	isOpen := func(vip netip.Addr) bool { return ga.open[vip] }
-	g.gated = ga.cfg.Gated && !slices.ContainsFunc(g.Addresses, isOpen)
+	g.gated = !slices.ContainsFunc(g.Addresses, ga.isOpen)
 	return !g.gated
+}
+
+// admitsClaim reports whether this node may claim an unowned group. A new group need not wait for the gate, unless the
+// node has no Service rules at all: its VIPs are probed meanwhile, and holds keeps them from being announced.
+func (ga *gate) admitsClaim(g *group) bool {
+	mustWait := func(vip netip.Addr) bool {
+		condition, known := ga.state.Waiting[vip]
+		return !known || condition == readiness.ServiceRules || !ga.isNew(g, vip)
+	}
+	return ga.admits(g) || !slices.ContainsFunc(g.Addresses, mustWait)
+}
+
+// holds reports whether the owner of a group must not announce one of its VIPs yet.
+func (ga *gate) holds(g *group, vip netip.Addr) bool {
+	held := !ga.isOpen(vip) && ga.isNew(g, vip)
+	g.gated = g.gated || held
+	return held
+}
+
+func (ga *gate) isOpen(vip netip.Addr) bool { return !ga.cfg.Gated || ga.state.Open[vip] }
+
+// isNew reports whether a VIP has never been announced for the Services of its group.
+func (ga *gate) isNew(g *group, vip netip.Addr) bool {
+	return slices.Contains(g.Tentative, vip) && !ga.wasAnnounced(g, vip)
 }

@@ -34,7 +34,7 @@ type group struct {
 	fulfilledMove model.Move
 	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.
 	generation uint64
-	// gated means that this node would have taken the group, but for its readiness gate.
+	// gated means that this node would have taken or announced the group, but for its readiness gate.
 	gated bool
 
 	offers            offerPacing

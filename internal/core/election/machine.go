@@ -78,6 +78,7 @@ func (m *Machine) addInputParts() {
 
 // addOutputParts creates the parts that contribute to Ready.
 func (m *Machine) addOutputParts() {
+	m.gate = &gate{view: m.view}
 	m.responder = &responderLink{
 		view:      m.view,
 		cluster:   m.cluster,
@@ -85,8 +86,8 @@ func (m *Machine) addOutputParts() {
 		local:     m.local,
 		plan:      m.plan,
 		claims:    m.claims,
+		gate:      m.gate,
 	}
-	m.gate = &gate{view: m.view}
 	m.connectionHandoff = &connectionHandoff{
 		view:       m.view,
 		replicator: m.replicator,

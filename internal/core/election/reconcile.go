@@ -91,7 +91,7 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
 // has claimTimeout plus grace to claim it first.
 func (e *elector) elect(g *group, c replication.Claim) {
-	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admits(g) {
+	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admitsClaim(g) {
 		g.becomeUnowned()
 		return
 	}

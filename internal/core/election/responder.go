@@ -22,6 +22,7 @@ type responderLink struct {
 	local     *localNode
 	plan      *groupPlan
 	claims    *claimWriter
+	gate      *gate
 
 	// stale means that the responder needs a new l2.Desired.
 	stale bool

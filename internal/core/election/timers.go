@@ -40,6 +40,9 @@ const (
 	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
 	// node has to accept an offer.
 	takeoverTimeout = 300 * time.Millisecond
+	// gateTimeout, plus grace, is how long a backup whose readiness gate is closed leaves a failover to the others. It
+	// exceeds every skewTime, and covers one sync of kube-proxy.
+	gateTimeout = 2 * time.Second
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
 	// That takes a round trip, or a round of anti-entropy if a message is lost.
 	staleRecordTimeout = 2 * time.Second

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package readiness decides whether a node can forward the traffic of a VIP yet, and so may begin to announce it with
-// L2 or BGP (docs/reference/health-checks.md). It never ends an announcement: kube-proxy's rules outlive kube-proxy.
+// Package readiness delays the announcement of a VIP, with L2 or BGP, while there is evidence that the node cannot
+// forward its traffic yet (docs/reference/health-checks.md). Each delay is bounded, and no announcement is ever ended.
 //
 // The speaker and kube-proxy learn of a Service or an endpoint at the same time, but kube-proxy needs longer to program
-// its rules than a client needs to send its first packet. So a VIP waits for all of these:
-//
-//  1. the node has Service rules, which it lacks after a reboot;
-//  2. kube-proxy, if there is one, is keeping them up to date;
-//  3. Gate.Delay has passed;
-//  4. with externalTrafficPolicy Local, kube-proxy reports at the Service's health check node port that it serves it.
+// its rules than a client needs to send its first packet. So a VIP that is new on a node waits for each Condition in
+// turn. The health of kube-proxy is only reported: an unhealthy one may well have programmed the VIP.
 //
 // A speaker that restarts on a node with rules waits for nothing: the node has been forwarding all along.
 //
@@ -27,18 +23,36 @@ import (
 )
 
 const (
-	// proxyLag is how far the rules of kube-proxy may be behind the API server. It changes them once a second
-	// (minSyncPeriod), and needs time to do so.
-	proxyLag = 2 * time.Second
+	// rulesTimeout is how long a speaker waits for its node's first Service rules. That is enough for kube-proxy or a
+	// CNI's agent to start.
+	rulesTimeout = time.Minute
+	// notServingTimeout is how long a VIP waits for a health check node port that reports no endpoints. The port also
+	// does so while all endpoints are terminating.
+	notServingTimeout = 10 * time.Second
+	// noAnswerTimeout is how long it waits for a port that does not answer. kube-proxy syncs once a second
+	// (minSyncPeriod), and some of its replacements have no such ports.
+	noAnswerTimeout = time.Second
+	// staleTime is how long a port may still count an endpoint that is gone: one sync period, and the sync itself.
+	staleTime = 2 * time.Second
+
+	// overdueTime is how long a VIP waits until it counts for State.Overdue. An ordinary wait is shorter.
+	overdueTime = 2 * time.Second
 	// faultDelay is how long kube-proxy may be broken before that is reported. A restart of kube-proxy takes less.
 	faultDelay = 10 * time.Second
-	// notServingTimeout is how long a VIP waits for a health check node port that denies serving it. The wait must be
-	// bounded, because the port does so for as long as all endpoints are terminating.
-	notServingTimeout = 10 * time.Second
-	// removalTime is how long kube-proxy must be down until VIPs stop waiting for it: it may have been replaced.
-	removalTime = 2 * time.Minute
-	// unreportedDelay is the longest Gate.Delay that alone does not make a VIP appear in State.Waiting.
-	unreportedDelay = 500 * time.Millisecond
+)
+
+// Condition is something that a VIP waits for. The values appear in a ConfigurationState.
+type Condition string
+
+// The conditions, in the order in which a VIP waits for them.
+const (
+	// ServiceRules is met when the node has rules for any Service. It has none after a boot.
+	ServiceRules Condition = "ServiceRules"
+	// AnnounceDelay is met when Gate.Delay has passed.
+	AnnounceDelay Condition = "AnnounceDelay"
+	// HealthCheckNodePort is met when kube-proxy reports a local endpoint at that port of the Service. Only a Service
+	// with externalTrafficPolicy Local has one.
+	HealthCheckNodePort Condition = "HealthCheckNodePort"
 )
 
 // KubeProxyState is what the health endpoint of a node's kube-proxy, or of its replacement, reports.
@@ -55,7 +69,7 @@ const (
 	KubeProxyDown KubeProxyState = "Down"
 )
 
-// Broken reports whether the node's rules are not being kept up to date.
+// Broken reports whether the node's rules may be out of date.
 func (s KubeProxyState) Broken() bool { return s == KubeProxyHung || s == KubeProxyDown }
 
 // Node is the state of a node's data plane.
@@ -84,8 +98,10 @@ const (
 type State struct {
 	// Open has the VIPs that the node may announce.
 	Open map[netip.Addr]bool
-	// Waiting has those of the other VIPs that wait for long enough to be worth reporting.
-	Waiting map[netip.Addr]bool
+	// Waiting has the other VIPs, each with what it waits for.
+	Waiting map[netip.Addr]Condition
+	// Overdue is what those VIPs wait for that have been waiting for unusually long, sorted.
+	Overdue []Condition
 	// Ports are the health check node ports that the caller must poll, sorted.
 	Ports []uint16
 	// Fault is the state of kube-proxy if that has been broken for long enough to report it. Otherwise it is empty.
@@ -96,12 +112,15 @@ type State struct {
 type Gate struct {
 	// Delay is the shortest time that a VIP waits.
 	Delay time.Duration
+	// Booted means that this is the first speaker since the node has booted, so all VIPs are new on the node.
+	Booted bool
 	// Port returns kube-proxy's last answer at a health check node port.
 	Port func(port uint16) PortState
 
-	// waitStart has each VIP of the last Step with the start of its wait, or with the zero time if the gate is open for
-	// it. The map is nil before the first Step.
-	waitStart map[netip.Addr]time.Time
+	// vips has those of the last Step. It is nil before the first one.
+	vips map[netip.Addr]vipState
+	// rulesAt is when the wait for ServiceRules has ended, or will time out.
+	rulesAt time.Time
 	// staleUntil has the VIPs that have just left the node. A health check node port does not tell which endpoints it
 	// means, so until then its answer may be about the old ones.
 	staleUntil map[netip.Addr]time.Time
@@ -109,83 +128,111 @@ type Gate struct {
 	brokenSince time.Time
 }
 
+// vipState is what a Gate remembers of a VIP.
+type vipState struct {
+	open bool
+	// since is when the VIP came to the node.
+	since time.Time
+	// staleUntil is what Gate.staleUntil had for the VIP then.
+	staleUntil time.Time
+}
+
+// wait is why a VIP is held back, and for how long. The zero value is no wait.
+type wait struct {
+	condition Condition
+	// until is when the wait ends at the latest.
+	until time.Time
+	// pollPort means that the answer of the health check node port can end it earlier.
+	pollPort bool
+}
+
 // Step takes the VIPs that the node could announce, each with its health check node port or 0. It returns the state of
 // the gate, and when that may change by itself, or the zero time.
 func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s State, next time.Time) {
-	s = State{Open: make(map[netip.Addr]bool, len(vips)), Waiting: map[netip.Addr]bool{}}
-	blocked, next := g.checkNode(now, node, &s)
-	restarted := g.waitStart == nil && node.HasRules
-	waitStart := make(map[netip.Addr]time.Time, len(vips))
+	first := g.vips == nil
+	restarted := first && node.HasRules && !g.Booted
+	if first {
+		g.rulesAt = now.Add(rulesTimeout)
+	}
+	if node.HasRules {
+		g.rulesAt = pace.Earlier(g.rulesAt, now)
+	}
+
+	s = State{Open: make(map[netip.Addr]bool, len(vips)), Waiting: map[netip.Addr]Condition{}}
+	s.Fault, next = g.fault(now, node.KubeProxy)
+	states := make(map[netip.Addr]vipState, len(vips))
 	for vip, port := range vips { // in any order
-		start, known := g.waitStart[vip]
-		wasOpen := known && start.IsZero()
-		if !known || blocked {
-			start = g.earliestStart(now, vip, port)
+		v, known := g.vips[vip]
+		if !known {
+			v = vipState{open: restarted, since: now, staleUntil: g.staleUntil[vip]}
 		}
-		due := g.due(now, start, port)
-		passes := !blocked && !now.Before(due)
-		if wasOpen || restarted || passes {
+		w := g.waitOf(now, v, port)
+		v.open = !now.Before(w.until)
+		states[vip] = v
+		if v.open {
 			s.Open[vip] = true
-			waitStart[vip] = time.Time{}
 			continue
 		}
-		waitStart[vip] = start
-		if blocked || port != 0 || g.Delay > unreportedDelay {
-			s.Waiting[vip] = true
-		}
-		if blocked {
-			continue
-		}
-		next = pace.Earlier(next, due)
-		if port != 0 && !start.After(now) {
+		s.Waiting[vip] = w.condition
+		next = pace.Earlier(next, w.until)
+		if w.pollPort {
 			s.Ports = append(s.Ports, port)
+		}
+		if overdueAt := v.since.Add(overdueTime); now.Before(overdueAt) {
+			next = pace.Earlier(next, overdueAt)
+		} else {
+			s.Overdue = append(s.Overdue, w.condition)
 		}
 	}
 	slices.Sort(s.Ports)
 	s.Ports = slices.Compact(s.Ports)
+	slices.Sort(s.Overdue)
+	s.Overdue = slices.Compact(s.Overdue)
 	g.recordDepartures(now, vips)
-	g.waitStart = waitStart
+	g.vips = states
 	return s, next
 }
 
-// checkNode sets State.Fault. It reports whether all new VIPs must wait, and when either changes by itself.
-func (g *Gate) checkNode(now time.Time, node Node, s *State) (blocked bool, next time.Time) {
-	if !node.KubeProxy.Broken() {
+// waitOf returns the first condition that a VIP does not meet. The wait for it may have timed out.
+func (g *Gate) waitOf(now time.Time, v vipState, port uint16) wait {
+	delayEnd := later(v.since, g.rulesAt).Add(g.Delay)
+	pollStart := later(delayEnd, v.staleUntil)
+	switch {
+	case v.open:
+		return wait{}
+	case now.Before(g.rulesAt):
+		return wait{condition: ServiceRules, until: g.rulesAt}
+	case now.Before(delayEnd):
+		return wait{condition: AnnounceDelay, until: delayEnd}
+	case port == 0:
+		return wait{}
+	case now.Before(pollStart):
+		return wait{condition: HealthCheckNodePort, until: pollStart}
+	}
+	timeout := noAnswerTimeout
+	switch g.Port(port) {
+	case Serving:
+		return wait{}
+	case NotServing:
+		timeout = notServingTimeout
+	case NoAnswer:
+	}
+	return wait{condition: HealthCheckNodePort, until: pollStart.Add(timeout), pollPort: true}
+}
+
+// fault returns State.Fault, and when that changes by itself, or the zero time.
+func (g *Gate) fault(now time.Time, kubeProxy KubeProxyState) (fault KubeProxyState, next time.Time) {
+	if !kubeProxy.Broken() {
 		g.brokenSince = time.Time{}
-		return !node.HasRules, next
+		return "", time.Time{}
 	}
 	if g.brokenSince.IsZero() {
 		g.brokenSince = now
 	}
 	if reportAt := g.brokenSince.Add(faultDelay); now.Before(reportAt) {
-		return true, reportAt
+		return "", reportAt
 	}
-	s.Fault = node.KubeProxy
-	if removedAt := g.brokenSince.Add(removalTime); now.Before(removedAt) {
-		return true, removedAt
-	}
-	return !node.HasRules || node.KubeProxy == KubeProxyHung, next
-}
-
-// earliestStart returns when the wait of a VIP can start: now, unless its health check node port may be stale.
-func (g *Gate) earliestStart(now time.Time, vip netip.Addr, port uint16) time.Time {
-	if until := g.staleUntil[vip]; port != 0 && until.After(now) {
-		return until
-	}
-	return now
-}
-
-// due returns when to look at a waiting VIP again. If that is not in the future, its wait is over.
-func (g *Gate) due(now, start time.Time, port uint16) time.Time {
-	switch {
-	case start.After(now):
-		return start
-	case port == 0 || g.Port(port) == Serving:
-		return start.Add(g.Delay)
-	case g.Port(port) == NotServing:
-		return start.Add(max(g.Delay, notServingTimeout))
-	}
-	return start.Add(max(g.Delay, proxyLag)) // some replacements of kube-proxy have no such ports
+	return kubeProxy, time.Time{}
 }
 
 // recordDepartures adds the VIPs that have left since the last Step to staleUntil, and removes expired entries.
@@ -194,9 +241,16 @@ func (g *Gate) recordDepartures(now time.Time, vips map[netip.Addr]uint16) {
 		g.staleUntil = map[netip.Addr]time.Time{}
 	}
 	maps.DeleteFunc(g.staleUntil, func(_ netip.Addr, until time.Time) bool { return !now.Before(until) })
-	for vip := range g.waitStart { // in any order
+	for vip := range g.vips { // in any order
 		if _, stays := vips[vip]; !stays {
-			g.staleUntil[vip] = now.Add(proxyLag)
+			g.staleUntil[vip] = now.Add(staleTime)
 		}
 	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

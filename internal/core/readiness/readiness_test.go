@@ -15,12 +15,17 @@ const ms = time.Millisecond
 
 func TestGate(t *testing.T) {
 	t.Parallel()
+	const (
+		rules = readiness.ServiceRules
+		delay = readiness.AnnounceDelay
+		port  = readiness.HealthCheckNodePort
+	)
 	var (
-		healthy  = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}
-		hung     = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHung}
-		down     = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyDown}
-		noProxy  = readiness.Node{HasRules: true}
-		rebooted = readiness.Node{}
+		healthy = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}
+		hung    = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHung}
+		down    = readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyDown}
+		noProxy = readiness.Node{HasRules: true}
+		noRules = readiness.Node{}
 	)
 	type step struct {
 		at   time.Duration
@@ -28,63 +33,73 @@ func TestGate(t *testing.T) {
 		// gone means that the VIP is not in the plan.
 		gone bool
 		port readiness.PortState
-		open bool
+		// waits is empty if the gate must be open, unless the VIP is gone.
+		waits readiness.Condition
 		// next is when the gate wants its next step, or 0.
 		next time.Duration
 	}
 	before := step{at: -time.Minute, node: healthy, gone: true}
 	for _, tt := range []struct {
-		name  string
-		port  uint16
-		steps []step
+		name   string
+		booted bool
+		port   uint16
+		steps  []step
 	}{
-		{"a restart waits for nothing", 30000, []step{{node: noProxy, open: true}}},
-		{"a reboot waits for the rules", 0, []step{
-			{node: rebooted},
-			{at: time.Hour, node: rebooted},
-			{at: time.Hour, node: healthy, next: time.Hour + 25*ms},
-			{at: time.Hour + 25*ms, node: healthy, open: true},
+		{"a restart waits for nothing", false, 30000, []step{{node: noProxy}}},
+		{"a boot waits for the delay, even if the rules are there", true, 0, []step{
+			{node: healthy, waits: delay, next: 25 * ms},
+			{at: 25 * ms, node: healthy},
 		}},
-		{"a new VIP waits for the delay", 0, []step{
-			before, {node: noProxy, next: 25 * ms}, {at: 25 * ms, node: noProxy, open: true},
+		{"the delay begins when the rules are there", false, 0, []step{
+			{node: noRules, waits: rules, next: 2 * time.Second},
+			{at: 30 * time.Second, node: noRules, waits: rules, next: time.Minute},
+			{at: 40 * time.Second, node: healthy, waits: delay, next: 40*time.Second + 25*ms},
+			{at: 40*time.Second + 25*ms, node: healthy},
 		}},
-		{"a broken kube-proxy ends nothing", 30000, []step{
-			{node: healthy, open: true},
-			{at: time.Second, node: hung, port: readiness.NotServing, open: true, next: 11 * time.Second},
-			{at: time.Hour, node: down, open: true},
+		{"the wait for the rules is bounded", true, 0, []step{
+			{node: noRules, waits: rules, next: 2 * time.Second},
+			{at: time.Minute + 25*ms, node: noRules},
 		}},
-		{"a hung kube-proxy holds a new VIP back", 0, []step{
-			before, {node: hung, next: 10 * time.Second}, {at: time.Hour, node: hung},
+		{"a broken kube-proxy ends nothing", false, 30000, []step{
+			{node: healthy},
+			{at: time.Second, node: hung, port: readiness.NotServing, next: 11 * time.Second},
+			{at: time.Hour, node: down},
 		}},
-		{"a kube-proxy that was removed does not, in the end", 0, []step{
+		{"nor does it delay a new VIP", false, 0, []step{
 			before,
-			{node: down, next: 10 * time.Second},
-			{at: 10 * time.Second, node: down, next: 2 * time.Minute},
-			{at: 2 * time.Minute, node: down, open: true},
+			{node: hung, waits: delay, next: 25 * ms},
+			{at: 25 * ms, node: hung, next: 10 * time.Second},
 		}},
-		{"a local endpoint waits for its port", 30000, []step{
+		{"a local endpoint waits for its port", false, 30000, []step{
 			before,
-			{node: healthy, next: 2 * time.Second},
-			{at: 20 * ms, node: healthy, port: readiness.NotServing, next: 10 * time.Second},
-			{at: 5 * time.Second, node: healthy, port: readiness.Serving, open: true},
+			{node: healthy, waits: delay, next: 25 * ms},
+			{at: 25 * ms, node: healthy, waits: port, next: 1025 * ms},
+			{at: 3 * time.Second, node: healthy, port: readiness.NotServing, waits: port, next: 10025 * ms},
+			{at: 5 * time.Second, node: healthy, port: readiness.Serving},
 		}},
-		{"but not for ever", 30000, []step{
+		{"but not forever", false, 30000, []step{
 			before,
-			{node: healthy, port: readiness.NotServing, next: 10 * time.Second},
-			{at: 10 * time.Second, node: healthy, port: readiness.NotServing, open: true},
+			{node: healthy, waits: delay, next: 25 * ms},
+			{at: 10025 * ms, node: healthy, port: readiness.NotServing},
 		}},
-		{"the port may still mean a replaced endpoint", 30000, []step{
-			{node: healthy, open: true},
+		{"and only briefly if the port does not answer", false, 30000, []step{
+			before,
+			{node: noProxy, waits: delay, next: 25 * ms},
+			{at: 1025 * ms, node: noProxy},
+		}},
+		{"the port may still mean a replaced endpoint", false, 30000, []step{
+			{node: healthy},
 			{at: time.Second, node: healthy, gone: true},
-			{at: 1100 * ms, node: healthy, port: readiness.Serving, next: 3 * time.Second},
-			{at: 3025 * ms, node: healthy, port: readiness.Serving, open: true},
+			{at: 1100 * ms, node: healthy, port: readiness.Serving, waits: delay, next: 1125 * ms},
+			{at: 1125 * ms, node: healthy, port: readiness.Serving, waits: port, next: 3 * time.Second},
+			{at: 3 * time.Second, node: healthy, port: readiness.Serving},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			start := time.Unix(1_000_000, 0)
 			vip := netip.MustParseAddr("192.0.2.1")
-			gate := readiness.Gate{Delay: 25 * ms}
+			gate := readiness.Gate{Delay: 25 * ms, Booted: tt.booted}
 			for i, s := range tt.steps {
 				gate.Port = func(uint16) readiness.PortState { return s.port }
 				vips := map[netip.Addr]uint16{vip: tt.port}
@@ -96,8 +111,9 @@ func TestGate(t *testing.T) {
 				if s.next != 0 {
 					wantNext = start.Add(s.next)
 				}
-				if state.Open[vip] != s.open || !next.Equal(wantNext) {
-					t.Errorf("step %d: open: %t, next step at %v", i, state.Open[vip], next.Sub(start))
+				wantOpen := s.waits == "" && !s.gone
+				if state.Open[vip] != wantOpen || state.Waiting[vip] != s.waits || !next.Equal(wantNext) {
+					t.Errorf("step %d: %+v, next step at %v", i, state, next.Sub(start))
 				}
 			}
 		})
@@ -108,23 +124,19 @@ func TestGate(t *testing.T) {
 func TestReports(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_000_000, 0)
-	cluster := netip.MustParseAddr("192.0.2.1")
-	local := netip.MustParseAddr("192.0.2.2")
-	vips := map[netip.Addr]uint16{cluster: 0, local: 30000}
-	node := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyHealthy}
-	gate := readiness.Gate{Delay: 25 * ms, Port: func(uint16) readiness.PortState { return readiness.NoAnswer }}
-	gate.Step(now, nil, node)
+	vips := map[netip.Addr]uint16{netip.MustParseAddr("192.0.2.1"): 0, netip.MustParseAddr("192.0.2.2"): 30000}
+	node := readiness.Node{HasRules: true, KubeProxy: readiness.KubeProxyDown}
+	gate := readiness.Gate{Booted: true, Port: func(uint16) readiness.PortState { return readiness.NotServing }}
 	state, _ := gate.Step(now, vips, node)
-	if state.Waiting[cluster] || !state.Waiting[local] || !slices.Equal(state.Ports, []uint16{30000}) {
-		t.Errorf("new VIPs: %+v", state)
+	if !slices.Equal(state.Ports, []uint16{30000}) || state.Overdue != nil || state.Fault != "" {
+		t.Errorf("at first: %+v", state)
 	}
-	node.KubeProxy = readiness.KubeProxyDown
-	state, _ = gate.Step(now, vips, node)
-	if !state.Waiting[cluster] || state.Fault != "" {
-		t.Errorf("kube-proxy has just exited: %+v", state)
+	state, _ = gate.Step(now.Add(2*time.Second), vips, node)
+	if !slices.Equal(state.Overdue, []readiness.Condition{readiness.HealthCheckNodePort}) || state.Fault != "" {
+		t.Errorf("after 2 s: %+v", state)
 	}
 	state, _ = gate.Step(now.Add(10*time.Second), vips, node)
-	if state.Fault != readiness.KubeProxyDown {
-		t.Errorf("10 s later: %+v", state)
+	if state.Ports != nil || state.Overdue != nil || state.Fault != readiness.KubeProxyDown {
+		t.Errorf("after 10 s: %+v", state)
 	}
 }

@@ -341,7 +341,7 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: ProxyNotReady, Subject: Announced,
-			Meaning: "Routes are held back until the node can forward the Service.",
+			Meaning: "The announcement is delayed, for a limited time, until the node can forward the Service.",
 			Fix:     "Check kube-proxy or its replacement on the node.",
 		},
 		{
@@ -383,7 +383,7 @@ func healthReasons() []Info {
 		},
 		{
 			Code: KubeProxyDown, Subject: NodeHealth,
-			Meaning: "The service proxy has been unhealthy for 10 seconds. The node gets no new VIPs or routes.",
+			Meaning: "The service proxy has been unhealthy for 10 seconds. The node's rules may be out of date.",
 			Fix:     "Check the service proxy's log. If you removed it, restart the speakers.",
 		},
 	}

@@ -47,6 +47,9 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Hung:        nodeNames(sorted.Set(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),
 		}
+		for _, condition := range s.Status.WaitingFor {
+			speaker.WaitingFor = append(speaker.WaitingFor, readiness.Condition(condition))
+		}
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem

@@ -93,6 +93,7 @@ func SpeakerState(
 	desired.ChecksBlocked = observed.ChecksBlocked
 	desired.UnmonitoredInterfaces = observed.UnmonitoredInterfaces
 	desired.Health = observed.Health
+	desired.WaitingFor = observed.WaitingFor
 	desired.ProxyingFor = observed.ProxyingFor
 	desired.Failover = observed.Failover
 	desired.Port = observed.Port

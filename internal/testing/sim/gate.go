@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -12,8 +13,8 @@ import (
 )
 
 const (
-	// announceDelay is the default of --announce-delay.
-	announceDelay = 25 * time.Millisecond
+	// defaultAnnounceDelay is the default of --announce-delay.
+	defaultAnnounceDelay = 25 * time.Millisecond
 	// healthCheckNodePort is that of all local VIPs.
 	healthCheckNodePort = 30000
 )
@@ -27,14 +28,15 @@ type gate struct {
 	node readiness.Node
 }
 
-func newGate(n *node) *gate {
+func (c *Cluster) newGate(n *node) *gate {
 	askPort := func(uint16) readiness.PortState {
 		if n.responds(KubeProxy) && n.runs(Rules) {
 			return readiness.Serving
 		}
 		return readiness.NoAnswer
 	}
-	return &gate{core: readiness.Gate{Delay: announceDelay, Port: askPort}}
+	delay := cmp.Or(c.cfg.AnnounceDelay, defaultAnnounceDelay)
+	return &gate{core: readiness.Gate{Delay: delay, Booted: n.rebooted, Port: askPort}}
 }
 
 // planGate gives the gate of a node's speaker a new plan.
@@ -73,7 +75,7 @@ func (c *Cluster) stepGate(n *node) {
 	}
 	now := c.clock(n)
 	state, next := g.core.Step(now, g.vips, g.node)
-	c.step(n, func(m *election.Machine) { m.SetOpenVIPs(state.Open) })
+	c.step(n, func(m *election.Machine) { m.SetGate(state) })
 	if next.IsZero() {
 		return
 	}

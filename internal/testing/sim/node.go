@@ -27,6 +27,7 @@ type node struct {
 	clockSkew time.Duration
 
 	kernelDown bool // it is powered off, or paused as a whole
+	rebooted   bool // it has been powered off since its last speaker started
 	paused     bool // its speaker takes no steps
 	firewalled bool // a firewall drops the messages between its speaker and all others
 	apiBlocked bool // it cannot reach the API server
@@ -64,6 +65,7 @@ func (c *Cluster) Start(names ...model.NodeName) {
 		n.hasPod = true
 		n.clockSkew = c.upTo(maxClockSkew)
 		n.speaker = c.newSpeaker(n)
+		n.rebooted = false
 		c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 	}
 	c.distributePlans()
@@ -91,6 +93,7 @@ func (c *Cluster) PowerOff(name model.NodeName) {
 	n := c.byName[name]
 	c.removeSpeaker(n)
 	n.kernelDown = true
+	n.rebooted = true
 	n.roles = nil
 }
 

@@ -85,6 +85,8 @@ type Config struct {
 	ClosedPorts []Part
 	// Gated gives each speaker a readiness gate.
 	Gated bool
+	// AnnounceDelay is the Delay of that gate. 0 means the default.
+	AnnounceDelay time.Duration
 	// FixedDelays replaces each random delay by a third of its limit, so that an extra packet shifts no other.
 	FixedDelays bool
 	// Fingerprint enables Cluster.Fingerprint.

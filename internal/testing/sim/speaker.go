@@ -68,7 +68,7 @@ func (c *Cluster) newSpeaker(n *node) *speaker {
 			ConnectionHandoffTimeout: c.cfg.ConnectionHandoffTimeout,
 		}),
 		responder: l2.New(responderConfig),
-		gate:      newGate(n),
+		gate:      c.newGate(n),
 		members:   make([]member, len(c.nodes)),
 	}
 }

@@ -478,6 +478,14 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              waitingFor:
+                description: |-
+                  waitingFor lists what has delayed an announcement for more than two seconds: ServiceRules, AnnounceDelay or
+                  HealthCheckNodePort.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         type: object
     served: true
