@@ -259,6 +259,8 @@ func newDrivers(
 		readSysctls:  netlink.ReadSysctls,
 	}
 	d.ping = arpndp.NewPing(responder)
+	podPorts := healthcheck.NewPodPorts()
+	d.PodPorts = podPorts
 	host := featureHost{
 		opts:             o,
 		log:              log,
@@ -276,7 +278,7 @@ func newDrivers(
 		return drivers{}, errors.New("--net-admin: this speaker was built without the alpha features")
 	}
 	d.tasks = append(d.tasks,
-		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run, d.ping.Run,
+		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run, podPorts.Run, d.ping.Run,
 		forward(responder.Changed(), host.responderChanged...),
 	)
 	if o.HealthChecks {

@@ -11,6 +11,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
@@ -123,7 +124,20 @@ func stripControllerEndpointSlice(s *discoveryv1.EndpointSlice) {
 	}
 }
 
-func stripSpeakerEndpointSlice(s *discoveryv1.EndpointSlice) { stripEndpointSlice(s, false) }
+// stripSpeakerEndpointSlice is stripEndpointSlice without Pods. While an endpoint is terminating, it keeps the numbers
+// of the TCP ports, which the speaker may have to probe.
+func stripSpeakerEndpointSlice(s *discoveryv1.EndpointSlice) {
+	numbers := snapshot.TCPPorts(s)
+	stripEndpointSlice(s, false)
+	isTerminating := func(e discoveryv1.Endpoint) bool { return ptr.Deref(e.Conditions.Terminating, false) }
+	if len(numbers) == 0 || !slices.ContainsFunc(s.Endpoints, isTerminating) {
+		return
+	}
+	s.Ports = make([]discoveryv1.EndpointPort, len(numbers))
+	for i, number := range numbers {
+		s.Ports[i].Port = new(int32(number))
+	}
+}
 
 func stripNode(n *corev1.Node) {
 	annotations := n.Annotations

@@ -268,3 +268,21 @@ func TestSpeakerKnowsOneNamespace(t *testing.T) {
 	}
 	t.Error("a speaker knows no namespace")
 }
+
+func TestSpeakerKeepsPortsOfTerminatingEndpoints(t *testing.T) {
+	t.Parallel()
+	for terminating, want := range map[bool][]discoveryv1.EndpointPort{false: {{}}, true: {{Port: new(int32(80))}}} {
+		slice := &discoveryv1.EndpointSlice{
+			Ports: []discoveryv1.EndpointPort{
+				{Port: new(int32(53)), Protocol: new(corev1.ProtocolUDP)},
+				{Port: new(int32(80)), Protocol: new(corev1.ProtocolTCP), Name: new("http")},
+			},
+			Endpoints: []discoveryv1.Endpoint{{Conditions: discoveryv1.EndpointConditions{Terminating: &terminating}}},
+		}
+		stripSpeakerEndpointSlice(slice)
+		stripSpeakerEndpointSlice(slice) // informers do so with all that a list has
+		if diff := cmp.Diff(want, slice.Ports); diff != "" {
+			t.Errorf("terminating is %t (-want +got):\n%s", terminating, diff)
+		}
+	}
+}

@@ -4,6 +4,7 @@ package failover
 
 import (
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -43,6 +44,8 @@ type Engine struct {
 	planIsNew bool
 	// terminatingEnds is when the next node with only terminating endpoints stops being a candidate. It may be zero.
 	terminatingEnds time.Time
+	// probedPorts is what Config.PodPorts has got last.
+	probedPorts []netip.AddrPort
 	// loggedPeers is what logPeers has logged last.
 	loggedPeers []any
 }
@@ -119,6 +122,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(func() { e.machine.SetGate(state) })
 		case checked := <-optional.userSpaceResults:
 			e.step(func() { e.machine.ReceiveUserSpaceResult(checked.Node, checked.Result) })
+		case port := <-optional.failedPodPorts:
+			e.step(func() { e.podPortFailed(port) })
 		case <-e.cfg.Interfaces.Changed():
 			e.step(e.updateInterfaces)
 		case version := <-optional.rulesApplied:
@@ -140,6 +145,7 @@ type optionalInputs struct {
 	rulesApplied     <-chan uint64
 	extension        <-chan election.Extension
 	userSpaceResults <-chan healthcheck.UserSpaceResult
+	failedPodPorts   <-chan netip.AddrPort
 }
 
 func (e *Engine) optionalInputs() (in optionalInputs) {
@@ -149,6 +155,9 @@ func (e *Engine) optionalInputs() (in optionalInputs) {
 	}
 	if e.cfg.UserSpace != nil {
 		in.userSpaceResults = e.cfg.UserSpace.Results()
+	}
+	if e.cfg.PodPorts != nil {
+		in.failedPodPorts = e.cfg.PodPorts.Failed()
 	}
 	return in
 }
@@ -169,6 +178,7 @@ func (e *Engine) step(input func()) {
 	ready := e.machine.Ready()
 	e.execute(&ready)
 	e.report(&ready)
+	e.probeTerminatingPods()
 	e.watchClients(now)
 	e.longestStep.Store(max(e.longestStep.Load(), int64(time.Since(now))))
 }
@@ -226,6 +236,25 @@ func (e *Engine) applyPlan(now time.Time) {
 	plan := e.plan.Plan
 	plan.Groups, e.terminatingEnds = e.terminating.Apply(now, plan.Groups)
 	e.machine.SetPlan(plan)
+}
+
+// probeTerminatingPods tells the driver for which Pods this node keeps its VIPs, if that has changed.
+func (e *Engine) probeTerminatingPods() {
+	ports := e.terminating.PortsToProbe(e.machine.State)
+	if !slices.Equal(ports, e.probedPorts) {
+		e.probedPorts = ports
+		e.cfg.PodPorts.Set(ports)
+	}
+}
+
+// podPortFailed stops keeping VIPs for a terminating Pod. The machine learns of that from applyPlan.
+func (e *Engine) podPortFailed(port netip.AddrPort) {
+	if !slices.Contains(e.probedPorts, port) {
+		return // the result is late
+	}
+	e.cfg.Logger.Info("a terminating Pod no longer accepts connections: handing over its addresses", "endpoint", port)
+	e.terminating.ProbeFailed(port)
+	e.planIsNew = true
 }
 
 // updateInterfaces gives the machine the interfaces on which this node can answer.

@@ -4,6 +4,7 @@ package failover
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -44,7 +45,18 @@ type testNode struct {
 	engine  *Engine
 	stop    func()
 	answers bool // with its own MAC address
+	pods    fakePodPorts
 }
+
+// fakePodPorts writes the ports to probe into the story of a node.
+type fakePodPorts struct {
+	node   *testNode
+	failed chan netip.AddrPort
+}
+
+func (f fakePodPorts) Set(ports []netip.AddrPort) { f.node.write(fmt.Sprint("probes ", ports)) }
+
+func (f fakePodPorts) Failed() <-chan netip.AddrPort { return f.failed }
 
 func (n *testNode) write(what string) {
 	n.pair.mu.Lock()
@@ -80,7 +92,11 @@ func (p *pair) plan(g announce.Group) {
 	for name, n := range p.nodes {
 		peers := map[model.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
-		plan := election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}
+		groups := []announce.Group{g}
+		if name != "a" {
+			groups[0].TerminatingPorts = nil // a plan has only those of its own node
+		}
+		plan := election.Plan{Groups: groups, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}
 		n.engine.SetPlan(Plan{Plan: plan})
 	}
 }
@@ -109,10 +125,12 @@ func candidates(names ...model.NodeName) (out []announce.Candidate) {
 func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 	n := &testNode{Responder: &fake.Responder{}, Member: p.network.Join(name), pair: p, name: name}
 	n.Newer = newer
+	n.pods = fakePodPorts{node: n, failed: make(chan netip.AddrPort)}
 	n.engine = New(Config{
 		Drivers: Drivers{
 			Responder:  n,
 			Gossip:     n,
+			PodPorts:   n.pods,
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "192.0.2.11/24")),
 		},
 		Election: election.Config{
@@ -231,13 +249,70 @@ func TestStopKeepsTheClaim(t *testing.T) {
 	})
 }
 
-// The only Pod of a Service with externalTrafficPolicy Local is terminating, and there is a new one on another node.
+var podPort = netip.MustParseAddrPort("10.1.0.1:80")
+
+// rollout returns a group with externalTrafficPolicy Local, whose Pod on a is terminating. There is a new one on b.
+func rollout(ports ...netip.AddrPort) announce.Group {
+	return announce.Group{
+		Local: true, Candidates: candidates("b"), Terminating: candidates("a"), TerminatingPorts: ports,
+	}
+}
+
 func TestTerminatingTimeout(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
-		p.plan(announce.Group{Local: true, Candidates: candidates("b"), Terminating: candidates("a")})
-		p.expect(t, 29*time.Second)
-		p.expect(t, 2*time.Second, "b answers", "b claims", "a stops")
+		p.plan(rollout(podPort))
+		p.expect(t, 29*time.Second, "a probes [10.1.0.1:80]")
+		p.expect(t, 2*time.Second, "b answers", "b claims", "a stops", "a probes []")
+	})
+}
+
+func TestTerminatingPodRefuses(t *testing.T) {
+	t.Parallel()
+	for name, movedTo := range map[string]model.NodeName{"elected": "", "moved there by a user": "a"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withPair(t, func(t *testing.T, p *pair) {
+				g := rollout(podPort)
+				g.Move = model.Move{To: movedTo, At: time.Now()}
+				p.plan(g)
+				p.expect(t, time.Second, "a probes [10.1.0.1:80]")
+				p.nodes["a"].pods.failed <- podPort
+				synctest.Wait()
+				p.forget("a probes []") // it races with b
+				p.expect(t, 50*time.Millisecond, "b answers", "b claims", "a stops")
+				p.expect(t, time.Minute)
+			})
+		})
+	}
+}
+
+// forget removes a line from the story.
+func (p *pair) forget(line string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.story = slices.DeleteFunc(p.story, func(l string) bool { return l == line })
+}
+
+func TestTerminatingPodWithoutTCPPorts(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, p *pair) {
+		p.plan(rollout())
+		p.expect(t, 100*time.Millisecond, "b answers", "b claims", "a stops")
+	})
+}
+
+// The ready Pods are on nodes that may not announce the Service, so a handover would only break connections.
+func TestRefusingPodKeepsVIPWithoutSuccessor(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, p *pair) {
+		g := rollout(podPort)
+		g.Candidates = nil
+		g.Terminating = []announce.Candidate{{Node: "a"}, {Node: "b", Score: 100}}
+		p.plan(g)
+		p.expect(t, time.Second, "a probes [10.1.0.1:80]")
+		p.nodes["a"].pods.failed <- podPort
+		p.expect(t, 20*time.Second, "a probes []")
 	})
 }
 

@@ -68,6 +68,14 @@ type UserSpace interface {
 	Results() <-chan healthcheck.UserSpaceResult
 }
 
+// PodPorts probes the ports of terminating Pods (internal/driver/healthcheck).
+type PodPorts interface {
+	// Set gives all ports to probe. It does not block.
+	Set([]netip.AddrPort)
+	// Failed is where the ports arrive that have not accepted a connection.
+	Failed() <-chan netip.AddrPort
+}
+
 // Tap reads the SYNs of clients (internal/driver/healthcheck). None of its methods blocks.
 type Tap interface {
 	// Set gives the whole desired state.
@@ -98,6 +106,8 @@ type Drivers struct {
 	UserSpace UserSpace
 	// Tap is nil if clients are not watched.
 	Tap Tap
+	// PodPorts may be nil if no group ever has TerminatingPorts.
+	PodPorts PodPorts
 }
 
 // Config configures an Engine. All fields but Excluded, TookOver and TerminatingTimeout are required.

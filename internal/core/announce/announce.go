@@ -118,6 +118,8 @@ type Group struct {
 	// Terminating are the nodes whose endpoints are all terminating but still serving, while other nodes have ready
 	// ones. They are not candidates. Sorted by name.
 	Terminating []Candidate
+	// TerminatingPorts are TCP ports of the terminating endpoints on Result.Self, if that node is in Terminating.
+	TerminatingPorts []netip.AddrPort `json:",omitempty"`
 	// Covers is parallel to Addresses: the nodes that may answer for each VIP, and on which interfaces. It is nil if
 	// that is the same for all VIPs. An owner must be able to answer for all of them.
 	Covers [][]Candidate
@@ -187,6 +189,7 @@ func (c *GroupComparer) Differ(a, b *Group) bool {
 		slices.Equal(a.Addresses, b.Addresses) &&
 		slices.Equal(a.IDs, b.IDs) &&
 		slices.Equal(a.Tentative, b.Tentative) &&
+		slices.Equal(a.TerminatingPorts, b.TerminatingPorts) &&
 		c.equal(a.Candidates, b.Candidates) &&
 		slices.EqualFunc(a.Covers, b.Covers, c.equal)
 	return !same

@@ -158,6 +158,9 @@ func (r *Result) addGroup(component []int) {
 		g.Local = true
 		g.HealthPort = placing.HealthPort
 		g.Candidates, g.Terminating = splitByEndpoints(selected, placing.Endpoints)
+		if _, ok := findCandidate(g.Terminating, r.Self); ok {
+			g.TerminatingPorts = placing.TerminatingPorts[r.Self]
+		}
 	case served:
 		g.Candidates = selected
 	}

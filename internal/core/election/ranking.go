@@ -218,9 +218,16 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own := rk.rank(g, rk.cfg.Self)
 	own.eligible = canKeep
 	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
-	if own.score < 0 {                       // its endpoints are terminating; see TerminatingEndpoints
-		own.score = math.MaxInt
+	if own.score >= 0 {
+		return own
 	}
+	// Its endpoints are terminating; see TerminatingEndpoints.
+	if len(g.TerminatingPorts) > 0 {
+		own.score = math.MaxInt
+		return own
+	}
+	own.score = -1 // below every node with a ready endpoint, and above all others
+	own.requested = false
 	return own
 }
 

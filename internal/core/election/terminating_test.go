@@ -4,6 +4,7 @@ package election_test
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,4 +65,30 @@ func TestTerminatingEndpoints(t *testing.T) {
 	if format(out[0].Candidates) != "n2|" || !next.IsZero() {
 		t.Errorf("after the limit: %s until %v", format(out[0].Candidates), next)
 	}
+}
+
+func TestTerminatingPorts(t *testing.T) {
+	t.Parallel()
+	m := election.TerminatingEndpoints{Limit: 30 * time.Second}
+	now := time.Unix(1_000_000, 0)
+	ports := []netip.AddrPort{netip.MustParseAddrPort("10.1.0.1:80"), netip.MustParseAddrPort("10.1.0.1:443")}
+	plan := []announce.Group{local("n2", "n1")}
+	plan[0].TerminatingPorts = ports
+	expect := func(what string, state election.State, kept, probed []netip.AddrPort) {
+		t.Helper()
+		out, _ := m.Apply(now, plan)
+		if got := out[0].TerminatingPorts; !slices.Equal(got, kept) {
+			t.Errorf("%s: the group has the ports %v, want %v", what, got, kept)
+		}
+		if got := m.PortsToProbe(func(netip.Addr) election.State { return state }); !slices.Equal(got, probed) {
+			t.Errorf("%s: %v are probed, want %v", what, got, probed)
+		}
+	}
+	expect("a backup", election.Backup, ports, nil)
+	expect("the owner", election.Owner, ports, ports)
+	m.ProbeFailed(ports[1])
+	expect("after a failure", election.Owner, nil, nil)
+	expect("with the next plan", election.Owner, nil, nil)
+	m.Apply(now, []announce.Group{local("n1 n2", "")})
+	expect("another Pod with the same IP", election.Owner, ports, ports)
 }

@@ -283,6 +283,9 @@ type Service struct {
 	// Endpoints counts the serving endpoints on each node, sorted by node. As in kube-proxy, these
 	// are the ready endpoints or, if the Service has none, the terminating ones that still serve.
 	Endpoints []NodeEndpoints
+	// TerminatingPorts has, for each node, TCP ports of the terminating endpoints that still serve there, sorted. It is
+	// set only with Local, and the controller does not know it.
+	TerminatingPorts map[NodeName][]netip.AddrPort `json:",omitempty"`
 	// Unserved is set for a Family if the Service has an IP of that family, but all its serving
 	// endpoints are of the other one.
 	Unserved [2]bool

@@ -4,6 +4,7 @@ package snapshot
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -93,6 +94,58 @@ func (m slicesByService) servesFamily(key model.ServiceKey, family model.Family)
 	return slices.ContainsFunc(m[key], func(s *discoveryv1.EndpointSlice) bool {
 		return string(s.AddressType) == family.String() && anyServing(s)
 	})
+}
+
+// maxTerminatingPorts limits the ports that a speaker probes for one Service. It takes the lowest ones.
+const maxTerminatingPorts = 8
+
+// terminatingPorts returns model.Service.TerminatingPorts. Speakers connect to these from the host network, so it omits
+// loopback, link-local and multicast IPs, which no Pod has.
+func (m slicesByService) terminatingPorts(key model.ServiceKey) (byNode map[model.NodeName][]netip.AddrPort) {
+	for _, s := range m[key] {
+		numbers := TCPPorts(s)
+		numbers = numbers[:min(len(numbers), maxTerminatingPorts)]
+		for i := range s.Endpoints {
+			e := &s.Endpoints[i]
+			ip, ok := terminatingIP(s, e)
+			if !ok || len(numbers) == 0 {
+				continue
+			}
+			if byNode == nil {
+				byNode = map[model.NodeName][]netip.AddrPort{}
+			}
+			node := model.NodeName(ptr.Deref(e.NodeName, ""))
+			for _, number := range numbers {
+				byNode[node] = append(byNode[node], netip.AddrPortFrom(ip, number))
+			}
+		}
+	}
+	for node, ports := range byNode {
+		slices.SortFunc(ports, netip.AddrPort.Compare)
+		ports = slices.Compact(ports)
+		byNode[node] = ports[:min(len(ports), maxTerminatingPorts)]
+	}
+	return byNode
+}
+
+// terminatingIP returns the IP of an endpoint that is terminating but still serving, if a Pod can have that IP.
+func terminatingIP(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) (ip netip.Addr, ok bool) {
+	if ready, _ := endpointState(e); ready || !isServing(s, e) {
+		return ip, false
+	}
+	ip, err := netip.ParseAddr(e.Addresses[0])
+	return ip, err == nil && ip.Unmap().IsGlobalUnicast()
+}
+
+// TCPPorts returns the numbers of the TCP ports of an EndpointSlice, sorted.
+func TCPPorts(s *discoveryv1.EndpointSlice) (numbers []uint16) {
+	for _, p := range s.Ports {
+		if p.Port != nil && ptr.Deref(p.Protocol, corev1.ProtocolTCP) == corev1.ProtocolTCP {
+			numbers = append(numbers, uint16(*p.Port))
+		}
+	}
+	slices.Sort(numbers)
+	return numbers
 }
 
 // endpoint is one serving backend of one IP family.

@@ -99,6 +99,9 @@ func setEndpoints(s *model.Service, obj *corev1.Service, endpoints slicesByServi
 	if len(s.Endpoints) == 0 || s.Everywhere {
 		return
 	}
+	if s.Local {
+		s.TerminatingPorts = endpoints.terminatingPorts(s.Key)
+	}
 	s.Portless = onlyNamedTargetPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 	for _, ip := range s.Assigned {
 		family := model.FamilyOf(ip)

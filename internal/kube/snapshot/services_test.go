@@ -3,6 +3,7 @@
 package snapshot_test
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -330,6 +331,26 @@ func TestEndpointsOfOneFamily(t *testing.T) {
 		if got := got.Services[0].Unserved; got != want {
 			t.Errorf("%c: unserved families are %v, want %v", state, got, want)
 		}
+	}
+}
+
+func TestTerminatingPorts(t *testing.T) {
+	t.Parallel()
+	web := svc("web")
+	web.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	pods := slice("web", discoveryv1.AddressTypeIPv4,
+		endpointOf('t', "10.1.0.1", "n1"), endpointOf('d', "10.1.0.2", "n1"), endpointOf('r', "10.2.0.1", "n2"),
+		endpointOf('t', "127.0.0.1", "n3"), endpointOf('t', "169.254.169.254", "n3"), endpointOf('t', "0.0.0.0", "n3"))
+	for i := range 20 {
+		pods.Endpoints = append(pods.Endpoints, endpointOf('t', fmt.Sprint("10.4.0.", i+1), "n4"))
+	}
+	pods.Ports = []discoveryv1.EndpointPort{
+		{Port: new(int32(443))}, {Port: new(int32(53)), Protocol: new(corev1.ProtocolUDP)}, {Port: new(int32(80))}, {},
+	}
+	objs := snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{pods}}
+	got := build(objs).Services[0].TerminatingPorts
+	if len(got) != 2 || fmt.Sprint(got["n1"]) != "[10.1.0.1:80 10.1.0.1:443]" || len(got["n4"]) != 8 {
+		t.Errorf("got %v, want the 2 TCP ports of the serving Pod on n1, and 8 ports on n4", got)
 	}
 }
 
