@@ -78,9 +78,10 @@ type allocationReconciler struct {
 	// page serves the latest plan at /debug/plan.
 	page telemetry.PlanPage
 
-	guard  *guard
-	memory *memory
-	audit  *auditLog
+	guard    *guard
+	memory   *memory
+	audit    *auditLog
+	contests contests
 	// missingReports keeps one speaker from deciding on a dynamic pool while the others restart.
 	missingReports dynamic.MissingReports
 	// resign ends the leadership, and with it the process.
@@ -239,6 +240,7 @@ func (r *allocationReconciler) plan(
 	if len(snap.Reservations) > 0 {
 		expiry = r.memory.nextExpiry(started) // a reservation may be waiting for a remembered IP
 	}
+	expiry = kube.Sooner(expiry, r.contests.mark(snap.Services, started))
 
 	result := dynamic.Plan(snap)
 	plan := result.Result
@@ -268,6 +270,7 @@ func (r *allocationReconciler) plan(
 	})
 	r.audit.observe(objs.Services, r.opts.Options)
 	r.audit.follow(plan.Services, writes)
+	r.contests.follow(snap.Services, plan.Services, writes, now)
 	return writes, expiry
 }
 

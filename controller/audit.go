@@ -102,7 +102,7 @@ func (a *auditLog) follow(plan []ipam.Decision, writes []status.Write) {
 		if w := &writes[i]; w.ChangesIPs {
 			id := idOf(w.Object)
 			ips := w.Addresses
-			w.Succeeded = func() { a.written(id, ips) }
+			w.OnSuccess(func() { a.written(id, ips) })
 		}
 	}
 }

@@ -77,7 +77,7 @@ func mustOccur() []string {
 	}
 	for _, i := range reason.All() {
 		switch i.Code {
-		case reason.AddressOccupied, reason.OtherLoadBalancer, reason.PoolNotRestored,
+		case reason.AddressOccupied, reason.OtherLoadBalancer, reason.Contested, reason.PoolNotRestored,
 			reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed:
 			continue // the histories have no nodes, no other load balancer, no backups and no DHCP server
 		}

@@ -57,7 +57,7 @@ func (v *View) notFoundError(key model.ServiceKey) error {
 		return fmt.Errorf("there is no Service %s; did you mean %s?", key, enumerate(sameName, 5))
 	}
 	return fmt.Errorf("there is no Service %s; "+
-		"see kubectl get services -A (a dump has only those of type LoadBalancer)", key)
+		"see kubectl get services -A (a dump has only those with an external IP or of type LoadBalancer)", key)
 }
 
 // explanation builds the output of Explain for one Service.
@@ -141,7 +141,7 @@ func (e *explanation) explainServed() {
 	e.addSection("Its address", e.allocationLines())
 	e.explainAllocationFailure()
 	e.explainPendingChanges()
-	if e.decision.Reason.Code == reason.OtherLoadBalancer {
+	if e.decision.Reason.Code == reason.OtherLoadBalancer || e.svc.Contested {
 		e.headline = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.",
 			e.key, enumerate(e.svc.Assigned, 2))
 		return

@@ -50,6 +50,9 @@ func Names(ctx context.Context, from client.Reader, kind Kind, namespace string)
 	}
 	var names []string
 	err := meta.EachListItem(list, func(item runtime.Object) error {
+		if svc, ok := item.(*corev1.Service); ok && svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
+			return nil
+		}
 		key := client.ObjectKeyFromObject(item.(client.Object))
 		if kind == Services && namespace == "" {
 			names = append(names, key.String())

@@ -183,21 +183,18 @@ func (r *reader) readLists() {
 	}
 }
 
-// readServices stores the listed Services of type LoadBalancer, their endpoints, and the endpoints of the API server.
-// Unless also is zero or among them, it reads that Service too.
+// readServices stores the Services of type LoadBalancer, their endpoints, and the endpoints of the API server. Of the
+// other Services it stores also, and those with externalIPs, because no pool assigns these IPs.
 func (r *reader) readServices(also model.ServiceKey) {
 	c := r.cluster
-	services := r.objs.Services
-	listed := make(map[model.ServiceKey]bool, len(services))
-	for _, s := range services {
-		listed[keyOf(s)] = true
-	}
-	if also != (model.ServiceKey{}) && !listed[also] {
-		if s := r.getServiceStub(also); s != nil {
-			services = append(services, s)
+	loadBalancers := map[model.ServiceKey]bool{}
+	for _, s := range byName(r.objs.Services) {
+		isLoadBalancer := s.Spec.Type == corev1.ServiceTypeLoadBalancer
+		loadBalancers[keyOf(s)] = isLoadBalancer
+		if isLoadBalancer || len(s.Spec.ExternalIPs) > 0 || keyOf(s) == also {
+			c.Services = append(c.Services, s)
 		}
 	}
-	c.Services = byName(services)
 
 	apiServer := model.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
 	for _, s := range byName(r.objs.EndpointSlices) {
@@ -205,26 +202,9 @@ func (r *reader) readServices(also model.ServiceKey) {
 		if key == apiServer {
 			c.APIServers = append(c.APIServers, s)
 		}
-		if listed[key] {
+		if loadBalancers[key] {
 			c.EndpointSlices = append(c.EndpointSlices, s)
 		}
-	}
-}
-
-// getServiceStub reads a Service of any type, and returns only its name and type. It returns nil if there is none.
-func (r *reader) getServiceStub(key model.ServiceKey) *corev1.Service {
-	if r.err != nil {
-		return nil
-	}
-	var svc corev1.Service
-	err := r.from.Get(r.ctx, types.NamespacedName(key), &svc)
-	if apierrors.IsNotFound(err) {
-		return nil // the command reports that the Service is missing
-	}
-	r.fail("Service "+key.String(), err)
-	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name},
-		Spec:       corev1.ServiceSpec{Type: svc.Spec.Type},
 	}
 }
 

@@ -275,7 +275,7 @@ func (s *Status) checkKubeProxy(v *View) {
 
 // checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
 func (s *Status) checkObjects(v *View) {
-	warnings := []reason.Code{reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet}
+	warnings := []reason.Code{reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet, reason.OverlapsPodCIDR}
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
@@ -360,7 +360,7 @@ func (s *Status) checkServices(v *View) {
 		}
 		if why := v.decision(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem(about, why.Code, "%s", why.Text)
-		} else if !why.Good() && len(svc.Assigned) > 0 { // it keeps an IP, but not the one that it requests
+		} else if !why.Good() && len(svc.Assigned) > 0 && !svc.Contested { // it keeps an IP, but requests another
 			s.warning(about, why.Code, "%s", why.Text)
 		}
 		if why, unreachable := v.whyUnreachable(svc, announced[svc.Key]); unreachable {
@@ -397,6 +397,9 @@ func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Re
 	d := v.decision(svc.Key)
 	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
+	}
+	if svc.Contested {
+		return d.Reason, true
 	}
 	if len(svc.Assigned) == 0 {
 		return v.whyNoIP(d), true

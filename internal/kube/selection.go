@@ -100,7 +100,7 @@ func ViewSelection(namespace, poolNamespace string) Selection {
 	components := []string{api.ComponentController, api.ComponentSpeaker}
 	isComponent, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
 	return Selection{
-		&corev1.Service{}:            {Field: loadBalancers(), Transform: transform(stripControllerService)},
+		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
 		&corev1.ResourceQuota{}:      {Transform: transform(stripQuota)},

@@ -51,7 +51,7 @@ func stripQuota(q *corev1.ResourceQuota) {
 }
 
 // stripControllerService keeps only Herald's conditions. Of a Service that is no load balancer
-// it keeps only what Herald may have left on it.
+// it keeps only its IPs, and what Herald may have left on it.
 func stripControllerService(s *corev1.Service) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
@@ -61,7 +61,7 @@ func stripControllerService(s *corev1.Service) {
 	}
 	if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		s.Labels = nil
-		s.Spec = corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs}
+		s.Spec = corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs, ExternalIPs: s.Spec.ExternalIPs}
 	}
 	for i, p := range s.Spec.Ports {
 		s.Spec.Ports[i] = corev1.ServicePort{

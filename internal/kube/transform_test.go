@@ -115,7 +115,8 @@ func TestStripService(t *testing.T) {
 
 	svc.Spec.Type = ""
 	want.Labels = nil
-	want.Spec = corev1.ServiceSpec{ClusterIPs: []string{"10.0.0.1"}}
+	svc.Spec.ExternalIPs = []string{"192.0.2.2"}
+	want.Spec = corev1.ServiceSpec{ClusterIPs: []string{"10.0.0.1"}, ExternalIPs: []string{"192.0.2.2"}}
 	stripControllerService(svc)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("no load balancer (-want +got):\n%s", diff)

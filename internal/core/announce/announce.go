@@ -42,6 +42,8 @@ type Result struct {
 	selection *selection
 	// users lists the Services that have each IP. The first one decides how the IP is announced.
 	users map[netip.Addr][]int
+	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it in their status.
+	hosts map[netip.Addr][]model.NodeName
 }
 
 // Group returns the group of a Service. It reports false if no L2Advertisement covers any of the Service's IPs.
@@ -111,6 +113,8 @@ type Group struct {
 	Owner model.NodeName
 	// Candidates are the nodes that may own the group, sorted by name. Groups may share this slice: do not change it.
 	Candidates []Candidate
+	// HasNodeIP means that a VIP is a node's own IP. No other node is a candidate, or proxies for the owner.
+	HasNodeIP bool `json:",omitempty"`
 	// Local means that only nodes with endpoints are candidates (externalTrafficPolicy Local).
 	Local bool
 	// HealthPort is the healthCheckNodePort of the Service whose endpoints these are, or 0.
@@ -185,6 +189,7 @@ func (c *GroupComparer) Differ(a, b *Group) bool {
 	same := a.Key == b.Key &&
 		a.Owner == b.Owner &&
 		a.Move == b.Move &&
+		a.HasNodeIP == b.HasNodeIP &&
 		a.NoHealthChecks == b.NoHealthChecks &&
 		slices.Equal(a.Addresses, b.Addresses) &&
 		slices.Equal(a.IDs, b.IDs) &&

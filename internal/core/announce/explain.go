@@ -43,6 +43,8 @@ func (r *Result) verdict(protocol string, key model.ServiceKey, firstNodesOnly b
 		return noEndpoints()
 	case protocol == ProtocolL2 && len(group.Candidates) > 0:
 		return reason.Reason{}
+	case protocol == ProtocolL2 && group.HasNodeIP:
+		return r.explainHost(key, group)
 	case len(r.snapshot.Nodes) == 0:
 		return reason.New(reason.NoCandidate, "there are no nodes")
 	}
@@ -101,7 +103,14 @@ func (r *Result) Explain(protocol string, key model.ServiceKey, name model.NodeN
 // explainL2 says why an eligible node is not a candidate for the i-th Service, or returns the zero Reason.
 func (r *Result) explainL2(i int, node model.NodeName) reason.Reason {
 	view := &r.services[i]
-	if _, selected := findCandidate(view.selected, node); !selected || view.group == noGroup {
+	if view.group == noGroup {
+		return notSelected(node, "an L2Advertisement")
+	}
+	if vip, found := r.ipOfOtherNode(&r.Groups[view.group], node); found {
+		return reason.New(reason.NodeLacksIP,
+			"node %q must not answer for %s, the IP of node %q", node, vip, r.hosts[vip][0])
+	}
+	if _, selected := findCandidate(view.selected, node); !selected {
 		return notSelected(node, "an L2Advertisement")
 	}
 	if _, isCandidate := r.Groups[view.group].Candidate(node); !isCandidate {

@@ -42,6 +42,7 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 		r.services[i] = serviceView{group: noGroup, sets: r.selection.setsOf(svc)}
 	}
 	r.findSharers()
+	r.findNodeIPs()
 	r.Groups = make([]Group, 0, len(s.Services))
 	for _, members := range r.components() {
 		r.addGroup(members)
@@ -142,6 +143,10 @@ func (r *Result) addGroup(component []int) {
 		return !slices.ContainsFunc(services[i].Assigned, g.Has)
 	})
 	selected := r.selectedNodes(covered)
+	g.HasNodeIP = slices.ContainsFunc(g.Addresses, r.isNodeIP)
+	if g.HasNodeIP {
+		selected = r.onlyHosts(&g, selected)
+	}
 	g.Services = make([]model.ServiceKey, 0, len(members))
 	for _, i := range members {
 		g.Services = append(g.Services, services[i].Key)

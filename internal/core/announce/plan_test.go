@@ -59,7 +59,7 @@ func TestPlan(t *testing.T) {
 
 // parse reads a cluster. Each line is a kind, a name and key=value words:
 //
-//	node n1 zone=a                             labels; also: excluded drained unavailable
+//	node n1 zone=a                             labels; also: excluded drained unavailable ip=IP external=IP
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
@@ -96,6 +96,10 @@ func parseNode(name string, words []string) model.Node {
 		switch k, v, _ := strings.Cut(w, "="); k {
 		case "excluded":
 			n.Excluded = true
+		case "ip":
+			n.Addresses = append(n.Addresses, netip.MustParseAddr(v))
+		case "external":
+			n.ExternalAddresses = append(n.ExternalAddresses, netip.MustParseAddr(v))
 		case "drained":
 			n.Drained = true
 		case "unavailable":
@@ -249,6 +253,9 @@ func renderGroup(b *strings.Builder, g *announce.Group) {
 			fmt.Fprintf(b, " on %v", c.Interfaces)
 		}
 		b.WriteString("\n")
+	}
+	if g.HasNodeIP {
+		b.WriteString("    no proxy\n")
 	}
 	for _, c := range g.Terminating {
 		fmt.Fprintf(b, "    terminating: %s\n", c.Node)

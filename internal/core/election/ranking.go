@@ -136,6 +136,9 @@ func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 // fallbackProxy returns the node that proxies for an owner without backups: the nearest ready speaker in the ring that
 // has a working interface on the owner's segment. It is empty if there is none.
 func (rk *ranker) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
+	if g.HasNodeIP {
+		return "" // the owner's kernel answers for its own IP
+	}
 	if eligible, _ := rk.cluster.eligibility(g, owner); !eligible || len(g.Addresses) == 0 {
 		return ""
 	}

@@ -20,7 +20,7 @@ func (svc *service) finders(families ...model.Family) []finder {
 	}
 	return []finder{
 		(*planner).findRestored, (*planner).findReserved, (*planner).findPrevious,
-		(*planner).findShared, (*planner).findFree,
+		(*planner).findExternalIP, (*planner).findShared, (*planner).findFree,
 	}
 }
 
@@ -130,7 +130,7 @@ func (p *planner) findReserved(svc *service, f model.Family) allocation {
 
 // holdAvailable reports whether svc can get an IP of a reservation that admits it.
 func (p *planner) holdAvailable(svc *service, h *hold) bool {
-	if h.pool == nil || h.pool.excludes(h.ip) || !h.pool.eligible(svc) {
+	if h.pool == nil || h.pool.excludesFor(svc, h.ip) || !h.pool.eligible(svc) {
 		return false
 	}
 	requestsOtherPool := svc.request.pool != nil && svc.request.pool != h.pool
@@ -169,6 +169,20 @@ func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 			continue
 		}
 		if from := p.pools.poolOf(ip); svc.mayUse(from) && p.available(svc, resource{ip: ip}) {
+			return newAllocation(ip, from)
+		}
+	}
+	return allocation{}
+}
+
+// findExternalIP finds an IP that svc lists in spec.externalIPs. No other Service can get that IP.
+func (p *planner) findExternalIP(svc *service, f model.Family) allocation {
+	if len(svc.externalIPs) == 0 {
+		return allocation{}
+	}
+	for _, from := range p.candidates(svc) {
+		ip := from.externalIPOf(svc, f)
+		if ip.IsValid() && !p.ledger.reservedForOthers(ip, svc) && p.available(svc, resource{ip: ip}) {
 			return newAllocation(ip, from)
 		}
 	}

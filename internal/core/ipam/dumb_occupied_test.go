@@ -14,7 +14,7 @@ import (
 // address the pool lists by itself.
 func (d *dumb) occupant(p *model.Pool, a netip.Addr) (by model.Occupied, found bool) {
 	for _, o := range d.snap.Occupied {
-		if o.Contains(a) && !(o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})) {
+		if o.IP == a && !(o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})) {
 			return o, true
 		}
 	}
@@ -59,8 +59,8 @@ func (d *dumb) grants(a netip.Addr) *model.Pool {
 func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
 	o, found := d.occupant(p, a)
 	return (found && o.Kind == model.APIAddress) || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
-		listedNode := o.Node && slices.Contains(p.Ranges, o.Range)
-		return o.Contains(a) && listedNode && common(o.Ports, s.Ports)
+		listedNode := o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})
+		return o.IP == a && listedNode && common(o.Ports, s.Ports)
 	})
 }
 
@@ -82,7 +82,7 @@ func (d *dumb) ofOthers(s *dumbService) bool {
 // serves: the pool is for s, which uses no port that nodes need whose addresses it lists.
 func (d *dumb) serves(p *model.Pool, s *dumbService) bool {
 	return d.admits(p, s) && !slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
-		return o.Node && slices.Contains(p.Ranges, o.Range) && common(o.Ports, s.Ports)
+		return o.Node && slices.Contains(p.Ranges, model.Range{From: o.IP, To: o.IP}) && common(o.Ports, s.Ports)
 	})
 }
 
@@ -95,9 +95,9 @@ func common(a, b []model.Port) bool {
 func (w *world) editOccupied() {
 	a := w.four()
 	if w.IntN(3) == 0 {
-		must(w.cluster.edit("free " + a + "/32"))
+		must(w.cluster.edit("free " + a))
 		return
 	}
 	options := w.maybe(1, "", "api", "api node ports=80,82", "node ports=81")
-	must(w.cluster.edit("occupied " + a + "/32 it" + options))
+	must(w.cluster.edit("occupied " + a + " it" + options))
 }

@@ -44,7 +44,11 @@ func (p *planner) reason(svc *service) reason.Reason {
 	missing := svc.missing()
 	fromFrozenPool := func(f model.Family) bool { return svc.has[f].pool.frozen() }
 	switch {
-	case svc.untouched && len(p.pools.all) > 0:
+	case svc.spec.Contested:
+		return becausef(reason.Contested,
+			"another controller keeps writing %s to the status, so Herald has backed off: "+
+				"disable that controller, or set a loadBalancerClass for one of the two", list(svc.spec.Assigned))
+	case svc.intruder, svc.untouched && len(p.pools.all) > 0:
 		return becausef(reason.OtherLoadBalancer,
 			"another load balancer assigned %s, and no pool matches the Service", list(svc.spec.Assigned))
 	case svc.untouched && len(svc.spec.Assigned) > 0:

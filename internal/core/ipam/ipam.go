@@ -164,8 +164,7 @@ type Usage struct {
 	Services int // Services that have an IP from the pool
 	IPv4     Count
 	IPv6     Count
-	// Occupied are the ranges that the pool does not allocate, because something
-	// other than a Service uses them.
+	// Occupied are the IPs that the pool does not allocate, because they are in use elsewhere.
 	Occupied []model.Occupied
 }
 

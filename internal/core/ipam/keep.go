@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -19,6 +20,7 @@ type precedence int
 
 const (
 	unedited        precedence = iota
+	superseded                 // see service.superseded
 	uneditedForeign            // another controller may have written its IPs
 	edited                     // see service.edited
 	editedForeign
@@ -32,12 +34,15 @@ func (svc *service) precedence() precedence {
 		return edited
 	case svc.spec.Foreign:
 		return uneditedForeign
+	case svc.superseded:
+		return superseded
 	}
 	return unedited
 }
 
 // keepAll is the first pass: it decides which of their assigned IPs the Services keep.
 func (p *planner) keepAll() {
+	p.compareRecords()
 	for turn := unedited; turn <= editedForeign; turn++ {
 		for i := range p.services {
 			if svc := &p.services[i]; !svc.untouched && svc.precedence() == turn {
@@ -50,6 +55,35 @@ func (p *planner) keepAll() {
 		if svc := &p.services[i]; svc.untouched {
 			for _, ip := range svc.spec.Assigned {
 				p.ledger.take(svc, resource{ip: ip}, nil)
+			}
+		}
+	}
+}
+
+// compareRecords sets superseded and intruder on the Services that have the same IP as another Service.
+func (p *planner) compareRecords() {
+	latest := make(map[netip.Addr]time.Time, len(p.services)) // of the IPs that Herald has recorded
+	for i := range p.services {
+		spec := p.services[i].spec
+		if spec.Foreign {
+			continue
+		}
+		for _, ip := range spec.Assigned {
+			at := spec.RecordedAt[model.FamilyOf(ip)]
+			if !at.Before(latest[ip]) {
+				latest[ip] = at
+			}
+		}
+	}
+	for i := range p.services {
+		svc := &p.services[i]
+		for _, ip := range svc.spec.Assigned {
+			at, recorded := latest[ip]
+			switch {
+			case svc.spec.Foreign && svc.untouched && recorded:
+				svc.intruder = true
+			case !svc.spec.Foreign && svc.spec.RecordedAt[model.FamilyOf(ip)].Before(at):
+				svc.superseded = true
 			}
 		}
 	}
@@ -100,7 +134,7 @@ func (s *slot) whyEvicted(svc *service) string {
 		return ""
 	case c.with.age < svc.age:
 		return fmt.Sprintf("the older Service %s, which also uses it, %s", c.with.spec.Key, c.why)
-	case svc.spec.Foreign && !svc.edited:
+	case (svc.spec.Foreign || svc.superseded) && !svc.edited:
 		return fmt.Sprintf("Herald has assigned it to Service %s, which %s", c.with.spec.Key, c.why)
 	}
 	return fmt.Sprintf("the sharing properties have changed, and Service %s, which also uses it, %s",

@@ -10,22 +10,22 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// noteOccupied records which of the occupied ranges overlap the pool. It returns those that
+// noteOccupied records which of the occupied IPs are in the pool. It returns those that
 // the pool must not allocate.
 func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
-		overlaps := func(r model.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }
-		if !slices.ContainsFunc(p.Ranges, overlaps) {
+		if !p.Contains(o.IP) {
 			continue
 		}
-		if o.Node && p.listsExactly(o.Range) {
+		single := model.Range{From: o.IP, To: o.IP}
+		if o.Node && p.listsExactly(single) {
 			p.nodeIPs = append(p.nodeIPs, o)
 			continue
 		}
 		p.occupied = append(p.occupied, o)
-		holes = append(holes, o.Range)
-		if s := &p.space[model.FamilyOf(o.From)]; s.firstOccupied == "" {
-			s.firstOccupied = fmt.Sprintf("%s belongs to %s", o.Range, o.By)
+		holes = append(holes, single)
+		if s := &p.space[model.FamilyOf(o.IP)]; s.firstOccupied == "" {
+			s.firstOccupied = fmt.Sprintf("%s belongs to %s", o.IP, o.By)
 		}
 	}
 	return holes
@@ -38,17 +38,19 @@ func (p *pool) listsExactly(r model.Range) bool {
 	return slices.Contains(p.Ranges, r) && !slices.ContainsFunc(p.LeasedElsewhere, containsIt)
 }
 
-// occupant returns what uses an IP of the pool, other than a Service. It returns nil if nothing does.
+// occupant returns what occupies an IP of the pool. It returns nil if nothing does.
 func (p *pool) occupant(ip netip.Addr) *model.Occupied {
-	byFrom := func(o model.Occupied, ip netip.Addr) int { return o.From.Compare(ip) }
-	i, found := slices.BinarySearchFunc(p.occupied, ip, byFrom)
+	byIP := func(o model.Occupied, ip netip.Addr) int { return o.IP.Compare(ip) }
+	i, found := slices.BinarySearchFunc(p.occupied, ip, byIP)
 	if !found {
-		i--
+		return nil
 	}
-	if i >= 0 && p.occupied[i].Contains(ip) {
-		return &p.occupied[i]
-	}
-	return nil
+	return &p.occupied[i]
+}
+
+// occupiedFor reports whether an occupant keeps svc from getting an IP of the pool.
+func (p *pool) occupiedFor(svc *service, ip netip.Addr) bool {
+	return p.occupant(ip) != nil && !slices.Contains(svc.externalIPs, ip)
 }
 
 // avoids reports whether avoidBuggyIPs rules out ip.
@@ -56,6 +58,27 @@ func (p *pool) avoids(ip netip.Addr) bool { return p.AvoidBuggyIPs && buggy(ip) 
 
 // excludes reports whether the pool does not allocate ip, although its ranges contain it.
 func (p *pool) excludes(ip netip.Addr) bool { return p.avoids(ip) || p.occupant(ip) != nil }
+
+// excludesFor is excludes for one Service, which its own spec.externalIPs do not block.
+func (p *pool) excludesFor(svc *service, ip netip.Addr) bool {
+	return p.avoids(ip) || p.occupiedFor(svc, ip)
+}
+
+// reservable reports whether an IPReservation may hold an IP in the pool's ranges. See model.ServiceAddress.
+func (p *pool) reservable(ip netip.Addr) bool {
+	o := p.occupant(ip)
+	return !p.avoids(ip) && (o == nil || o.Kind == model.ServiceAddress)
+}
+
+// externalIPOf returns an IP of the pool that svc lists in spec.externalIPs and may get, or the zero Addr.
+func (p *pool) externalIPOf(svc *service, f model.Family) netip.Addr {
+	for _, ip := range svc.externalIPs {
+		if model.FamilyOf(ip) == f && p.Contains(ip) && !p.avoids(ip) {
+			return ip
+		}
+	}
+	return netip.Addr{}
+}
 
 // whyExcluded returns the message for an IP that the pool excludes.
 func (p *pool) whyExcluded(ip netip.Addr) string {
@@ -88,7 +111,7 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 // yieldsTo reports whether svc must give up an assigned IP to its occupant. See model.OccupiedKind.
 func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 	switch o.Kind {
-	case model.ClusterAddress:
+	case model.ClusterAddress, model.ServiceAddress:
 		return false
 	case model.ControlPlaneAddress:
 		return slices.Contains(svc.spec.Tentative, ip)
@@ -108,9 +131,9 @@ func (p *pool) eligible(svc *service) bool {
 func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
 	for _, o := range p.nodeIPs {
 		for _, port := range svc.spec.Ports {
-			if o.From == ip && slices.Contains(o.Ports, port) {
+			if o.IP == ip && slices.Contains(o.Ports, port) {
 				return fmt.Sprintf("pool %q contains the address %s of %s, which uses port %d/%s itself",
-					p.Name, o.From, o.By, port.Number, port.Protocol)
+					p.Name, o.IP, o.By, port.Number, port.Protocol)
 			}
 		}
 	}
@@ -120,7 +143,7 @@ func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
 // whyAnyNodePortTaken is whyNodePortTaken for all of the pool's nodeIPs.
 func (p *pool) whyAnyNodePortTaken(svc *service) string {
 	for _, o := range p.nodeIPs {
-		if why := p.whyNodePortTaken(svc, o.From); why != "" {
+		if why := p.whyNodePortTaken(svc, o.IP); why != "" {
 			return why
 		}
 	}

@@ -32,12 +32,13 @@ import (
 //	    key=SHARING  local=SELECTOR  pods=SELECTOR  labels=k=v,k=v  headless
 //	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES  ofothers
 //	    has=ADDRESS,ADDRESS  previous=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
+//	    foreign  contested  since=SECOND  (when its addresses were recorded)
 //	    deleting  recorded=  (as if no sharing properties had been recorded)
 //	reservation NS/NAME OPTION...
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
 //	    invalid=TEXT_WITH_UNDERSCORES
-//	occupied RANGE BY_WITH_UNDERSCORES OPTION... | free RANGE
-//	    api  control-plane  node  ports=80,udp/53
+//	occupied ADDRESS BY_WITH_UNDERSCORES OPTION... | free ADDRESS
+//	    api  control-plane  node  ports=80,udp/53  service  exempt=NS/NAME
 //	remember NS/NAME ADDRESS,ADDRESS | forget NS/NAME
 //	delete advertisement NAME | delete pool NAME | delete service NS/NAME | delete pools | delete reservation NS/NAME
 //
@@ -251,6 +252,12 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 		svc.Created = time.Unix(second, 0)
 	case "invalid":
 		svc.Request.Invalid = strings.ReplaceAll(value, "_", " ")
+	case "contested":
+		svc.Contested = true
+	case "since":
+		var second int64
+		second, err = strconv.ParseInt(value, 10, 64)
+		svc.RecordedAt = [2]time.Time{time.Unix(second, 0), time.Unix(second, 0)}
 	case "foreign":
 		svc.Foreign = true
 	case "previous":
@@ -268,14 +275,14 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 	return err
 }
 
-// occupy adds or removes a range that others than Services use.
-func (c *cluster) occupy(add bool, addresses string, options []string) error {
-	r, err := parseRange(addresses)
-	c.occupied = slices.DeleteFunc(c.occupied, func(o model.Occupied) bool { return o.Range == r })
+// occupy adds or removes an occupied address.
+func (c *cluster) occupy(add bool, address string, options []string) error {
+	ip, err := netip.ParseAddr(address)
+	c.occupied = slices.DeleteFunc(c.occupied, func(o model.Occupied) bool { return o.IP == ip })
 	if !add || err != nil {
 		return err
 	}
-	o := model.Occupied{Range: r, By: strings.ReplaceAll(options[0], "_", " ")}
+	o := model.Occupied{IP: ip, By: strings.ReplaceAll(options[0], "_", " ")}
 	for _, option := range options[1:] {
 		key, value, _ := strings.Cut(option, "=")
 		switch key {
@@ -283,6 +290,11 @@ func (c *cluster) occupy(add bool, addresses string, options []string) error {
 			o.Kind = model.APIAddress
 		case "control-plane":
 			o.Kind = model.ControlPlaneAddress
+		case "service":
+			o.Kind = model.ServiceAddress
+		case "exempt":
+			namespace, name, _ := strings.Cut(value, "/")
+			o.Exempt = append(o.Exempt, model.ServiceKey{Namespace: namespace, Name: name})
 		case "node":
 			o.Node = true
 		case "ports":
@@ -460,7 +472,7 @@ func (c *cluster) snapshot() model.Snapshot {
 	c.addReservations(&s)
 	s.Occupied = slices.SortedFunc(
 		slices.Values(c.occupied),
-		func(a, b model.Occupied) int { return a.From.Compare(b.From) },
+		func(a, b model.Occupied) int { return a.IP.Compare(b.IP) },
 	)
 	return s
 }

@@ -47,11 +47,16 @@ type service struct {
 	has      [2]allocation // indexed by family
 	// namedBy are the reservations without selectors that list the Service by name.
 	namedBy []*reservation
+	// externalIPs are the occupied IPs from which the Service is exempt: see model.Occupied.Exempt.
+	externalIPs []netip.Addr
 
 	// sharing is the Service's current sharing key, ports and the like.
 	sharing model.SharingProperties
 	// edited says that sharing differs from what was recorded when the Service got its IPs.
 	edited bool
+	// superseded says that Herald has recorded one of the Service's IPs more recently on another Service. If the
+	// two cannot share the IP, this Service had lost it, and another controller has written it back.
+	superseded bool
 	// group is nil until the Service has an IP with a sharing key.
 	group *group
 
@@ -59,7 +64,10 @@ type service struct {
 	// load balancer, or there is no pool. The latter more likely means that the CRDs are being
 	// reinstalled, or that the cache is wrong, than that no Service should have an IP.
 	untouched bool
-	cleared   []Cleared
+	// intruder says that the Service is untouched, and that another controller has given it an IP that Herald has
+	// recorded on another Service. Herald must not record that IP as its own allocation, or it could evict the holder.
+	intruder bool
+	cleared  []Cleared
 }
 
 // allocation is a resource that a Service keeps or gets. The zero value means none.
@@ -96,8 +104,15 @@ func newPlanner(s model.Snapshot) *planner {
 	if !slices.IsSortedFunc(p.services, byAge) {
 		slices.SortStableFunc(p.services, byAge)
 	}
+	externalIPs := map[model.ServiceKey][]netip.Addr{}
+	for _, o := range s.Occupied {
+		for _, key := range o.Exempt {
+			externalIPs[key] = append(externalIPs[key], o.IP)
+		}
+	}
 	for i := range p.services {
 		p.services[i].age = i
+		p.services[i].externalIPs = externalIPs[p.services[i].spec.Key]
 		p.prepare(&p.services[i], &s)
 	}
 	return p
@@ -114,7 +129,7 @@ func (p *planner) prepare(svc *service, s *model.Snapshot) {
 	if !svc.request.refused() && len(s.Pools) > 0 {
 		svc.request.refusal = p.pools.awaitedRestore(svc)
 	}
-	svc.untouched = len(s.Pools) == 0 || p.servedByOtherLB(svc)
+	svc.untouched = len(s.Pools) == 0 || svc.spec.Contested || p.servedByOtherLB(svc)
 	if svc.untouched {
 		for _, ip := range svc.spec.Assigned {
 			svc.has[model.FamilyOf(ip)].ip = ip

@@ -29,7 +29,7 @@ type pool struct {
 	newLeases     []newLease
 	pendingLeases int
 
-	occupied []model.Occupied // ranges that the pool does not allocate, sorted by From
+	occupied []model.Occupied // IPs that the pool does not allocate, sorted
 	nodeIPs  []model.Occupied // IPs of nodes that the pool lists one by one, and so does allocate
 
 	// ads are the advertisements that select the pool, sorted by class. Empty if no Service has a sharing key.

@@ -63,7 +63,7 @@ func (p *pool) checkPoolRequest(svc *service) reason.Reason {
 	}
 	var lacking []model.Family
 	for _, f := range svc.families {
-		if p.space[f].total == 0 {
+		if p.space[f].total == 0 && !p.externalIPOf(svc, f).IsValid() {
 			lacking = append(lacking, f)
 		}
 	}
@@ -109,7 +109,7 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
 			"%s is not in any pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
-	case p.occupant(ip) != nil:
+	case p.occupiedFor(svc, ip):
 		return because(reason.AddressOccupied, p.whyExcluded(ip))
 	case p.avoids(ip):
 		return because(reason.AddressNotInPool, p.whyExcluded(ip))

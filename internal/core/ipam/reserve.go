@@ -134,7 +134,7 @@ func (p *planner) mayKeepHold(r *reservation, ip netip.Addr) bool {
 // mayUse reports whether the pool offers ip to the reservation's namespace. A namespace that is
 // not in the cache yet may have any labels.
 func (r *reservation) mayUse(from *pool, ip netip.Addr) bool {
-	return !from.excludes(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
+	return from.reservable(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
 }
 
 // hold records that the reservation holds ip.
@@ -241,7 +241,7 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 		return becausef(reason.AddressOutsidePool, "%s is not in any pool", ip)
 	case held != nil && held.by == r:
 		return reason.Reason{}
-	case from.excludes(ip):
+	case !from.reservable(ip):
 		return because(reason.AddressOutsidePool, from.whyExcluded(ip))
 	case !r.mayUse(from, ip):
 		return notReserved(reason.AddressOutsidePool, from.whyNotAdmitted(r.ns))

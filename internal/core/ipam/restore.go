@@ -58,10 +58,10 @@ func (p *planner) restoreAll() {
 // autoAssign: the IPReservation through which svc got the IP may be restored later.
 func (p *planner) findRestored(svc *service, f model.Family) allocation {
 	for _, ip := range svc.spec.RestoredIPs {
-		if model.FamilyOf(ip) != f || !p.pools.allocatable(ip) || p.ledger.reservedForOthers(ip, svc) {
+		from := p.pools.poolOf(ip)
+		if model.FamilyOf(ip) != f || from == nil || from.excludesFor(svc, ip) || p.ledger.reservedForOthers(ip, svc) {
 			continue
 		}
-		from := p.pools.poolOf(ip)
 		requestsOtherPool := svc.request.pool != nil && svc.request.pool != from
 		if !requestsOtherPool && from.eligible(svc) && p.available(svc, resource{ip: ip}) {
 			return newAllocation(ip, from)

@@ -38,8 +38,10 @@ func (p *planner) decision(svc *service) Decision {
 	}
 	if svc.untouched {
 		d.Addresses = slices.Clone(svc.spec.Assigned)
-		d.Pools = slices.Clone(svc.spec.AssignedPools)
 		d.SharingProperties = svc.spec.SharingProperties
+		if !svc.spec.Contested { // speakers would announce the other controller's IPs as those of the pools
+			d.Pools = slices.Clone(svc.spec.AssignedPools)
+		}
 		return d
 	}
 	d.addIPs(svc)

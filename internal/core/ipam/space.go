@@ -20,7 +20,7 @@ type space struct {
 	total     int64         // number of IPs and new leases; saturates at math.MaxInt64
 	used      int64         // how many of these Services have
 	reserved  int64         // how many of the unused ones reservations hold
-	// firstOccupied is a clause for messages that names the first occupied range and its user.
+	// firstOccupied is a clause for messages that names the first occupied IP and its user.
 	firstOccupied string
 
 	fresh cursor // skips IPs that are taken, or are to be allocated last (ledger.claimed)

@@ -49,7 +49,7 @@ type Snapshot struct {
 	Services          []Service          // by creation time, then key: older first
 	Reservations      []Reservation      // by creation time, then key: older first
 	Remembered        []Remembered       // by key
-	Occupied          []Occupied         // by From, disjoint; only ranges that overlap a pool
+	Occupied          []Occupied         // by IP; only IPs in pools
 	Nodes             []Node             // by name
 	L2Advertisements  []L2Advertisement  // by name; only valid ones
 	BGPAdvertisements []BGPAdvertisement // by name; only valid ones
@@ -83,6 +83,8 @@ type Node struct {
 	Drained bool `json:",omitempty"`
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
+	// ExternalAddresses are the node's ExternalIPs.
+	ExternalAddresses []netip.Addr `json:",omitempty"`
 	// PodCIDRs is the node's spec.podCIDRs.
 	PodCIDRs []netip.Prefix `json:",omitempty"`
 }
@@ -268,6 +270,10 @@ type Service struct {
 	// Foreign means that Herald has not recorded all of Assigned as its own allocation: another
 	// controller may have written some.
 	Foreign bool
+	// RecordedAt is when Herald first recorded the assigned IP of each Family. It is zero if that is unknown.
+	RecordedAt [2]time.Time `json:",omitzero"`
+	// Contested means that another controller keeps writing its own IPs to the status, so Herald leaves them alone.
+	Contested bool `json:",omitempty"`
 	// AssignedPools are the pools in the annotation ip-allocated-from-pool.
 	AssignedPools []string
 	// RestoredIPs are the IPs that the Service had before it was restored from a backup. They are

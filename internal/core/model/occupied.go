@@ -2,9 +2,11 @@
 
 package model
 
-// Occupied is a range of IPs that something other than a Service uses. Pools do not allocate them.
+import "net/netip"
+
+// Occupied is an IP that is in use although Herald has not assigned it. Pools do not allocate it.
 type Occupied struct {
-	Range
+	IP netip.Addr
 	// By names the user for messages, e.g. `node "n1"`.
 	By   string
 	Kind OccupiedKind
@@ -13,6 +15,8 @@ type Occupied struct {
 	Node bool
 	// Ports are those on which the node serves the cluster. A Service on the node's IP cannot use them.
 	Ports []Port
+	// Exempt are the Services that may still be assigned the IP, because only they list it in spec.externalIPs.
+	Exempt []ServiceKey `json:",omitempty"`
 }
 
 // OccupiedKind says what uses an occupied IP, and so what happens to a Service that has the IP already.
@@ -27,4 +31,7 @@ const (
 	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
 	// Service loses it only if the IP is tentative.
 	ControlPlaneAddress
+	// ServiceAddress is in the spec.externalIPs of a Service, or in the status of one that Herald does
+	// not serve. Any tenant can cause that, so Services and IPReservations that have the IP keep it.
+	ServiceAddress
 )

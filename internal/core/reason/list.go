@@ -32,6 +32,7 @@ const (
 	AddressReserved      Code = "AddressReserved"
 	AddressOccupied      Code = "AddressOccupied"
 	OtherLoadBalancer    Code = "OtherLoadBalancer"
+	Contested            Code = "Contested"
 )
 
 // Reasons of the conditions in which the controller records facts about a Service.
@@ -78,6 +79,7 @@ const (
 	NodeExcluded           Code = "NodeExcluded"
 	NodeDrained            Code = "NodeDrained"
 	NodeNetworkUnavailable Code = "NodeNetworkUnavailable"
+	NodeLacksIP            Code = "IPOfOtherNode"
 	NodeNoEndpoint         Code = "NoLocalEndpoint"
 	NodeNoInterface        Code = "NoInterface"
 	NodeNotAlive           Code = "NoLiveSpeaker"
@@ -124,6 +126,7 @@ const (
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
 	BGPOnlyInSubnet    Code = "BGPOnlyInNodeSubnet"
+	OverlapsPodCIDR    Code = "OverlapsPodCIDR"
 	AddressLeased      Code = "AddressLeased"
 	NoPrefix           Code = "NoPrefix"
 	GatewayUnused      Code = "GatewayUnused"
@@ -270,12 +273,18 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressOccupied, Subject: Allocated,
-			Meaning: "The cluster itself uses the requested IP or port. That includes the control-plane VIP.",
-			Fix:     "Request another IP, or change the reported port.",
+			Meaning: "The cluster itself uses the requested IP or port, or another Service has the IP in its " +
+				"externalIPs or from another load balancer.",
+			Fix: "Request another IP, or change the reported port.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,
 			Meaning: "Another load balancer assigned the IP and no pool matches, so Herald ignores it.",
+		},
+		{
+			Code: Contested, Subject: Allocated,
+			Meaning: "Another controller keeps writing its own IP, so Herald has backed off.",
+			Fix:     "Disable the other load balancer, or set a loadBalancerClass for one of the two.",
 		},
 		{
 			Code: NeverAnnounced, Subject: Record, Good: true,
@@ -419,6 +428,11 @@ func nodeReasons() []Info {
 			Code: NodeNetworkUnavailable, Subject: Node,
 			Meaning: "The node's NetworkUnavailable condition is True.",
 			Fix:     "Check the node's network and CNI plugin.",
+		},
+		{
+			Code: NodeLacksIP, Subject: Node,
+			Meaning: "The VIP is another node's own IP, so only that node answers for it.",
+			Fix:     "For failover, use an IP that belongs to no node.",
 		},
 		{
 			Code: NodeNoEndpoint, Subject: Node,
@@ -594,6 +608,11 @@ func objectReasons() []Info {
 			Code: OutsideNodeSubnets, Subject: Object, Good: true,
 			Meaning: "No node is on the subnet of this L2-only or DHCP pool.",
 			Fix:     "Use the nodes' subnet, a static route or BGP. With DHCP, fix spec.dhcp.subnet.",
+		},
+		{
+			Code: OverlapsPodCIDR, Subject: Object, Good: true,
+			Meaning: "The pool overlaps a Node's podCIDR. Herald still assigns these IPs.",
+			Fix:     "If your CNI assigns Pod IPs from podCIDRs, use other addresses.",
 		},
 		{
 			Code: BGPOnlyInSubnet, Subject: Object, Good: true,

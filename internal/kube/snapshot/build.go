@@ -70,7 +70,7 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
-	s.Occupied = occupied(o, s.Pools)
+	s.Occupied = occupied(o, s.Pools, opt)
 	s.Reservations = reservations(o.Reservations)
 	s.BFDProfiles = bfdProfiles(profiles)
 	s.Peers = b.peers(inNamespace(o.Peers, opt.Namespace), names(profiles))

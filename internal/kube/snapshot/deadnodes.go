@@ -79,7 +79,7 @@ func appendReadyEndpoints(
 // Kubelet returns the internal IPs of a node, each with the port of its kubelet.
 func Kubelet(n *corev1.Node) []netip.AddrPort {
 	var out []netip.AddrPort
-	for _, ip := range internalIPs(n) {
+	for _, ip := range nodeIPs(n, corev1.NodeInternalIP) {
 		out = append(out, netip.AddrPortFrom(ip, kubeletPort(n)))
 	}
 	return out

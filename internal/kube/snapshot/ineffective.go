@@ -54,9 +54,12 @@ func (f *nodeFacts) mayHaveInterface(nodes []model.NodeName, interfaces []string
 
 // overlapsSubnet reports whether a range has an IP in the subnet of any node.
 func (f *nodeFacts) overlapsSubnet(r model.Range) bool {
-	return slices.ContainsFunc(f.subnets, func(subnet netip.Prefix) bool {
-		return subnet.Contains(r.From) || subnet.Contains(r.To) || r.Contains(subnet.Addr())
-	})
+	return slices.ContainsFunc(f.subnets, func(subnet netip.Prefix) bool { return overlaps(r, subnet) })
+}
+
+// overlaps reports whether a range has an IP in a prefix.
+func overlaps(r model.Range, p netip.Prefix) bool {
+	return p.Contains(r.From) || p.Contains(r.To) || r.Contains(p.Addr())
 }
 
 // noteIneffective adds hints about valid objects that have no effect, because no node is as they expect.
@@ -77,6 +80,7 @@ func (b *builder) noteIneffective(o Objects, s *model.Snapshot) {
 		p := &s.Pools[i]
 		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &facts)
 		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &facts)
+		b.validatorFor(KindPool, p.Name).checkPodCIDRs(p, s.Nodes)
 	}
 }
 
@@ -146,6 +150,23 @@ func (v *validator) checkBGPOnly(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		v.note(reason.BGPOnlyInSubnet, "spec.addresses", p.Ranges[i].String(),
 			"the range overlaps a node's subnet but is advertised only with BGP, so it is unreachable from that "+
 				"subnet: add an L2Advertisement, or use addresses outside the subnet")
+	}
+}
+
+// checkPodCIDRs adds a hint about the first range that overlaps a node's podCIDR. That is harmless if the CNI has its
+// own IPAM, as Calico and Cilium do by default.
+func (v *validator) checkPodCIDRs(p *model.Pool, nodes []model.Node) {
+	for i := range nodes {
+		for _, cidr := range nodes[i].PodCIDRs {
+			n := slices.IndexFunc(p.Ranges, func(r model.Range) bool { return overlaps(r, cidr) })
+			if n < 0 {
+				continue
+			}
+			v.note(reason.OverlapsPodCIDR, "spec.addresses", p.Ranges[n].String(),
+				"the range overlaps %s, the podCIDR of node %q: if the CNI assigns Pod IPs from it, use other addresses",
+				cidr, nodes[i].Name)
+			return
+		}
 	}
 }
 

@@ -27,7 +27,8 @@ func (b *builder) nodes(objs []*corev1.Node) []model.Node {
 			Excluded:           labelled && !b.opt.IgnoreExcludeLB,
 			Drained:            obj.Annotations[api.AnnotationDrain] == "true",
 			NetworkUnavailable: hasCondition(obj, corev1.NodeNetworkUnavailable, corev1.ConditionTrue),
-			Addresses:          internalIPs(obj),
+			Addresses:          nodeIPs(obj, corev1.NodeInternalIP),
+			ExternalAddresses:  nodeIPs(obj, corev1.NodeExternalIP),
 			PodCIDRs:           podCIDRs(obj),
 		})
 	}
@@ -41,10 +42,10 @@ func hasCondition(n *corev1.Node, kind corev1.NodeConditionType, status corev1.C
 	})
 }
 
-func internalIPs(n *corev1.Node) []netip.Addr {
+func nodeIPs(n *corev1.Node, kind corev1.NodeAddressType) []netip.Addr {
 	var out []netip.Addr
 	for _, a := range n.Status.Addresses {
-		if a.Type != corev1.NodeInternalIP {
+		if a.Type != kind {
 			continue
 		}
 		if ip, err := netip.ParseAddr(a.Address); err == nil {

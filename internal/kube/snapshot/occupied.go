@@ -15,9 +15,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// occupied returns the IPs in pools that the cluster itself uses, sorted. There are none, unless a
-// pool is misconfigured, or the cluster has one node and no other IP.
-func occupied(o Objects, pools []model.Pool) []model.Occupied {
+// occupied returns the IPs in pools that are in use although Herald has not assigned them, sorted. Each is an IP that
+// an object lists as its own. A podCIDR is no such evidence, because the CNI may ignore it: see checkPodCIDRs.
+func occupied(o Objects, pools []model.Pool, opt Options) []model.Occupied {
 	var ranges netipx.IPSetBuilder
 	for i := range pools {
 		for _, r := range pools[i].Ranges {
@@ -33,16 +33,17 @@ func occupied(o Objects, pools []model.Pool) []model.Occupied {
 	x.addAPIServers(o.APIServers)
 	x.addClusterIPs(o.Services)
 	x.addControlPlaneVIPs(o.ConfigurationStates)
+	x.addIPsOfServices(o.Services, opt)
 
-	out := x.podRanges(o.Nodes)
+	var out []model.Occupied
 	for _, one := range x.byIP { // sorted below
 		out = append(out, *one)
 	}
-	slices.SortFunc(out, func(a, b model.Occupied) int { return a.From.Compare(b.From) })
+	slices.SortFunc(out, func(a, b model.Occupied) int { return a.IP.Compare(b.IP) })
 	return out
 }
 
-// occupants collects who uses single IPs of pools.
+// occupants collects who uses IPs of pools.
 type occupants struct {
 	pooled *netipx.IPSet // the ranges of all pools
 	byIP   map[netip.Addr]*model.Occupied
@@ -69,7 +70,7 @@ func (x *occupants) add(text string, occupant model.Occupied) *model.Occupied {
 			return earlier
 		}
 	}
-	occupant.Range = model.Range{From: ip, To: ip}
+	occupant.IP = ip
 	x.byIP[ip] = &occupant
 	return &occupant
 }
@@ -147,25 +148,57 @@ func (x *occupants) addControlPlaneVIPs(states []*v1beta1.ConfigurationState) {
 	}
 }
 
-// podRanges returns the parts of the Pod CIDRs that are in pools, without the single IPs that were recorded.
-func (x *occupants) podRanges(nodes []*corev1.Node) []model.Occupied {
-	var b netipx.IPSetBuilder
-	for _, n := range nodes {
-		for _, cidr := range podCIDRs(n) {
-			b.AddPrefix(cidr)
+// addIPsOfServices records the IPs that Services use without having them from Herald: those in spec.externalIPs, and
+// those in the status of a Service that Herald does not serve.
+func (x *occupants) addIPsOfServices(services []*corev1.Service, opt Options) {
+	users := map[netip.Addr][]*corev1.Service{}
+	for _, s := range services {
+		for _, ip := range unmanagedIPs(s, opt) {
+			if x.pooled.Contains(ip) && x.byIP[ip] == nil {
+				users[ip] = append(users[ip], s)
+			}
 		}
 	}
-	b.Intersect(x.pooled)
-	for ip := range x.byIP {
-		b.Remove(ip)
+	for ip, list := range users { // the entries are independent, so the order does not matter
+		slices.SortFunc(list, oldestFirst)
+		first := list[0]
+		by := fmt.Sprintf("Service %s/%s, from another load balancer", first.Namespace, first.Name)
+		if slices.Contains(externalIPs(first), ip) {
+			by = fmt.Sprintf("Service %s/%s in its externalIPs", first.Namespace, first.Name)
+		}
+		x.byIP[ip] = &model.Occupied{IP: ip, By: by, Kind: model.ServiceAddress, Exempt: exempt(list, opt)}
 	}
-	set, err := b.IPSet()
-	if err != nil {
-		return nil
+}
+
+// unmanagedIPs returns the IPs that a Service uses, except those that the allocator sees in its status.
+func unmanagedIPs(s *corev1.Service, opt Options) []netip.Addr {
+	if !opt.Serves(s) {
+		return append(externalIPs(s), Assigned(s)...)
 	}
-	var out []model.Occupied
-	for _, r := range set.Ranges() {
-		out = append(out, model.Occupied{Range: model.Range{From: r.From(), To: r.To()}, By: "the Pod CIDR of a node"})
+	return slices.DeleteFunc(externalIPs(s), func(ip netip.Addr) bool { return slices.Contains(Assigned(s), ip) })
+}
+
+// externalIPs parses spec.externalIPs.
+func externalIPs(s *corev1.Service) (ips []netip.Addr) {
+	for _, text := range s.Spec.ExternalIPs {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			ips = append(ips, ip.Unmap())
+		}
 	}
-	return out
+	return ips
+}
+
+// exempt returns the users of an IP if Herald may assign it to them: it serves them all, and they are one Service or
+// have the same sharing key. Otherwise it returns nil.
+func exempt(users []*corev1.Service, opt Options) (keys []model.ServiceKey) {
+	firstKey, _ := SharingKey(users[0])
+	for _, s := range users {
+		key, _ := SharingKey(s)
+		sharesWithFirst := s == users[0] || (key != "" && key == firstKey)
+		if !opt.Serves(s) || !sharesWithFirst {
+			return nil
+		}
+		keys = append(keys, model.ServiceKey{Namespace: s.Namespace, Name: s.Name})
+	}
+	return keys
 }

@@ -3,6 +3,8 @@
 package snapshot_test
 
 import (
+	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -62,25 +65,76 @@ func TestOccupied(t *testing.T) {
 	api := []model.Port{
 		{Protocol: "TCP", Number: 2379}, {Protocol: "TCP", Number: 2380}, {Protocol: "TCP", Number: 6443},
 	}
-	rangeOf := func(text string) model.Range {
-		r, err := snapshot.ParseRange(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return r
-	}
 	want := []model.Occupied{
-		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: model.APIAddress, Node: true,
+		{IP: netip.MustParseAddr("192.0.2.1"), By: `the API server on node "cp"`, Kind: model.APIAddress, Node: true,
 			Ports: append(append([]model.Port{}, kubelet...), api...)},
-		{Range: rangeOf("192.0.2.2/32"), By: `node "n1"`, Node: true, Ports: kubelet},
-		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: model.APIAddress, Ports: api},
-		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: model.ControlPlaneAddress},
-		{Range: rangeOf("192.0.2.16-192.0.2.17"), By: "the Pod CIDR of a node"},
-		{Range: rangeOf("192.0.2.18/32"), By: "Service shop/a as its ClusterIP"},
-		{Range: rangeOf("192.0.2.19-192.0.2.20"), By: "the Pod CIDR of a node"},
-		{Range: rangeOf("2001:db8::2/128"), By: `node "n1"`, Node: true, Ports: kubelet},
+		{IP: netip.MustParseAddr("192.0.2.2"), By: `node "n1"`, Node: true, Ports: kubelet},
+		{IP: netip.MustParseAddr("192.0.2.9"), By: "the API server", Kind: model.APIAddress, Ports: api},
+		{IP: netip.MustParseAddr("192.0.2.10"), By: "the control plane", Kind: model.ControlPlaneAddress},
+		{IP: netip.MustParseAddr("192.0.2.18"), By: "Service shop/a as its ClusterIP"},
+		{IP: netip.MustParseAddr("2001:db8::2"), By: `node "n1"`, Node: true, Ports: kubelet},
 	}
 	if diff := cmp.Diff(want, got.Occupied, compareAddrs); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// A pool that overlaps a podCIDR is valid, and has a hint.
+func TestPodCIDROnlyWarns(t *testing.T) {
+	t.Parallel()
+	s, problems := snapshot.Build(snapshot.Objects{
+		Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, "addresses: [192.168.2.128/28]")},
+		Nodes: []*corev1.Node{nodeAt("n1", "192.168.1.0/24"), nodeAt("n2", "192.168.2.0/24")},
+	}, snapshot.Options{Namespace: ns})
+	if len(s.Occupied) > 0 || s.Pools[0].Frozen {
+		t.Errorf("occupied: %v, pool: %+v", s.Occupied, s.Pools[0])
+	}
+	const want = `OverlapsPodCIDR: spec.addresses "192.168.2.128-192.168.2.143": the range overlaps 192.168.2.0/24, ` +
+		`the podCIDR of node "n2": if the CNI assigns Pod IPs from it, use other addresses`
+	if len(problems) != 1 || !problems[0].Reason.Good() || problems[0].Reason.String() != want {
+		t.Errorf("problems: %v, want %s", problems, want)
+	}
+}
+
+func TestOccupiedByServices(t *testing.T) {
+	t.Parallel()
+	lists := func(ips ...string) func(*corev1.Service) {
+		return func(s *corev1.Service) { s.Spec.ExternalIPs = ips }
+	}
+	has := func(ip string) func(*corev1.Service) {
+		return func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip}} }
+	}
+	otherClass := func(s *corev1.Service) { s.Spec.LoadBalancerClass = new("example.com/gateway") }
+	clusterIP := func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeClusterIP }
+	shares := func(s *corev1.Service) { s.Annotations = map[string]string{api.AnnotationAllowSharedIP: "k"} }
+	s := build(snapshot.Objects{
+		Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, "addresses: [192.0.2.0/28]")},
+		Services: []*corev1.Service{
+			svc("edge", otherClass, has("192.0.2.1")),
+			svc("legacy", clusterIP, lists("192.0.2.2", "198.51.100.1")),
+			svc("alone", lists("192.0.2.3")),
+			svc("rival-a", lists("192.0.2.4")),
+			svc("rival-b", lists("192.0.2.4", "192.0.2.1")),
+			svc("sharer-a", shares, lists("192.0.2.5")),
+			svc("sharer-b", shares, lists("192.0.2.5")),
+			svc("holder", has("192.0.2.6"), lists("192.0.2.6")),
+		},
+	})
+	var got []string
+	for _, o := range s.Occupied {
+		got = append(got, fmt.Sprint(o.IP, " ", o.By, " ", o.Exempt))
+		if o.Kind != model.ServiceAddress {
+			t.Errorf("%s is of kind %d", o.IP, o.Kind)
+		}
+	}
+	want := []string{
+		"192.0.2.1 Service shop/edge, from another load balancer []",
+		"192.0.2.2 Service shop/legacy in its externalIPs []",
+		"192.0.2.3 Service shop/alone in its externalIPs [shop/alone]",
+		"192.0.2.4 Service shop/rival-a in its externalIPs []",
+		"192.0.2.5 Service shop/sharer-a in its externalIPs [shop/sharer-a shop/sharer-b]",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

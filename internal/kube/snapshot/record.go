@@ -121,6 +121,12 @@ func (r Record) Covers(ip netip.Addr) bool { return slices.Contains(r.IPs, ip) }
 func applyRecord(s *model.Service, obj *corev1.Service) {
 	r := RecordOf(obj)
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })
+	for _, ip := range s.Assigned {
+		if c := meta.FindStatusCondition(obj.Status.Conditions, IPConditionType(ip)); c != nil {
+			s.RecordedAt[model.FamilyOf(ip)] = c.LastTransitionTime.Time
+		}
+	}
+	s.Contested = len(s.Assigned) > 0 && allocatedReason(obj) == reason.Contested
 	s.Tentative = r.TentativeOf(s.Assigned)
 	s.Owner = r.Announcer.LastOwner
 	if slices.ContainsFunc(s.Assigned, r.Covers) {
@@ -131,6 +137,20 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 // confirmed reports whether the allocator assigned or accepted the recorded IPs. The condition's status doesn't matter:
 // it is False for a Service that keeps its IP but cannot get something else that it asks for.
 func confirmed(svc *corev1.Service) bool {
+	return allocatedReason(svc) != "" && !LeftToOtherLB(svc)
+}
+
+// LeftToOtherLB reports whether the allocator has left the IPs of a Service to another load balancer.
+func LeftToOtherLB(svc *corev1.Service) bool {
+	code := allocatedReason(svc)
+	return code == reason.OtherLoadBalancer || code == reason.Contested
+}
+
+// allocatedReason returns the reason of the heraldlb.io/Allocated condition. It is empty without that condition.
+func allocatedReason(svc *corev1.Service) reason.Code {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
-	return c != nil && c.Reason != string(reason.OtherLoadBalancer)
+	if c == nil {
+		return ""
+	}
+	return reason.Code(c.Reason)
 }

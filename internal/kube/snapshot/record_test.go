@@ -78,6 +78,7 @@ func TestRecordInSnapshot(t *testing.T) {
 		"valid":                {in: recorded(assigned, ip), want: own},
 		"request refused":      {in: refused, want: own},
 		"not confirmed":        {in: recorded("OtherLoadBalancer", ip), want: foreign},
+		"contested":            {in: recorded("Contested", ip), want: foreign},
 		"missing":              {in: missing, want: model.Service{Foreign: true}},
 		"about another IP":     {in: recorded(assigned, "192.0.2.10"), want: model.Service{Foreign: true, Owner: "n1"}},
 		"about one of two IPs": {in: recorded(assigned, ip, "2001:db8::1"), want: foreign},

@@ -50,7 +50,7 @@ func Announced(
 		return Write{}, false // the condition heraldlb.io/Allocated says that there is no IP
 	}
 	next := editableCopy(svc)
-	if servedByOtherLB(svc) { // Herald does not know whether the IP is announced
+	if snapshot.LeftToOtherLB(svc) { // Herald does not know whether the IP is announced
 		removeConditions(next, api.ConditionAnnounced)
 		recordAnnouncer(next, record, announce.Announcer{}, record.Tentative, now)
 		return servicePatch(svc, next)
@@ -62,11 +62,6 @@ func Announced(
 		w.Events = announcementEvents(before, outcome.Reason)
 	}
 	return w, needed
-}
-
-func servedByOtherLB(svc *corev1.Service) bool {
-	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
-	return c != nil && c.Reason == string(reason.OtherLoadBalancer)
 }
 
 // stillTentative returns the IPs of a Service that remain tentative after an outcome.

@@ -17,6 +17,7 @@ func TestEventOfReason(t *testing.T) {
 	want := map[reason.Code]string{
 		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressReleasing: "", reason.ServiceDeleting: "",
 		reason.OtherLoadBalancer: "",
+		reason.Contested:         "Overwritten",
 		reason.InvalidRequest:    "LoadBalancerFailed", reason.FamilyMismatch: "LoadBalancerFailed",
 		reason.HeadlessService:     "LoadBalancerFailed",
 		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "",

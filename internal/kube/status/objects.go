@@ -167,8 +167,8 @@ func ineffectiveFields(obj snapshot.Object) string {
 	return ""
 }
 
-// occupiedRemark says which IPs a pool does not allocate, because something other than a Service uses them. The result
-// is empty or begins with a space.
+// occupiedRemark says which IPs a pool does not allocate, because they are in use elsewhere. The result is empty or
+// begins with a space.
 func occupiedRemark(occupied []model.Occupied) string {
 	const maxListed = 10
 	if len(occupied) == 0 {
@@ -176,7 +176,7 @@ func occupiedRemark(occupied []model.Occupied) string {
 	}
 	var parts []string
 	for _, o := range occupied[:min(len(occupied), maxListed)] {
-		parts = append(parts, fmt.Sprintf("%s (%s)", o.Range, o.By))
+		parts = append(parts, fmt.Sprintf("%s (%s)", o.IP, o.By))
 	}
 	return " These addresses are excluded because they are in use: " + prose.Join(parts, ", ", len(occupied)) + "."
 }

@@ -105,7 +105,7 @@ func TestRestored(t *testing.T) {
 func TestExternalIPs(t *testing.T) {
 	t.Parallel()
 	o := converged(t, service("a", func(s *corev1.Service) {
-		s.Spec.ExternalIPs = []string{"192.0.2.3"}
+		s.Spec.ExternalIPs = []string{"198.51.100.2"}
 	}), service("b", func(s *corev1.Service) {
 		s.Spec.ExternalIPs = []string{"198.51.100.1"}
 		s.Spec.LoadBalancerIP = "192.0.2.2"

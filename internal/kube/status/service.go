@@ -299,6 +299,8 @@ func failureEvent(why reason.Reason) (event, prefix string) {
 		return api.EventLoadBalancerFailed, "Invalid request for"
 	case reason.LeaseNotRenewed:
 		return api.EventLeaseNotRenewed, "Failed to renew the lease for"
+	case reason.Contested:
+		return api.EventOverwritten, "Stopped changing the IPs of"
 	case reason.SecondFamilyMissing:
 		return api.EventAdditionalAssignFailed, "Failed to allocate an additional IP for"
 	default:

@@ -62,6 +62,17 @@ type Write struct {
 	Addresses []netip.Addr
 }
 
+// OnSuccess adds a function to those that Succeeded calls.
+func (w *Write) OnSuccess(f func()) {
+	earlier := w.Succeeded
+	w.Succeeded = func() {
+		if earlier != nil {
+			earlier()
+		}
+		f()
+	}
+}
+
 // Event is a core/v1 event about the written object.
 type Event struct {
 	Type    string // Normal or Warning

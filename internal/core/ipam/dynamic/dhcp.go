@@ -52,8 +52,8 @@ func mayAssign(s *model.Snapshot, p *model.Pool, ip netip.Addr, svc *model.Servi
 	if svc == nil || svc.Deleting {
 		return false
 	}
-	_, occupied := occupant(s, ip)
-	return p.Contains(ip) && !occupied
+	user, occupied := occupant(s, ip)
+	return p.Contains(ip) && (!occupied || slices.Contains(user.Exempt, svc.Key))
 }
 
 // rejectReservations marks the reservations of a DHCP pool as invalid.
@@ -65,9 +65,9 @@ func rejectReservations(reservations []model.Reservation, pool string) {
 	}
 }
 
-// occupant returns what uses ip, other than a Service.
+// occupant returns what occupies ip.
 func occupant(s *model.Snapshot, ip netip.Addr) (model.Occupied, bool) {
-	return find(s.Occupied, func(o model.Occupied) bool { return o.Contains(ip) })
+	return find(s.Occupied, func(o model.Occupied) bool { return o.IP == ip })
 }
 
 // explainLease adds the state of a Service's lease, if it has or waits for one, to the reason of its decision.

@@ -472,7 +472,7 @@ func TestOccupiedLease(t *testing.T) {
 	w := leased(t)
 	a := addr("192.168.2.50")
 	w.Occupied = []model.Occupied{
-		{Range: model.Range{From: a, To: a}, By: "the control plane", Kind: model.ControlPlaneAddress},
+		{IP: a, By: "the control plane", Kind: model.ControlPlaneAddress},
 	}
 	w.has("a", string(reason.LeaseFailed))
 	w.says("a", "belongs to the control plane")

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/status"
+)
+
+const (
+	// contestRevocations is how often Herald revokes another controller's IP from a Service before it backs off.
+	contestRevocations = 3
+	// The pause doubles with each additional revocation, from firstContestPause up to maxContestPause. Herald tries
+	// again at all because nothing else shows that the other controller has been switched off, as in a migration.
+	firstContestPause = time.Minute
+	maxContestPause   = time.Hour
+	// contestMemory is how long Herald remembers a contest once it is free to act and has revoked nothing.
+	contestMemory = 10 * time.Minute
+)
+
+// contests keeps Herald from fighting another controller over the IPs of a Service, because each round breaks the
+// Service's connections. A new leader starts without any. The zero value is ready to use.
+type contests struct {
+	byID map[uint64]*contest // by model.Service.ID; only Services that have recently lost an IP
+}
+
+// contest is the recent history of one Service.
+type contest struct {
+	// own are the IPs that Herald has planned for the Service, and not revoked since.
+	own map[netip.Addr]bool
+	// revocations counts the successful writes that have removed other IPs than these.
+	revocations int
+	// pausedUntil is when Herald may revoke such an IP again.
+	pausedUntil time.Time
+}
+
+func (c *contest) isForeign(ip netip.Addr) bool { return !c.own[ip] }
+
+// mark sets Contested on the Services that have another controller's IP during a pause, and clears it on all others.
+// It returns how long it is until the first of these pauses ends, or 0 if there is none.
+func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.Duration) {
+	maps.DeleteFunc(cs.byID, func(_ uint64, c *contest) bool { return now.Sub(c.pausedUntil) > contestMemory })
+	for i := range services {
+		svc := &services[i]
+		c := cs.byID[svc.ID]
+		svc.Contested = c != nil && now.Before(c.pausedUntil) && slices.ContainsFunc(svc.Assigned, c.isForeign)
+		if svc.Contested {
+			expiry = kube.Sooner(expiry, c.pausedUntil.Sub(now))
+		}
+	}
+	return expiry
+}
+
+// follow notes the IPs of a plan, and makes its writes count the revocations that succeed. A failed one harms nobody.
+func (cs *contests) follow(services []model.Service, plan []ipam.Decision, writes []status.Write, now time.Time) {
+	onRevoked := map[model.ServiceKey]func(){}
+	for i := range services {
+		svc := &services[i]
+		d := decisionOf(plan, svc.Key)
+		if svc.Contested || (cs.byID[svc.ID] == nil && len(d.Cleared) == 0) {
+			continue
+		}
+		c := cs.of(svc.ID, now)
+		for _, ip := range d.Addresses {
+			c.own[ip] = true
+		}
+		if len(d.Cleared) > 0 {
+			onRevoked[svc.Key] = func() { c.revoked(d.Cleared, now) }
+		}
+	}
+	for i := range writes {
+		w := &writes[i]
+		note := onRevoked[model.ServiceKey{Namespace: w.Object.GetNamespace(), Name: w.Object.GetName()}]
+		if note == nil || (!w.Revokes && w.Fallback == nil) {
+			continue
+		}
+		w.OnSuccess(note)
+		if w.Fallback != nil {
+			w.Fallback.OnSuccess(note)
+		}
+	}
+}
+
+// decisionOf returns the decision about a Service that was in the snapshot of the plan.
+func decisionOf(plan []ipam.Decision, key model.ServiceKey) *ipam.Decision {
+	i, _ := slices.BinarySearchFunc(plan, key, func(d ipam.Decision, key model.ServiceKey) int {
+		return d.Key.Compare(key)
+	})
+	return &plan[i]
+}
+
+// of returns the contest of a Service. It creates one if there is none.
+func (cs *contests) of(id uint64, now time.Time) *contest {
+	if cs.byID == nil {
+		cs.byID = map[uint64]*contest{}
+	}
+	if cs.byID[id] == nil {
+		cs.byID[id] = &contest{own: map[netip.Addr]bool{}, pausedUntil: now}
+	}
+	return cs.byID[id]
+}
+
+// revoked notes that a write has removed IPs from the Service. Calls for different Services may overlap.
+func (c *contest) revoked(cleared []ipam.Cleared, now time.Time) {
+	anyForeign := false
+	for _, x := range cleared {
+		anyForeign = anyForeign || c.isForeign(x.Address)
+		delete(c.own, x.Address)
+	}
+	if anyForeign {
+		c.revocations++
+		c.pausedUntil = now.Add(contestPause(c.revocations))
+	}
+}
+
+// contestPause returns how long Herald leaves a Service alone after a number of revocations.
+func contestPause(revocations int) time.Duration {
+	if revocations < contestRevocations {
+		return 0
+	}
+	pause := firstContestPause
+	for range revocations - contestRevocations {
+		pause = min(2*pause, maxContestPause)
+	}
+	return pause
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
+)
+
+func ingressPatch(ip string) string {
+	return fmt.Sprintf(`{"status":{"loadBalancer":{"ingress":[{"ip":%q}]}}}`, ip)
+}
+
+// No Service gets an IP that another one has in its status or externalIPs, and no Service loses its IP that way.
+func TestIPsOfOtherServices(t *testing.T) {
+	t.Parallel()
+	c := sharedCluster(t)
+	c.pool(t, "lan", "192.168.2.130-192.168.2.140")
+	c.apply(t, `
+{apiVersion: v1, kind: Service, metadata: {name: edge},
+ spec: {type: LoadBalancer, loadBalancerClass: example.com/gateway, ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: legacy}, spec: {externalIPs: [192.168.2.131], ports: [{port: 80}]}}`)
+	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.130"), "status")
+	c.start(t)
+	c.service(t, "web")
+	c.has(t, "web", "192.168.2.132")
+	c.asks(t, "default", "asks", "metallb.io/loadBalancerIPs: 192.168.2.131")
+	c.prints(t, services, "default", "asks", allocatedCondition, `^False AddressOccupied .*default/legacy`)
+	c.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: itself},
+ spec: {type: LoadBalancer, externalIPs: [192.168.2.135], ports: [{port: 80}]}}`)
+	c.has(t, "itself", "192.168.2.135")
+
+	c.patch(t, services, "default", "legacy", `{"spec":{"externalIPs":["192.168.2.132"]}}`)
+	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.135"), "status")
+	c.has(t, "asks", "192.168.2.131")
+	c.caughtUp(t)
+	c.has(t, "web", "192.168.2.132")
+	c.has(t, "itself", "192.168.2.135")
+}
+
+// Herald repairs a manual edit of the status, but backs off from a controller that keeps restoring its own IP.
+func TestRivalController(t *testing.T) {
+	t.Parallel()
+	const rivalIP = "203.0.113.1"
+	c := sharedCluster(t)
+	c.pool(t, "lan", "192.168.2.130-192.168.2.140")
+	c.start(t)
+	c.service(t, "edited")
+	c.has(t, "edited", "192.168.2.130")
+	c.patch(t, services, "default", "edited", ingressPatch(rivalIP), "status")
+	c.has(t, "edited", "192.168.2.130")
+
+	var rivalOff atomic.Bool
+	var restores atomic.Int32
+	follow(t, c.kube, "shop", func(kind watch.EventType, s *corev1.Service) {
+		if rivalOff.Load() || kind == watch.Deleted || address0(s) == rivalIP {
+			return
+		}
+		restores.Add(1)
+		_, err := c.kube.CoreV1().Services("shop").Patch(t.Context(),
+			s.Name, types.MergePatchType, []byte(ingressPatch(rivalIP)), metav1.PatchOptions{}, "status")
+		if err != nil && t.Context().Err() == nil {
+			t.Errorf("the rival cannot write: %v", err)
+		}
+	})
+	c.asks(t, "shop", "web", "")
+	c.prints(t, services, "shop", "web", allocatedCondition, `^False Contested .*203.0.113.1`)
+	c.event(t, "shop", "web", `^Warning Overwritten Stopped changing the IPs of "shop/web"`)
+	c.rest(t, "shop", "web")
+	c.prints(t, services, "shop", "web", "{.status.loadBalancer.ingress[*].ip}", `^203.0.113.1$`)
+	// The rival writes for the new Service, and after each of three revocations. Until its first write, and after a
+	// revocation that assigns nothing, it may also see other updates of the Service.
+	t.Logf("the rival wrote %d times", restores.Load())
+	if n := restores.Load(); n > 10 {
+		t.Errorf("the rival wrote %d times, want at most 10", n)
+	}
+
+	// The documented way to end the pause.
+	rivalOff.Store(true)
+	c.patch(t, services, "shop", "web", `{"status":{"loadBalancer":{"ingress":null}}}`, "status")
+	c.prints(t, services, "shop", "web", allocatedCondition, `^True AddressAssigned 192.168.2.131`)
+}
