@@ -17,8 +17,8 @@ import (
 const (
 	// contestRevocations is how often Herald revokes another controller's IP from a Service before it backs off.
 	contestRevocations = 3
-	// The pause doubles with each additional revocation, from firstContestPause up to maxContestPause. Herald tries
-	// again at all because nothing else shows that the other controller has been switched off, as in a migration.
+	// The pause doubles with each additional revocation, from firstContestPause up to maxContestPause. Herald keeps
+	// retrying because that is the only way to notice that the other controller is gone, as after a migration.
 	firstContestPause = time.Minute
 	maxContestPause   = time.Hour
 	// contestMemory is how long Herald remembers a contest once it is free to act and has revoked nothing.
@@ -35,7 +35,7 @@ type contests struct {
 type contest struct {
 	// own are the IPs that Herald has planned for the Service, and not revoked since.
 	own map[netip.Addr]bool
-	// revocations counts the successful writes that have removed other IPs than these.
+	// revocations counts the successful writes that have removed an IP that is not in own.
 	revocations int
 	// pausedUntil is when Herald may revoke such an IP again.
 	pausedUntil time.Time
@@ -58,7 +58,7 @@ func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.D
 	return expiry
 }
 
-// follow notes the IPs of a plan, and makes its writes count the revocations that succeed. A failed one harms nobody.
+// follow records the IPs that a plan assigns, and hooks into its writes to count the revocations that succeed.
 func (cs *contests) follow(services []model.Service, plan []ipam.Decision, writes []status.Write, now time.Time) {
 	onRevoked := map[model.ServiceKey]func(){}
 	for i := range services {

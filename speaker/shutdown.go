@@ -13,13 +13,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// podLookupTimeout is how long a speaker that has got SIGTERM waits for the API server. If its node is shutting down,
-// clients are already waiting.
+// podLookupTimeout is how long a speaker waits for the API server after SIGTERM. It is short because, if the node is
+// shutting down, the lookup delays the handover.
 const podLookupTimeout = time.Second
 
-// willRestart reports whether there is evidence that a new speaker will follow this one, which has got SIGTERM: its
-// Pod is being deleted, as in a rollout, on a node that stays. A reboot or the end of the container runtime sends
-// SIGTERM too, but deletes nothing.
+// willRestart reports whether there is evidence that a new speaker will follow this one after SIGTERM: its Pod is
+// being deleted, as in a rollout, and its node is not leaving. A reboot, a stopping container runtime or a failed
+// liveness probe also sends SIGTERM, but deletes nothing.
 func (s *speaker) willRestart(ctx context.Context) bool {
 	if p := s.planner.planned.Load(); p != nil && p.input.Leaving {
 		return false

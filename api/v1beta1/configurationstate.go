@@ -76,7 +76,7 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Hung []string `json:"hung,omitempty"`
 
-	// checksBlocked lists nodes where a hang would go undetected: TCP ports 10256 and 10250 do not respond.
+	// checksBlocked lists nodes that cannot be health checked: TCP ports 10256 and 10250 do not respond.
 	// +optional
 	// +listType=atomic
 	ChecksBlocked []string `json:"checksBlocked,omitempty"`

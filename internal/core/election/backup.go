@@ -67,8 +67,8 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	e.ranker.sortByRank(g, backups)
 	index := max(0, slices.Index(backups, e.cfg.Self))
 	turn := f.at.Add(e.skewTime(index))
-	// Without probeFirst, the owner is known to have failed, or its speaker answers by itself. So does that of a node
-	// that has just won a conflict.
+	// Proxy only for a node that may be serving without its speaker. Without probeFirst, the owner has failed or its
+	// speaker is running. The speaker of a node that has just won a conflict is running too.
 	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown && g.conflicts.winner != c.Owner
 	if e.now.Before(turn) {
 		e.scheduler.schedule(g, turn)
@@ -83,7 +83,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if ownerMayServe {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	// If no backup is ready, the clients of an owner that does not serve have nothing to lose.
+	// If the owner does not serve, take over at the deadline even with a closed gate: its clients have nothing to lose.
 	deadline := turn.Add(gateTimeout + e.grace)
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
@@ -191,7 +191,8 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 
 // needsEvidence reports whether an owner whose speaker is down must keep showing that it serves a group.
 func (e *elector) needsEvidence(g *group, owner model.NodeName) bool {
-	// An announced restart tells only how the node was then. It is trusted where the checks cannot tell more.
+	// A speaker that announces a restart shows only that its node worked at that moment. That is enough if no check
+	// has ever found the node's kube-proxy healthy, as when its port is closed.
 	trustRestart := e.cluster.hasStopped(owner) && e.peers.LastServed(owner).IsZero()
 	// If no host has ever answered on a client interface, this node may be the one that is cut off. A node that only
 	// proxies has no such interface, and nobody could take over from it.
@@ -200,13 +201,13 @@ func (e *elector) needsEvidence(g *group, owner model.NodeName) bool {
 }
 
 // evidenceExpiry returns until when the owner of a group is believed to serve its clients although its speaker does
-// not: for silenceTimeout after the last heartbeat, or after the last check that showed it.
+// not run: for silenceTimeout after its last heartbeat, or after the last check that found its kube-proxy healthy.
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 	// A slow failover that the user has configured, or that a bond needs, must not be overtaken.
 	timeout := max(silenceTimeout, e.takeoverTimeoutWithGrace()+e.peers.RecoveryTime(c.Owner))
 	expiry := g.monitor.statusSince.Add(timeout)
 	if onlyOnService := c.Epoch == 0; onlyOnService {
-		// No running speaker has heard from this owner, as after a cold start. It gets the time for one check.
+		// Only the Service names this owner, as after a cold start. Wait just long enough for one check.
 		expiry = e.peers.MonitoredSince(c.Owner).Add(takeoverTimeout)
 	}
 	for _, evidence := range []time.Time{e.peers.LastHeartbeat(c.Owner), e.peers.LastServed(c.Owner)} {

@@ -35,8 +35,9 @@ func (ga *gate) admits(g *group) bool {
 	return !g.gated
 }
 
-// admitsClaim reports whether this node may claim an unowned group. A new group need not wait for the gate, unless the
-// node has no Service rules at all: its VIPs are probed meanwhile, and holds keeps them from being announced.
+// admitsClaim reports whether this node may claim an unowned group. It may claim a new group while the gate is closed,
+// so that probing overlaps with the wait, unless the node has no Service rules at all. The method holds then delays the
+// announcement.
 func (ga *gate) admitsClaim(g *group) bool {
 	mustWait := func(vip netip.Addr) bool {
 		condition, known := ga.state.Waiting[vip]

@@ -36,7 +36,7 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	}
 	g.invalidClaim.clear()
 	g.conflicts.recordTakeover(e.now, old.Owner, cause)
-	g.becomeProbing(e.claim(g), g.answers) // ends what went before; actAsOwner finds out whether there is any to probe
+	g.becomeProbing(e.claim(g), g.answers) // resets the state; actAsOwner decides whether to probe
 	e.actAsOwner(g, e.claim(g))
 }
 

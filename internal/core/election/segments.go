@@ -10,7 +10,7 @@ import (
 )
 
 // segmentIndex tells which subnets are on the same L2 segment (section 6.3). The evidence is an interface of some node
-// with an IP in each. For each subnet, it has the others of the same IP family, with the number of such interfaces.
+// with an IP in each. It maps each pair of subnets of the same IP family to the number of such interfaces.
 //
 // Subnets of different families are unrelated: a node that has only IPv4 on a segment cannot reply to IPv6 clients.
 type segmentIndex map[netip.Prefix]map[netip.Prefix]int
@@ -60,8 +60,7 @@ func (x segmentIndex) connects(nic *replication.Interface, vip netip.Addr) bool 
 	return false
 }
 
-// narrow returns those of some interfaces that are on the L2 segment of a VIP, in their memory. If none is known to be,
-// it returns all.
+// narrow filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it keeps all.
 func (x segmentIndex) narrow(nics []*replication.Interface, vip netip.Addr) []*replication.Interface {
 	connects := func(nic *replication.Interface) bool { return x.connects(nic, vip) }
 	if !slices.ContainsFunc(nics, connects) {

@@ -43,7 +43,7 @@ type synchronizer struct {
 	claims    *claimWriter
 
 	state syncState
-	// lastArrival is when the first record of some speaker arrived last.
+	// lastArrival is when a record last arrived from a speaker that was unknown until then.
 	lastArrival time.Time
 	// joinedAt is when the speaker left the state joining.
 	joinedAt time.Time

@@ -80,7 +80,7 @@ func (t *TerminatingEndpoints) Apply(
 	return adjusted, next
 }
 
-// checkPorts removes the TerminatingPorts of a group if one of them has failed. Otherwise it adds the group to held.
+// checkPorts clears the TerminatingPorts of a group if one of them has failed. A group that keeps them joins held.
 func (t *TerminatingEndpoints) checkPorts(g *announce.Group, failed map[netip.AddrPort]bool) {
 	holds := len(g.TerminatingPorts) > 0
 	for _, port := range g.TerminatingPorts {

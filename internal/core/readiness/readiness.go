@@ -100,7 +100,7 @@ type State struct {
 	Open map[netip.Addr]bool
 	// Waiting has the other VIPs, each with what it waits for.
 	Waiting map[netip.Addr]Condition
-	// Overdue is what those VIPs wait for that have been waiting for unusually long, sorted.
+	// Overdue has the conditions that have held a VIP back for unusually long, sorted.
 	Overdue []Condition
 	// Ports are the health check node ports that the caller must poll, sorted.
 	Ports []uint16
@@ -133,7 +133,7 @@ type vipState struct {
 	open bool
 	// since is when the VIP came to the node.
 	since time.Time
-	// staleUntil is what Gate.staleUntil had for the VIP then.
+	// staleUntil is the VIP's entry in Gate.staleUntil at that time.
 	staleUntil time.Time
 }
 
@@ -193,7 +193,7 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 	return s, next
 }
 
-// waitOf returns the first condition that a VIP does not meet. The wait for it may have timed out.
+// waitOf returns the wait for the first condition that a VIP does not meet. That wait may already have timed out.
 func (g *Gate) waitOf(now time.Time, v vipState, port uint16) wait {
 	delayEnd := later(v.since, g.rulesAt).Add(g.Delay)
 	pollStart := later(delayEnd, v.staleUntil)

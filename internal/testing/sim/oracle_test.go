@@ -123,7 +123,8 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 	return count
 }
 
-// excuse returns the limitation that the events have met. A single fault has no excuse.
+// excuse returns the limitation that could explain why Herald was worse. A single fault has no excuse. The last two
+// cases go by the size of the excess alone, and do not check its cause.
 func (t *trial) excuse(excess time.Duration, moreResets bool) limitation {
 	switch {
 	case len(t.events) == 1:

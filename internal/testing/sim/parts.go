@@ -66,7 +66,7 @@ type partState struct {
 	stopped bool
 	// holds counts the faults that keep the part from starting.
 	holds int
-	// startAt is when the part has started up. It is 0 unless the part is starting.
+	// startAt is when the part will have started. It is 0 unless the part is starting.
 	startAt time.Duration
 	// stops counts how often the part has stopped.
 	stops int

@@ -74,7 +74,7 @@ spec:
                 format: int32
                 type: integer
               checksBlocked:
-                description: 'checksBlocked lists nodes where a hang would go undetected:
+                description: 'checksBlocked lists nodes that cannot be health checked:
                   TCP ports 10256 and 10250 do not respond.'
                 items:
                   type: string
