@@ -88,7 +88,8 @@ func (u *UserSpace) Run(ctx context.Context) error {
 	}
 }
 
-// check returns the result of the first daemon of a node that responds, or else the best of all.
+// check returns the best result of all daemons of a node. A quick kubelet must not hide a slow kube-proxy, because only
+// that can show that the node serves.
 func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
 	ctx, cancel := context.WithTimeout(ctx, liveness.UserSpaceTimeout)
 	var requests sync.WaitGroup
@@ -108,7 +109,7 @@ func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpa
 	best := liveness.UserSpaceUnreachable
 	for range u.daemons {
 		best = max(best, <-results)
-		if best >= liveness.UserSpaceResponds {
+		if best == liveness.UserSpaceServes {
 			break
 		}
 	}

@@ -45,6 +45,16 @@ func kubeProxyWith(t *testing.T, status int, lastUpdated string) Daemon {
 	return at(server.Listener.Addr(), NodeDaemons()[0])
 }
 
+// slow returns a healthy kube-proxy that responds only after the next daemon has been asked, as on a busy node.
+func slow(t *testing.T) Daemon {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		time.Sleep(2 * nextDaemonDelay)
+	}))
+	t.Cleanup(server.Close)
+	return at(server.Listener.Addr(), NodeDaemons()[0])
+}
+
 // hung returns a daemon at whose port only the kernel accepts connections.
 func hung(t *testing.T, daemon Daemon) Daemon {
 	t.Helper()
@@ -76,6 +86,7 @@ func TestUserSpace(t *testing.T) {
 		"kube-proxy has no rules yet": {loopback, []Daemon{kubeProxyWith(t, 200, never)}, liveness.UserSpaceResponds},
 		"kube-proxy is unhealthy":     {loopback, []Daemon{kubeProxyWith(t, 503, synced)}, liveness.UserSpaceResponds},
 		"kube-proxy has ended":        {loopback, []Daemon{ended, withTLS(t, kubelet)}, liveness.UserSpaceResponds},
+		"kube-proxy is slow":          {loopback, []Daemon{slow(t), withTLS(t, kubelet)}, liveness.UserSpaceServes},
 		"kube-proxy hangs":            {loopback, []Daemon{hung(t, kubeProxy), withTLS(t, kubelet)}, liveness.UserSpaceResponds},
 		"all hang":                    {loopback, []Daemon{hung(t, kubeProxy), hung(t, kubelet)}, liveness.UserSpaceSilent},
 		"all have ended":              {loopback, []Daemon{ended}, liveness.UserSpaceSilent},

@@ -61,7 +61,7 @@ func (c *Cluster) checkUserSpace(from, to *node) (liveness.UserSpaceResult, time
 	var took time.Duration
 	for _, daemon := range []Part{KubeProxy, Kubelet} {
 		answer, latency := c.askDaemon(from, to, daemon)
-		if answer >= liveness.UserSpaceResponds {
+		if answer == liveness.UserSpaceServes {
 			return answer, latency
 		}
 		result = max(result, answer)
