@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
@@ -53,7 +54,13 @@ func (e *elector) silentOwnerIsBack(g *group, c replication.Claim) bool {
 
 // abandonTakeover returns a group to the node that this one has taken it from. That node still has the connections.
 func (e *elector) abandonTakeover(g *group, c replication.Claim) {
-	restored := replication.Claim{Owner: g.conflicts.rival, ServiceID: c.ServiceID}
+	owner := g.conflicts.rival
+	earlier := slices.DeleteFunc(c.PreviousOwners.List(), func(node model.NodeName) bool { return node == owner })
+	restored := replication.Claim{
+		Owner:          owner,
+		ServiceID:      c.ServiceID,
+		PreviousOwners: replication.NewPreviousOwners(earlier...),
+	}
 	flag := announcedAll
 	if len(g.Tentative) > 0 {
 		flag = announcedNone // it may never have finished its own probes
