@@ -103,7 +103,7 @@ func (t *trial) judge(comparison *sim.Comparison) limitation {
 	if excess <= sim.Noticeable && !moreResets {
 		return ""
 	}
-	excuse := t.excuse(excess, moreResets)
+	excuse := t.excuse(comparison, excess, moreResets)
 	if excuse == "" {
 		t.fail("%v: the cost for %v is %+v with Herald, and %+v with MetalLB", t.events, comparison.VIP, herald, metalLB)
 	}
@@ -125,7 +125,7 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 
 // excuse returns the limitation that could explain why Herald was worse. A single fault has no excuse. The last two
 // cases go by the size of the excess alone, and do not check its cause.
-func (t *trial) excuse(excess time.Duration, moreResets bool) limitation {
+func (t *trial) excuse(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
 	switch {
 	case len(t.events) == 1:
 		return ""
@@ -133,7 +133,7 @@ func (t *trial) excuse(excess time.Duration, moreResets bool) limitation {
 		return faultWithoutSpeaker
 	case !moreResets && excess <= maxRelearningTime:
 		return slowRelearning
-	case excess <= maxRelearningTime:
+	case excess <= maxRelearningTime && t.Owner(comparison.VIP) != comparison.FirstOwner:
 		return noFailback
 	}
 	return ""
