@@ -214,10 +214,18 @@ func lateSpeaker(t *trial) {
 // the node's Pods run again, because the connections to the old ones are lost anyway.
 func reboot(t *trial) {
 	node := t.bystander()
-	status, _ := t.status.Node(node)
 	t.act(lab.Reboot, node)
 	t.sh(node, "until pid=$(pgrep -x kube-proxy); do sleep 0.01; done; kill -STOP $pid; nft flush ruleset")
 	t.cleanup(func() { t.signal(node, "kube-proxy", "KILL") })
+	t.awaitBoot(node)
+	t.watch()
+	t.dial(allVIPs()...)
+	t.sleep(learningTime)
+}
+
+// awaitBoot waits until the speaker and the web Pod of a node run again after a reboot.
+func (t *trial) awaitBoot(node string) {
+	status, _ := t.status.Node(node)
 	// An orderly shutdown would have closed the session.
 	t.sh(router, fmt.Sprintf("vtysh -N %s -c 'clear bgp %s'", router, status.IPs[0]))
 	t.await(func() error {
@@ -230,7 +238,57 @@ func reboot(t *trial) {
 		return err
 	})
 	t.sleep(stableFor) // for the new endpoint to reach the other nodes
-	t.watch()
-	t.dial(allVIPs()...)
-	t.sleep(learningTime)
+}
+
+// allPodsDeleted: all speakers and controllers are deleted at the same time.
+func allPodsDeleted(t *trial) {
+	t.serve()
+	t.kubectl("delete pods --all -n " + namespace)
+	t.await(func() error { return t.podsReady(namespace) })
+}
+
+// podCIDROverlap: a new Node gets the LAN as its podCIDR, which the CNI ignores. That happens with kubeadm and Calico's
+// default of 192.168.0.0/16. Then a team creates a Service.
+func podCIDROverlap(t *trial) {
+	const added vip = "192.168.2.144"
+	t.sh(added.client(), "ip neighbour flush to "+string(added)) // an earlier event has used the IP
+	t.serve()
+	t.apply(`
+apiVersion: v1
+kind: Node
+metadata: {name: new}
+spec: {podCIDR: 192.168.2.0/24, taints: [{key: new, effect: NoSchedule}]}
+`)
+	t.cleanup(func() {
+		t.kubectl("delete node new")
+		t.kubectl("delete pods --all-namespaces --field-selector spec.nodeName=new --force")
+	})
+	t.sleep(stableFor) // for the controller to see the Node first
+	t.addService("added", port80, added)
+	t.expectResponse(added)
+}
+
+// proxyIPv6Failure: kube-proxy cannot write IPv6 rules on any node, as when a kernel module is missing. A minute later
+// it reports itself as unhealthy, although IPv4 works. Then a team creates an IPv4 Service.
+func proxyIPv6Failure(t *trial) {
+	const ipv4, ipv6 vip = "192.168.2.149", "fd00:2::1:3"
+	// Only the process that has created a table with the owner flag can change it.
+	const lockTable = `setsid sh -c '{
+		echo "delete table ip6 kube-proxy; add table ip6 kube-proxy { flags owner; }"
+		sleep infinity
+	} | nft -i' >/dev/null 2>&1 & echo $! >/run/lock.pid`
+	for _, node := range nodes() {
+		t.change(node, lockTable, "kill -TERM -$(cat /run/lock.pid); pkill -x kube-proxy")
+	}
+	t.sleep(stableFor) // for nft to start
+	t.addService("ipv6", "ipFamilies: [IPv6], "+port80, ipv6)
+	for _, node := range nodes() {
+		t.await(func() error {
+			_, err := t.lab.Exec(t.ctx, node, "sh", "-c", "curl -si localhost:10256/livez | grep -q '^HTTP/1.1 503'")
+			return err
+		})
+	}
+	t.serveOnly(l2Cluster, l2Local, bgpCluster, bgpLocal)
+	t.addService("added", port80, ipv4)
+	t.expectResponse(ipv4)
 }

@@ -28,6 +28,7 @@ const (
 	brokenBGP Kind = "broken-bgp"  // the same, through the router
 	failedL2  Kind = "failed-l2"   // new connections without a response in dialTimeout
 	failedBGP Kind = "failed-bgp"  // the same, through the router
+	outage    Kind = "outage-s"    // seconds in which new connections to an L2 VIP failed
 	lostPaths Kind = "lost-paths"  // next hops that the router lost, even for a moment
 	changedIP Kind = "changed-ips" // Services that lost or changed an IP
 	podSYNs   Kind = "pod-syns"    // SYNs that reached Pods while no client connected
@@ -67,12 +68,15 @@ func (e Event) Avoidable(cost Cost) Cost {
 }
 
 // worse reports whether a cost exceeds a baseline in any kind. A count that depends on chance must be more than
-// twice as high.
+// twice as high. An outage is rounded, so it must be more than a second longer.
 func (e Event) worse(cost, baseline Cost) bool {
 	for kind, n := range cost {
 		limit := baseline[kind]
 		if e.inherent[kind] == unbounded {
 			limit *= 2
+		}
+		if kind == outage {
+			limit++
 		}
 		if n > limit {
 			return true

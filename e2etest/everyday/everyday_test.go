@@ -125,6 +125,8 @@ func TestCompare(t *testing.T) {
 		{Event{Name: "other-kind"}, Cost{brokenL2: 20}, Cost{excessARP: 1}},
 		{Event{Name: "chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 20}},
 		{Event{Name: "no-chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 21}},
+		{Event{Name: "rounded"}, Cost{outage: 5}, Cost{outage: 6}},
+		{Event{Name: "slower"}, Cost{outage: 5}, Cost{outage: 7}},
 		{Event{Name: "exception", exception: true}, Cost{}, Cost{brokenL2: 20}},
 	} {
 		events = append(events, row.event)
@@ -136,14 +138,16 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	var table strings.Builder
-	if worse, err := Compare(&table, events, herald, metallb); worse != 2 || err != nil {
-		t.Errorf("%d events are worse, error %v; want 2", worse, err)
+	if worse, err := Compare(&table, events, herald, metallb); worse != 3 || err != nil {
+		t.Errorf("%d events are worse, error %v; want 3", worse, err)
 	}
 	want := `EVENT       METALLB        HERALD         VERDICT
 better      broken-l2=20   none           ok
 other-kind  broken-l2=20   excess-arp=1   WORSE
 chance      broken-bgp=10  broken-bgp=20  ok
 no-chance   broken-bgp=10  broken-bgp=21  WORSE
+rounded     outage-s=5     outage-s=6     ok
+slower      outage-s=5     outage-s=7     WORSE
 exception   none           broken-l2=20   worse, accepted
 `
 	if diff := cmp.Diff(want, table.String()); diff != "" {

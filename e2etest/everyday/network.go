@@ -126,3 +126,48 @@ func portCheck(t *trial) {
 		t.sh(node, "setpriv --reuid 65534 --clear-groups sh -c 'curl --max-time 2 192.168.2.200:179 || true'")
 	}
 }
+
+// subnetIP: a pool is outside the nodes' subnet, and somebody gives one node an IP in the pool's subnet.
+func subnetIP(t *trial) {
+	const offSubnet vip = "198.51.100.10"
+	t.addOffSubnetService(offSubnet)
+	t.serveOnly(offSubnet)
+	t.addSubnetIP(offSubnet)
+}
+
+// subnetIPFailover: after the same change, the owner loses its cable.
+func subnetIPFailover(t *trial) {
+	const offSubnet vip = "198.51.100.11"
+	t.addOffSubnetService(offSubnet)
+	t.addSubnetIP(offSubnet)
+	t.sleep(learningTime)
+	owner := t.ownerOf(offSubnet)
+	t.watchOutage(offSubnet)
+	t.act(lab.Cut, owner)
+	t.cleanup(func() { t.act(lab.Plug, owner) })
+	t.sleep(learningTime)
+}
+
+// addOffSubnetService creates a Service with an IP in 198.51.100.0/24, which the client resolves with ARP.
+func (t *trial) addOffSubnetService(v vip) {
+	t.change(v.client(), "ip route add "+string(v)+" dev eth0", "ip route delete "+string(v))
+	t.apply(pool("off-subnet", string(v)+"/32"), `
+apiVersion: metallb.io/v1beta1
+kind: L2Advertisement
+metadata: {name: off-subnet, namespace: metallb-system}
+spec: {ipAddressPools: [off-subnet]}
+`)
+	t.cleanup(func() {
+		t.kubectl("delete -n " + namespace + " l2advertisements.metallb.io,ipaddresspools.metallb.io off-subnet")
+	})
+	t.addService("off-subnet", localOnly+port80, v)
+	t.awaitResponse(v)
+}
+
+// addSubnetIP gives an IP in 198.51.100.0/24 to a node that does not own the VIP.
+func (t *trial) addSubnetIP(v vip) {
+	const address = "198.51.100.2/24 dev eth0"
+	owner := t.ownerOf(v)
+	others := slices.DeleteFunc(nodes(), func(node string) bool { return node == owner })
+	t.change(others[0], "ip address add "+address, "ip address delete "+address)
+}

@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,6 +35,8 @@ const (
 	// A client opens a new connection every dialEvery. dialTimeout allows for a few retransmissions.
 	dialEvery   = 200 * time.Millisecond
 	dialTimeout = 5 * time.Second
+	// attemptTimeout ends a connection attempt before TCP retransmits its SYN, so the attempt tests one moment.
+	attemptTimeout = 950 * time.Millisecond
 	// stallTimeout is long enough for TCP, which backs off exponentially, to recover from the longest stall.
 	stallTimeout = 30 * time.Second
 	// arpLimit is the number of ARP packets per second above which Dynamic ARP Inspection disables a port by default.
@@ -136,9 +140,32 @@ func (t *trial) dialOnce(v vip) {
 	}
 }
 
+// watchOutage keeps opening new connections to a VIP, and counts the time in which they fail.
+func (t *trial) watchOutage(v vip) {
+	var failures atomic.Int64
+	t.repeat(dialEvery, func() error {
+		t.observers.Go(func() {
+			if t.attempt(v) != nil {
+				failures.Add(1)
+			}
+		})
+		return nil
+	})
+	t.cleanup(func() { t.chargeOutage(time.Duration(failures.Load()) * dialEvery) })
+}
+
+func (t *trial) chargeOutage(d time.Duration) { t.charge(outage, int(math.Round(d.Seconds()))) }
+
+// attempt is a request to a VIP that fails unless the VIP works right now.
+func (t *trial) attempt(v vip) error { return t.requestWithin(attemptTimeout, v.client(), v.http()) }
+
 // request sends an HTTP request on a new connection, and waits for the response.
 func (t *trial) request(client string, server netip.AddrPort) error {
-	deadline := time.Now().Add(dialTimeout)
+	return t.requestWithin(dialTimeout, client, server)
+}
+
+func (t *trial) requestWithin(timeout time.Duration, client string, server netip.AddrPort) error {
+	deadline := time.Now().Add(timeout)
 	var conn net.Conn
 	err := t.lab.Do(client, func() (err error) {
 		conn, err = (&net.Dialer{Deadline: deadline}).DialContext(t.ctx, "tcp", server.String())

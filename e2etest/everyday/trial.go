@@ -228,29 +228,35 @@ func (t *trial) resetBackoff() {
 func restarted(status corev1.ContainerStatus) bool { return status.RestartCount > 0 }
 
 // podNetns returns the path of the network namespace of a node's web Pod.
-func (t *trial) podNetns(node string) (path string) {
-	pod := t.daemonPods(metav1.NamespaceDefault)[node]
+func (t *trial) podNetns(node string) string {
+	return t.netns(t.daemonPods(metav1.NamespaceDefault)[node].Name)
+}
+
+// netns returns the path of the network namespace of a Pod.
+func (t *trial) netns(pod string) (path string) {
 	t.step(func() error {
 		processes, _ := filepath.Glob(filepath.Join(t.lab.ProcDir(), "[0-9]*")) // the pattern is valid
 		for _, dir := range processes {
 			environment, _ := os.ReadFile(filepath.Join(dir, "environ")) // the process may have exited
-			if slices.Contains(strings.Split(string(environment), "\x00"), "HOSTNAME="+pod.Name) {
+			if slices.Contains(strings.Split(string(environment), "\x00"), "HOSTNAME="+pod) {
 				path = filepath.Join(dir, "ns", "net")
 				return nil
 			}
 		}
-		return fmt.Errorf("no web Pod runs on %s", node)
+		return fmt.Errorf("no process runs in the Pod %q", pod)
 	})
 	return path
 }
 
 // podNft runs nft in the network namespace of a node's web Pod.
-func (t *trial) podNft(node, command string) (output []byte) {
-	netns := t.podNetns(node)
+func (t *trial) podNft(node, command string) []byte { return t.nft(t.podNetns(node), command) }
+
+// nft runs nft in a network namespace.
+func (t *trial) nft(netns, command string) (output []byte) {
 	t.step(func() (err error) {
 		output, err = exec.CommandContext(t.ctx, "nsenter", "--net="+netns, "nft", command).CombinedOutput()
 		if err != nil {
-			return fmt.Errorf("run nft in the Pod on %s: %w: %s", node, err, output)
+			return fmt.Errorf("run nft in %s: %w: %s", netns, err, output)
 		}
 		return nil
 	})

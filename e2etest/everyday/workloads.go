@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -201,4 +202,42 @@ func podRollout(t *trial) {
 	t.dial(allVIPs()...)
 	t.kubectl("rollout restart daemonset/web")
 	t.kubectl("rollout status --timeout=1m daemonset/web")
+}
+
+// lingerSeconds is how long a Pod of ingressRollout keeps running after it has closed its port.
+const lingerSeconds = 8
+
+// ingressRollout: the only Pod of a Local Service is replaced by one on another node, and back. The old Pod closes its
+// port immediately, as nginx does, and then takes a while to finish its work.
+func ingressRollout(t *trial) {
+	const ingress vip = "192.168.2.142"
+	t.cleanup(func() { t.kubectl("delete pods -l app=ingress --grace-period=1") })
+	t.startIngressPod("first", "node1")
+	t.apply(strings.Replace(service("ingress", localOnly+port80, ingress), "app: web", "app: ingress", 1))
+	t.cleanup(func() { t.kubectl("delete service ingress") })
+	t.awaitResponse(ingress)
+	t.watchOutage(ingress)
+	t.startIngressPod("second", "node2")
+	t.stopIngressPod("first")
+	t.startIngressPod("third", "node1")
+	t.stopIngressPod("second")
+}
+
+func (t *trial) startIngressPod(name, node string) {
+	t.apply(fmt.Sprintf(`
+apiVersion: v1
+kind: Pod
+metadata: {name: %s, labels: {app: ingress}}
+spec:
+  nodeName: %s
+  containers: [{name: web, image: example/web, lifecycle: {preStop: {sleep: {seconds: %d}}}}]
+`, name, node, lingerSeconds))
+	t.kubectl("wait --for=condition=Ready --timeout=1m pod " + name)
+}
+
+func (t *trial) stopIngressPod(name string) {
+	t.kubectl("delete --wait=false pod " + name)
+	t.nft(t.netns(name),
+		"table inet event { chain input { type filter hook input priority 0; tcp flags syn reject with tcp reset; }; }")
+	t.kubectl("wait --for=delete --timeout=1m pod " + name)
 }
