@@ -76,6 +76,11 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Hung []string `json:"hung,omitempty"`
 
+	// arpOnly lists unreachable nodes that keep their VIPs only because they still answer ARP or NDP for them.
+	// +optional
+	// +listType=atomic
+	ARPOnly []string `json:"arpOnly,omitempty"`
+
 	// checksBlocked lists nodes that cannot be health checked: TCP ports 10256 and 10250 do not respond.
 	// +optional
 	// +listType=atomic

@@ -592,6 +592,11 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.ARPOnly != nil {
+		in, out := &in.ARPOnly, &out.ARPOnly
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.ChecksBlocked != nil {
 		in, out := &in.ChecksBlocked, &out.ChecksBlocked
 		*out = make([]string, len(*in))

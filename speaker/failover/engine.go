@@ -341,7 +341,8 @@ func (e *Engine) report(r *election.Ready) {
 // logPeers logs what this node knows of its peers and interfaces, if that has changed.
 func (e *Engine) logPeers(s *election.Status) {
 	attrs := []any{
-		"unreachable", s.Unreachable, "hung", s.Hung, "proxyingFor", s.ProxyingFor, "interfacesDown", s.DownInterfaces,
+		"unreachable", s.Unreachable, "hung", s.Hung, "arpOnly", s.ARPOnly, "proxyingFor", s.ProxyingFor,
+		"interfacesDown", s.DownInterfaces,
 	}
 	if !reflect.DeepEqual(attrs, e.loggedPeers) {
 		e.loggedPeers = attrs

@@ -84,6 +84,9 @@ func Writes(
 	for _, node := range n.ProxyingFor {
 		state.ProxyingFor = append(state.ProxyingFor, string(node))
 	}
+	for _, node := range n.ARPOnly {
+		state.ARPOnly = append(state.ARPOnly, string(node))
+	}
 	for _, node := range n.Hung {
 		state.Hung = append(state.Hung, string(node))
 	}

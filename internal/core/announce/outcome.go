@@ -98,6 +98,8 @@ type Outcomes struct {
 	paths map[model.ServiceKey][]Path
 	// proxies caches Reports.Proxies.
 	proxies map[model.NodeName]model.NodeName
+	// arpOnly caches Reports.arpOnly.
+	arpOnly map[model.NodeName]bool
 	// faults caches Reports.Faults.
 	faults map[model.NodeName]Fault
 }
@@ -109,6 +111,7 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 		reports: reports,
 		paths:   r.Paths(reports),
 		proxies: reports.Proxies(),
+		arpOnly: reports.arpOnly(),
 		faults:  reports.Faults(),
 	}
 }
@@ -124,6 +127,8 @@ func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
 	case len(answering) == 1: // the others have found this node on the network
 		owners = answering
 		last = answering[0].Node
+	case r.arpOnly[last] && r.Verdict(ProtocolL2, key).Code == "":
+		return answeredByUnreachable(last)
 	case r.proxies[previous.nodeFor(ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
 		owners = []Report{{Node: last}} // the node still has the VIP
 	}
@@ -166,6 +171,15 @@ func (r *Outcomes) answeredBySeveral(key model.ServiceKey, owners []Report) Outc
 		return out.partial(why)
 	}
 	return out
+}
+
+// answeredByUnreachable is the Outcome of a Service whose owner answers ARP and NDP, and nothing else.
+func answeredByUnreachable(owner model.NodeName) Outcome {
+	out := announcedBy(owner, ProtocolL2)
+	out.Announcer.LastOwner = owner
+	return out.partial(reason.New(reason.OwnerUnreachable,
+		"but node %q only answers ARP or NDP: its speaker is unreachable, and no health check shows that it serves "+
+			"clients; check its firewall and routes, or power it off to force a failover", owner))
 }
 
 // answeredByOne is the Outcome of a Service whose owner answers ARP and NDP, and reports no address conflict.

@@ -131,6 +131,7 @@ func checkTextAgrees(t *testing.T, out announce.Outcome) {
 
 func TestOutcome(t *testing.T) {
 	t.Parallel()
+	onlyA := []model.NodeName{"a"}
 	l2 := func(node string, second int64) announce.Report {
 		return announce.Report{Node: model.NodeName(node), At: time.Unix(second, 0)}
 	}
@@ -264,6 +265,27 @@ func TestOutcome(t *testing.T) {
 			answeredBy("a"),
 			`Announcing: announcing from node "a" with protocol "layer2"`,
 			true,
+		},
+		{
+			"the owner answers ARP, and nothing else",
+			nil,
+			map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: onlyA, ARPOnly: onlyA}},
+			nil,
+			answeredBy("a"),
+			`OwnerUnreachable: announcing from node "a" with protocol "layer2"; but node "a" only answers ARP or NDP`,
+			false,
+		},
+		{
+			"but it reaches the API server",
+			nil,
+			map[model.NodeName]*announce.Speaker{
+				"a": {Node: "a", Unreachable: []model.NodeName{"b"}},
+				"b": {Node: "b", Unreachable: onlyA, Proxying: onlyA, ARPOnly: onlyA},
+			},
+			[]announce.Report{l2("a", 1)},
+			answeredBy("a"),
+			`Announcing: announcing from node "a" with protocol "layer2"; but its speaker and that of node "b" cannot`,
+			false,
 		},
 		{
 			"the report of a node was replaced",

@@ -38,6 +38,8 @@ type Speaker struct {
 	WaitingFor []readiness.Condition
 	// Proxying are the nodes for which it does proxy ARP and NDP, because their own speakers are down.
 	Proxying []model.NodeName
+	// ARPOnly are the nodes that answer ARP or NDP for their VIPs, while nothing else on them responds to it.
+	ARPOnly []model.NodeName
 	// Port is where it listens for other speakers, or 0 if it does not report that.
 	Port int
 	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.
@@ -152,6 +154,20 @@ func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
 		}
 	}
 	return proxies
+}
+
+// arpOnly returns the nodes that some speaker lists as ARPOnly, except those whose own speakers still report. Such a
+// node reaches the API server, so only the traffic between the nodes is blocked.
+func (r *Reports) arpOnly() map[model.NodeName]bool {
+	nodes := map[model.NodeName]bool{}
+	for _, speaker := range r.Speakers { // a set does not depend on the order
+		for _, node := range speaker.ARPOnly {
+			if r.Speakers[node] == nil {
+				nodes[node] = true
+			}
+		}
+	}
+	return nodes
 }
 
 // PartitionedPeer returns a peer of the node such that both speakers are alive but cannot reach each other. It returns

@@ -25,6 +25,8 @@ type conflictHistory struct {
 	rival model.NodeName
 	// rivalInformedAt is the time up to which the rival has been sent the claims, if it was reachable.
 	rivalInformedAt time.Time
+	// rivalAnsweredAt is when the rival, with an unreachable speaker, last kept the group by answering a VIP probe.
+	rivalAnsweredAt time.Time
 
 	// announced means that this node has announced the group, and has not asked a later owner to announce it since.
 	// So some clients may still have this node's MAC address.
@@ -38,6 +40,9 @@ type conflictHistory struct {
 }
 
 func (h *conflictHistory) recordTakeover(now time.Time, from model.NodeName, cause Cause) {
+	if from != h.rival {
+		h.rivalAnsweredAt = time.Time{}
+	}
 	h.takenAt = now
 	h.cause = cause
 	h.rival = from

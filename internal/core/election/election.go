@@ -158,6 +158,9 @@ type Status struct {
 	Unreachable []model.NodeName
 	// ProxyingFor are the nodes on whose behalf this one answers ARP and NDP, sorted.
 	ProxyingFor []model.NodeName
+	// ARPOnly are the nodes that keep their VIPs only because they answer ARP or NDP for them, sorted. Their speakers
+	// are unreachable, and no check shows that they serve their clients.
+	ARPOnly []model.NodeName
 	// DownInterfaces are the names of this node's interfaces that have no carrier, or are isolated.
 	DownInterfaces []string
 	// UnmonitoredInterfaces are the names of this node's interfaces on which no other node has ever answered a probe.

@@ -162,6 +162,9 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 		return
 	}
 	r.peers.DistrustUserSpaceChecks(node)
+	if node == g.conflicts.rival {
+		g.conflicts.rivalAnsweredAt = r.now
+	}
 	r.claims.write(g, replication.Claim{Owner: node, ServiceID: c.ServiceID}, announcedAll)
 	g.serving = replication.Claim{} // this node has not answered, so there is no conflict to resolve
 	r.scheduler.schedule(g, r.now)

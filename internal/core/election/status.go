@@ -36,6 +36,7 @@ func (r *statusReporter) update(ready *Ready) {
 		Synced:        r.sync.state != joining,
 		Unreachable:   old.status.Unreachable,
 		ProxyingFor:   r.withoutLatePeers(r.proxiedOwners()),
+		ARPOnly:       r.arpOnlyOwners(),
 		Hung:          r.peers.HungPeers(),
 		ChecksBlocked: r.peers.BlockedPeers(),
 	}
@@ -78,6 +79,27 @@ func (r *statusReporter) proxiedOwners() (owners []model.NodeName) {
 	return slices.Compact(owners)
 }
 
+// arpOnlyOwners returns the owners that have stopped a takeover by answering its VIP probe, and have shown no other
+// sign of life lately, sorted.
+func (r *statusReporter) arpOnlyOwners() (owners []model.NodeName) {
+	for _, g := range r.plan.groups {
+		owner := g.conflicts.rival
+		answeredAt := g.conflicts.rivalAnsweredAt
+		// This node repeats the takeover every few seconds, and the owner keeps the group meanwhile.
+		stillOwns := g.monitor.owner == owner || g.state == Probing
+		if answeredAt.IsZero() || !stillOwns {
+			continue
+		}
+		heardSince := r.peers.LastHeartbeat(owner).After(answeredAt)
+		serves := r.now.Sub(r.peers.LastServed(owner)) < silenceTimeout
+		if !heardSince && !serves {
+			owners = append(owners, owner)
+		}
+	}
+	slices.Sort(owners)
+	return slices.Compact(owners)
+}
+
 // withoutLatePeers removes the speakers whose heartbeats are merely late, and notes if there are any. On a busy host
 // they are late all the time, and each report makes work for the API server and for all nodes.
 func (r *statusReporter) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
@@ -95,6 +117,7 @@ func (s *Status) equal(other *Status) bool {
 	return s.Synced == other.Synced &&
 		slices.Equal(s.Unreachable, other.Unreachable) &&
 		slices.Equal(s.ProxyingFor, other.ProxyingFor) &&
+		slices.Equal(s.ARPOnly, other.ARPOnly) &&
 		slices.Equal(s.DownInterfaces, other.DownInterfaces) &&
 		slices.Equal(s.UnmonitoredInterfaces, other.UnmonitoredInterfaces) &&
 		slices.Equal(s.Hung, other.Hung) &&

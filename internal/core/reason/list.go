@@ -56,6 +56,7 @@ const (
 	ProxyNotReady     Code = "ProxyNotReady"
 	AddressConflict   Code = "AddressConflict"
 	ReversePathFilter Code = "ReversePathFilter"
+	OwnerUnreachable  Code = "OwnerUnreachable"
 )
 
 // The reason of the Service condition heraldlb.io/ClientsAnswered.
@@ -363,6 +364,11 @@ func announcementReasons() []Info {
 			Meaning: "rp_filter drops requests on an interface without an IPv4 address.",
 			Fix: "On eligible nodes, set rp_filter=0 for the interface and for \"all\", " +
 				"or add an IPv4 address and set rp_filter=2.",
+		},
+		{
+			Code: OwnerUnreachable, Subject: Announced,
+			Meaning: "The owner keeps the IP by answering ARP or NDP, but nothing shows that it serves clients.",
+			Fix:     "Check the node's firewall and routes, or power it off to force a failover.",
 		},
 	}
 }

@@ -43,6 +43,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Interfaces:  s.Status.Interfaces,
 			Port:        int(s.Status.Port),
 			Proxying:    nodeNames(s.Status.ProxyingFor),
+			ARPOnly:     nodeNames(s.Status.ARPOnly),
 			Unreachable: nodeNames(sorted.Set(s.Status.Unreachable)),
 			Hung:        nodeNames(sorted.Set(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),

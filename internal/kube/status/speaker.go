@@ -90,6 +90,7 @@ func SpeakerState(
 	desired.Subnets = sorted.Set(observed.Subnets)
 	desired.Unreachable = observed.Unreachable
 	desired.Hung = observed.Hung
+	desired.ARPOnly = observed.ARPOnly
 	desired.ChecksBlocked = observed.ChecksBlocked
 	desired.UnmonitoredInterfaces = observed.UnmonitoredInterfaces
 	desired.Health = observed.Health

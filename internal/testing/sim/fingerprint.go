@@ -103,6 +103,7 @@ func (f *fingerprint) status(s election.Status) {
 	f.flags(s.Synced)
 	f.nodes(s.Unreachable...)
 	f.nodes(s.ProxyingFor...)
+	f.nodes(s.ARPOnly...)
 	f.nodes(s.Hung...)
 	for _, name := range s.DownInterfaces {
 		f.text(name)

@@ -3,6 +3,7 @@
 package sim_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -141,6 +142,37 @@ func TestOwnerProbesAgainWhileUnheard(t *testing.T) {
 		w.SetSwitch(sim.LAN, true)
 		return nil
 	})
+}
+
+// An owner behind a firewall keeps its VIPs, because it answers the probes for them. Its backup reports that, unless
+// kube-proxy shows that the node serves.
+func TestOwnerOnlyAnswersARP(t *testing.T) {
+	t.Parallel()
+	for name, closed := range map[string][]sim.Part{"gossip": nil, "all": {sim.KubeProxy, sim.Kubelet}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			runScenario(t, sim.Config{ClosedPorts: closed}, []int{3}, func(w *world, owner model.NodeName) nodeList {
+				wantReported := func(want bool) {
+					reports := func(n model.NodeName) bool { return slices.Contains(w.Status(n).ARPOnly, owner) }
+					if got := slices.ContainsFunc(w.allExcept(owner), reports); got != want {
+						t.Errorf("at %v, %s is reported as ARPOnly: %t, want %t", w.Now(), owner, got, want)
+					}
+				}
+				w.SetFirewalled(owner, true)
+				w.Run(3 * time.Second)
+				wantReported(false)
+				w.Run(7 * time.Second)
+				for range 100 { // through several more attempts to take over
+					wantReported(closed != nil)
+					w.Run(100 * ms)
+				}
+				w.SetFirewalled(owner, false)
+				w.Run(5 * time.Second)
+				wantReported(false)
+				return nil
+			})
+		})
+	}
 }
 
 // The Pod of a speaker that has long been down is deleted. The time for its replacement counts from then.

@@ -68,6 +68,13 @@ spec:
           status:
             description: status is the state that the component reports.
             properties:
+              arpOnly:
+                description: arpOnly lists unreachable nodes that keep their VIPs
+                  only because they still answer ARP or NDP for them.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               bgpStatusLimit:
                 description: bgpStatusLimit is set when exceeded, which disables ServiceBGPStatus
                   objects.
