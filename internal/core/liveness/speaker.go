@@ -235,10 +235,11 @@ func (d *Detector) AliveSince(node model.NodeName) (since time.Time, alive bool)
 	return time.Time{}, false
 }
 
-// LastHeartbeat returns when a speaker was last known to run. It is zero if it never was.
+// LastHeartbeat returns a time after which a speaker has sent a heartbeat, or zero if it never has. That memberlist
+// lists a speaker does not count: it also lists one that has no plan, because its node has no Service rules.
 func (d *Detector) LastHeartbeat(node model.NodeName) time.Time {
 	if p := d.peers.byName[node]; p != nil {
-		return p.lastHeartbeat
+		return p.provenAliveAt
 	}
 	return time.Time{}
 }

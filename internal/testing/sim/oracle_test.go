@@ -135,8 +135,17 @@ func (t *trial) excuse(comparison *sim.Comparison, excess time.Duration, moreRes
 		return slowRelearning
 	case excess <= maxRelearningTime && t.Owner(comparison.VIP) != comparison.FirstOwner:
 		return noFailback
+	case excess <= maxRelearningTime && t.hasReturned(comparison):
+		return missedUpdate
 	}
 	return ""
+}
+
+// hasReturned reports whether a VIP has gone back to its first owner.
+func (t *trial) hasReturned(comparison *sim.Comparison) bool {
+	return slices.ContainsFunc(t.Moves, func(move sim.Move) bool {
+		return move.VIP == comparison.VIP && move.To == comparison.FirstOwner
+	})
 }
 
 // hitsNodeWithoutSpeaker reports whether one event has stopped the speaker of a node that another one has hit.
