@@ -275,7 +275,9 @@ func (s *Status) checkKubeProxy(v *View) {
 
 // checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
 func (s *Status) checkObjects(v *View) {
-	warnings := []reason.Code{reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet, reason.OverlapsPodCIDR}
+	warnings := []reason.Code{
+		reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet, reason.OverlapsPodCIDR,
+	}
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)

@@ -142,7 +142,8 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 	timers.Probe = 2 * conflictProbeInterval
 	timers.MaxProbeBackoff = conflictProbeInterval
 	s.responder = arpndp.New(timers, s.logger("l2"))
-	userSpace := healthcheck.NewUserSpace([]healthcheck.Daemon{{Port: s.cfg.APIPort, Request: healthcheck.HTTPSRequest}})
+	apiServer := healthcheck.Daemon{Port: s.cfg.APIPort, Request: healthcheck.HTTPSRequest}
+	userSpace := healthcheck.NewUserSpace([]healthcheck.Daemon{apiServer})
 	s.engine = failover.New(failover.Config{
 		Drivers: failover.Drivers{
 			Responder:  s.responder,

@@ -75,7 +75,8 @@ func (s *Supervisor) repair(ctx context.Context) error {
 }
 
 func (s *Supervisor) uninstall(ctx context.Context) error {
-	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--ignore-not-found")
+	namespace := "--namespace=" + s.opts.Namespace
+	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, namespace, "--ignore-not-found")
 }
 
 // clear deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves

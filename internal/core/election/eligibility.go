@@ -67,7 +67,8 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	if len(nics) > 0 {
 		return nics
 	}
-	onSegment := slices.ContainsFunc(all, func(nic replication.Interface) bool { return c.segments.connects(&nic, vip) })
+	connects := func(nic replication.Interface) bool { return c.segments.connects(&nic, vip) }
+	onSegment := slices.ContainsFunc(all, connects)
 	return selectInterfaces(all, func(*replication.Interface) bool { return onSegment })
 }
 

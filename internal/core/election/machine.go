@@ -50,7 +50,12 @@ func New(cfg Config) *Machine {
 		grace: max(0, cfg.Liveness.DeadInterval-liveness.DefaultDeadInterval),
 		table: replication.NewTable(),
 	}}
-	m.cluster = &cluster{view: m.view, self: ring.PositionOf(cfg.Self), subnets: subnetIndex{}, segments: segmentIndex{}}
+	m.cluster = &cluster{
+		view:     m.view,
+		self:     ring.PositionOf(cfg.Self),
+		subnets:  subnetIndex{},
+		segments: segmentIndex{},
+	}
 	m.peers = liveness.New(cfg.Liveness, m.cluster)
 	replicatorConfig := replication.Config{Self: cfg.Self, Seed: cfg.Liveness.Clock}
 	m.replicator = replication.NewReplicator(replicatorConfig, m.table, m.peers)

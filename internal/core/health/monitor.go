@@ -18,7 +18,7 @@ const (
 	maxAttempts = 10_000
 	// minAttempts is how many answered attempts, or how many unanswered ones, a window needs for a result.
 	minAttempts = 3
-	// Anybody can send SYNs that get no answer, and each change of the report causes API writes. So the changes are rate
+	// Anybody can send SYNs that get no answer, and each change of the report causes API writes. So changes are rate
 	// limited: a burst of reportBurst, and then one per reportInterval. One token of the budget is a second.
 	reportBurst = 3
 	reportCost  = int(reportInterval / time.Second)

@@ -46,7 +46,8 @@ func (r *recentSenders) add(now time.Time, mac MAC) {
 }
 
 func (r *recentSenders) contains(now time.Time, mac MAC) bool {
-	return slices.ContainsFunc(r.entries[:], func(s sender) bool { return s.mac == mac && now.Sub(s.at) < maxShimDelay })
+	matches := func(s sender) bool { return s.mac == mac && now.Sub(s.at) < maxShimDelay }
+	return slices.ContainsFunc(r.entries[:], matches)
 }
 
 // noteSender remembers the sender of a request for a VIP, if a copy of the request may arrive on a shim.

@@ -83,7 +83,8 @@ func (in *Installer) requireRemoved(ctx context.Context, class string) error {
 		served, _ := ctl.Args(speaker.Args).Value("lb-class")
 		if isHeraldSpeaker(speaker) && (set.Namespace == in.Namespace || served == class) {
 			return fmt.Errorf("namespace %s has no Helm release named %s, but Herald still runs as DaemonSet %s/%s; "+
-				"check --herald-namespace, --release and --lb-class, or first remove it with the tool that installed it",
+				"check --herald-namespace, --release and --lb-class, "+
+				"or first remove it with the tool that installed it",
 				in.Namespace, in.Helm.Release, set.Namespace, set.Name)
 		}
 	}

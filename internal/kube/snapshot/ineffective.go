@@ -163,7 +163,8 @@ func (v *validator) checkPodCIDRs(p *model.Pool, nodes []model.Node) {
 				continue
 			}
 			v.note(reason.OverlapsPodCIDR, "spec.addresses", p.Ranges[n].String(),
-				"the range overlaps %s, the podCIDR of node %q: if the CNI assigns Pod IPs from it, use other addresses",
+				"the range overlaps %s, the podCIDR of node %q: "+
+					"if the CNI assigns Pod IPs from it, use other addresses",
 				cidr, nodes[i].Name)
 			return
 		}

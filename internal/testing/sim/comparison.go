@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Noticeable is how much later than the model of MetalLB Herald may act. The real MetalLB varies by as much from run
-	// to run. So an outage may be this much longer, and a connection that Herald lets through in that time may break.
+	// Noticeable is how much later than the model of MetalLB Herald may act. The real MetalLB varies by as much.
+	// So an outage may be this much longer, and a connection that Herald lets through in that time may break.
 	Noticeable = 2 * time.Second
 	// sampleInterval is how often the clients of a Comparison try their VIP.
 	sampleInterval = 200 * time.Millisecond
@@ -151,8 +151,8 @@ func (co *Comparison) sampleMetalLB(reference *metalLB) {
 // Herald returns the cost with Herald so far.
 func (co *Comparison) Herald() Cost { return co.herald.cost }
 
-// MetalLB returns the cost with MetalLB so far, if the VIP began on the same node as with Herald. Its hash decides where
-// it goes from there, so each field is the highest of these placements.
+// MetalLB returns the cost with MetalLB so far, if the VIP began on the same node as with Herald. Its hash decides
+// where it goes from there, so each field is the highest of these placements.
 func (co *Comparison) MetalLB() (worst Cost) {
 	for i := range co.metalLB {
 		v := &co.metalLB[i]
