@@ -19,6 +19,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -35,6 +36,16 @@ const (
 	announcementsDebounce = 100 * time.Millisecond
 	// announcementsRest limits the reconciler to a tenth of a core, as long as each reconcile is quick.
 	announcementsRest = 9
+)
+
+// The API server sends each write of a Service to all speakers. While many of them start, the explanation why nobody
+// announces a Service changes again and again, and those writes would keep the speakers from starting. So they share a
+// budget, in which a write costs one token for each node.
+const (
+	rewordingRate  = 100
+	rewordingBurst = 1000
+	// maxRewordingCost keeps the explanations moving in a very large cluster.
+	maxRewordingCost = 100
 )
 
 // reportWriter sends writes that change no IPs. *kube.Writer implements it.
@@ -59,6 +70,8 @@ type announcementReconciler struct {
 	// observations carries the state of the debouncer from one reconcile to the next.
 	observations map[subject]observation
 	health       healthWatcher
+	// rewordings is the budget that rewordingRate describes.
+	rewordings pace.TokenBucket
 }
 
 // SetupWithManager registers the reconciler and its watches.
@@ -117,6 +130,8 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	writes := deleteSupersededReports(objs.L2Statuses, &reports)
 	writes = append(writes, dropDeadNodes(objs, &reports, debounce)...)
 
+	r.rewordings.Rate = rewordingRate
+	r.rewordings.Size = rewordingBurst
 	outcomes := plan.Outcomes(&reports)
 	r.health.unanswered = outcomes.Unanswered()
 	conditions := conditionPlanner{
@@ -125,6 +140,8 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 		speakers:       reports.Speakers,
 		conflictingIPs: partialConflicts(objs.L2Statuses),
 		debounce:       debounce,
+		rewordings:     &r.rewordings,
+		rewordingCost:  min(len(objs.Nodes), maxRewordingCost),
 	}
 	services := make(map[model.ServiceKey]*corev1.Service, len(objs.Services))
 	for _, svc := range objs.Services {
@@ -151,6 +168,9 @@ type conditionPlanner struct {
 	// conflictingIPs is the result of partialConflicts.
 	conflictingIPs map[model.ServiceKey][]netip.Addr
 	debounce       *debouncer
+	// rewordings is announcementReconciler.rewordings, and rewordingCost is what one write takes from it.
+	rewordings    *pace.TokenBucket
+	rewordingCost int
 }
 
 // nextWrite returns the write that updates one condition of a Service, or false if none is due. There is never more
@@ -192,7 +212,23 @@ func (p *conditionPlanner) announcedWrite(
 		return write, true
 	}
 	id := subject{service: key, condition: api.ConditionAnnounced}
-	return write, p.debounce.observe(id, outcome.Reason.Code, delay)
+	if !p.debounce.observe(id, outcome.Reason.Code, delay) {
+		return status.Write{}, false
+	}
+	wasFalse := meta.IsStatusConditionFalse(obj.Status.Conditions, api.ConditionAnnounced)
+	if onlyRewords := wasFalse && !outcome.Announcer.Active(); onlyRewords {
+		return write, p.mayReword(now)
+	}
+	return write, true
+}
+
+// mayReword takes one write from the budget of rewordings. If that is empty, it asks for another reconcile.
+func (p *conditionPlanner) mayReword(now time.Time) bool {
+	if p.rewordings.Take(now, p.rewordingCost) {
+		return true
+	}
+	p.debounce.requeueAfter = kube.Sooner(p.debounce.requeueAfter, announce.Debounce)
+	return false
 }
 
 // clientsWrite is announcedWrite for the condition heraldlb.io/ClientsAnswered. The condition appears and disappears

@@ -246,3 +246,31 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.answers("b")
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")
 }
+
+// TestRewordingsAreRateLimited: in a large cluster, an explanation that keeps changing is rewritten only now and then.
+// That does not hold up the news that the Service is announced.
+func TestRewordingsAreRateLimited(t *testing.T) {
+	t.Parallel()
+	nodes := []string{"a"}
+	for i := range 99 {
+		nodes = append(nodes, fmt.Sprint("n", i))
+	}
+	s := newStage(t, nodes...)
+	s.endpoint()
+	s.after(0)
+	s.after(announce.Debounce)
+	s.reports("a")
+	state := s.objs.ConfigurationStates[len(nodes)-1]
+	rewritten := 0
+	for i := range 100 {
+		state.Status.Interfaces = [][]string{{}, {"eth0"}}[i%2]
+		if len(s.after(0)) > 0 {
+			rewritten++
+		}
+	}
+	if want := rewordingBurst / len(nodes); rewritten != want {
+		t.Errorf("the condition was rewritten %d times, want %d", rewritten, want)
+	}
+	s.answers("a")
+	s.want("announced", s.after(0), fromA, "nodeAssigned")
+}
