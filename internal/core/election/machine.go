@@ -247,7 +247,12 @@ func (m *Machine) Next() time.Time {
 }
 
 // SetMember tells whether memberlist considers the speaker of a node alive.
-func (m *Machine) SetMember(node model.NodeName, member bool) { m.peers.SetMember(node, member) }
+func (m *Machine) SetMember(node model.NodeName, member bool) {
+	if member && !m.cluster.hasRecord(node) {
+		m.sync.lastArrival = m.now // it is still reading the cluster
+	}
+	m.peers.SetMember(node, member)
+}
 
 // Stop begins the shutdown of this speaker; keep stepping until Done. If the node is leaving the cluster, the speaker
 // hands over its groups first. Otherwise they stay with the node, and the backups proxy until a new speaker runs.

@@ -43,7 +43,7 @@ type synchronizer struct {
 	claims    *claimWriter
 
 	state syncState
-	// lastArrival is when a record last arrived from a speaker that was unknown until then.
+	// lastArrival is when a new speaker last appeared, in memberlist or with its first record.
 	lastArrival time.Time
 	// joinedAt is when the speaker left the state joining.
 	joinedAt time.Time

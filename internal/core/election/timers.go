@@ -26,7 +26,7 @@ const (
 	// arrivalTimeout is how long a speaker that starts waits for the next of its missing peers before it takes part in
 	// first elections, and maxElectionDelay is how long it waits for all of them.
 	arrivalTimeout   = 3 * time.Second
-	maxElectionDelay = 15 * time.Second
+	maxElectionDelay = 30 * time.Second
 	// pauseThreshold, plus grace, is the gap between two ticks after which a backup may have taken over. It is shorter
 	// than the dead interval because the gap may begin just before a heartbeat is due.
 	pauseThreshold = 200 * time.Millisecond
