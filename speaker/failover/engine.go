@@ -317,16 +317,14 @@ func (e *Engine) setResponder(desired l2.Desired) {
 
 // report counts and logs what has happened in a step, and notifies the rest of the speaker.
 func (e *Engine) report(r *election.Ready) {
-	if slices.ContainsFunc(r.Takeovers, func(t election.Takeover) bool { return !t.Probing }) {
-		e.takeovers.Add(1)
-	}
 	if len(r.Takeovers) > 0 {
+		e.takeovers.Add(1)
 		if e.cfg.TookOver != nil {
 			e.cfg.TookOver(r.Takeovers)
 		}
 		first := r.Takeovers[0]
 		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers),
-			"first", first.Key, "from", first.From, "cause", first.Cause, "probingFirst", first.Probing)
+			"first", first.Key, "from", first.From, "cause", first.Cause)
 	}
 	if r.Changed {
 		s := e.machine.Status()

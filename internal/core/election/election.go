@@ -126,8 +126,6 @@ type Takeover struct {
 	Key   netip.Addr
 	From  model.NodeName
 	Cause Cause
-	// Probing means that the previous owner may still answer, so this node probes the VIPs before it announces them.
-	Probing bool
 }
 
 // Cause is the reason why a node takes a group.

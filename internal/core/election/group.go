@@ -34,6 +34,8 @@ type group struct {
 	fulfilledMove model.Move
 	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.
 	generation uint64
+	// unreported is a takeover that counts only when its probes have ended: the previous owner may still answer them.
+	unreported Takeover
 	// gated means that this node would have taken or announced the group, but for its readiness gate.
 	gated bool
 

@@ -28,9 +28,12 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	} else {
 		e.claims.write(g, c, announcedIfKnown)
 	}
+	g.unreported = Takeover{}
 	if old.Announced && old.Owner != "" {
-		takeover := Takeover{Key: g.Key, From: old.Owner, Cause: cause, Probing: probeFirst}
-		e.ready.Takeovers = append(e.ready.Takeovers, takeover)
+		g.unreported = Takeover{Key: g.Key, From: old.Owner, Cause: cause}
+	}
+	if !probeFirst {
+		e.reportTakeover(g)
 	}
 	if cause == CauseNodeFailed && !e.alive(old.Owner) {
 		e.claims.send(g, old.Owner) // it may only be unable to send, and then cannot ask for the table
@@ -103,6 +106,15 @@ func (e *elector) actAsOwner(g *group, current replication.Claim) {
 	default:
 		g.becomeOwner(written, answers)
 		g.conflicts.announced = true
+		e.reportTakeover(g)
+	}
+}
+
+// reportTakeover puts the last takeover of a group into Ready, once.
+func (e *elector) reportTakeover(g *group) {
+	if g.unreported != (Takeover{}) {
+		e.ready.Takeovers = append(e.ready.Takeovers, g.unreported)
+		g.unreported = Takeover{}
 	}
 }
 

@@ -95,7 +95,6 @@ func (f *fingerprint) step(now time.Duration, node model.NodeName, m *election.M
 	for _, t := range r.Takeovers {
 		f.ips(t.Key)
 		f.nodes(t.From)
-		f.flags(t.Probing)
 	}
 }
 
