@@ -247,8 +247,8 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")
 }
 
-// TestRewordingsAreRateLimited: in a large cluster, an explanation that keeps changing is rewritten only now and then.
-// That does not hold up the news that the Service is announced.
+// TestRewordingsAreRateLimited: in a large cluster, only a few Services at a time get a new explanation why nobody
+// announces them. That does not hold up the news that one is announced.
 func TestRewordingsAreRateLimited(t *testing.T) {
 	t.Parallel()
 	nodes := []string{"a"}
@@ -259,17 +259,18 @@ func TestRewordingsAreRateLimited(t *testing.T) {
 	s.endpoint()
 	s.after(0)
 	s.after(announce.Debounce)
-	s.reports("a")
-	state := s.objs.ConfigurationStates[len(nodes)-1]
-	rewritten := 0
-	for i := range 100 {
-		state.Status.Interfaces = [][]string{{}, {"eth0"}}[i%2]
-		if len(s.after(0)) > 0 {
-			rewritten++
-		}
+	web := s.objs.Services[0]
+	for i := range 30 { // they have its condition, but no endpoints
+		other := web.DeepCopy()
+		other.Name = fmt.Sprint("other-", i)
+		other.Status.LoadBalancer.Ingress[0].IP = fmt.Sprint("192.0.2.", 2+i)
+		s.objs.Services = append(s.objs.Services, other)
 	}
-	if want := rewordingBurst / len(nodes); rewritten != want {
-		t.Errorf("the condition was rewritten %d times, want %d", rewritten, want)
+	s.a.decide(s.objs, s.now)
+	s.now = s.now.Add(announce.Debounce)
+	writes, again := s.a.decide(s.objs, s.now)
+	if want := rewordingBurst / len(nodes); len(writes) != want || again == 0 {
+		t.Errorf("%d writes, and the next reconcile after %v; want %d, and another reconcile", len(writes), again, want)
 	}
 	s.answers("a")
 	s.want("announced", s.after(0), fromA, "nodeAssigned")
