@@ -106,7 +106,7 @@ func TestPlugin(t *testing.T) {
 	t.Parallel()
 	kubeconfig := serve(t, func(path string) string {
 		if path == "/api/v1/services" {
-			return `{"metadata": {"name": "web", "namespace": "shop"}}`
+			return `{"metadata": {"name": "web", "namespace": "shop"}, "spec": {"type": "LoadBalancer"}}`
 		}
 		return ""
 	})
