@@ -215,5 +215,9 @@ func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 			expiry = until
 		}
 	}
+	// While this node was cut off or paused, it could not have seen any evidence.
+	if until := e.local.lastOutOfTouch().Add(resyncTimeout); until.After(expiry) {
+		expiry = until
+	}
 	return expiry
 }

@@ -41,12 +41,24 @@ func (n *localNode) interfaceNamed(name string) *localInterface {
 	return nil
 }
 
+// lastOutOfTouch returns when the NIC with the speaker's IP was last isolated, or the process paused. It is zero if
+// neither has happened.
+func (n *localNode) lastOutOfTouch() time.Time {
+	for _, nic := range n.interfaces {
+		if slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) {
+			return nic.isolatedAt
+		}
+	}
+	return time.Time{}
+}
+
+func (n *localNode) isSpeakerIP(p netip.Prefix) bool { return p.Addr() == n.cfg.Addr }
+
 // hasLostSpeakerIP reports whether a NIC had the speaker's IP, and no NIC has it now, as when a DHCP lease has expired.
 // The node can then send no reply to a client, although its link still works.
 func (n *localNode) hasLostSpeakerIP(nic *localInterface) bool {
-	isSpeakerIP := func(p netip.Prefix) bool { return p.Addr() == n.cfg.Addr }
-	hasSpeakerIP := func(other *localInterface) bool { return slices.ContainsFunc(other.Assigned, isSpeakerIP) }
-	return slices.ContainsFunc(nic.Addrs, isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
+	hasSpeakerIP := func(other *localInterface) bool { return slices.ContainsFunc(other.Assigned, n.isSpeakerIP) }
+	return slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 }
 
 // localInterface is a NIC of this node (section 5.2).
@@ -56,7 +68,7 @@ type localInterface struct {
 	// isolated means that the NIC has lost its carrier or its reference hosts, and that the table has not been
 	// confirmed since they came back. The node answers nothing on it.
 	isolated bool
-	// isolatedAt is the last moment at which the NIC did not work. It is valid while isolated is set.
+	// isolatedAt is the last moment at which the NIC did not work. A pause of the process counts too.
 	isolatedAt time.Time
 	// lastOutage is the last moment at which this node could not be relied on to serve on the NIC: it was isolated, had
 	// never got an answer there, or was paused.

@@ -93,6 +93,8 @@ func TestRegressionHistories(t *testing.T) {
 		40169403,
 		// A backup took a VIP from a silent owner, and kept it although that was back before the probes had ended.
 		910016612,
+		// A backup that was cut off from the speakers' network missed evidence that it could not have seen.
+		6987, 8088,
 	} {
 		if failure, met := runHistory(seed); failure != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, failure, met)
