@@ -203,8 +203,9 @@ func (e *elector) needsEvidence(g *group, owner model.NodeName) bool {
 // evidenceExpiry returns until when the owner of a group is believed to serve its clients although its speaker does
 // not run: for silenceTimeout after its last heartbeat, or after the last check that found its kube-proxy healthy.
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
-	// A slow failover that the user has configured, or that a bond needs, must not be overtaken.
-	timeout := max(silenceTimeout, e.takeoverTimeoutWithGrace()+e.peers.RecoveryTime(c.Owner))
+	// A long dead interval, or a slow bond, delays the verdicts that name a cause. Mere silence must not overtake them.
+	verdictTime := e.takeoverTimeoutWithGrace() + max(liveness.UserSpaceTimeout, e.peers.RecoveryTime(c.Owner))
+	timeout := max(silenceTimeout, verdictTime)
 	expiry := g.monitor.statusSince.Add(timeout)
 	if onlyOnService := c.Epoch == 0; onlyOnService {
 		// Only the Service names this owner, as after a cold start. Wait just long enough for one check.

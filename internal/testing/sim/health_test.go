@@ -92,6 +92,21 @@ func TestNoGapAfterProxying(t *testing.T) {
 	)
 }
 
+// A user who tolerates slow nodes gets that tolerance for a node that hangs, too.
+func TestHangWithLongDeadInterval(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{DeadInterval: 3 * time.Second}
+	runHealthScenario(t, cfg, []int{3}, func(w *world, owner model.NodeName) nodeList {
+		w.HangNode(owner, true)
+		w.Run(5500 * ms)
+		w.wantOwner(w.vip, owner)
+		w.Run(time.Second)
+		w.wantMovedFrom(w.vip, owner)
+		w.HangNode(owner, false)
+		return nodeList{owner}
+	})
+}
+
 // Without health checks, a node that hangs is a node whose speaker is silent: it loses its VIPs when it would with
 // MetalLB, and no sooner.
 func TestHealthChecksOff(t *testing.T) {
