@@ -134,13 +134,17 @@ func (e *elector) nodeFailed(g *group, owner replication.NodeRecord, failedAt ti
 }
 
 // invalidClaim is the failover from an owner whose claim the plan no longer allows. A speaker with the same plan would
-// hand over by itself, so it gets the time for that, unless it has said that it has stopped.
+// hand over by itself, so it gets the time for that, unless it has stopped or was never heard from.
 func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
+	f := failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
 	if e.cluster.hasStopped(c.Owner) && c.OfferedTo == "" {
-		return failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
+		return f
 	}
-	at := g.invalidClaim.since.Add(e.handoverTime())
-	return failover{cause: CauseInvalidClaim, at: at, probeFirst: !e.alive(c.Owner)}
+	f.probeFirst = !e.alive(c.Owner)
+	if e.cluster.hasRecord(c.Owner) {
+		f.at = f.at.Add(e.handoverTime())
+	}
+	return f
 }
 
 // interfaceDown is the failover from an owner that reports its client interface as down, although no probes
@@ -174,7 +178,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	g.monitor.setStatus(e.now, ownerSpeakerDown)
 	downSince := g.monitor.statusSince
 	timeout := e.cfg.ProxyTimeout
-	if e.needsEvidence(g, c.Owner) {
+	if e.needsEvidence(g, c) {
 		timeout = min(timeout, e.evidenceExpiry(g, c).Sub(downSince))
 	}
 	if !e.cluster.hasSpeaker(c.Owner) {
@@ -190,10 +194,11 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 }
 
 // needsEvidence reports whether an owner whose speaker is down must keep showing that it serves a group.
-func (e *elector) needsEvidence(g *group, owner model.NodeName) bool {
+func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 	// A speaker that announces a restart shows only that its node worked at that moment. That is enough if no check
 	// has ever found the node's kube-proxy healthy, as when its port is closed.
-	trustRestart := e.cluster.hasStopped(owner) && e.peers.LastServed(owner).IsZero()
+	// A speaker that has stopped before it wrote any claim never served the group, and could not hand it over.
+	trustRestart := e.cluster.hasStopped(c.Owner) && e.peers.LastServed(c.Owner).IsZero() && c.Epoch > 0
 	// If no host has ever answered on a client interface, this node may be the one that is cut off. A node that only
 	// proxies has no such interface, and nobody could take over from it.
 	reachesClients := slices.ContainsFunc(e.cluster.localClientInterfaces(g), e.peers.Verified)

@@ -31,6 +31,23 @@ func TestNeverWorseThanMetalLB(t *testing.T) {
 	runHistories(t, runTrial, *seedCount, 5+*seedCount/75)
 }
 
+// TestRegressionTrials runs the histories in which Herald was once worse than MetalLB.
+func TestRegressionTrials(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{
+		// After a cold start, memberlist listed an owner whose node had no rules, and that counted as a heartbeat.
+		11909,
+		// A backup waited for a handover from a speaker that had never run.
+		46168,
+		// A speaker got SIGTERM while it was joining, and that counted as an announced restart.
+		30886,
+	} {
+		if failure, met := runTrial(seed); failure != "" || met != "" {
+			t.Errorf("seed %d: %s%s", seed, failure, met)
+		}
+	}
+}
+
 // trial is a cluster whose clients compare Herald with MetalLB. It has one Service for each externalTrafficPolicy.
 type trial struct {
 	*world
@@ -148,12 +165,12 @@ func (t *trial) hasReturned(comparison *sim.Comparison) bool {
 	})
 }
 
-// hitsNodeWithoutSpeaker reports whether one event has stopped the speaker of a node that another one has hit.
+// hitsNodeWithoutSpeaker reports whether one event keeps the speaker down on a node that another one has hit.
 func (t *trial) hitsNodeWithoutSpeaker() bool {
 	for i, first := range t.events {
 		for j, second := range t.events {
 			sameNode := first.node == second.node || first.kind.allNodes || second.kind.allNodes
-			if i != j && sameNode && first.kind.stopsOnlySpeaker {
+			if i != j && sameNode && first.kind.keepsSpeakerDown {
 				return true
 			}
 		}
@@ -193,8 +210,8 @@ type eventKind struct {
 	begin func(t *trial, node model.NodeName, duration time.Duration)
 	// allNodes means that it hits all nodes.
 	allNodes bool
-	// stopsOnlySpeaker means that the node goes on serving without its speaker, so that Herald leaves the VIPs there.
-	stopsOnlySpeaker bool
+	// keepsSpeakerDown means that it stops the speaker, or keeps it from starting, while kube-proxy runs on.
+	keepsSpeakerDown bool
 }
 
 // eventKinds returns all that a trial picks from.
@@ -209,15 +226,15 @@ func eventKinds() []eventKind {
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
 		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
 		{name: "terminated speaker", begin: stopPart(sim.Speaker, sim.Terminated)},
-		{name: "stalled speaker", begin: (*trial).stallSpeaker, stopsOnlySpeaker: true},
-		{name: "deleted speaker", begin: stopPart(sim.Speaker, sim.Deleted), stopsOnlySpeaker: true},
-		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, stopsOnlySpeaker: true},
+		{name: "stalled speaker", begin: (*trial).stallSpeaker, keepsSpeakerDown: true},
+		{name: "deleted speaker", begin: stopPart(sim.Speaker, sim.Deleted), keepsSpeakerDown: true},
+		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, keepsSpeakerDown: true},
 	}
 	for part := sim.IP; part <= sim.Pod; part++ {
 		kinds = append(kinds, eventKind{
 			name:             "lost " + part.String(),
 			begin:            stopPart(part, sim.Killed),
-			stopsOnlySpeaker: part == sim.Speaker,
+			keepsSpeakerDown: part == sim.Speaker || part == sim.Kubelet || part == sim.Runtime,
 		})
 	}
 	return kinds
