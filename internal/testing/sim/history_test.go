@@ -92,6 +92,7 @@ func TestRegressionHistories(t *testing.T) {
 		// A node believed the stale table of one that had been isolated.
 		40169403,
 		// A backup took a VIP from a silent owner, and kept it although that was back before the probes had ended.
+		// This seed no longer hits that race. TestCrashWithoutEvidence covers the rule.
 		910016612,
 		// A backup that was cut off from the speakers' network missed evidence that it could not have seen.
 		6987, 8088,

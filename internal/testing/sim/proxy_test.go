@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
@@ -127,8 +128,32 @@ func TestCrashWithoutEvidence(t *testing.T) {
 	})
 }
 
-// While the switch is down, the owner's speaker stalls, and so probes its VIPs again. Its backup must not take that
-// for a VIP without clients, although it gets the claim before the owner's heartbeats.
+// Behind a firewall, the owner's speaker answers the VIP probes of each attempt to take over. Only the attempt that
+// succeeds, after that speaker has ended, is reported.
+func TestTakeoverIsReportedAfterItsProbes(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy, sim.Kubelet}}
+	runScenario(t, cfg, []int{3}, func(w *world, owner model.NodeName) nodeList {
+		w.SetFirewalled(owner, true)
+		w.Run(15 * time.Second)
+		w.wantNoMoves()
+		if len(w.Takeovers) > 0 {
+			w.fail("nothing has moved, but the speakers have reported %v", w.Takeovers)
+		}
+
+		w.Kill(owner)
+		w.Run(10 * time.Second)
+		want := election.Takeover{Key: w.vip, From: owner, Cause: election.CauseSpeakerDown}
+		if !slices.Contains(w.Takeovers, want) {
+			w.fail("the speakers have reported %v, want %v among them", w.Takeovers, want)
+		}
+		w.SetFirewalled(owner, false)
+		w.Start(owner)
+		return nodeList{owner}
+	})
+}
+
+// While the switch is down, the owner's speaker stalls, and so probes its VIPs again. Nothing moves.
 func TestOwnerProbesAgainWhileUnheard(t *testing.T) {
 	t.Parallel()
 	runWithSeeds(t, sim.Config{}, []int{3}, 16, func(w *world, _ model.NodeName) nodeList {

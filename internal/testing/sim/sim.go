@@ -42,6 +42,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
@@ -99,6 +100,8 @@ type Config struct {
 type Cluster struct {
 	// Moves are all moves so far. A test may reset it.
 	Moves []Move
+	// Takeovers are those that all speakers have reported so far, for their logs and metrics.
+	Takeovers []election.Takeover
 	// RulesHang means that no kernel applies new nftables rules.
 	RulesHang bool
 	// GatewayDown means that the gateway answers nothing.

@@ -158,6 +158,7 @@ func (c *Cluster) carryOut(n *node, ready *election.Ready) {
 	if ready.Assignments != nil {
 		c.applyRules(n, new(ruleset.NewRoles(ready.Assignments)))
 	}
+	c.Takeovers = append(c.Takeovers, ready.Takeovers...)
 	if ready.Alarm {
 		n.alarms++
 	}
