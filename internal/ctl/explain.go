@@ -120,18 +120,12 @@ func (e *explanation) explainNotServed() {
 
 // explainOtherClass explains a Service whose loadBalancerClass differs from Herald's.
 func (e *explanation) explainOtherClass(class string) {
-	has := "no spec.loadBalancerClass"
-	if class != "" {
-		has = fmt.Sprintf("spec.loadBalancerClass %q", class)
-	}
 	serves := "without --lb-class and serves only Services without a class"
-	needs := "without spec.loadBalancerClass"
 	if ours := e.view.cluster.LBClass; ours != "" {
 		serves = fmt.Sprintf("with --lb-class %s and serves only Services of that class", ours)
-		needs = "with spec.loadBalancerClass " + ours
 	}
-	e.headline = fmt.Sprintf("Service %s has %s: Herald runs %s.", e.key, has, serves)
-	e.advise("To have Herald serve it, recreate it " + needs +
+	e.headline = fmt.Sprintf("Service %s has %s: Herald runs %s.", e.key, describeClass(class), serves)
+	e.advise("To have Herald serve it, recreate it " + withClass(e.view.cluster.LBClass) +
 		" (the field cannot be changed).")
 }
 

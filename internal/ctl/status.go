@@ -151,6 +151,7 @@ func (v *View) Status() Status {
 	s.checkInterference(v)
 	s.checkSessions(v)
 	s.checkServices(v)
+	s.checkOtherClasses(v)
 	s.checkPools(v)
 	return s
 }

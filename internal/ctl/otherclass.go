@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// checkOtherClasses finds LoadBalancer Services of another class that show an IP from Herald's pools, which Herald does
+// not announce. That is only a warning, because heraldctl cannot see what other load balancers announce.
+func (s *Status) checkOtherClasses(v *View) {
+	unannounced := v.unannouncedIPsOfServices()
+	for _, svc := range v.cluster.Services {
+		class := ptr.Deref(svc.Spec.LoadBalancerClass, "")
+		otherClass := svc.Spec.Type == corev1.ServiceTypeLoadBalancer && class != v.cluster.LBClass
+		if !otherClass || svc.DeletionTimestamp != nil {
+			continue
+		}
+		ips := slices.DeleteFunc(shownIPs(svc), func(ip netip.Addr) bool {
+			return !unannounced[ip] || announcedByAnotherHerald(svc, ip)
+		})
+		if len(ips) == 0 {
+			continue
+		}
+		s.warning(named(kindService, keyOf(svc).String()), "",
+			"it shows %s from Herald's pools, but has %s, so Herald does not announce it. "+
+				"Recreate the Service %s or, if another load balancer announces it, keep its IPs out of Herald's pools",
+			enumerate(ips, 3), describeClass(class), withClass(v.cluster.LBClass))
+	}
+}
+
+// unannouncedIPsOfServices returns the IPs in pools that Services use although Herald has assigned them to none. It
+// leaves out those that are reachable anyway, such as a node's IP or the control-plane VIP.
+func (v *View) unannouncedIPsOfServices() map[netip.Addr]bool {
+	ips := map[netip.Addr]bool{}
+	for _, occupied := range v.snap.Occupied {
+		if occupied.Kind == model.ServiceAddress {
+			ips[occupied.IP] = true
+		}
+	}
+	for i := range v.snap.Services {
+		for _, ip := range v.snap.Services[i].Assigned {
+			delete(ips, ip)
+		}
+	}
+	return ips
+}
+
+// shownIPs returns the IPs that kubectl shows as the EXTERNAL-IP of a Service, without duplicates.
+func shownIPs(svc *corev1.Service) []netip.Addr {
+	ips := snapshot.Assigned(svc)
+	for _, text := range svc.Spec.ExternalIPs {
+		if ip, err := netip.ParseAddr(text); err == nil && !slices.Contains(ips, ip.Unmap()) {
+			ips = append(ips, ip.Unmap())
+		}
+	}
+	return ips
+}
+
+// announcedByAnotherHerald reports whether the installation that serves the Service's class announces the IP.
+func announcedByAnotherHerald(svc *corev1.Service, ip netip.Addr) bool {
+	return meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) &&
+		slices.Contains(snapshot.Assigned(svc), ip)
+}
+
+// describeClass completes the sentence "The Service has ...".
+func describeClass(class string) string {
+	if class == "" {
+		return "no spec.loadBalancerClass"
+	}
+	return fmt.Sprintf("spec.loadBalancerClass %q", class)
+}
+
+// withClass completes the sentence "Recreate the Service ...".
+func withClass(class string) string {
+	if class == "" {
+		return "without spec.loadBalancerClass"
+	}
+	return "with spec.loadBalancerClass " + class
+}
