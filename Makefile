@@ -276,7 +276,7 @@ driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3) bin/helm bin/gotestsum build
 
 .PHONY: real-programs
-real-programs: kind-programs bin/containerlab bin/previous bin/talosctl
+real-programs: kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik
 
 # The guests of QEMU run the programs of this machine, so it must be one of their kind.
 .PHONY: kernel-programs
@@ -384,6 +384,13 @@ bin/talosctl:
 	@if command -v micromamba >/dev/null; then \
 		micromamba create --yes --quiet --prefix $(CURDIR)/bin/talos --channel conda-forge --override-channels talosctl=1.12.6; \
 		ln -sf talos/bin/talosctl $@; \
+	fi
+
+# TestTraefik runs it with the settings in docs/how-to/ingress.md. Without micromamba, that test is skipped.
+bin/traefik:
+	@if command -v micromamba >/dev/null; then \
+		micromamba create --yes --quiet --prefix $(CURDIR)/bin/traefik-env --channel conda-forge --override-channels traefik=3.7.1; \
+		ln -sf traefik-env/bin/traefik $@; \
 	fi
 
 # After bin/kube, with which it shares most packages.

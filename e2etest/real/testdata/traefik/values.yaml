@@ -1,0 +1,7 @@
+deployment:
+  kind: Deployment
+  replicas: 1
+  lifecycle: {}
+service:
+  annotations: {}
+  spec: {}
