@@ -48,6 +48,11 @@ const (
 	maxRewordingCost = 100
 )
 
+// newRewordingBudget returns a full budget.
+func newRewordingBudget() pace.TokenBucket {
+	return pace.TokenBucket{Rate: rewordingRate, Size: rewordingBurst}
+}
+
 // reportWriter sends writes that change no IPs. *kube.Writer implements it.
 type reportWriter interface {
 	// Apply returns when all requests have finished. It logs those that fail.
@@ -70,7 +75,7 @@ type announcementReconciler struct {
 	// observations carries the state of the debouncer from one reconcile to the next.
 	observations map[subject]observation
 	health       healthWatcher
-	// rewordings is the budget that rewordingRate describes.
+	// rewordings comes from newRewordingBudget.
 	rewordings pace.TokenBucket
 }
 
@@ -130,8 +135,6 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	writes := deleteSupersededReports(objs.L2Statuses, &reports)
 	writes = append(writes, dropDeadNodes(objs, &reports, debounce)...)
 
-	r.rewordings.Rate = rewordingRate
-	r.rewordings.Size = rewordingBurst
 	outcomes := plan.Outcomes(&reports)
 	r.health.unanswered = outcomes.Unanswered()
 	conditions := conditionPlanner{

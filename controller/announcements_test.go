@@ -31,8 +31,11 @@ type stage struct {
 
 func newStage(t *testing.T, nodes ...string) *stage {
 	s := &stage{
-		t:   t,
-		a:   announcementReconciler{opts: Options{Options: snapshot.Options{Namespace: ns}}},
+		t: t,
+		a: announcementReconciler{
+			opts:       Options{Options: snapshot.Options{Namespace: ns}},
+			rewordings: newRewordingBudget(),
+		},
 		now: time.Unix(1_800_000_000, 0),
 	}
 	s.objs = snapshot.Objects{

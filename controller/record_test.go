@@ -80,7 +80,10 @@ func newRecordCluster(t *testing.T) *recordCluster {
 func (c *recordCluster) reconcile() {
 	c.t.Helper()
 	now := time.Unix(1_800_000_000, 0)
-	a := announcementReconciler{opts: Options{Options: snapshot.Options{Namespace: ns}}}
+	a := announcementReconciler{
+		opts:       Options{Options: snapshot.Options{Namespace: ns}},
+		rewordings: newRewordingBudget(),
+	}
 	for range 3 {
 		snap, problems := snapshot.Build(c.objs, a.opts.Options)
 		c.apply(status.Controller(c.objs, ipam.Plan(snap), problems, status.ControllerOptions{Namespace: ns, Now: now}))

@@ -165,12 +165,13 @@ func (r *replica) newChartObjectReconciler(wanted chartObjects) *chartObjectReco
 func (r *replica) newOtherReconcilers() []reconciler {
 	reconcilers := []reconciler{
 		&announcementReconciler{
-			client:  r.mgr.GetClient(),
-			cache:   r.cache,
-			writer:  r.newWriter(api.EventSourceSpeaker, nil),
-			events:  r.recorderFor(api.EventSourceController),
-			opts:    r.opts,
-			metrics: r.metrics,
+			client:     r.mgr.GetClient(),
+			cache:      r.cache,
+			writer:     r.newWriter(api.EventSourceSpeaker, nil),
+			events:     r.recorderFor(api.EventSourceController),
+			opts:       r.opts,
+			metrics:    r.metrics,
+			rewordings: newRewordingBudget(),
 		},
 		&sweepReconciler{
 			cache:     r.cache,
