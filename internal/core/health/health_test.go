@@ -3,6 +3,7 @@
 package health_test
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -36,6 +37,9 @@ type fixture struct {
 	sequence uint32
 	// changes counts the changes of the report.
 	changes int
+	// maxSYNs is how many SYNs are read in one step, or 0 for all. Random ones are skipped.
+	maxSYNs int
+	rng     *rand.Rand
 }
 
 func newFixture() *fixture {
@@ -44,6 +48,7 @@ func newFixture() *fixture {
 		service: &model.Service{Key: model.ServiceKey{Name: "web"}, Ports: []model.Port{{Protocol: "TCP", Number: 80}}},
 		now:     time.Unix(1_000_000, 0),
 		pending: map[time.Time][]health.SYN{},
+		rng:     rand.New(rand.NewPCG(1, 1)),
 	}
 	f.monitor.SetDirectory(directory{f.service})
 	return f
@@ -68,10 +73,21 @@ func (f *fixture) connect(target netip.AddrPort, retries []time.Duration) {
 func (f *fixture) run(d time.Duration) {
 	for range d / step {
 		f.now = f.now.Add(step)
-		if f.monitor.Step(f.now, health.Traffic{SYNs: f.pending[f.now]}) {
+		if f.monitor.Step(f.now, f.takeTraffic()) {
 			f.changes++
 		}
 	}
+}
+
+// takeTraffic returns the SYNs of the current step.
+func (f *fixture) takeTraffic() health.Traffic {
+	syns := f.pending[f.now]
+	delete(f.pending, f.now)
+	if f.maxSYNs == 0 || len(syns) <= f.maxSYNs {
+		return health.Traffic{SYNs: syns}
+	}
+	f.rng.Shuffle(len(syns), func(a, b int) { syns[a], syns[b] = syns[b], syns[a] })
+	return health.Traffic{SYNs: syns[:f.maxSYNs], Skipped: uint64(len(syns) - f.maxSYNs)}
 }
 
 // load makes five attempts a second.
@@ -95,6 +111,36 @@ func TestFaultIsReportedUntilItEnds(t *testing.T) {
 	f.load(35*time.Second, nil)
 	if got := f.monitor.Unanswered(); len(got) > 0 || f.changes != 2 {
 		t.Errorf("35 s after the fault has ended: %v, after %d changes", got, f.changes)
+	}
+}
+
+// The retransmissions of an outage overload the tap or the Monitor, so that most attempts seem to be answered.
+func TestBusyOutageStaysReported(t *testing.T) {
+	t.Parallel()
+	for name, maxSYNs := range map[string]int{"too many attempts": 0, "too many SYNs": 200} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture()
+			f.maxSYNs = maxSYNs
+			busyLoad := func(d time.Duration, retries []time.Duration) {
+				for range d / step {
+					for range 50 {
+						f.connect(web, retries)
+					}
+					f.run(step)
+				}
+			}
+			busyLoad(3*time.Minute, linuxRetries())
+			if f.changes != 1 || f.monitor.Skipped() == 0 {
+				t.Fatalf("the report has changed %d times with %d skipped SYNs, want once with some",
+					f.changes, f.monitor.Skipped())
+			}
+			clear(f.pending) // the waiting clients get an answer
+			busyLoad(35*time.Second, nil)
+			if got := f.monitor.Unanswered(); len(got) > 0 {
+				t.Errorf("35 s after the outage has ended: %v", got)
+			}
+		})
 	}
 }
 

@@ -34,9 +34,12 @@ type Monitor struct {
 	attempts map[attemptID]attempt
 	counts   map[model.ServiceKey]*Counts
 	skipped  uint64
+	// lastSkip is when a SYN was last skipped.
+	lastSkip time.Time
 
 	windows map[Port]*window
-	// failedAt is when each port last closed a window with mostly unanswered attempts. Entries expire after holdTime.
+	// failedAt is when each port last closed a window with mostly unanswered attempts, or had its failure extended
+	// by extendFailure. Entries expire after holdTime.
 	failedAt map[Port]time.Time
 	// reported has the keys of failedAt, sorted. It lags behind while reportBudget is used up.
 	reported     []Port
@@ -90,7 +93,7 @@ func (m *Monitor) Step(now time.Time, traffic Traffic) (changed bool) {
 		return false
 	}
 	m.now = now
-	m.skipped += traffic.Skipped
+	m.skip(traffic.Skipped)
 	for i := range traffic.SYNs {
 		m.receive(&traffic.SYNs[i])
 	}
@@ -119,6 +122,14 @@ func (m *Monitor) Counts() (all []Counts) {
 // an attempt whose retransmission was skipped counts as answered.
 func (m *Monitor) Skipped() uint64 { return m.skipped }
 
+// skip counts SYNs that are not examined.
+func (m *Monitor) skip(count uint64) {
+	if count > 0 {
+		m.skipped += count
+		m.lastSkip = m.now
+	}
+}
+
 // receive records a new attempt, or counts a known one as unanswered.
 func (m *Monitor) receive(syn *SYN) {
 	id := attemptID{client: syn.Source, target: syn.Destination, sequence: syn.Seq}
@@ -130,12 +141,25 @@ func (m *Monitor) receive(syn *SYN) {
 	if a.nic != syn.NIC {
 		return
 	}
-	if !a.retransmitted && m.now.Sub(a.lastSYN) >= minRetransmitGap {
-		a.retransmitted = true
-		m.countUnanswered(Port{Service: a.service, Target: id.target})
+	if m.now.Sub(a.lastSYN) >= minRetransmitGap {
+		port := Port{Service: a.service, Target: id.target}
+		m.extendFailure(port)
+		if !a.retransmitted {
+			a.retransmitted = true
+			m.countUnanswered(port)
+		}
 	}
 	a.lastSYN = m.now
 	m.attempts[id] = a
+}
+
+// extendFailure is called for each retransmission to a port. While SYNs are being skipped, unanswered attempts can
+// count as answered, so the windows cannot show that a failure has ended. It then lasts while clients retransmit.
+func (m *Monitor) extendFailure(port Port) {
+	_, failed := m.failedAt[port]
+	if failed && m.now.Sub(m.lastSkip) < answerTime {
+		m.failedAt[port] = m.now
+	}
 }
 
 // addAttempt records an attempt, if it is for a watched Service that admits the client.
@@ -145,7 +169,7 @@ func (m *Monitor) addAttempt(id attemptID, nic int) {
 		return
 	}
 	if len(m.attempts) >= maxAttempts {
-		m.skipped++
+		m.skip(1)
 		return
 	}
 	m.attempts[id] = attempt{service: svc.Key, nic: nic, lastSYN: m.now}
