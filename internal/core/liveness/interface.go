@@ -153,7 +153,9 @@ func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]t
 				continue
 			}
 			inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.fastProbeInterval()/2
-			if path.linkProbeAnswered || (path.byLinkProbe && inFlight) {
+			// While heartbeats arrive on the path, an unanswered link probe was merely lost.
+			provenByHeartbeats := path.carriesHeartbeats && !n.overdue(p)
+			if path.linkProbeAnswered || (path.byLinkProbe && (inFlight || provenByHeartbeats)) {
 				links = append(links, path.linkTarget())
 			}
 			kernels = append(kernels, path.kernelTarget())
