@@ -18,6 +18,8 @@ type conflictHistory struct {
 	takenAt time.Time
 	// cause is why it did.
 	cause Cause
+	// replacedAnnounced means that the claim which it replaced was announced.
+	replacedAnnounced bool
 	// defendedAt is when it last kept the group against the claim of another node.
 	defendedAt time.Time
 
@@ -39,13 +41,14 @@ type conflictHistory struct {
 	holdDownUntil time.Time
 }
 
-func (h *conflictHistory) recordTakeover(now time.Time, from model.NodeName, cause Cause) {
-	if from != h.rival {
+func (h *conflictHistory) recordTakeover(now time.Time, old replication.Claim, cause Cause) {
+	if old.Owner != h.rival {
 		h.rivalAnsweredAt = time.Time{}
 	}
 	h.takenAt = now
 	h.cause = cause
-	h.rival = from
+	h.replacedAnnounced = old.Announced
+	h.rival = old.Owner
 	h.rivalInformedAt = now
 }
 

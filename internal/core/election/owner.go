@@ -39,7 +39,7 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		e.claims.send(g, old.Owner) // it may only be unable to send, and then cannot ask for the table
 	}
 	g.invalidClaim.clear()
-	g.conflicts.recordTakeover(e.now, old.Owner, cause)
+	g.conflicts.recordTakeover(e.now, old, cause)
 	g.becomeProbing(e.claim(g), g.answers) // resets the state; actAsOwner decides whether to probe
 	e.actAsOwner(g, e.claim(g))
 }
@@ -65,7 +65,7 @@ func (e *elector) abandonTakeover(g *group, c replication.Claim) {
 		PreviousOwners: replication.NewPreviousOwners(earlier...),
 	}
 	flag := announcedAll
-	if len(g.Tentative) > 0 {
+	if len(g.Tentative) > 0 || !g.conflicts.replacedAnnounced {
 		flag = announcedNone // it may never have finished its own probes
 	}
 	e.claims.write(g, restored, flag)
