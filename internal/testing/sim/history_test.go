@@ -250,7 +250,7 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 }
 
 // effects is a set of things that a fault does to its node.
-type effects uint8
+type effects uint16
 
 const (
 	losesLAN      effects = 1 << iota // it cannot carry the VIPs whose clients are on the LAN
@@ -261,6 +261,7 @@ const (
 	losesTable                        // its speaker restarts
 	portFault                         // its port fails
 	partitioned                       // it is on the side of a partition that has neither the client nor the gateway
+	stallsSpeaker                     // its speaker is paused
 )
 
 // has reports whether the two sets have any effect in common.
@@ -287,7 +288,7 @@ type incident struct {
 func (i incident) overlaps(other incident) bool { return i.begin <= other.end && other.begin <= i.end }
 
 func (i incident) String() string {
-	return fmt.Sprintf("%s %08b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %09b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -304,7 +305,7 @@ func shortFaults() []fault {
 		{effects: losesVIP, set: (*history).setEndpointsLost},
 		restartAfter(0, (*history).Kill),
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
-		{effects: losesMessages, set: (*history).PauseSpeaker},
+		{effects: losesMessages | stallsSpeaker, set: (*history).PauseSpeaker},
 		{effects: losesMessages, set: (*history).SetFirewalled},
 		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},

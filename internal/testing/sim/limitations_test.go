@@ -23,6 +23,7 @@ const (
 	missedUpdate       limitation = "A VIP can move again if a speaker received no messages during its last move."
 	claimInFlight      limitation = "A VIP can move twice within 200 ms, before its new claim has spread."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
+	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
 	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
 )
@@ -44,7 +45,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
-		faultWithoutSpeaker, slowRelearning, noFailback,
+		silentInPartition, faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
 			t.Errorf("%s lacks the sentence %q", path, sentence)
@@ -68,8 +69,27 @@ func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
 		return claimInFlight
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
+	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
+		return silentInPartition
 	}
 	return ""
+}
+
+// followsSilenceInPartition reports whether a VIP has moved across a partition of the LAN because its owner's speaker
+// stalled or restarted. Neither heartbeats nor user space checks pass the partition, so the backup's only evidence is
+// that speaker's replies to link probes and VIP probes (docs/protocol.md, sections 4.7 and 6.9).
+func (h *history) followsSilenceInPartition(move sim.Move) bool {
+	for _, silence := range h.incidents {
+		ownerWasSilent := silence.node == move.From && silence.effects.has(stallsSpeaker|losesTable)
+		movedMeanwhile := silence.begin <= move.At && move.At <= silence.end+aftermath
+		backupWasCutOff := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.node == move.To && i.effects.has(partitioned) && i.overlaps(silence)
+		})
+		if ownerWasSilent && movedMeanwhile && backupWasCutOff {
+			return true
+		}
+	}
+	return false
 }
 
 // guessesSides reports whether a partition is too short for the speakers to know the sizes of its sides. They count

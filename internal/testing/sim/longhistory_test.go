@@ -75,7 +75,7 @@ func longFaults() []fault {
 		failPort(losesSecond, sim.Second, sim.SendOnly),
 		failPort(losesSecond, sim.Second, sim.ReceiveOnly),
 		{
-			effects:    losesLAN | losesSecond | losesMessages,
+			effects:    losesLAN | losesSecond | losesMessages | stallsSpeaker,
 			tolerated:  toleratedHang,
 			leftWithin: hungFailoverTime,
 			set:        (*history).HangNode,

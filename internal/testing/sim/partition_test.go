@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
@@ -33,6 +35,29 @@ func TestPartition(t *testing.T) {
 			}
 			owner = w.Owner(w.vip)
 		}
+		return anyMoves
+	})
+}
+
+// The owner's last link probe to the only other node on its side was lost. That node is still a reference host, so the
+// owner does not consider itself isolated, and the larger side wins.
+func TestPartitionAfterLostLinkProbe(t *testing.T) {
+	t.Parallel()
+	runWithSeeds(t, sim.Config{}, []int{3}, 8, func(w *world, owner model.NodeName) nodeList {
+		peer := w.other(owner)
+		lost := false
+		w.FilterNeighbourPacket = func(from model.NodeName, p *l2.Packet) bool {
+			onLAN := p.Interface == int(sim.LAN)+1
+			drop := !lost && onLAN && p.IsLinkProbe() && from == owner && w.HostName(p.Dst) == string(peer)
+			lost = lost || drop
+			return drop
+		}
+		w.runUntil(15*time.Second, func() bool { return lost })
+		for _, state := range []sim.Port{sim.Partitioned, sim.Forwarding} {
+			setPorts(w.Cluster, nodeList{owner, peer}, sim.LAN, state)
+			w.Run(2 * time.Second)
+		}
+		w.wantOwner(w.vip, owner)
 		return anyMoves
 	})
 }
@@ -191,6 +216,37 @@ func TestFirewall(t *testing.T) {
 			})
 		})
 	}
+}
+
+// While a backup probes the VIP of a firewalled owner, a third node is cut off, and begins to take the VIP from that
+// backup. When it gives the VIP back, the backup must not skip its probes: the owner still answers.
+func TestAbandonedTakeoverFromProbingNode(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy, sim.Kubelet}}
+	runScenario(t, cfg, []int{3}, func(w *world, _ model.NodeName) nodeList {
+		owner := w.Owner(w.secondVIP)
+		var backup model.NodeName
+		w.DropMessage = func(from, _ model.NodeName, msg *replication.Message) bool {
+			probes := func(c replication.Claim) bool { return c.VIP == w.secondVIP && c.Owner == from && !c.Announced }
+			if slices.ContainsFunc(msg.Claims, probes) {
+				backup = from
+			}
+			return false
+		}
+		w.SetFirewalled(owner, true)
+		w.runUntil(10*time.Second, func() bool { return backup != "" })
+		w.Run(10 * ms) // the claim arrives
+		third := w.other(owner, backup)
+		for _, state := range []sim.Port{sim.Partitioned, sim.Forwarding} {
+			w.SetPort(third, sim.LAN, state)
+			w.Run(3 * time.Second)
+		}
+		if slices.ContainsFunc(w.Moves, func(move sim.Move) bool { return move.VIP == w.secondVIP }) {
+			w.fail("moves: %v; want none of %v", w.Moves, w.secondVIP)
+		}
+		w.SetFirewalled(owner, false)
+		return anyMoves
+	})
 }
 
 func TestNodeFailsBehindFirewall(t *testing.T) {

@@ -121,6 +121,18 @@ func (w *world) start() {
 	w.wantConverged()
 }
 
+// runUntil lets time pass until a condition holds, and checks that this takes no longer than limit.
+func (w *world) runUntil(limit time.Duration, done func() bool) {
+	deadline := w.Now() + limit
+	for !done() {
+		if w.Now() > deadline {
+			w.fail("at %v, the condition was not met within %v", w.Now(), limit)
+			return
+		}
+		w.Run(10 * ms)
+	}
+}
+
 // editGroup changes the group of a VIP in the API server.
 func (w *world) editGroup(vip netip.Addr, edit func(*announce.Group)) {
 	groups := w.Groups()
