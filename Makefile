@@ -21,6 +21,8 @@ test-race test-all: DEBIAN_PACKAGES += gcc libc6-dev
 test-all bench: DEBIAN_PACKAGES += chromium
 # ufw and firewalld are written in Python.
 test-all test-everyday bench: DEBIAN_PACKAGES += python3
+# The floating-ip scenario runs an example that needs jq, against an API in Python.
+test-all $(if $(ALL),test-e2e): DEBIAN_PACKAGES += jq python3
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
 # It decompresses the kernel for QEMU.

@@ -1,0 +1,8 @@
+namespace: metallb-system
+resources:
+  - daemonset.yaml
+configMapGenerator:
+  - name: floating-ip
+    files:
+      - follow.sh
+      - provider.sh
