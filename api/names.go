@@ -25,7 +25,7 @@ const (
 
 // Annotations read from a Service.
 const (
-	// AnnotationLoadBalancerIPs is a comma-separated list of requested IPs, at most one per family.
+	// AnnotationLoadBalancerIPs is a comma-separated list of up to 16 requested IPs.
 	AnnotationLoadBalancerIPs       = Prefix + "loadBalancerIPs"
 	AnnotationLoadBalancerIPsLegacy = PrefixLegacy + "loadBalancerIPs"
 
@@ -38,9 +38,9 @@ const (
 	AnnotationAllowSharedIP       = Prefix + "allow-shared-ip"
 	AnnotationAllowSharedIPLegacy = PrefixLegacy + "allow-shared-ip"
 
-	// AnnotationL2MoveTo requests a handover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time. The
-	// speakers move the VIPs once, and only if TIME is at most a minute ago. While the annotation is present,
-	// preferences and balancing do not move the VIPs away again.
+	// AnnotationL2MoveTo requests a handover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time, or
+	// "NODE TIME IP" for one of several IPs. The speakers move the VIPs once, and only if TIME is at most a minute ago.
+	// While the annotation is present, preferences and balancing do not move the VIPs away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"
 
 	// AnnotationEgress, if "true", makes the Pods of the Service use its LoadBalancer IPs as their source IPs (SNAT).
@@ -152,9 +152,12 @@ const (
 const (
 	// ConditionPrefixIP is followed by a LoadBalancer IP, with dashes in place of colons.
 	ConditionPrefixIP = "ip." + GroupHerald + "/"
+	// ConditionPrefixExternal is followed by an IP that the Service has because it listed it in spec.externalIPs.
+	ConditionPrefixExternal = "external." + GroupHerald + "/"
 	// ConditionPrefixSharing is followed by a hash of the sharing properties with which the Service got its IPs.
 	ConditionPrefixSharing = "sharing." + GroupHerald + "/"
-	// ConditionPrefixL2 is followed by the node that answers ARP and NDP for the Service, or that last did.
+	// ConditionPrefixL2 is followed by the node that answers ARP and NDP for the Service, or that last did. If the
+	// Service's IPs are announced separately, this prefix and the next one are preceded by an IP and a dot.
 	ConditionPrefixL2 = "l2." + GroupHerald + "/"
 	// ConditionPrefixBGP is followed by the node that ConditionAnnounced names, of all that advertise the Service.
 	ConditionPrefixBGP = "bgp." + GroupHerald + "/"

@@ -158,7 +158,7 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	}
 	r.observations = debounce.current
 	r.health.observeNodes(objs.Nodes, &reports)
-	r.health.observeServices(snap.Services, services, &plan, now)
+	r.health.observeServices(services, &plan, now)
 	return writes, debounce.requeueAfter
 }
 
@@ -202,7 +202,7 @@ func (p *conditionPlanner) announcedWrite(
 	now time.Time,
 ) (status.Write, bool) {
 	state := snapshot.RecordOf(obj)
-	outcome := p.outcomes.Outcome(key, state.Announcer)
+	outcome := p.outcome(key, state)
 	write, needed := status.Announced(obj, state, outcome, now, p.conflictingIPs[key]...)
 	if !needed {
 		return status.Write{}, false
@@ -219,10 +219,24 @@ func (p *conditionPlanner) announcedWrite(
 		return status.Write{}, false
 	}
 	wasFalse := meta.IsStatusConditionFalse(obj.Status.Conditions, api.ConditionAnnounced)
-	if onlyRewords := wasFalse && !outcome.Announcer.Active(); onlyRewords {
+	announced := announce.AnyActive(outcome.Announcer, outcome.AnnouncerByIP)
+	if onlyRewords := wasFalse && !announced; onlyRewords {
 		return write, p.mayReword(now)
 	}
 	return write, true
+}
+
+// outcome returns who announces a Service with the given Record, or why nobody does.
+func (p *conditionPlanner) outcome(key model.ServiceKey, record snapshot.Record) announce.Outcome {
+	parts := p.outcomes.Parts(key)
+	if len(parts) == 1 {
+		return p.outcomes.Outcome(parts[0], record.AnnouncerOfWhole(record.IPs))
+	}
+	outcomes := make([]announce.Outcome, len(parts))
+	for i, part := range parts {
+		outcomes[i] = p.outcomes.Outcome(part, record.AnnouncerOf(part.IP))
+	}
+	return announce.CombineOutcomes(parts, outcomes)
 }
 
 // mayReword takes one write from the budget of rewordings. If that is empty, it asks for another reconcile.
@@ -300,11 +314,6 @@ func reporter(obj snapshot.Object) model.NodeName {
 	return model.NodeName(obj.GetLabels()[api.LabelNode])
 }
 
-// reportedService returns the Service that a report is about.
-func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
-	return model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
-}
-
 // partialConflicts returns the IPs that foreign hosts use, for the Services whose owners announce their other IPs.
 func partialConflicts(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]netip.Addr {
 	out := map[model.ServiceKey][]netip.Addr{}
@@ -312,7 +321,7 @@ func partialConflicts(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey]
 		if len(s.Status.Interfaces) == 0 {
 			continue // the node answers for none of the IPs
 		}
-		key := reportedService(s)
+		key := snapshot.ReportedPart(s).Service
 		for _, c := range s.Status.Conflicts {
 			if ip, err := netip.ParseAddr(c.Address); err == nil {
 				out[key] = append(out[key], ip)
@@ -333,7 +342,7 @@ func deleteSupersededReports(statuses []*v1beta1.ServiceL2Status, reports *annou
 		supersedes := func(r announce.Report) bool {
 			return reports.Speakers[r.Node] != nil && !r.At.Before(s.CreationTimestamp.Time)
 		}
-		if slices.ContainsFunc(reports.Services[reportedService(s)], supersedes) {
+		if slices.ContainsFunc(reports.Services[snapshot.ReportedPart(s)], supersedes) {
 			writes = append(writes, status.Write{Object: s, Delete: true})
 		}
 	}

@@ -5,6 +5,7 @@ package controller
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -277,4 +280,70 @@ func TestRewordingsAreRateLimited(t *testing.T) {
 	}
 	s.answers("a")
 	s.want("announced", s.after(0), fromA, "nodeAssigned")
+}
+
+// answersFor has a node report that it answers for one IP of the Service.
+func (s *stage) answersFor(node, ip string) {
+	s.answers(node)
+	report := s.objs.L2Statuses[len(s.objs.L2Statuses)-1]
+	report.Name += "-" + ip
+	report.Status.Address = ip
+}
+
+// TestSeveralIPs: the owner of each IP is recorded, so that it survives a restart of all speakers. An IP without an
+// owner makes the condition False, and is named first.
+func TestSeveralIPs(t *testing.T) {
+	t.Parallel()
+	const second = "192.0.2.2"
+	s := newStage(t, "a", "b")
+	s.endpoint()
+	s.answers("a")
+	s.want("one IP", s.after(0), fromA, "nodeAssigned")
+	wantOwners := func(what string, want ...model.NodeName) {
+		t.Helper()
+		snap, _ := snapshot.Build(s.objs, s.a.opts.Options)
+		var got []model.NodeName
+		for _, g := range announce.Plan(&snap, "").Groups {
+			got = append(got, g.Owner)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the recorded owners are %q, want %q", what, got, want)
+		}
+	}
+
+	status := &s.objs.Services[0].Status
+	status.LoadBalancer.Ingress = append(status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{IP: second})
+	status.Conditions = append(status.Conditions,
+		metav1.Condition{Type: api.ConditionPrefixIP + second, Reason: string(reason.NeverAnnounced)})
+	wantOwners("a second IP is assigned", "a", "")
+	s.want("the reports do not name IPs yet", s.after(0))
+
+	s.objs.L2Statuses = nil
+	s.answersFor("a", "192.0.2.1")
+	s.answersFor("b", second)
+	s.want("both have an owner", s.after(time.Second), `True Announcing: `+
+		`192.0.2.1: announcing from node "a" with protocol "layer2". `+
+		`192.0.2.2: announcing from node "b" with protocol "layer2"`, "nodeAssigned")
+	wantOwners("both have an owner", "a", "b")
+	if tentative := snapshot.RecordOf(s.objs.Services[0]).Tentative; len(tentative) > 0 {
+		t.Errorf("still tentative: %v", tentative)
+	}
+
+	s.objs.L2Statuses = s.objs.L2Statuses[:1]
+	s.want("b has stopped answering", s.after(0))
+	got := s.after(announce.Debounce)
+	if len(got) != 2 || !strings.HasPrefix(got[0], "False NoCandidate: 192.0.2.2: no node answers") {
+		t.Errorf("written: %q", got)
+	}
+	wantOwners("b has stopped answering", "a", "b")
+
+	status = &s.objs.Services[0].Status
+	status.LoadBalancer.Ingress = status.LoadBalancer.Ingress[1:]
+	wantOwners("the first IP is removed", "b")
+	s.objs.L2Statuses = nil
+	s.answers("b")
+	s.want("b reports the whole Service", s.after(time.Second), fromB, "nodeAssigned")
+	if byIP := snapshot.RecordOf(s.objs.Services[0]).AnnouncerByIP; byIP != nil {
+		t.Errorf("owners of single IPs are still recorded: %v", byIP)
+	}
 }

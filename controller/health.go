@@ -33,7 +33,7 @@ type healthWatcher struct {
 	// reported has the reason of the last event about each node that has not recovered since.
 	reported map[model.NodeName]reason.Code
 	// owners has the last owner of each Service, as of the last reconcile.
-	owners map[model.ServiceKey]ownerChange
+	owners map[model.Part]ownerChange
 	// events are those that are yet to be sent.
 	events []healthEvent
 }
@@ -83,35 +83,41 @@ func (h *healthWatcher) addNodeEvent(node *corev1.Node, eventType string, why re
 	})
 }
 
-// observeServices adds an event for each Service that has just left a hung node. It must follow observeNodes.
+// observeServices adds an event for each VIP group of a Service that has just left a hung node. It must follow
+// observeNodes.
 func (h *healthWatcher) observeServices(
-	services []model.Service, objects map[model.ServiceKey]*corev1.Service, plan *announce.Result, now time.Time,
+	objects map[model.ServiceKey]*corev1.Service, plan *announce.Result, now time.Time,
 ) {
 	before := h.owners
-	h.owners = make(map[model.ServiceKey]ownerChange, len(before))
-	for i := range services {
-		svc := &services[i]
-		group, ok := plan.Group(svc.Key)
-		if !ok || group.NoHealthChecks {
+	h.owners = make(map[model.Part]ownerChange, len(before))
+	for i := range plan.Groups {
+		group := &plan.Groups[i]
+		if group.NoHealthChecks {
 			continue
 		}
-		change := before[svc.Key]
-		if svc.Owner != "" && svc.Owner != change.to {
-			change = ownerChange{to: svc.Owner, from: change.to, at: now}
+		for _, part := range group.Parts {
+			svc, _ := plan.Service(part)
+			change := before[part]
+			if svc.Owner != "" && svc.Owner != change.to {
+				change = ownerChange{to: svc.Owner, from: change.to, at: now}
+			}
+			fault := h.faults[change.from]
+			if now.Sub(change.at) <= faultReportDelay && fault.Code == reason.NodeHung {
+				h.events = append(h.events, failoverEvent(objects[svc.Key], part, change, fault))
+				change.from = ""
+			}
+			h.owners[part] = change
 		}
-		fault := h.faults[change.from]
-		if now.Sub(change.at) <= faultReportDelay && fault.Code == reason.NodeHung {
-			h.events = append(h.events, failoverEvent(objects[svc.Key], change, fault))
-			change.from = ""
-		}
-		h.owners[svc.Key] = change
 	}
 }
 
 // failoverEvent returns the event about a move. It is Normal, so it is rate-limited when a thousand Services move.
-func failoverEvent(svc *corev1.Service, change ownerChange, fault announce.Fault) healthEvent {
+func failoverEvent(svc *corev1.Service, part model.Part, change ownerChange, fault announce.Fault) healthEvent {
 	message := fmt.Sprintf("moved to node %q, because node %q fails a health check (%s): see the events of that Node",
 		change.to, change.from, fault.Code)
+	if part.IP.IsValid() {
+		message = part.IP.String() + " " + message
+	}
 	return healthEvent{
 		about: svc,
 		Event: status.Event{Type: corev1.EventTypeNormal, Reason: api.EventHealthCheckFailover, Message: message},

@@ -17,6 +17,7 @@ import (
 // +kubebuilder:printcolumn:name="Service Name",type=string,JSONPath=`.status.serviceName`
 // +kubebuilder:printcolumn:name="Service Namespace",type=string,JSONPath=`.status.serviceNamespace`
 // +kubebuilder:printcolumn:name="Problem",type=string,JSONPath=`.status.reason`
+// +kubebuilder:printcolumn:name="Address",type=string,JSONPath=`.status.address`,priority=1
 type ServiceL2Status struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard metadata of an object.
@@ -50,6 +51,11 @@ type ServiceL2StatusStatus struct {
 	// serviceNamespace is the namespace of the Service.
 	// +optional
 	ServiceNamespace string `json:"serviceNamespace,omitempty"`
+
+	// address is the IP that this status is about, if the Service's IPs have separate owners. Empty means all of them.
+	// +optional
+	// +kubebuilder:validation:MaxLength=45
+	Address string `json:"address,omitempty"`
 
 	// interfaces lists the announcing interfaces. If empty, see reason.
 	// +optional

@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,30 +62,35 @@ func ownersCommand(s *source) *cobra.Command {
 }
 
 const moveLong = `Moves a Service's VIPs and waits for the new owner to answer. Requires patch on Services, to set the
-temporary heraldlb.io/l2-move-to annotation.
+temporary heraldlb.io/l2-move-to annotation. If the Service has several IPs of one family, --ip moves just one.
 
 This does not pin the VIPs; use the L2Advertisement's preferredNodeSelectors for that. Moves to a less
 preferred node are refused.`
 
+const moveExample = `  heraldctl l2 move shop/web --to node2
+  heraldctl l2 move shop/dns --ip 192.168.2.136 --to node3`
+
 func moveCommand(s *source) *cobra.Command {
 	var to string
+	var ip netip.Addr
 	cmd := &cobra.Command{
 		Use:               "move NAMESPACE/NAME --to NODE",
 		Short:             "Move a Service's VIPs to another node",
 		Long:              moveLong,
-		Example:           "  heraldctl l2 move shop/web --to node2",
+		Example:           moveExample,
 		Args:              oneArgument("specify one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runMove(cmd, s, args[0], to)
+			return runMove(cmd, s, args[0], ip, to)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "destination node")
+	cmd.Flags().TextVar(&ip, "ip", netip.Addr{}, "move only this `IP` (default: all of the Service's)")
 	completeFlag(cmd, "to", s.complete(ctl.Nodes))
 	return cmd
 }
 
-func runMove(cmd *cobra.Command, s *source, service, to string) error {
+func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to string) error {
 	if to == "" {
 		return fmt.Errorf("--to is required: heraldctl l2 move %s --to NODE", service)
 	}
@@ -102,16 +108,21 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 	}
 	printNotes(cmd, c)
 	v := ctl.NewView(c)
-	m, done, err := v.Move(key, to)
+	moves, err := v.Moves(key, ip, to)
 	if err != nil {
 		return err
 	}
-	if done {
-		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for Service %s.\n", to, key)
+	if len(moves) == 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for %s.\n", to, ctl.Move{Service: key, IP: ip}.Subject())
 		return nil
 	}
-	printWarning(cmd, v.MoveWarning(m))
-	return applyMove(cmd, api, c.Namespace, m)
+	printWarning(cmd, v.MoveWarning(moves...))
+	for _, m := range moves {
+		if err := applyMove(cmd, api, c.Namespace, m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // applyMove applies a move, and prints a line when it has completed. The namespace is Herald's.
@@ -119,11 +130,12 @@ func applyMove(cmd *cobra.Command, api client.Client, namespace string, m ctl.Mo
 	if err := ctl.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "Service %s moved from node %s to node %s.\n", m.Service, m.From, m.To)
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s moved from node %s to node %s.\n", m.Subject(), m.From, m.To)
 	return err
 }
 
-const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails.`
+const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails. It does not
+move the IPs of a Service that has several of one family.`
 
 func balanceCommand(s *source) *cobra.Command {
 	var dryRun bool
@@ -160,7 +172,7 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 	var errs []error
 	for _, m := range moves {
 		if dryRun {
-			fmt.Fprintf(cmd.OutOrStdout(), "Service %s would move from node %s to node %s.\n", m.Service, m.From, m.To)
+			fmt.Fprintf(cmd.OutOrStdout(), "%s would move from node %s to node %s.\n", m.Subject(), m.From, m.To)
 			continue
 		}
 		if err := applyMove(cmd, api, c.Namespace, m); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -45,8 +46,10 @@ type Address struct {
 	Reservation string `json:"reservation,omitempty"`
 	// Quota is the namespace's use of the pool in this family, as used/limit. It is empty if there is no limit.
 	Quota string `json:"quota,omitempty"`
-	// Announced is the reason of the condition heraldlb.io/Announced.
+	// Announced is the reason of the condition heraldlb.io/Announced, as far as it is about this IP.
 	Announced string `json:"announced,omitempty"`
+	// Separate means that the IP is announced independently of the Service's other IPs.
+	Separate bool `json:"separate,omitempty"`
 }
 
 // Filter selects IPs. An empty field selects all.
@@ -112,7 +115,7 @@ type routingKey struct {
 
 // routing returns the routing of one IP of a Service, from the cache if possible. Its slices are shared.
 func (l *addressLister) routing(key model.ServiceKey, ip netip.Addr) routing {
-	paths := l.view.bgpPaths[key]
+	paths := l.view.bgpPaths[l.view.announce.PartWith(key, ip)]
 	if len(paths) == 0 {
 		return routing{}
 	}
@@ -157,11 +160,16 @@ func (l *addressLister) address(svc *model.Service, ip netip.Addr, pool string, 
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
-	// A node reports whole Services. If advertisements cover only one IP of a Service, it answers only for that one.
-	if g, ok := l.view.announce.Group(svc.Key); ok && !g.Has(ip) {
+	id := l.view.announce.PartWith(svc.Key, ip)
+	a.Separate = id.IP.IsValid()
+	if a.Separate && a.Announced != "" {
+		a.Announced = string(cmp.Or(l.view.announcementFailure(id).Code, reason.Announcing))
+	}
+	// A node reports whole parts. If advertisements cover only one IP of a part, it answers only for that one.
+	if g, ok := l.view.announce.Group(id); ok && !g.Has(ip) {
 		return a
 	}
-	for _, o := range l.view.owners(svc.Key) {
+	for _, o := range l.view.owners(id) {
 		if !slices.Contains(a.Nodes, o.node) {
 			a.Nodes = append(a.Nodes, o.node)
 		}

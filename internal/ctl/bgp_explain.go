@@ -18,6 +18,8 @@ import (
 
 // Path says whether one node announces a Service to one router and, if not, why.
 type Path struct {
+	// Address is set if the IPs of the Service are announced separately. The Path is then about this one.
+	Address netip.Addr `json:"address,omitzero"`
 	// Node is empty if the reason is the same for all nodes.
 	Node string `json:"node"`
 	// Peer is empty if the reason is the same for all routers.
@@ -63,24 +65,31 @@ func (v *View) ExplainBGP(f BGPFilter) (*BGPExplanation, error) {
 	if err := v.validateBGPFilter(f); err != nil {
 		return nil, err
 	}
-	svc, ok := v.service(f.Service)
-	if !ok {
+	parts := v.parts(f.Service)
+	if len(parts) == 0 {
 		return nil, v.notServedError(f.Service)
 	}
-	return &BGPExplanation{
-		Paths:       v.tracePaths(svc, f),
-		Connections: v.bgpConnections(svc),
-	}, nil
+	e := &BGPExplanation{Paths: []Path{}}
+	for _, p := range parts {
+		for _, path := range v.tracePaths(p, f) {
+			path.Address = p.id.IP
+			e.Paths = append(e.Paths, path)
+		}
+		if e.Connections == nil {
+			e.Connections = v.bgpConnections(p)
+		}
+	}
+	return e, nil
 }
 
 // tracePaths returns a Path for each node and router that a valid filter selects.
-func (v *View) tracePaths(svc *model.Service, f BGPFilter) []Path {
-	verdict := v.announce.Verdict(announce.ProtocolBGP, svc.Key)
+func (v *View) tracePaths(svc part, f BGPFilter) []Path {
+	verdict := v.announce.Verdict(announce.ProtocolBGP, svc.id)
 	if verdict.Code != "" && verdict.Code != reason.NoCandidate {
-		return []Path{newPath("", "", verdict, v.bgpFix(svc.Key, verdict.Code))}
+		return []Path{newPath("", "", verdict, v.bgpFix(svc.id, verdict.Code))}
 	}
 	out := []Path{}
-	snap := v.planningScope(svc, f)
+	snap := v.planningScope(svc.Service, f)
 	for i := range v.snap.Nodes {
 		if node := &v.snap.Nodes[i]; admits(f.Node, string(node.Name)) {
 			out = append(out, v.nodePaths(snap, svc, node, f)...)
@@ -98,12 +107,12 @@ func (v *View) tracePaths(svc *model.Service, f BGPFilter) []Path {
 }
 
 // bgpFix returns the advice for a reason that keeps all nodes from announcing a Service with BGP.
-func (v *View) bgpFix(key model.ServiceKey, code reason.Code) string {
+func (v *View) bgpFix(id model.Part, code reason.Code) string {
 	if code != reason.NoAdvertisement {
 		return fixOf(code)
 	}
 	// The standard advice for this reason is about L2.
-	if _, hasL2 := v.announce.Group(key); hasL2 {
+	if _, hasL2 := v.announce.Group(id); hasL2 {
 		return "If the Service needs only layer 2, see heraldctl explain service. " +
 			"Otherwise create a BGPAdvertisement that selects the Service."
 	}
@@ -134,8 +143,8 @@ func (v *View) planningScope(svc *model.Service, f BGPFilter) *model.Snapshot {
 }
 
 // nodePaths returns the paths from one node to the routers that the filter selects. Routes are planned from snap.
-func (v *View) nodePaths(snap *model.Snapshot, svc *model.Service, node *model.Node, f BGPFilter) []Path {
-	why := v.announce.Explain(announce.ProtocolBGP, svc.Key, node.Name)
+func (v *View) nodePaths(snap *model.Snapshot, svc part, node *model.Node, f BGPFilter) []Path {
+	why := v.announce.Explain(announce.ProtocolBGP, svc.id, node.Name)
 	if why.Code != "" && why.Code != reason.NodeNoPeer {
 		why.Text = trimNodeName(why.Text, string(node.Name))
 		return []Path{newPath(node.Name, "", why, fixOf(why.Code))}
@@ -155,7 +164,7 @@ func (v *View) nodePaths(snap *model.Snapshot, svc *model.Service, node *model.N
 }
 
 // peerPaths returns a path for each session that an eligible node has for one BGPPeer.
-func (v *View) peerPaths(svc *model.Service, node *model.Node, peer string, plan *bgp.Desired) []Path {
+func (v *View) peerPaths(svc part, node *model.Node, peer string, plan *bgp.Desired) []Path {
 	var out []Path
 	for i := range plan.Sessions {
 		session := &plan.Sessions[i]
@@ -176,11 +185,12 @@ func (v *View) peerPaths(svc *model.Service, node *model.Node, peer string, plan
 
 // explainSession says whether one session of a node's plan carries the routes of a Service, and what to do if not.
 func (v *View) explainSession(
-	svc *model.Service, node *model.Node, desired *bgp.Session, plan *bgp.Desired,
+	svc part, node *model.Node, desired *bgp.Session, plan *bgp.Desired,
 ) (why reason.Reason, fix string) {
 	routes := v.sessionRoutes(node.Name, desired, plan, svc.Key)
+	routes = slices.DeleteFunc(routes, func(r Route) bool { return !slices.ContainsFunc(svc.Assigned, r.Prefix.Contains) })
 	if len(routes) == 0 {
-		return v.whyNoRoute(svc, node, desired)
+		return v.whyNoRoute(svc.Service, node, desired)
 	}
 	s := v.session(node.Name, desired)
 	var sendable []netip.Prefix
@@ -197,7 +207,7 @@ func (v *View) explainSession(
 	case len(sendable) == 0:
 		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
 	case v.holdsBack(node.Name, svc.Key):
-		return v.whyHeldBack(node.Name, svc)
+		return v.whyHeldBack(node.Name, svc.Service)
 	case v.routesMissing(&s, desired, plan):
 		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
 			s.Prefixes, plural(s.Desired, "route"), lastError)
@@ -206,7 +216,8 @@ func (v *View) explainSession(
 
 	why = reason.New(reason.Announcing, "the router has %s", enumerate(sendable, 4))
 	i := slices.IndexFunc(plan.Services, func(sp bgp.ServicePeers) bool { return sp.Service == svc.Key })
-	if uncarried := plan.Services[i].Uncarried; len(uncarried) > 0 {
+	ofOtherPart := func(ip netip.Addr) bool { return !slices.Contains(svc.Assigned, ip) }
+	if uncarried := slices.DeleteFunc(slices.Clone(plan.Services[i].Uncarried), ofOtherPart); len(uncarried) > 0 {
 		why.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(uncarried, 2))
 		return why, missingFamilyFix
 	}
@@ -234,8 +245,10 @@ func (v *View) whyHeldBack(node model.NodeName, svc *model.Service) (why reason.
 
 // holdsBack reports whether a node delays the routes of a Service until kube-proxy serves it.
 func (v *View) holdsBack(node model.NodeName, key model.ServiceKey) bool {
-	p := announce.PathOf(v.bgpPaths[key], node)
-	return p != nil && p.Waiting
+	return slices.ContainsFunc(v.announce.Parts(key), func(id model.Part) bool {
+		p := announce.PathOf(v.bgpPaths[id], node)
+		return p != nil && p.Waiting
+	})
 }
 
 // routesMissing reports whether the router has been sent fewer routes than it should have by now. Routes that the
@@ -324,7 +337,13 @@ func PrintBGPExplanation(w io.Writer, e *BGPExplanation, format string) error {
 	}
 	err := table[Path]{
 		titles: []string{"NODE", "PEER", "REASON", "WHY"},
-		cells:  func(p *Path, _ int) []string { return []string{p.Node, p.Peer, string(p.Reason), p.Text} },
+		cells: func(p *Path, _ int) []string {
+			text := p.Text
+			if p.Address.IsValid() {
+				text = p.Address.String() + ": " + text
+			}
+			return []string{p.Node, p.Peer, string(p.Reason), text}
+		},
 	}.print(w, format, e.Paths, nil)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -213,16 +214,21 @@ func printWarning(w io.Writer, warning string) {
 }
 
 // runL2 runs heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
-// what l2 move NS/NAME --to NODE and l2 balance would do.
+// what l2 move NS/NAME --to NODE [--ip IP] and l2 balance would do.
 func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
-		m, done, err := v.Move(key(args[1]), args[3])
-		if err == nil && !done {
-			printWarning(w, v.MoveWarning(m))
+		var ip netip.Addr
+		if len(args) > 4 {
+			ip = netip.MustParseAddr(args[5])
 		}
-		if err == nil {
-			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
+		moves, err := v.Moves(key(args[1]), ip, args[3])
+		printWarning(w, v.MoveWarning(moves...))
+		for _, m := range moves {
+			fmt.Fprintf(w, "%s from %s to %s\n", m.Subject(), m.From, m.To)
+		}
+		if err == nil && len(moves) == 0 {
+			fmt.Fprintln(w, "nothing to move")
 		}
 		return err
 	case "balance":

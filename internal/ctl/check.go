@@ -72,16 +72,18 @@ func (v *View) Check(ctx context.Context, net Network, namespace string, key mod
 		return nil, err
 	}
 	var checkers []*checker
-	announced := v.announcedServices()
+	announced := v.announcedParts()
 	for _, svc := range services {
-		vips := svc.Assigned
-		if len(vips) == 0 {
-			vips = []netip.Addr{{}}
-		}
-		for _, vip := range vips {
-			c := &checker{Check: Check{Service: svc.Key.String(), Address: vip}, view: v, net: net, svc: svc}
-			c.checkStatus(announced[svc.Key])
-			checkers = append(checkers, c)
+		for _, p := range v.parts(svc.Key) {
+			vips := p.Assigned
+			if len(vips) == 0 {
+				vips = []netip.Addr{{}}
+			}
+			for _, vip := range vips {
+				c := &checker{Check: Check{Service: svc.Key.String(), Address: vip}, view: v, net: net, svc: p}
+				c.checkStatus(announced[p.id])
+				checkers = append(checkers, c)
+			}
 		}
 	}
 	var g errgroup.Group
@@ -122,7 +124,7 @@ type checker struct {
 	Check
 	view *View
 	net  Network
-	svc  *model.Service
+	svc  part
 
 	// Set by checkStatus.
 	owner      model.NodeName // the node that reports that it answers for the VIP; empty if there is none
@@ -150,8 +152,8 @@ func (c *checker) fail(name, text, fix string) {
 func (c *checker) checkStatus(announced bool) {
 	const name = "Herald"
 	key := c.svc.Key
-	owners := c.view.owners(key)
-	if g, ok := c.view.announce.Group(key); ok && g.Has(c.Address) && len(owners) > 0 {
+	owners := c.view.owners(c.svc.id)
+	if g, ok := c.view.announce.Group(c.svc.id); ok && g.Has(c.Address) && len(owners) > 0 {
 		c.owner = model.NodeName(owners[0].node)
 	}
 	why, unreachable := c.view.whyUnreachable(c.svc, announced)

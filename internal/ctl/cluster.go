@@ -146,10 +146,10 @@ type owner struct {
 	interfaces []string // sorted
 }
 
-// owners returns the reported owners of each Service, sorted by node. During a handover there may be two.
-func (c *Cluster) owners() map[model.ServiceKey][]owner {
+// owners returns the reported owners of each part, sorted by node. During a handover there may be two.
+func (c *Cluster) owners() map[model.Part][]owner {
 	byNode := func(a, b owner) int { return cmp.Compare(a.node, b.node) }
-	out := map[model.ServiceKey][]owner{}
+	out := map[model.Part][]owner{}
 	for _, s := range c.L2Statuses {
 		o := owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
 		if !c.answers(s) || o.node == "" {
@@ -159,7 +159,7 @@ func (c *Cluster) owners() map[model.ServiceKey][]owner {
 			o.interfaces = append(o.interfaces, i.Name)
 		}
 		slices.Sort(o.interfaces)
-		key := serviceOf(s)
+		key := partOf(s)
 		if at, found := slices.BinarySearchFunc(out[key], o, byNode); !found {
 			out[key] = slices.Insert(out[key], at, o)
 		}
@@ -173,12 +173,12 @@ func (c *Cluster) answers(s *v1beta1.ServiceL2Status) bool {
 	return s.Namespace == c.Namespace && (s.Status.Reason == "" || len(s.Status.Interfaces) > 0)
 }
 
-// serviceOf returns the key of the Service that a ServiceL2Status is about.
-func serviceOf(s *v1beta1.ServiceL2Status) model.ServiceKey {
-	return model.ServiceKey{
-		Namespace: cmp.Or(s.Status.ServiceNamespace, s.Labels[api.LabelServiceNamespace]),
-		Name:      cmp.Or(s.Status.ServiceName, s.Labels[api.LabelServiceName]),
-	}
+// partOf returns the part that a ServiceL2Status is about.
+func partOf(s *v1beta1.ServiceL2Status) model.Part {
+	id := snapshot.ReportedPart(s)
+	id.Service.Namespace = cmp.Or(id.Service.Namespace, s.Labels[api.LabelServiceNamespace])
+	id.Service.Name = cmp.Or(id.Service.Name, s.Labels[api.LabelServiceName])
+	return id
 }
 
 // condition returns the Service's condition of that type, or nil.

@@ -32,8 +32,9 @@ const (
 )
 
 // bgpConnections returns nil if no node announces the Service with BGP.
-func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
-	paths := v.bgpPaths[svc.Key]
+func (v *View) bgpConnections(p part) *BGPConnections {
+	svc := p.Service
+	paths := v.bgpPaths[p.id]
 	nodes := announcers(paths)
 	if len(nodes) == 0 {
 		return nil

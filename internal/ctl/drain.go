@@ -140,20 +140,21 @@ func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
 }
 
-// bgpHandovers returns a handover for each Service that the node announces with BGP.
+// bgpHandovers returns a handover for each part of a Service that the node announces with BGP.
 func (d Drain) bgpHandovers() (out []handover) {
 	for i := range d.view.snap.Services {
-		svc := &d.view.snap.Services[i]
-		paths := d.view.bgpPaths[svc.Key]
-		own := announce.PathOf(paths, d.node)
-		if own == nil || !own.Announces() {
-			continue
+		for _, p := range d.view.parts(d.view.snap.Services[i].Key) {
+			paths := d.view.bgpPaths[p.id]
+			own := announce.PathOf(paths, d.node)
+			if own == nil || !own.Announces() {
+				continue
+			}
+			h := handover{service: p.Key, orphaned: isOnlyPath(own, paths)}
+			if hasTCPPort(p.Service) {
+				h.whyBreaks = d.view.whyNoChain(announcers(paths))
+			}
+			out = append(out, h)
 		}
-		h := handover{service: svc.Key, orphaned: isOnlyPath(own, paths)}
-		if hasTCPPort(svc) {
-			h.whyBreaks = d.view.whyNoChain(announcers(paths))
-		}
-		out = append(out, h)
 	}
 	return out
 }

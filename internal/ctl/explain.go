@@ -3,9 +3,9 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -110,7 +110,9 @@ func (e *explanation) explainNotServed() {
 		e.headline = fmt.Sprintf("Service %s is of type %s: Herald assigns addresses only to Services of type "+
 			"LoadBalancer.", e.key, e.obj.Spec.Type)
 		e.advise("Set spec.type to LoadBalancer if the Service needs an external address.")
-		e.adviseOnExternalIPs(nil)
+		if len(e.obj.Spec.ExternalIPs) > 0 {
+			e.advise("Herald announces spec.externalIPs only for a Service of type LoadBalancer.")
+		}
 	case class != e.view.cluster.LBClass:
 		e.explainOtherClass(class)
 	default:
@@ -149,7 +151,7 @@ func (e *explanation) explainServed() {
 	e.addSection("Pods on dead nodes", e.deadNodeLines())
 	e.adviseOnSubnets()
 	e.adviseOnAnnotations()
-	e.adviseOnExternalIPs(e.decision.Addresses)
+	e.adviseOnExternalIPs()
 }
 
 // adviseOnSubnets adds a fix if a pool of the Service is unreachable from the nodes' subnet.
@@ -172,9 +174,9 @@ func (e *explanation) adviseOnAnnotations() {
 	}
 }
 
-// adviseOnExternalIPs adds a fix if the Service has spec.externalIPs other than its LoadBalancer IPs.
-func (e *explanation) adviseOnExternalIPs(loadBalancerIPs []netip.Addr) {
-	if hint := status.ExternalIPs(e.obj, loadBalancerIPs); hint != "" {
+// adviseOnExternalIPs adds a fix if the Service has spec.externalIPs that Herald ignores.
+func (e *explanation) adviseOnExternalIPs() {
+	if hint := status.ExternalIPsHint(e.obj, e.decision); hint != "" {
 		e.advise(hint + ".")
 	}
 }
@@ -243,7 +245,12 @@ func (e *explanation) explainPendingChanges() {
 
 // explainAnnouncement sets the headline, and says which nodes announce the Service, or why none does.
 func (e *explanation) explainAnnouncement() {
-	a := e.announcement()
+	parts := e.view.parts(e.key)
+	if len(parts) > 1 {
+		e.explainSeparateIPs(parts)
+		return
+	}
+	a := partExplanation{explanation: e, part: parts[0]}.announcement()
 	e.headline = fmt.Sprintf("Service %s %s.", e.key, e.describeState(a))
 	e.causes = append(e.causes, a.causes...)
 
@@ -254,15 +261,49 @@ func (e *explanation) explainAnnouncement() {
 		e.adviseFor(reason.Code(c.Reason))
 	}
 
-	if why := unansweredClients(e.obj); why.Code != "" {
-		e.causes = append(e.causes, why.Text)
-		e.adviseFor(why.Code)
-	}
+	e.explainUnansweredClients()
 
 	if a.summary == "" { // no node announces it, and the lines of the nodes say why
 		e.causes = append(e.causes, a.nodes...)
 	} else {
 		e.addSection("Nodes", a.nodes)
+	}
+}
+
+// explainSeparateIPs is explainAnnouncement for a Service with a part for each IP.
+func (e *explanation) explainSeparateIPs(parts []part) {
+	announced := 0
+	for _, p := range parts {
+		a := partExplanation{explanation: e, part: p}.announcement()
+		if failure := e.view.announcementFailure(p.id); a.code == reason.Announcing && failure.Code != "" {
+			a.code = failure.Code
+			a.causes = append(a.causes, failure.Text)
+			e.adviseFor(failure.Code)
+		}
+		state := cmp.Or(a.summary, "No node announces it")
+		if a.code == reason.Announcing {
+			announced++
+		} else if a.code != "" {
+			state += ": " + string(a.code)
+		}
+		e.causes = append(e.causes, fmt.Sprintf("%s\t%s.", p.id.IP, state))
+		if a.code != reason.Announcing {
+			e.addSection(p.id.IP.String(), a.causes)
+		}
+		e.addSection("Nodes for "+p.id.IP.String(), a.nodes)
+	}
+	e.headline = fmt.Sprintf("Service %s has %d IPs, which are announced separately.", e.key, len(parts))
+	if announced < len(parts) {
+		e.headline = fmt.Sprintf("Service %s has %d IPs, but clients reach only %d.", e.key, len(parts), announced)
+	}
+	e.explainUnansweredClients()
+}
+
+// explainUnansweredClients says on which nodes clients get no answer, if there are any.
+func (e *explanation) explainUnansweredClients() {
+	if why := unansweredClients(e.obj); why.Code != "" {
+		e.causes = append(e.causes, why.Text)
+		e.adviseFor(why.Code)
 	}
 }
 

@@ -9,13 +9,18 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// announcement is the part of an explanation that says which nodes announce the Service, or why none does.
+// partExplanation adds to an explanation how one part of the Service is announced.
+type partExplanation struct {
+	*explanation
+	part part
+}
+
+// announcement says which nodes announce a part, or why none does.
 type announcement struct {
 	code    reason.Code // empty if the reason is unknown
 	summary string      // who announces, as a sentence without a full stop; empty if no node does
@@ -23,16 +28,16 @@ type announcement struct {
 	nodes   []string    // lines that describe the nodes
 }
 
-// announcement explains how the Service is announced, over both protocols.
-func (e *explanation) announcement() announcement {
+// announcement explains how the part is announced, over both protocols.
+func (e partExplanation) announcement() announcement {
 	if len(e.svc.Assigned) == 0 {
 		return announcement{code: reason.NoAddress}
 	}
-	if !e.view.announce.CoveredByBGP(e.key) {
+	if !e.view.announce.PartCoveredByBGP(e.part.id) {
 		return e.l2Announcement()
 	}
 	routed := e.bgpAnnouncement()
-	if _, hasL2 := e.view.announce.Group(e.key); !hasL2 {
+	if _, hasL2 := e.view.announce.Group(e.part.id); !hasL2 {
 		return routed
 	}
 	a := e.l2Announcement()
@@ -50,9 +55,9 @@ func (e *explanation) announcement() announcement {
 }
 
 // l2Announcement compares the L2 plan with the nodes' reports and with the condition heraldlb.io/Announced.
-func (e *explanation) l2Announcement() announcement {
+func (e partExplanation) l2Announcement() announcement {
 	var a announcement
-	owners := e.view.owners(e.key)
+	owners := e.view.owners(e.part.id)
 	if len(owners) > 0 {
 		a = e.l2WithOwners(owners)
 	} else {
@@ -75,7 +80,7 @@ func (e *explanation) l2Announcement() announcement {
 }
 
 // l2WithOwners describes a Service for which at least one node answers.
-func (e *explanation) l2WithOwners(owners []owner) announcement {
+func (e partExplanation) l2WithOwners(owners []owner) announcement {
 	a := announcement{code: reason.Announcing, summary: fmt.Sprintf("Node %q answers for it", owners[0].node)}
 	if len(owners) > 1 {
 		names := make([]string, len(owners))
@@ -86,7 +91,7 @@ func (e *explanation) l2WithOwners(owners []owner) announcement {
 		e.advise("Wait a few seconds: one node may be taking over from another. " +
 			"If several nodes still report the Service, check their speaker logs.")
 	}
-	if failure := failureOf(condition(e.obj, api.ConditionAnnounced)); despiteOwner(failure.Code) {
+	if failure := e.view.announcementFailure(e.part.id); despiteOwner(failure.Code) {
 		a.code = failure.Code
 		a.causes = []string{failure.Text}
 	}
@@ -99,13 +104,13 @@ func despiteOwner(code reason.Code) bool {
 }
 
 // l2WithoutOwner finds out why no node answers for the Service.
-func (e *explanation) l2WithoutOwner() announcement {
-	why := e.view.announce.Verdict(announce.ProtocolL2, e.key)
+func (e partExplanation) l2WithoutOwner() announcement {
+	why := e.view.announce.Verdict(announce.ProtocolL2, e.part.id)
 	if why.Code == "" {
-		if e.view.noSpeakerReady(e.key) {
+		if e.view.noSpeakerReady(e.part.id) {
 			return announcement{code: reason.NoSpeaker}
 		}
-		why = failureOf(condition(e.obj, api.ConditionAnnounced))
+		why = e.view.announcementFailure(e.part.id)
 	}
 	switch why.Code {
 	case "":
@@ -130,8 +135,8 @@ func failureOf(c *metav1.Condition) reason.Reason {
 }
 
 // bgpAnnouncement summarizes which routers have the routes of the Service. Any number of nodes may announce them.
-func (e *explanation) bgpAnnouncement() announcement {
-	paths := e.view.tracePaths(e.svc, BGPFilter{Service: e.key})
+func (e partExplanation) bgpAnnouncement() announcement {
+	paths := e.view.tracePaths(e.part, BGPFilter{Service: e.key})
 	if len(paths) == 1 && paths[0].Node == "" { // one reason applies to all nodes
 		e.advise(paths[0].Fix)
 		e.adviseOnInvalid(snapshot.KindBGPAdvertisement)
@@ -139,7 +144,7 @@ func (e *explanation) bgpAnnouncement() announcement {
 	}
 	slices.SortStableFunc(paths, announcedFirst)
 
-	a := announcement{code: e.view.announce.Verdict(announce.ProtocolBGP, e.key).Code}
+	a := announcement{code: e.view.announce.Verdict(announce.ProtocolBGP, e.part.id).Code}
 	var lines []nodeLine
 	var nodes, peers []string
 	for _, p := range paths {

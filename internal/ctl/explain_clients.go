@@ -80,11 +80,13 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 // announcingNodes returns the nodes that answer for a Service or advertise it.
 func (v *View) announcingNodes(key model.ServiceKey) map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
-	for _, o := range v.owners(key) {
-		nodes[model.NodeName(o.node)] = true
-	}
-	for _, p := range v.bgpPaths[key] {
-		nodes[p.Node] = nodes[p.Node] || p.Announces()
+	for _, id := range v.announce.Parts(key) {
+		for _, o := range v.owners(id) {
+			nodes[model.NodeName(o.node)] = true
+		}
+		for _, p := range v.bgpPaths[id] {
+			nodes[p.Node] = nodes[p.Node] || p.Announces()
+		}
 	}
 	return nodes
 }

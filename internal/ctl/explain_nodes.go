@@ -117,13 +117,13 @@ func (e *explanation) couldServe(node string) bool {
 
 // l2NodeLines describes each node's role for the Service: first the owners, then the other nodes by name. The planner
 // decides whether a node is eligible. Whether it answers is taken from its ServiceL2Status.
-func (e *explanation) l2NodeLines() []nodeLine {
-	owners := e.view.owners(e.key)
-	group, _ := e.view.announce.Group(e.key)
+func (e partExplanation) l2NodeLines() []nodeLine {
+	owners := e.view.owners(e.part.id)
+	group, _ := e.view.announce.Group(e.part.id)
 	var ownerLines, otherLines []nodeLine
 	for i := range e.view.snap.Nodes {
 		name := e.view.snap.Nodes[i].Name
-		why := e.view.announce.Explain(announce.ProtocolL2, e.key, name)
+		why := e.view.announce.Explain(announce.ProtocolL2, e.part.id, name)
 		if at := slices.IndexFunc(owners, func(o owner) bool { return o.node == string(name) }); at >= 0 {
 			ownerLines = append(ownerLines, e.ownerLine(owners[at], group, why))
 			continue

@@ -18,7 +18,10 @@ func requestLines(svc *model.Service, obj *corev1.Service) []string {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
 	if len(r.Addresses) > 0 {
-		add("requests %s", enumerate(r.Addresses, 2))
+		add("requests %s", enumerate(r.Addresses, model.MaxRequestedIPs))
+	}
+	if len(r.ExternalIPs) > 0 {
+		add("lists %s in spec.externalIPs", enumerate(r.ExternalIPs, model.MaxRequestedIPs))
 	}
 	if r.Pool != "" {
 		add("requests pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)

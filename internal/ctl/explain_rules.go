@@ -22,8 +22,8 @@ func (e *explanation) ruleLines() []string {
 
 // returnPathLines lists the routing problems that affect clients behind a router, and adds advice on them.
 func (e *explanation) returnPathLines() (lines []string) {
-	for _, o := range e.view.owners(e.key) {
-		for _, ip := range e.svc.Assigned {
+	for _, ip := range e.svc.Assigned {
+		for _, o := range e.view.owners(e.view.announce.PartWith(e.key, ip)) {
 			if problem, fix := e.view.returnPathProblem(e.key, ip, model.NodeName(o.node)); problem != "" {
 				lines = append(lines, problem)
 				e.advise(fix)

@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // FailoverTime says how long after the failure of some nodes their L2 VIPs are on other nodes, and why.
@@ -117,15 +118,15 @@ func (s *Status) checkFailover(v *View) {
 
 // failoverLines describes the failover times of the nodes that may announce the Service in L2 mode.
 func (e *explanation) failoverLines() []string {
-	group, ok := e.view.announce.Group(e.key)
-	if !ok {
-		return nil
+	var nodes []model.NodeName
+	for _, id := range e.view.announce.Parts(e.key) {
+		if group, ok := e.view.announce.Group(id); ok {
+			for _, c := range group.Candidates {
+				nodes = append(nodes, c.Node)
+			}
+		}
 	}
-	nodes := make([]model.NodeName, len(group.Candidates))
-	for i, c := range group.Candidates {
-		nodes[i] = c.Node
-	}
-	return failoverLines(e.view.failoverTimes(nodes))
+	return failoverLines(e.view.failoverTimes(sorted.Set(nodes)))
 }
 
 // hasBalanceALB reports whether a node has a bond that answers for its own IP with the MAC address of any member.

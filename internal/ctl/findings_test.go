@@ -93,7 +93,7 @@ func TestExplainNoAddress(t *testing.T) {
 		"another controller clears its status": func(s *corev1.Service) {
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 		},
-		"does not allocate or announce spec.externalIPs": func(s *corev1.Service) {
+		"announces spec.externalIPs only for a Service of type LoadBalancer": func(s *corev1.Service) {
 			s.Spec.Type = corev1.ServiceTypeClusterIP
 			s.Spec.ExternalIPs = []string{"192.0.2.7"}
 		},

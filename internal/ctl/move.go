@@ -27,11 +27,23 @@ import (
 // Move is a requested handover of a Service's VIPs from one node to another.
 type Move struct {
 	Service model.ServiceKey `json:"service"`
-	From    string           `json:"from"`
-	To      string           `json:"to"`
+	// IP is the VIP to move if the Service's VIPs have separate owners. Otherwise it is the zero Addr.
+	IP   netip.Addr `json:"ip,omitzero"`
+	From string     `json:"from"`
+	To   string     `json:"to"`
 	// With has one Service from each other namespace that shares the VIPs. Speakers move shared VIPs only if every
 	// namespace requests it.
 	With []model.ServiceKey `json:"with,omitempty"`
+}
+
+func (m Move) part() model.Part { return model.Part{Service: m.Service, IP: m.IP} }
+
+// Subject names what moves, for a sentence: a Service, or one of its IPs.
+func (m Move) Subject() string { return describePart(m.part()) }
+
+// newMove returns the Move of a part in a group, without From and To.
+func newMove(id model.Part, g *announce.Group) Move {
+	return Move{Service: id.Service, IP: id.IP, With: sharers(g, id.Service)}
 }
 
 // sharers returns one Service of a VIP group from each namespace other than that of the given Service.
@@ -47,29 +59,37 @@ func sharers(g *announce.Group, service model.ServiceKey) []model.ServiceKey {
 	return out
 }
 
-// Move plans a move of a Service's VIPs to a node, or returns an error that says why they cannot move there. If done is
-// true, that node owns them already.
-func (v *View) Move(key model.ServiceKey, to string) (m Move, done bool, err error) {
-	g, err := v.groupToMove(key)
+// Moves plans the moves of a Service's VIPs to a node: one, or one for each VIP if they have separate owners. A valid
+// ip selects one of these. There is no move for VIPs that the node owns already. The error says why a VIP cannot move.
+func (v *View) Moves(key model.ServiceKey, ip netip.Addr, to string) ([]Move, error) {
+	parts, err := v.partsToMove(key, ip)
 	if err != nil {
-		return Move{}, false, err
+		return nil, err
 	}
-	owners := v.ownership(g).Nodes
-	m = Move{Service: key, From: strings.Join(owners, ","), To: to, With: sharers(g, key)}
-	if slices.Equal(owners, []string{to}) {
-		return m, true, nil
+	var moves []Move
+	for _, id := range parts {
+		g, _ := v.announce.Group(id)
+		owners := v.ownership(g).Nodes
+		if slices.Equal(owners, []string{to}) {
+			continue
+		}
+		if len(owners) == 0 {
+			return nil, fmt.Errorf("no node answers for %s now: see heraldctl explain service %s", describePart(id), key)
+		}
+		if err := v.checkMoveTarget(id, g, owners[0], to); err != nil {
+			return nil, err
+		}
+		m := newMove(id, g)
+		m.From = strings.Join(owners, ",")
+		m.To = to
+		moves = append(moves, m)
 	}
-	if len(owners) == 0 {
-		return Move{}, false, fmt.Errorf("no node answers for Service %s now: see heraldctl explain service %[1]s", key)
-	}
-	if err := v.checkMoveTarget(key, g, owners[0], to); err != nil {
-		return Move{}, false, err
-	}
-	return m, false, nil
+	return moves, nil
 }
 
-// groupToMove returns the VIP group of a Service, or an error that says why it has none.
-func (v *View) groupToMove(key model.ServiceKey) (*announce.Group, error) {
+// partsToMove returns the parts of a Service that have a VIP group: all, or the one with ip if that is valid. It
+// returns an error if there are none.
+func (v *View) partsToMove(key model.ServiceKey, ip netip.Addr) ([]model.Part, error) {
 	svc, ok := v.service(key)
 	if !ok {
 		return nil, v.notServedError(key)
@@ -78,22 +98,33 @@ func (v *View) groupToMove(key model.ServiceKey) (*announce.Group, error) {
 		//nolint:staticcheck // a kind has a capital letter
 		return nil, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %[1]s", key)
 	}
-	g, ok := v.announce.Group(key)
-	if !ok {
-		return nil, fmt.Errorf("no L2Advertisement covers Service %s, so no node answers ARP or NDP requests for it",
-			key)
+	if ip.IsValid() && !slices.Contains(svc.Assigned, ip) {
+		return nil, fmt.Errorf("%s is not an IP of Service %s, which has %s",
+			ip, key, enumerate(svc.Assigned, model.MaxRequestedIPs))
 	}
-	return g, nil
+	parts := v.announce.Parts(key)
+	if ip.IsValid() {
+		parts = []model.Part{v.announce.PartWith(key, ip)}
+	}
+	parts = slices.DeleteFunc(parts, func(id model.Part) bool {
+		_, hasGroup := v.announce.Group(id)
+		return !hasGroup
+	})
+	if len(parts) == 0 {
+		return nil, fmt.Errorf("no L2Advertisement covers %s, so no node answers ARP or NDP requests for it",
+			describePart(model.Part{Service: key, IP: ip}))
+	}
+	return parts, nil
 }
 
-// checkMoveTarget returns an error unless the node to can take over the Service's VIP group g, and would keep it.
-func (v *View) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to string) error {
+// checkMoveTarget returns an error unless the node to can take over the VIP group g of a part, and would keep it.
+func (v *View) checkMoveTarget(id model.Part, g *announce.Group, from, to string) error {
 	if !v.hasNode(to) {
 		return fmt.Errorf("there is no node %q", to)
 	}
-	if why := v.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
-		return fmt.Errorf("node %q is not eligible to answer for Service %s: %s: %s",
-			to, key, why.Code, trimNodeName(why.Text, to))
+	if why := v.announce.Explain(announce.ProtocolL2, id, model.NodeName(to)); why.Code != "" {
+		return fmt.Errorf("node %q is not eligible to answer for %s: %s: %s",
+			to, describePart(id), why.Code, trimNodeName(why.Text, to))
 	}
 	if v.down(api.ComponentSpeaker, to) {
 		return fmt.Errorf("no speaker Pod is ready on node %q", to)
@@ -105,7 +136,7 @@ func (v *View) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to
 	if owner, ok := g.Candidate(model.NodeName(from)); ok && owner.Score > target.Score {
 		return fmt.Errorf("the addresses of Service %s would move back immediately: node %q has preference %d, "+
 			"and node %q has %d. Change the L2Advertisement's preferredNodeSelectors instead",
-			key, from, owner.Score, to, target.Score)
+			id.Service, from, owner.Score, to, target.Score)
 	}
 	return nil
 }
@@ -149,6 +180,9 @@ func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, n
 func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
 	var annotated []model.ServiceKey
 	request := m.To + " " + now.UTC().Format(time.RFC3339)
+	if m.IP.IsValid() {
+		request += " " + m.IP.String()
+	}
 	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
 		err := setMoveAnnotation(ctx, c, key, &request)
 		if apierrors.IsForbidden(err) {
@@ -186,7 +220,7 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 	defer tick.Stop()
 	var lastSeen []string
 	for {
-		owners, err := readOwners(ctx, c, namespace, m.Service)
+		owners, err := readOwners(ctx, c, namespace, m.part())
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -198,17 +232,17 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 		}
 		select {
 		case <-ctx.Done():
-			//nolint:staticcheck // a kind has a capital letter
-			return fmt.Errorf("Service %s has not moved to node %q after %s: node %s answers. Check that an "+
+			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that an "+
 				"interface that the L2Advertisement allows is up on node %q, and that the node clocks are synchronized",
-				m.Service, m.To, moveTimeout, orDash(strings.Join(lastSeen, " and ")), m.To)
+				m.Subject(), m.To, moveTimeout, orDash(strings.Join(lastSeen, " and ")), m.To)
 		case <-tick.C:
 		}
 	}
 }
 
-// readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a Service.
-func readOwners(ctx context.Context, c client.Client, namespace string, key model.ServiceKey) ([]string, error) {
+// readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a part.
+func readOwners(ctx context.Context, c client.Client, namespace string, id model.Part) ([]string, error) {
+	key := id.Service
 	ofService := client.MatchingLabels{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
 	statuses := &v1beta1.ServiceL2StatusList{}
 	r := &reader{from: c, cluster: &Cluster{Namespace: namespace}}
@@ -218,14 +252,14 @@ func readOwners(ctx context.Context, c client.Client, namespace string, key mode
 	}
 	r.cluster.L2Statuses = r.objs.L2Statuses
 	var nodes []string
-	for _, o := range r.cluster.owners()[key] {
+	for _, o := range r.cluster.owners()[id] {
 		nodes = append(nodes, o.node)
 	}
 	return nodes, nil
 }
 
 // Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
-// only to one of its most preferred nodes.
+// only to one of its most preferred nodes. The IPs of a Service with several stay, so that they remain spread.
 func (v *View) Balance() []Move {
 	assignments := make([]balance.Assignment, 0, len(v.announce.Groups))
 	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
@@ -235,12 +269,12 @@ func (v *View) Balance() []Move {
 		if len(o.Nodes) != 1 { // it has no owner, or a handover is in progress
 			continue
 		}
-		moves[g.Key] = Move{Service: o.key, With: sharers(g, o.key)}
-		assignments = append(assignments, balance.Assignment{
-			Key:        g.Key,
-			Owner:      model.NodeName(o.Nodes[0]),
-			Candidates: v.preferredCandidates(g),
-		})
+		moves[g.Key] = newMove(g.Parts[0], g)
+		a := balance.Assignment{Key: g.Key, Owner: model.NodeName(o.Nodes[0])}
+		if len(g.Siblings) == 0 {
+			a.Candidates = v.preferredCandidates(g)
+		}
+		assignments = append(assignments, a)
 	}
 	var out []Move
 	for _, planned := range balance.Plan(assignments) {

@@ -16,7 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Ownership describes a VIP group and its owner. VIPs that share a Service form a group, and have the same owner.
+// Ownership describes a VIP group and its owner. The VIPs of a dual-stack Service, or of Services that
+// share them, form a group.
 type Ownership struct {
 	Addresses []netip.Addr `json:"addresses"`
 	Services  []string     `json:"services"`
@@ -29,7 +30,6 @@ type Ownership struct {
 	// AddressConflict if another host answers as well, ReversePathFilter, or NodeHung.
 	Reason string `json:"reason,omitempty"`
 
-	key   model.ServiceKey // the oldest Service of the group
 	group *announce.Group
 }
 
@@ -78,10 +78,12 @@ func (v *View) Owners(f OwnersFilter) ([]Ownership, error) {
 
 // ownership describes a VIP group, except for the field Others.
 func (v *View) ownership(g *announce.Group) Ownership {
-	o := Ownership{Addresses: g.Addresses, key: g.Services[0], group: g}
+	o := Ownership{Addresses: g.Addresses, group: g}
 	for _, key := range g.Services {
 		o.Services = append(o.Services, key.String())
-		for _, reported := range v.owners(key) {
+	}
+	for _, id := range g.Parts {
+		for _, reported := range v.owners(id) {
 			o.Nodes = append(o.Nodes, reported.node)
 			o.Interfaces = append(o.Interfaces, reported.interfaces...)
 		}
@@ -108,18 +110,14 @@ func (v *View) otherCandidates(o *Ownership) (out []string) {
 // condition heraldlb.io/Announced of one of the group's Services.
 func (v *View) ownershipProblem(o *Ownership) reason.Code {
 	unowned := len(o.Nodes) == 0
-	if verdict := v.announce.Verdict(announce.ProtocolL2, o.key); unowned && verdict.Code != "" {
+	if verdict := v.announce.Verdict(announce.ProtocolL2, o.group.Parts[0]); unowned && verdict.Code != "" {
 		return verdict.Code
 	}
-	if unowned && v.noSpeakerReady(o.key) {
+	if unowned && v.noSpeakerReady(o.group.Parts[0]) {
 		return reason.NoSpeaker
 	}
-	for _, key := range o.group.Services {
-		obj := v.objects[key]
-		if obj == nil {
-			continue
-		}
-		code := failureOf(condition(obj, api.ConditionAnnounced)).Code
+	for _, id := range o.group.Parts {
+		code := v.announcementFailure(id).Code
 		if despiteOwner(code) || (unowned && code != "") {
 			return code
 		}
@@ -212,9 +210,9 @@ func printShares(w io.Writer, shares []NodeShare, format string) error {
 	return err
 }
 
-// noSpeakerReady reports whether it is known that no speaker is ready on any node that may announce the Service.
-func (v *View) noSpeakerReady(key model.ServiceKey) bool {
-	g, ok := v.announce.Group(key)
+// noSpeakerReady reports whether it is known that no speaker is ready on any node that may announce a part.
+func (v *View) noSpeakerReady(id model.Part) bool {
+	g, ok := v.announce.Group(id)
 	if !ok {
 		return false
 	}

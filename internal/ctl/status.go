@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/api"
@@ -84,6 +85,8 @@ type Finding struct {
 	// and "node1". Name is empty if the finding is about the kind as a whole.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty"`
+	// Address is set if the finding is about one of the IPs of a Service that are announced separately.
+	Address netip.Addr `json:"address,omitzero"`
 }
 
 // Values of Finding.Kind that are used in several places.
@@ -94,8 +97,11 @@ const (
 	kindControlPlane = "control plane"
 )
 
-// subject is what a Finding is about: its fields About, Kind and Name.
-type subject struct{ about, kind, name string }
+// subject is what a Finding is about: its fields About, Kind, Name and Address.
+type subject struct {
+	about, kind, name string
+	address           netip.Addr
+}
 
 // whole is the subject for a kind as a whole, such as "kube-proxy".
 func whole(kind string) subject {
@@ -113,7 +119,10 @@ func onNode(kind, node string) subject {
 }
 
 func newFinding(of subject, code reason.Code, text string) Finding {
-	return Finding{About: of.about, Kind: of.kind, Name: of.name, Reason: code, Text: text, Fix: fixOf(code)}
+	return Finding{
+		About: of.about, Kind: of.kind, Name: of.name, Address: of.address,
+		Reason: code, Text: text, Fix: fixOf(code),
+	}
 }
 
 // problem adds a problem. The code may be empty.
@@ -350,7 +359,7 @@ func (s *Status) checkSessions(v *View) {
 
 // checkServices counts the Services, and says why for each one that clients cannot reach.
 func (s *Status) checkServices(v *View) {
-	announced := v.announcedServices()
+	announced := v.announcedParts()
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
 		about := named(kindService, svc.Key.String())
@@ -366,20 +375,38 @@ func (s *Status) checkServices(v *View) {
 		} else if !why.Good() && len(svc.Assigned) > 0 && !svc.Contested { // it keeps an IP, but requests another
 			s.warning(about, why.Code, "%s", why.Text)
 		}
-		if why, unreachable := v.whyUnreachable(svc, announced[svc.Key]); unreachable {
-			s.problem(about, why.Code, "%s", why.Text)
-			continue
+		if s.checkParts(v, svc.Key, announced) {
+			s.Services.Good++
 		}
-		s.Services.Good++
 	}
 }
 
-// announcedServices returns the set of Services that some node reports that it announces, with either protocol.
-func (v *View) announcedServices() map[model.ServiceKey]bool {
-	out := map[model.ServiceKey]bool{}
+// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether they reach all.
+// announced is the result of announcedParts.
+func (s *Status) checkParts(v *View, key model.ServiceKey, announced map[model.Part]bool) (reachable bool) {
+	reachable = true
+	for _, p := range v.parts(key) {
+		why, unreachable := v.whyUnreachable(p, announced[p.id])
+		if !unreachable {
+			continue
+		}
+		reachable = false
+		about := named(kindService, key.String())
+		if p.id.IP.IsValid() {
+			about.address = p.id.IP
+			about.about += " at " + p.id.IP.String()
+		}
+		s.problem(about, why.Code, "%s", why.Text)
+	}
+	return reachable
+}
+
+// announcedParts returns the set of parts that some node reports that it announces, with either protocol.
+func (v *View) announcedParts() map[model.Part]bool {
+	out := map[model.Part]bool{}
 	for _, s := range v.cluster.L2Statuses {
 		if v.cluster.answers(s) {
-			out[serviceOf(s)] = true
+			out[partOf(s)] = true
 		}
 	}
 	for key := range v.proxiedOwners {
@@ -393,10 +420,10 @@ func (v *View) announcedServices() map[model.ServiceKey]bool {
 	return out
 }
 
-// whyUnreachable reports whether clients cannot reach a Service, and why. The argument announced is the Service's entry
-// in announcedServices. Since there may be thousands of Services, it does less than Explain, and trusts the condition
+// whyUnreachable reports whether clients cannot reach a part, and why. The argument announced is the part's entry
+// in announcedParts. Since there may be thousands of Services, it does less than Explain, and trusts the condition
 // heraldlb.io/Announced.
-func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Reason, unreachable bool) {
+func (v *View) whyUnreachable(svc part, announced bool) (why reason.Reason, unreachable bool) {
 	d := v.decision(svc.Key)
 	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
@@ -407,13 +434,13 @@ func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Re
 	if len(svc.Assigned) == 0 {
 		return v.whyNoIP(d), true
 	}
-	if failure := failureOf(condition(v.objects[svc.Key], api.ConditionAnnounced)); failure.Code != "" {
+	if failure := v.announcementFailure(svc.id); failure.Code != "" {
 		return failure, true
 	}
 	if announced {
 		return reason.Reason{}, false
 	}
-	return v.whyNotAnnounced(svc.Key), true
+	return v.whyNotAnnounced(svc.id), true
 }
 
 // whyNoIP says why the Service of a decision has no IP in its status.
@@ -427,16 +454,16 @@ func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
 	return d.Reason
 }
 
-// whyNotAnnounced says why no node announces a Service that has an IP. The code is empty if the reason is unknown.
-func (v *View) whyNotAnnounced(key model.ServiceKey) reason.Reason {
+// whyNotAnnounced says why no node announces a part that has an IP. The code is empty if the reason is unknown.
+func (v *View) whyNotAnnounced(id model.Part) reason.Reason {
 	protocol := announce.ProtocolL2
-	if v.announce.CoveredByBGP(key) {
+	if v.announce.PartCoveredByBGP(id) {
 		protocol = announce.ProtocolBGP
 	}
-	if why := v.announce.Verdict(protocol, key); why.Code != "" {
+	if why := v.announce.Verdict(protocol, id); why.Code != "" {
 		return why
 	}
-	if v.noSpeakerReady(key) {
+	if v.noSpeakerReady(id) {
 		return reason.New(reason.NoSpeaker, "no speaker is ready on any eligible node")
 	}
 	return reason.Reason{Text: "no node reports announcing the Service"}

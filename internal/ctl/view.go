@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -30,7 +31,7 @@ type View struct {
 	announce announce.Result
 
 	// What the speakers report.
-	bgpPaths map[model.ServiceKey][]announce.Path // the nodes that may announce each Service with BGP
+	bgpPaths map[model.Part][]announce.Path // the nodes that may announce each part with BGP
 	speakers map[model.NodeName]*announce.Speaker
 	// dead are the nodes that other speakers report as unreachable. Their last reports still exist.
 	dead map[model.NodeName]bool
@@ -38,8 +39,10 @@ type View struct {
 	proxies map[model.NodeName]model.NodeName
 	// faults has the nodes that fail a health check.
 	faults map[model.NodeName]announce.Fault
-	// proxiedOwners has the owner of each Service whose owner is a key of proxies.
-	proxiedOwners map[model.ServiceKey]model.NodeName
+	// proxiedOwners has the owner of each part whose owner is a key of proxies.
+	proxiedOwners map[model.Part]model.NodeName
+	// outcomes returns what the controller derives from the reports. Few commands need it.
+	outcomes func() *announce.Outcomes
 	// clients is the result of AskSpeakers.
 	clients []clientReport
 
@@ -48,7 +51,7 @@ type View struct {
 
 	// Indexes of the cluster's objects.
 	objects        map[model.ServiceKey]*corev1.Service
-	reportedOwners map[model.ServiceKey][]owner
+	reportedOwners map[model.Part][]owner
 	sessions       map[sessionID]*v1alpha1.BGPSession
 	gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
 	states         map[string]*v1beta1.ConfigurationStateStatus // by node
@@ -69,6 +72,11 @@ func NewView(c *Cluster) *View {
 	v.ipam = dynamic.Plan(v.snap).Result
 	v.announce = announce.Plan(&v.snap, "")
 	v.addReports(snapshot.Reports(c.objects()))
+	v.outcomes = sync.OnceValue(func() *announce.Outcomes {
+		reports := snapshot.Reports(c.objects())
+		reports.Forget(v.dead)
+		return v.announce.Outcomes(&reports)
+	})
 	return v
 }
 
@@ -113,11 +121,12 @@ func (v *View) addReports(reports announce.Reports) {
 	live.Forget(v.dead)
 	v.proxies = live.Proxies()
 
-	v.proxiedOwners = map[model.ServiceKey]model.NodeName{}
+	v.proxiedOwners = map[model.Part]model.NodeName{}
 	for i := range v.snap.Services {
-		svc := &v.snap.Services[i]
-		if v.proxies[svc.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
-			v.proxiedOwners[svc.Key] = svc.Owner
+		for _, p := range v.parts(v.snap.Services[i].Key) {
+			if v.proxies[p.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, p.id).Code == "" {
+				v.proxiedOwners[p.id] = p.Owner
+			}
 		}
 	}
 
@@ -162,11 +171,11 @@ func (v *View) statusLimit() (limit int32, exceeded bool) {
 	return 0, false
 }
 
-// owners returns the nodes that answer ARP and NDP for a Service, in a slice that the caller may change. During a
+// owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may change. During a
 // failover, the dead owner's report still exists beside the new owner's: then the dead owner is left out.
-func (v *View) owners(key model.ServiceKey) []owner {
-	all := v.reportedOwners[key]
-	if node := v.proxiedOwners[key]; len(all) == 0 && node != "" {
+func (v *View) owners(id model.Part) []owner {
+	all := v.reportedOwners[id]
+	if node := v.proxiedOwners[id]; len(all) == 0 && node != "" {
 		return []owner{{node: string(node)}}
 	}
 	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[model.NodeName(o.node)] })
@@ -183,6 +192,45 @@ func (v *View) service(key model.ServiceKey) (*model.Service, bool) {
 		return nil, false
 	}
 	return &v.snap.Services[i], true
+}
+
+// part is a Service, limited to the IPs of one model.Part.
+type part struct {
+	*model.Service
+	id model.Part
+}
+
+// parts returns the parts of a Service that Herald serves. Most Services have one.
+func (v *View) parts(key model.ServiceKey) []part {
+	var out []part
+	for _, id := range v.announce.Parts(key) {
+		svc, _ := v.announce.Service(id)
+		out = append(out, part{Service: svc, id: id})
+	}
+	return out
+}
+
+// announcementFailure returns why clients do not reach a part according to the condition heraldlb.io/Announced, or the
+// zero Reason. For a Service with several parts, the reports of the speakers tell which of them the condition is about.
+func (v *View) announcementFailure(id model.Part) reason.Reason {
+	obj := v.objects[id.Service]
+	failure := failureOf(condition(obj, api.ConditionAnnounced))
+	if failure.Code == "" || !id.IP.IsValid() {
+		return failure
+	}
+	why := v.outcomes().Outcome(id, snapshot.RecordOf(obj).AnnouncerOf(id.IP)).Reason
+	if why.Good() {
+		return reason.Reason{}
+	}
+	return why
+}
+
+// describePart names a part in a sentence.
+func describePart(id model.Part) string {
+	if id.IP.IsValid() {
+		return fmt.Sprintf("%s of Service %s", id.IP, id.Service)
+	}
+	return "Service " + id.Service.String()
 }
 
 func (v *View) hasNode(name string) bool {

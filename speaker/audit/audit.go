@@ -175,7 +175,8 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 	if !slices.ContainsFunc(s.Plan.ServicesAt(a.ip), isService) {
 		return addressReleased
 	}
-	if why := s.Plan.Explain(a.protocol, a.service, s.Plan.Self); why.Code != "" {
+	part := s.Plan.PartWith(a.service, a.ip)
+	if why := s.Plan.Explain(a.protocol, part, s.Plan.Self); why.Code != "" {
 		return why.Code
 	}
 	if a.protocol == announce.ProtocolBGP {

@@ -216,8 +216,9 @@ func withRunningSpeaker(nodes []model.NodeName, pods []*corev1.Pod) []string {
 	return out
 }
 
-// l2Reports returns a status for each Service whose VIPs the node announces, or would announce but for an address
-// conflict, and a series for each VIP that it announces. A VIP whose conflict detection is still running has neither.
+// l2Reports returns a status for each part of a Service whose VIPs the node announces, or would announce but for an
+// address conflict, and a series for each VIP that it announces. A VIP whose conflict detection is still running has
+// neither.
 func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusStatus, []telemetry.Announcement) {
 	states := make(map[netip.Addr]*l2.VIPState, len(n.L2.Addresses))
 	for i := range n.L2.Addresses {
@@ -232,10 +233,13 @@ func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusS
 	var series []telemetry.Announcement
 	series = slices.Grow(series, len(states)+len(n.Routes.Services)) // Writes appends those of BGP
 
-	for i := range p.Snapshot.Services {
-		svc := &p.Snapshot.Services[i]
+	for _, part := range partsWith(p, states) {
+		svc, _ := p.Plan.Service(part)
 		seriesBefore := len(series)
 		r := v1beta1.ServiceL2StatusStatus{ServiceName: svc.Key.Name, ServiceNamespace: svc.Key.Namespace}
+		if part.IP.IsValid() {
+			r.Address = part.IP.String()
+		}
 		for _, ip := range svc.Assigned {
 			s := states[ip]
 			if s == nil {
@@ -249,7 +253,7 @@ func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusS
 		}
 		nothingToReport := len(r.Interfaces) == 0 && r.Reason == ""
 		// With a verdict against it, the node announces the VIP only for other Services that share it.
-		if nothingToReport || p.Plan.Verdict(announce.ProtocolL2, svc.Key).Code != "" {
+		if nothingToReport || p.Plan.Verdict(announce.ProtocolL2, part).Code != "" {
 			series = series[:seriesBefore]
 			continue
 		}
@@ -258,6 +262,19 @@ func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusS
 		reports = append(reports, r)
 	}
 	return reports, series
+}
+
+// partsWith returns the parts of Services that have one of the given VIPs, oldest Service first.
+func partsWith(p Plan, vips map[netip.Addr]*l2.VIPState) (parts []model.Part) {
+	for i := range p.Snapshot.Services {
+		svc := &p.Snapshot.Services[i]
+		for _, ip := range svc.Assigned {
+			if vips[ip] != nil {
+				parts = append(parts, p.Plan.PartWith(svc.Key, ip))
+			}
+		}
+	}
+	return slices.Compact(parts)
 }
 
 // addVIP adds the interfaces and the address conflicts of one VIP to the status of its Service.

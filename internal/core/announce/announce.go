@@ -6,9 +6,11 @@
 // nodes are alive, which interfaces are up, and which node owns a VIP. core/election combines those with the plan.
 //
 //	model.Snapshot --announce.Plan--> Group: key, VIPs, candidates --> core/election
-//	                             \--> Verdict(protocol, service), Explain(protocol, service, node)
+//	                             \--> Verdict(protocol, part), Explain(protocol, part, node)
 //
-// Announcements with BGP need no owner. This part of the plan is for one node only:
+// The unit of planning is a model.Part: all IPs of a Service, or one IP of a Service that has several of one family.
+//
+// Announcements with BGP need no owner, so their plan is for one node only:
 //
 //	model.Snapshot --announce.Plan--> Announcement: VIP, advertisement --> core/bgp
 package announce
@@ -34,30 +36,32 @@ type Result struct {
 	BGP []Announcement
 
 	snapshot *model.Snapshot
-	// services is parallel to snapshot.Services. Throughout this package, an int that stands for a Service is an index
-	// in both.
-	services []serviceView
-	// byKey finds the index of a Service.
+	// parts has the parts of all Services, in the order of the snapshot. Throughout this package, an int that stands
+	// for a part is an index in it.
+	parts []part
+	// byKey finds the first part of a Service.
 	byKey     map[model.ServiceKey]int
 	selection *selection
-	// users lists the Services that have each IP. The first one decides how the IP is announced.
+	// users lists the parts that have each IP. The first one decides how the IP is announced.
 	users map[netip.Addr][]int
 	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it in their status.
 	hosts map[netip.Addr][]model.NodeName
 }
 
-// Group returns the group of a Service. It reports false if no L2Advertisement covers any of the Service's IPs.
-func (r *Result) Group(key model.ServiceKey) (*Group, bool) {
-	i, ok := r.byKey[key]
-	if !ok || r.services[i].group == noGroup {
+// Group returns the group of a part. It reports false if no L2Advertisement covers any of the part's IPs.
+func (r *Result) Group(id model.Part) (*Group, bool) { return r.groupOf(r.part(id)) }
+
+// groupOf is Group for a part that may be nil.
+func (r *Result) groupOf(p *part) (*Group, bool) {
+	if p == nil || p.group == noGroup {
 		return nil, false
 	}
-	return &r.Groups[r.services[i].group], true
+	return &r.Groups[p.group], true
 }
 
 // service returns a Service that is known to be in the snapshot.
 func (r *Result) service(key model.ServiceKey) *model.Service {
-	return &r.snapshot.Services[r.byKey[key]]
+	return r.parts[r.byKey[key]].whole
 }
 
 // HasService reports whether the snapshot has a Service.
@@ -69,7 +73,7 @@ func (r *Result) HasService(key model.ServiceKey) bool {
 // ServicesAt returns the Services that have an IP. They point into the snapshot.
 func (r *Result) ServicesAt(ip netip.Addr) (services []*model.Service) {
 	for _, i := range r.users[ip] {
-		services = append(services, &r.snapshot.Services[i])
+		services = append(services, r.parts[i].whole)
 	}
 	return services
 }
@@ -94,15 +98,20 @@ func (r *Result) LocalVIPs() map[netip.Addr]uint16 {
 	return vips
 }
 
-// Group is a set of VIPs with one owner. All VIPs of a Service are in one group, so that all its traffic arrives at
-// one node.
+// Group is a set of VIPs with one owner. All VIPs of a part are in one group, so that the traffic of a dual-stack
+// Service arrives at one node.
 type Group struct {
 	// Key identifies the group. It is the IP that most of its Services have; in a tie, the first one of the oldest
 	// Service.
 	Key netip.Addr
 	// Addresses are the group's VIPs: those IPs of its Services that an L2Advertisement covers, sorted.
 	Addresses []netip.Addr
-	// Services are the Services that use the VIPs, oldest first.
+	// Siblings are the other IPs of the same family of the oldest Service that has any, sorted. They have groups of
+	// their own, and a new group prefers a node that owns none of them.
+	Siblings []Sibling `json:",omitempty"`
+	// Parts are the parts that have the VIPs, oldest Service first.
+	Parts []model.Part
+	// Services are the Services of these parts, each once.
 	Services []model.ServiceKey
 	// IDs holds model.Service.ID of each of these Services, in the same order.
 	IDs []uint64
@@ -132,6 +141,13 @@ type Group struct {
 	Move model.Move
 	// NoHealthChecks means that a Service asks that the group stays on a hung node.
 	NoHealthChecks bool `json:",omitempty"`
+}
+
+// Sibling is another IP of a Service with several.
+type Sibling struct {
+	IP netip.Addr
+	// SamePool means that it is from the same pool as the IP whose sibling it is.
+	SamePool bool `json:",omitempty"`
 }
 
 // Has reports whether ip is one of the group's VIPs.

@@ -91,7 +91,7 @@ func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 // bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. A nil node stands for
 // any. The first of the Services that have the IP decides for all.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
-	svc := &r.snapshot.Services[r.users[ip][0]]
+	svc := r.parts[r.users[ip][0]].Service
 	pools := r.selection.poolsOf(ip, svc)
 	var ads []int
 	for i := range r.snapshot.BGPAdvertisements {
@@ -143,11 +143,17 @@ func servesOn(svc *model.Service, node model.NodeName) bool {
 
 // CoveredByBGP reports whether a BGPAdvertisement covers an IP of the Service, whichever nodes it selects.
 func (r *Result) CoveredByBGP(key model.ServiceKey) bool {
-	i, ok := r.byKey[key]
-	if !ok || len(r.snapshot.BGPAdvertisements) == 0 {
-		return false
-	}
-	return len(r.bgpAdsOf(&r.snapshot.Services[i], nil)) > 0
+	return r.HasService(key) && r.coveredByBGP(r.service(key))
+}
+
+// PartCoveredByBGP is CoveredByBGP for the IPs of one part.
+func (r *Result) PartCoveredByBGP(id model.Part) bool {
+	p := r.part(id)
+	return p != nil && r.coveredByBGP(p.Service)
+}
+
+func (r *Result) coveredByBGP(svc *model.Service) bool {
+	return len(r.snapshot.BGPAdvertisements) > 0 && len(r.bgpAdsOf(svc, nil)) > 0
 }
 
 // BGPVIPs returns all IPs that a BGPAdvertisement covers, whichever nodes it selects, sorted.

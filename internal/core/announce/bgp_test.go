@@ -50,8 +50,8 @@ func TestExplainBGP(t *testing.T) {
 	} {
 		step.then()
 		r := announce.Plan(&s, "n1")
-		if diff := cmp.Diff(step.want, r.Explain(announce.ProtocolBGP, web.Key, "n1").Code); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", r.Explain(announce.ProtocolBGP, web.Key, "n1"), diff)
+		if diff := cmp.Diff(step.want, r.Explain(announce.ProtocolBGP, web.Key.Whole(), "n1").Code); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", r.Explain(announce.ProtocolBGP, web.Key.Whole(), "n1"), diff)
 		}
 	}
 }

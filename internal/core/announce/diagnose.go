@@ -18,12 +18,11 @@ import (
 // noEndpointOnOwner explains that a Service with externalTrafficPolicy Local has no endpoint on the node that answers
 // for its VIP. That happens if the owner was chosen for other Services that share the VIP and have other Pods. It
 // returns the zero Reason if the owner can serve the Service.
-func (r *Result) noEndpointOnOwner(key model.ServiceKey, owner model.NodeName) reason.Reason {
-	i, ok := r.byKey[key]
+func (r *Result) noEndpointOnOwner(id model.Part, owner model.NodeName) reason.Reason {
+	svc, ok := r.Service(id)
 	if !ok {
 		return reason.Reason{}
 	}
-	svc := &r.snapshot.Services[i]
 	servesOnOwner := func(e model.NodeEndpoints) bool { return e.Node == owner && e.Count+e.Terminating > 0 }
 	if !svc.Local || slices.ContainsFunc(svc.Endpoints, servesOnOwner) {
 		return reason.Reason{}
@@ -36,9 +35,9 @@ func (r *Result) noEndpointOnOwner(key model.ServiceKey, owner model.NodeName) r
 
 // unreachableIP explains why clients do not reach one of the IPs of a Service that is announced. It returns the zero
 // Reason if they reach all. answered means that a node answers ARP and NDP for the Service's group.
-func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Reason {
-	svc := r.service(key)
-	group, hasGroup := r.Group(key)
+func (r *Outcomes) unreachableIP(id model.Part, answered bool) reason.Reason {
+	svc := r.part(id).Service
+	group, hasGroup := r.Group(id)
 	for _, ip := range svc.Assigned {
 		if svc.Unserved[model.FamilyOf(ip)] {
 			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
@@ -51,7 +50,7 @@ func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Rea
 		if len(svc.Assigned) == 1 || (inGroup && answered) {
 			continue // this IP is the one that is known to be announced
 		}
-		if why := r.notRouted(key, ip, inGroup); why.Code != "" {
+		if why := r.notRouted(id, ip, inGroup); why.Code != "" {
 			return why
 		}
 	}
@@ -60,8 +59,8 @@ func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Rea
 
 // notRouted explains why an IP for which no node answers ARP and NDP is not announced with BGP either. It returns the
 // zero Reason if it is. inGroup means that an L2Advertisement covers the IP.
-func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) reason.Reason {
-	paths := r.paths[key]
+func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.Reason {
+	paths := r.paths[id]
 	family := model.FamilyOf(ip)
 	sessionUp := func(p Path) bool { return p.Reached[family] && r.hasLiveSpeaker(p.Node) }
 	switch {
@@ -69,11 +68,11 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 		return reason.Reason{}
 	case slices.ContainsFunc(paths, sessionUp):
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
-		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, r.waitText(r.service(key), node))
+		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, r.waitText(r.part(id).Service, node))
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 	case inGroup:
-		return reason.New(r.nobodyAnswers(key, "").Reason.Code, "but not %s: no node answers for it", ip)
+		return reason.New(r.nobodyAnswers(id, "").Reason.Code, "but not %s: no node answers for it", ip)
 	case len(r.bgpAdsFor(ip, nil)) == 0:
 		return reason.New(reason.NoAdvertisement, "but not %s: no advertisement covers it", ip)
 	case len(paths) == 0:
@@ -84,9 +83,9 @@ func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) 
 }
 
 // nobodyAnswers is the Outcome of a Service for which no node answers ARP and NDP. last is its last owner, if any.
-func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) Outcome {
-	group, ok := r.Group(key)
-	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
+func (r *Outcomes) nobodyAnswers(id model.Part, last model.NodeName) Outcome {
+	group, ok := r.Group(id)
+	if why := r.Verdict(ProtocolL2, id); why.Code != "" || !ok {
 		return Outcome{Reason: why, Delay: Debounce}
 	}
 	speakers := r.reports.Speakers
@@ -146,10 +145,10 @@ func noSpeakerText(node model.NodeName) string {
 }
 
 // nobodyRoutes explains why no router has a route to a Service.
-func (r *Outcomes) nobodyRoutes(key model.ServiceKey) reason.Reason {
-	paths := r.paths[key]
+func (r *Outcomes) nobodyRoutes(id model.Part) reason.Reason {
+	paths := r.paths[id]
 	if len(paths) == 0 {
-		return r.verdict(ProtocolBGP, key, true)
+		return r.verdict(ProtocolBGP, id, true)
 	}
 	live := func(p Path) bool { return r.hasLiveSpeaker(p.Node) }
 	code := reason.NoSpeaker
@@ -161,7 +160,7 @@ func (r *Outcomes) nobodyRoutes(key model.ServiceKey) reason.Reason {
 	}
 	var texts []string
 	for _, p := range firstListed(paths) {
-		texts = append(texts, r.idlePathText(r.service(key), &p))
+		texts = append(texts, r.idlePathText(r.part(id).Service, &p))
 	}
 	return reason.New(code, "%s", perNode(texts, len(paths)))
 }

@@ -16,35 +16,35 @@ import (
 // maxListed bounds how many nodes, Services or pools one message names.
 const maxListed = 5
 
-// Verdict says why no node can announce a Service with a protocol (ProtocolL2 or ProtocolBGP), according to the API
+// Verdict says why no node can announce a part with a protocol (ProtocolL2 or ProtocolBGP), according to the API
 // server. The zero Reason means that some node can.
-func (r *Result) Verdict(protocol string, key model.ServiceKey) reason.Reason {
+func (r *Result) Verdict(protocol string, id model.Part) reason.Reason {
 	// With L2, the group's candidates already tell whether any node is eligible.
-	return r.verdict(protocol, key, protocol == ProtocolL2)
+	return r.verdict(protocol, id, protocol == ProtocolL2)
 }
 
 // verdict implements Verdict. With firstNodesOnly it examines only the nodes that the message has room for. That is
 // for callers who know that the other nodes are not eligible either.
-func (r *Result) verdict(protocol string, key model.ServiceKey, firstNodesOnly bool) reason.Reason {
-	i, ok := r.byKey[key]
-	if !ok {
+func (r *Result) verdict(protocol string, id model.Part, firstNodesOnly bool) reason.Reason {
+	p := r.part(id)
+	if p == nil {
 		return reason.Reason{}
 	}
-	svc := &r.snapshot.Services[i]
-	group, hasGroup := r.Group(key)
+	svc := p.Service
+	group, hasGroup := r.groupOf(p)
 	switch {
 	case len(svc.Assigned) == 0:
 		return reason.New(reason.NoAddress, "no address has been assigned yet")
 	case protocol == ProtocolL2 && !hasGroup:
 		return r.notCovered("L2Advertisement or BGPAdvertisement", svc)
-	case protocol == ProtocolBGP && !r.CoveredByBGP(key):
+	case protocol == ProtocolBGP && !r.coveredByBGP(svc):
 		return r.notCovered("BGPAdvertisement", svc)
 	case !serves(svc):
 		return noEndpoints()
 	case protocol == ProtocolL2 && len(group.Candidates) > 0:
 		return reason.Reason{}
 	case protocol == ProtocolL2 && group.HasNodeIP:
-		return r.explainHost(key, group)
+		return r.explainHost(id, group)
 	case len(r.snapshot.Nodes) == 0:
 		return reason.New(reason.NoCandidate, "there are no nodes")
 	}
@@ -54,7 +54,7 @@ func (r *Result) verdict(protocol string, key model.ServiceKey, firstNodesOnly b
 	}
 	var texts []string
 	for n := range nodes {
-		why := r.Explain(protocol, key, nodes[n].Name)
+		why := r.Explain(protocol, id, nodes[n].Name)
 		if why.Code == "" {
 			return reason.Reason{}
 		}
@@ -83,11 +83,11 @@ func (r *Result) notCovered(kinds string, svc *model.Service) reason.Reason {
 	return reason.New(reason.NoAdvertisement, "%s", strings.Join(texts, "; "))
 }
 
-// Explain says why a node cannot announce a Service with a protocol (ProtocolL2 or ProtocolBGP). The zero Reason means
+// Explain says why a node cannot announce a part with a protocol (ProtocolL2 or ProtocolBGP). The zero Reason means
 // that it can, as far as the API server knows.
-func (r *Result) Explain(protocol string, key model.ServiceKey, name model.NodeName) reason.Reason {
-	i, ok := r.byKey[key]
-	if !ok {
+func (r *Result) Explain(protocol string, id model.Part, name model.NodeName) reason.Reason {
+	p := r.part(id)
+	if p == nil {
 		return reason.Reason{}
 	}
 	node, why := r.eligibleNode(name)
@@ -95,26 +95,25 @@ func (r *Result) Explain(protocol string, key model.ServiceKey, name model.NodeN
 		return why
 	}
 	if protocol == ProtocolBGP {
-		return r.explainBGP(&r.snapshot.Services[i], node)
+		return r.explainBGP(p.Service, node)
 	}
-	return r.explainL2(i, name)
+	return r.explainL2(p, name)
 }
 
-// explainL2 says why an eligible node is not a candidate for the i-th Service, or returns the zero Reason.
-func (r *Result) explainL2(i int, node model.NodeName) reason.Reason {
-	view := &r.services[i]
-	if view.group == noGroup {
+// explainL2 says why an eligible node is not a candidate for a part, or returns the zero Reason.
+func (r *Result) explainL2(p *part, node model.NodeName) reason.Reason {
+	if p.group == noGroup {
 		return notSelected(node, "an L2Advertisement")
 	}
-	if vip, found := r.ipOfOtherNode(&r.Groups[view.group], node); found {
+	if vip, found := r.ipOfOtherNode(&r.Groups[p.group], node); found {
 		return reason.New(reason.NodeLacksIP,
 			"node %q must not answer for %s, the IP of node %q", node, vip, r.hosts[vip][0])
 	}
-	if _, selected := findCandidate(view.selected, node); !selected {
+	if _, selected := findCandidate(p.selected, node); !selected {
 		return notSelected(node, "an L2Advertisement")
 	}
-	if _, isCandidate := r.Groups[view.group].Candidate(node); !isCandidate {
-		return notServed(&r.snapshot.Services[i], node)
+	if _, isCandidate := r.Groups[p.group].Candidate(node); !isCandidate {
+		return notServed(p.Service, node)
 	}
 	return reason.Reason{}
 }

@@ -89,8 +89,8 @@ func (s *Speaker) proxyText() string {
 }
 
 // hungOwner explains that the owner of a Service is hung. It returns the zero Reason if it is not known to be.
-func (r *Outcomes) hungOwner(key model.ServiceKey, owner model.NodeName) reason.Reason {
-	if fault := r.faults[owner]; fault.Code == reason.NodeHung && !r.service(key).NoHealthChecks {
+func (r *Outcomes) hungOwner(id model.Part, owner model.NodeName) reason.Reason {
+	if fault := r.faults[owner]; fault.Code == reason.NodeHung && !r.service(id.Service).NoHealthChecks {
 		return reason.New(fault.Code, "but %s", fault.Text)
 	}
 	return reason.Reason{}
@@ -130,11 +130,12 @@ func (r *Outcomes) announces(node model.NodeName, port health.Port) bool {
 	if !r.HasService(port.Service) || !slices.Contains(r.service(port.Service).Assigned, port.Target.Addr()) {
 		return false
 	}
-	if path := PathOf(r.paths[port.Service], node); path != nil && path.Announces() {
+	id := r.PartWith(port.Service, port.Target.Addr())
+	if path := PathOf(r.paths[id], node); path != nil && path.Announces() {
 		return true
 	}
 	answers := func(report Report) bool { return report.Node == node && !report.Suppressed }
-	return slices.ContainsFunc(r.reports.current(port.Service), answers)
+	return slices.ContainsFunc(r.reports.current(id), answers)
 }
 
 // unansweredReason describes what the speakers of some nodes have seen. It does not guess at the cause.

@@ -67,7 +67,7 @@ func TestUnanswered(t *testing.T) {
 			plan, key := outcomes(tt.change)
 			reports := &announce.Reports{
 				Speakers: speakers("a:", "b:"),
-				Services: map[model.ServiceKey][]announce.Report{key: tt.owners},
+				Services: map[model.Part][]announce.Report{key.Whole(): tt.owners},
 				Sessions: tt.sessions,
 			}
 			ports := []health.Port{{Service: key, Target: netip.MustParseAddrPort("192.0.2.1:80")}}
@@ -77,7 +77,7 @@ func TestUnanswered(t *testing.T) {
 			if got := all.Unanswered()[key].Reason; got.Code != reason.ClientsUnanswered || got.Text != tt.want {
 				t.Errorf("got %v, want %q", got, tt.want)
 			}
-			if why := all.Outcome(key, announce.Announcer{}).Reason; why.Code != reason.Announcing {
+			if why := all.Outcome(key.Whole(), announce.Announcer{}).Reason; why.Code != reason.Announcing {
 				t.Errorf("the outcome is %v", why)
 			}
 		})

@@ -47,10 +47,10 @@ func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	})
 }
 
-// explainHost is the verdict on a Service whose group has a node's IP, and no candidate.
-func (r *Result) explainHost(key model.ServiceKey, g *Group) reason.Reason {
+// explainHost is the verdict on a part whose group has a node's IP, and no candidate.
+func (r *Result) explainHost(id model.Part, g *Group) reason.Reason {
 	vip := g.Addresses[slices.IndexFunc(g.Addresses, r.isNodeIP)]
 	host := r.hosts[vip][0]
 	return reason.New(reason.NoCandidate, "no other node may answer for %s, the IP of node %q, and %s",
-		vip, host, r.Explain(ProtocolL2, key, host).Text)
+		vip, host, r.Explain(ProtocolL2, id, host).Text)
 }

@@ -4,6 +4,8 @@ package announce
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -44,9 +46,17 @@ func (a Announcer) nodeFor(protocol string) model.NodeName {
 	return a.Node
 }
 
-// Outcome is the announcement state of one Service.
+// AnyActive reports whether a node announces at least one IP of a Service, given its Announcer in both forms.
+func AnyActive(whole Announcer, byIP map[netip.Addr]Announcer) bool {
+	return whole.Active() || slices.ContainsFunc(slices.Collect(maps.Values(byIP)), Announcer.Active)
+}
+
+// Outcome is the announcement state of one Service, or of a part of it.
 type Outcome struct {
 	Announcer Announcer
+	// AnnouncerByIP takes the place of Announcer if the Service has several parts, and is nil otherwise. It leaves out
+	// the IPs that no node has announced.
+	AnnouncerByIP map[netip.Addr]Announcer
 	// Reason explains it to people. It is bad unless clients reach all IPs of the Service.
 	Reason reason.Reason
 	// Delay is how long the outcome must stay the same before it is certain. What a speaker has reported is certain
@@ -95,7 +105,7 @@ type Outcomes struct {
 	*Result
 	reports *Reports
 	// paths caches Result.Paths.
-	paths map[model.ServiceKey][]Path
+	paths map[model.Part][]Path
 	// proxies caches Reports.Proxies.
 	proxies map[model.NodeName]model.NodeName
 	// arpOnly caches Reports.arpOnly.
@@ -116,20 +126,48 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 	}
 }
 
-// Outcome returns who announces a Service, or why nobody does. previous is the Announcer that was recorded last.
-func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
-	owners := r.reports.current(key)
+// CombineOutcomes returns the Outcome of a Service with several parts, given the Outcome of each. Its Reason has the
+// code of the first part that clients do not reach, and a message for each IP, those with a problem first.
+func CombineOutcomes(parts []model.Part, outcomes []Outcome) Outcome {
+	combined := Outcome{AnnouncerByIP: map[netip.Addr]Announcer{}, Reason: reason.Reason{Code: reason.Announcing}}
+	var problems, announced []string
+	for i, o := range outcomes {
+		ip := parts[i].IP
+		if o.Announcer != (Announcer{}) {
+			combined.AnnouncerByIP[ip] = o.Announcer
+		}
+		combined.Delay = max(combined.Delay, o.Delay)
+		text := fmt.Sprintf("%s: %s", ip, o.Reason.Text)
+		if o.Reason.Good() {
+			announced = append(announced, text)
+			continue
+		}
+		if len(problems) == 0 {
+			combined.Reason.Code = o.Reason.Code
+		}
+		problems = append(problems, text)
+	}
+	combined.Reason.Text = strings.Join(append(problems, announced...), ". ")
+	if !slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Reason != outcomes[0].Reason }) {
+		combined.Reason = outcomes[0].Reason // it is about the whole Service, for example that it has no endpoints
+	}
+	return combined
+}
+
+// Outcome returns who announces a part, or why nobody does. previous is the Announcer that was recorded last.
+func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
+	owners := r.reports.current(id)
 	last := previous.LastOwner
 	answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed })
 	switch {
 	case len(answering) > 1: // first, because each of them may report the others as a conflict
-		return r.answeredBySeveral(key, answering)
+		return r.answeredBySeveral(id, answering)
 	case len(answering) == 1: // the others have found this node on the network
 		owners = answering
 		last = answering[0].Node
-	case r.arpOnly[last] && r.Verdict(ProtocolL2, key).Code == "":
+	case r.arpOnly[last] && r.Verdict(ProtocolL2, id).Code == "":
 		return answeredByUnreachable(last)
-	case r.proxies[previous.nodeFor(ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
+	case r.proxies[previous.nodeFor(ProtocolL2)] != "" && r.Verdict(ProtocolL2, id).Code == "":
 		owners = []Report{{Node: last}} // the node still has the VIP
 	}
 	for _, o := range owners {
@@ -141,20 +179,20 @@ func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
 		}
 	}
 	if len(owners) > 0 {
-		return r.answeredByOne(key, owners[0], last)
+		return r.answeredByOne(id, owners[0], last)
 	}
-	if !r.CoveredByBGP(key) {
-		return r.nobodyAnswers(key, last)
+	if !r.PartCoveredByBGP(id) {
+		return r.nobodyAnswers(id, last)
 	}
-	out := r.routed(key, previous.nodeFor(ProtocolBGP))
-	if r.hasL2Candidates(key) {
+	out := r.routed(id, previous.nodeFor(ProtocolBGP))
+	if r.hasL2Candidates(id) {
 		return out.withLastOwner(last)
 	}
 	return out
 }
 
 // answeredBySeveral is the Outcome of a Service for which more than one node answers ARP and NDP.
-func (r *Outcomes) answeredBySeveral(key model.ServiceKey, owners []Report) Outcome {
+func (r *Outcomes) answeredBySeveral(id model.Part, owners []Report) Outcome {
 	names := make([]string, len(owners))
 	for i, o := range owners {
 		names[i] = fmt.Sprintf("%q", o.Node)
@@ -167,7 +205,7 @@ func (r *Outcomes) answeredBySeveral(key model.ServiceKey, owners []Report) Outc
 			strings.Join(names, " and "), ProtocolL2, r.reports.OpenPortHint(owners[0].Node)),
 		Delay: Debounce,
 	}
-	if why := r.unreachableIP(key, true); why.Code != "" {
+	if why := r.unreachableIP(id, true); why.Code != "" {
 		return out.partial(why)
 	}
 	return out
@@ -183,20 +221,20 @@ func answeredByUnreachable(owner model.NodeName) Outcome {
 }
 
 // answeredByOne is the Outcome of a Service whose owner answers ARP and NDP, and reports no address conflict.
-func (r *Outcomes) answeredByOne(key model.ServiceKey, report Report, last model.NodeName) Outcome {
+func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeName) Outcome {
 	owner := report.Node
-	if why := r.noEndpointOnOwner(key, owner); why.Code != "" {
+	if why := r.noEndpointOnOwner(id, owner); why.Code != "" {
 		return Outcome{Reason: why, Delay: Debounce}.withLastOwner(last) // the VIP may be on its way to another node
 	}
 	out := announcedBy(owner, ProtocolL2)
 	out.Announcer.LastOwner = owner
-	if why := r.unreachableIP(key, true); why.Code != "" {
+	if why := r.unreachableIP(id, true); why.Code != "" {
 		return out.partial(why)
 	}
 	if report.Problem.Code != "" {
 		return out.partial(reason.New(report.Problem.Code, "but %s", report.Problem.Text))
 	}
-	if why := r.hungOwner(key, owner); why.Code != "" {
+	if why := r.hungOwner(id, owner); why.Code != "" {
 		return out.partial(why) // its delay gives the VIP time to move
 	}
 	if other := r.reports.PartitionedPeer(owner); other != "" {
@@ -210,20 +248,20 @@ func (r *Outcomes) answeredByOne(key model.ServiceKey, report Report, last model
 
 // routed is the Outcome of a Service for which no node answers ARP and NDP. previous is the node that was last named
 // as announcing it with BGP, if any.
-func (r *Outcomes) routed(key model.ServiceKey, previous model.NodeName) Outcome {
-	node, ok := r.announcingNode(r.paths[key], previous)
+func (r *Outcomes) routed(id model.Part, previous model.NodeName) Outcome {
+	node, ok := r.announcingNode(r.paths[id], previous)
 	if !ok {
-		return Outcome{Reason: r.nobodyRoutes(key), Delay: Debounce}
+		return Outcome{Reason: r.nobodyRoutes(id), Delay: Debounce}
 	}
 	out := announcedBy(node, ProtocolBGP)
-	if why := r.unreachableIP(key, false); why.Code != "" {
+	if why := r.unreachableIP(id, false); why.Code != "" {
 		return out.partial(why)
 	}
 	if previous != "" {
 		return out
 	}
 	out.Delay = 2 * ReportDelay // speakers may be about to report that they hold back the routes
-	if r.hasL2Candidates(key) {
+	if r.hasL2Candidates(id) {
 		out.Delay = Debounce // its L2 owner may be about to report
 	}
 	return out
@@ -250,7 +288,7 @@ func (r *Outcomes) hasLiveSpeaker(node model.NodeName) bool {
 }
 
 // hasL2Candidates reports whether some node may answer ARP and NDP for a Service.
-func (r *Outcomes) hasL2Candidates(key model.ServiceKey) bool {
-	group, ok := r.Group(key)
+func (r *Outcomes) hasL2Candidates(id model.Part) bool {
+	group, ok := r.Group(id)
 	return ok && len(group.Candidates) > 0
 }

@@ -434,9 +434,9 @@ func TestOutcome(t *testing.T) {
 			r, key := outcomes(tt.change)
 			all := &announce.Reports{
 				Speakers: tt.speakers,
-				Services: map[model.ServiceKey][]announce.Report{key: tt.reports},
+				Services: map[model.Part][]announce.Report{key.Whole(): tt.reports},
 			}
-			out := r.Outcomes(all).Outcome(key, tt.previous)
+			out := r.Outcomes(all).Outcome(key.Whole(), tt.previous)
 			checkTextAgrees(t, out)
 			got := out.Reason
 			if sure := out.Delay == 0; !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
@@ -462,8 +462,9 @@ func TestUnknownPeerEndsLastOwner(t *testing.T) {
 		Suppressed: true,
 		Problem:    reason.New(reason.AddressConflict, "another host is using it"),
 	}
-	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {backup}}}
-	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: backup.Problem}) {
+	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.Part][]announce.Report{key.Whole(): {backup}}}
+	got := r.Outcomes(all).Outcome(key.Whole(), answeredBy("b"))
+	if got.Reason != backup.Problem || got.Announcer != none || got.Delay != 0 {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -608,7 +609,7 @@ func TestOutcomeBGP(t *testing.T) {
 			Speakers: speakers("a:", "b:"),
 			Sessions: map[model.NodeName]announce.Sessions{"a": tt.a, "b": tt.b},
 		}
-		out := r.Outcomes(all).Outcome(key, tt.previous)
+		out := r.Outcomes(all).Outcome(key.Whole(), tt.previous)
 		checkTextAgrees(t, out)
 		if !strings.HasPrefix(out.Reason.String(), tt.want) || out.Delay != tt.after {
 			t.Errorf("%s:\ngot  %s, after %v\nwant %s, after %v", tt.name, out.Reason, out.Delay, tt.want, tt.after)
@@ -620,7 +621,7 @@ func TestOutcomeBGP(t *testing.T) {
 		Sessions: map[model.NodeName]announce.Sessions{"a": up},
 	})
 	for said, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker, routedBy("a"): reason.Announcing} {
-		if got := isolated.Outcome(key, said).Reason; got.Code != want {
+		if got := isolated.Outcome(key.Whole(), said).Reason; got.Code != want {
 			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s",
 				said, got, want)
 		}
@@ -640,7 +641,7 @@ func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerR
 		if n := testing.AllocsPerRun(1, func() {
 			o := r.Outcomes(&announce.Reports{})
 			for i := range s.Services {
-				o.Outcome(s.Services[i].Key, none)
+				o.Outcome(s.Services[i].Key.Whole(), none)
 			}
 		}); n > 200*float64(len(s.Services)) {
 			t.Errorf("%s: %v allocations for %d Services", name, n, len(s.Services))
@@ -696,7 +697,7 @@ func TestManyIdleNodes(t *testing.T) {
 			s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i))})
 		}
 	})
-	if got := r.Outcomes(&announce.Reports{}).Outcome(key,
+	if got := r.Outcomes(&announce.Reports{}).Outcome(key.Whole(),
 		none).Reason; !strings.HasSuffix(got.Text, `"n4" is reachable; and 2 more nodes`) {
 		t.Error(got)
 	}
@@ -710,7 +711,7 @@ func TestVerdictAsksFewNodes(t *testing.T) { //nolint:paralleltest // AllocsPerR
 	}
 	r := announce.Plan(s, "")
 	if n := testing.AllocsPerRun(10, func() {
-		if why := r.Verdict(announce.ProtocolL2, s.Services[0].Key); why.Code != reason.NoCandidate {
+		if why := r.Verdict(announce.ProtocolL2, s.Services[0].Key.Whole()); why.Code != reason.NoCandidate {
 			t.Errorf("verdict %v, want %s", why, reason.NoCandidate)
 		}
 	}); n > 100 {
@@ -725,9 +726,9 @@ func TestOutcomeWithReversePathFilter(t *testing.T) {
 	report := announce.Report{Node: "a", Problem: reason.New(reason.ReversePathFilter, "it drops the requests")}
 	reports := announce.Reports{
 		Speakers: speakers("a:", "b:"),
-		Services: map[model.ServiceKey][]announce.Report{key: {report}},
+		Services: map[model.Part][]announce.Report{key.Whole(): {report}},
 	}
-	out := plan.Outcomes(&reports).Outcome(key, none)
+	out := plan.Outcomes(&reports).Outcome(key.Whole(), none)
 	want := `ReversePathFilter: announcing from node "a" with protocol "layer2"; but it drops the requests`
 	if got := out.Reason.String(); got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -60,11 +60,11 @@ func PathOf(paths []Path, node model.NodeName) *Path {
 	return &paths[i]
 }
 
-// Paths returns for each Service the nodes that may announce it with BGP, by name, with the state of their sessions.
+// Paths returns for each part the nodes that may announce it with BGP, by name, with the state of their sessions.
 // Services that are announced alike share a list, so the work grows with nodes plus Services. Callers must not change
 // the lists.
-func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
-	out := map[model.ServiceKey][]Path{}
+func (r *Result) Paths(reports *Reports) map[model.Part][]Path {
+	out := map[model.Part][]Path{}
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return out
 	}
@@ -75,8 +75,8 @@ func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
 		}
 	}
 	cache := map[string][]Path{}
-	for i := range r.snapshot.Services {
-		svc := &r.snapshot.Services[i]
+	for i := range r.parts {
+		svc := r.parts[i].Service
 		cacheKey := r.pathsCacheKey(svc)
 		paths, cached := cache[cacheKey]
 		if !cached {
@@ -85,7 +85,7 @@ func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
 		if cacheKey != "" {
 			cache[cacheKey] = paths
 		}
-		out[svc.Key] = withWaiting(paths, waitingNodes[svc.Key])
+		out[r.parts[i].id()] = withWaiting(paths, waitingNodes[svc.Key])
 	}
 	return out
 }

@@ -10,36 +10,18 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// noGroup is the serviceView.group of a Service that is not announced with ARP and NDP.
-const noGroup = -1
-
-// serviceView is the plan for one Service.
-type serviceView struct {
-	// group is an index in Result.Groups, or noGroup.
-	group int
-	// sets holds, for each assigned IP, the L2Advertisements that cover it.
-	sets []adSet
-	// selected are the nodes that the advertisements of the Service's group select, with or without endpoints.
-	selected []Candidate
-	// changed means that the Service shares an IP and, since it got the IP, has changed something that the other
-	// Services rely on. The controller has yet to decide whether it may keep the IP.
-	changed bool
-}
-
 // Plan decides which nodes may announce which VIPs. self is the node whose BGP announcements are planned, and may be
 // empty. The result refers to s, so s must not change.
 func Plan(s *model.Snapshot, self model.NodeName) Result {
 	r := Result{
 		Self:      self,
 		snapshot:  s,
-		services:  make([]serviceView, len(s.Services)),
+		parts:     make([]part, 0, len(s.Services)),
 		byKey:     make(map[model.ServiceKey]int, len(s.Services)),
 		selection: newSelection(s),
 	}
 	for i := range s.Services {
-		svc := &s.Services[i]
-		r.byKey[svc.Key] = i
-		r.services[i] = serviceView{group: noGroup, sets: r.selection.setsOf(svc)}
+		r.addParts(&s.Services[i])
 	}
 	r.findSharers()
 	r.findNodeIPs()
@@ -49,20 +31,19 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 	}
 	slices.SortFunc(r.Groups, func(a, b Group) int { return a.Key.Compare(b.Key) })
 	for g := range r.Groups {
-		for _, key := range r.Groups[g].Services {
-			r.services[r.byKey[key]].group = g
+		for _, id := range r.Groups[g].Parts {
+			r.part(id).group = g
 		}
 	}
 	r.planBGP()
 	return r
 }
 
-// findSharers fills in r.users and serviceView.changed.
+// findSharers fills in r.users and part.changed.
 func (r *Result) findSharers() {
-	services := r.snapshot.Services
-	r.users = make(map[netip.Addr][]int, len(services))
-	for i := range services {
-		for _, ip := range services[i].Assigned {
+	r.users = make(map[netip.Addr][]int, len(r.parts))
+	for i := range r.parts {
+		for _, ip := range r.parts[i].Assigned {
 			r.users[ip] = append(r.users[ip], i)
 		}
 	}
@@ -71,50 +52,50 @@ func (r *Result) findSharers() {
 			continue
 		}
 		for _, i := range sharers {
-			svc := &services[i]
-			r.services[i].changed = svc.SharingProperties.ChangedTo(r.snapshot.SharingProperties(svc))
+			svc := r.parts[i].Service
+			r.parts[i].changed = svc.SharingProperties.ChangedTo(r.snapshot.SharingProperties(svc))
 		}
 		r.users[ip] = r.unchangedFirst(sharers)
 	}
 }
 
-// components returns the sets of Services that are connected through shared IPs, each with the oldest Service first.
+// components returns the sets of parts that are connected through shared IPs, each with the oldest Service first.
 // Services without an IP are left out.
 func (r *Result) components() [][]int {
 	search := componentSearch{
-		plan:            r,
-		visitedServices: make([]bool, len(r.services)),
-		visitedIPs:      make(map[netip.Addr]bool, len(r.users)),
+		plan:         r,
+		visitedParts: make([]bool, len(r.parts)),
+		visitedIPs:   make(map[netip.Addr]bool, len(r.users)),
 	}
 	var components [][]int
-	for i := range r.services {
-		if !search.visitedServices[i] && len(r.snapshot.Services[i].Assigned) > 0 {
+	for i := range r.parts {
+		if !search.visitedParts[i] && len(r.parts[i].Assigned) > 0 {
 			components = append(components, search.from(i))
 		}
 	}
 	return components
 }
 
-// componentSearch is a breadth-first search in the graph of Services and their IPs.
+// componentSearch is a breadth-first search in the graph of parts and their IPs.
 type componentSearch struct {
-	plan            *Result
-	visitedServices []bool
-	visitedIPs      map[netip.Addr]bool
+	plan         *Result
+	visitedParts []bool
+	visitedIPs   map[netip.Addr]bool
 }
 
-// from returns all Services that are connected to the given one, including itself, oldest first.
+// from returns all parts that are connected to the given one, including itself, oldest first.
 func (s *componentSearch) from(start int) []int {
-	s.visitedServices[start] = true
+	s.visitedParts[start] = true
 	members := []int{start}
 	for next := 0; next < len(members); next++ { // members is also the queue
-		for _, ip := range s.plan.snapshot.Services[members[next]].Assigned {
+		for _, ip := range s.plan.parts[members[next]].Assigned {
 			if s.visitedIPs[ip] {
 				continue
 			}
 			s.visitedIPs[ip] = true
 			for _, sharer := range s.plan.users[ip] {
-				if !s.visitedServices[sharer] {
-					s.visitedServices[sharer] = true
+				if !s.visitedParts[sharer] {
+					s.visitedParts[sharer] = true
 					members = append(members, sharer)
 				}
 			}
@@ -138,24 +119,22 @@ func (r *Result) addGroup(component []int) {
 		}
 	}
 
-	services := r.snapshot.Services
 	members := slices.DeleteFunc(component, func(i int) bool {
-		return !slices.ContainsFunc(services[i].Assigned, g.Has)
+		return !slices.ContainsFunc(r.parts[i].Assigned, g.Has)
 	})
 	selected := r.selectedNodes(covered)
 	g.HasNodeIP = slices.ContainsFunc(g.Addresses, r.isNodeIP)
 	if g.HasNodeIP {
 		selected = r.onlyHosts(&g, selected)
 	}
-	g.Services = make([]model.ServiceKey, 0, len(members))
 	for _, i := range members {
-		g.Services = append(g.Services, services[i].Key)
-		g.IDs = append(g.IDs, services[i].ID)
-		g.Owner = cmp.Or(g.Owner, services[i].Owner)
-		g.NoHealthChecks = g.NoHealthChecks || services[i].NoHealthChecks
-		r.services[i].selected = selected
+		r.parts[i].selected = selected
+		g.addPart(&r.parts[i])
+		if g.Siblings == nil {
+			g.Siblings = r.siblingsOf(&r.parts[i])
+		}
 	}
-	g.Move = r.requestedMove(g.Services)
+	g.Move = r.requestedMove(&g)
 
 	placing, served := r.placingService(r.unchangedFirst(members))
 	switch {
@@ -170,20 +149,31 @@ func (r *Result) addGroup(component []int) {
 		g.Candidates = selected
 	}
 	for _, i := range members {
-		if services[i].Rules != nil {
-			r.applyRules(&g, &services[i], selected)
+		if svc := r.parts[i].whole; svc.Rules != nil {
+			r.applyRules(&g, svc, selected)
 		}
 	}
 	r.Groups = append(r.Groups, g)
+}
+
+// addPart adds a part to a group. The parts of one Service must be added one after the other.
+func (g *Group) addPart(p *part) {
+	g.Parts = append(g.Parts, p.id())
+	g.Owner = cmp.Or(g.Owner, p.Owner)
+	g.NoHealthChecks = g.NoHealthChecks || p.NoHealthChecks
+	if last := len(g.Services) - 1; last < 0 || g.Services[last] != p.Key {
+		g.Services = append(g.Services, p.Key)
+		g.IDs = append(g.IDs, p.ID)
+	}
 }
 
 // groupKey returns the IP that most Services of a component have; in a tie, the first one of the oldest Service. The
 // owner of that IP owns the others too. So a Service that joins with an IP of its own brings that IP to the node of
 // the other Services, and does not move theirs.
 func (r *Result) groupKey(component []int) netip.Addr {
-	best := r.snapshot.Services[component[0]].Assigned[0]
+	best := r.parts[component[0]].Assigned[0]
 	for _, i := range component {
-		for _, ip := range r.snapshot.Services[i].Assigned {
+		for _, ip := range r.parts[i].Assigned {
 			if len(r.users[ip]) > len(r.users[best]) {
 				best = ip
 			}
@@ -195,7 +185,7 @@ func (r *Result) groupKey(component []int) netip.Addr {
 // isTentative reports whether an IP was never announced for any of the Services that have it.
 func (r *Result) isTentative(ip netip.Addr) bool {
 	for _, i := range r.users[ip] {
-		if !slices.Contains(r.snapshot.Services[i].Tentative, ip) {
+		if !slices.Contains(r.parts[i].Tentative, ip) {
 			return false
 		}
 	}
@@ -206,8 +196,8 @@ func (r *Result) isTentative(ip netip.Addr) bool {
 type coverage struct {
 	ip  netip.Addr
 	set adSet
-	// service is the Service whose labels and pools were matched against the advertisements.
-	service int
+	// part is the part whose labels and pools were matched against the advertisements.
+	part int
 }
 
 // coveredIPs returns the IPs of a component that an L2Advertisement covers, sorted. The first of the Services that
@@ -216,9 +206,9 @@ func (r *Result) coveredIPs(component []int) []coverage {
 	var covered []coverage
 	seen := make(map[netip.Addr]bool, 2)
 	for _, i := range r.unchangedFirst(component) {
-		for n, ip := range r.snapshot.Services[i].Assigned {
-			if set := r.services[i].sets[n]; !seen[ip] && set != uncovered {
-				covered = append(covered, coverage{ip: ip, set: set, service: i})
+		for n, ip := range r.parts[i].Assigned {
+			if set := r.parts[i].sets[n]; !seen[ip] && set != uncovered {
+				covered = append(covered, coverage{ip: ip, set: set, part: i})
 			}
 			seen[ip] = true
 		}
@@ -232,7 +222,7 @@ func (r *Result) coveredIPs(component []int) []coverage {
 func (r *Result) selectedNodes(covered []coverage) []Candidate {
 	var ofUnchanged, ofChanged []adSet
 	for _, c := range covered {
-		if r.services[c.service].changed {
+		if r.parts[c.part].changed {
 			ofChanged = append(ofChanged, c.set)
 		} else {
 			ofUnchanged = append(ofUnchanged, c.set)
@@ -256,16 +246,16 @@ func (r *Result) nodesPerVIP(covered []coverage) [][]Candidate {
 	return nodes
 }
 
-// requestedMove returns the latest request to move the VIPs of these Services. One namespace cannot move the Services
-// of another, so the result is zero unless the latest request of each namespace names the same node.
-func (r *Result) requestedMove(services []model.ServiceKey) model.Move {
-	if len(services) == 1 {
-		return r.service(services[0]).Move
+// requestedMove returns the latest request to move the VIPs of a group. One namespace cannot move the Services of
+// another, so the result is zero unless the latest request of each namespace names the same node.
+func (r *Result) requestedMove(g *Group) model.Move {
+	if len(g.Services) == 1 {
+		return r.moveOf(g, g.Services[0])
 	}
 	var latest model.Move
 	byNamespace := map[string]model.Move{}
-	for _, key := range services {
-		move := r.service(key).Move
+	for _, key := range g.Services {
+		move := r.moveOf(g, key)
 		if other, seen := byNamespace[key.Namespace]; !seen || move.At.After(other.At) {
 			byNamespace[key.Namespace] = move
 		}
@@ -281,15 +271,24 @@ func (r *Result) requestedMove(services []model.ServiceKey) model.Move {
 	return latest
 }
 
-// unchangedFirst returns the Services with the changed ones last (see serviceView.changed), and otherwise in the same
+// moveOf returns the request of one Service to move a group. It is zero if the request names an IP of another group.
+func (r *Result) moveOf(g *Group, key model.ServiceKey) model.Move {
+	move := r.service(key).Move
+	if move.IP.IsValid() && !g.Has(move.IP) {
+		return model.Move{}
+	}
+	return move
+}
+
+// unchangedFirst returns the parts with the changed ones last (see part.changed), and otherwise in the same
 // order.
-func (r *Result) unchangedFirst(services []int) []int {
-	if len(services) == 1 {
-		return services
+func (r *Result) unchangedFirst(parts []int) []int {
+	if len(parts) == 1 {
+		return parts
 	}
 	var unchanged, changed []int
-	for _, i := range services {
-		if r.services[i].changed {
+	for _, i := range parts {
+		if r.parts[i].changed {
 			changed = append(changed, i)
 		} else {
 			unchanged = append(unchanged, i)
@@ -305,11 +304,11 @@ func (r *Result) unchangedFirst(services []int) []int {
 // sharers must be in the order of unchangedFirst.
 func (r *Result) placingService(sharers []int) (placing *model.Service, served bool) {
 	for _, i := range sharers {
-		svc := &r.snapshot.Services[i]
+		svc := r.parts[i].Service
 		if !serves(svc) {
 			continue
 		}
-		if served && r.services[i].changed {
+		if served && r.parts[i].changed {
 			return nil, true // a changed Service must not restrict the others
 		}
 		if svc.Local {

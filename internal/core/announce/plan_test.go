@@ -63,7 +63,8 @@ func TestPlan(t *testing.T) {
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
-//	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is terminating) move=n1@TIME
+//	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is terminating) move=n1@TIME[@IP]
+//	    owners=n1,n2 (of each IP)
 func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
 	s := &model.Snapshot{}
@@ -175,11 +176,18 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 			svc.SharingProperties = model.SharingProperties{Digest: "other digest"}
 		case k == "move":
 			node, at, _ := strings.Cut(v, "@")
+			at, only, _ := strings.Cut(at, "@")
 			when, err := time.Parse(time.RFC3339, at)
 			if err != nil {
 				t.Fatal(err)
 			}
 			svc.Move = model.Move{To: model.NodeName(node), At: when}
+			svc.Move.IP, _ = netip.ParseAddr(only)
+		case k == "owners":
+			for i, node := range strings.Split(v, ",") {
+				svc.Records = append(svc.Records, model.IPRecord{IP: svc.Assigned[i], Owner: model.NodeName(node)})
+			}
+			svc.Owner = svc.Records[0].Owner
 		case k == "from":
 			svc.AssignedPools = strings.Split(v, ",")
 		case k == "eps":
@@ -227,23 +235,39 @@ func render(s *model.Snapshot, r *announce.Result) string {
 		renderGroup(&b, &r.Groups[i])
 	}
 	for _, svc := range s.Services {
-		if v := r.Verdict(announce.ProtocolL2, svc.Key); v.Code != "" {
-			fmt.Fprintf(&b, "%v: %v\n", svc.Key, v)
-		}
-		if _, ok := r.Group(svc.Key); !ok {
-			continue
-		}
-		for _, n := range s.Nodes {
-			if why := r.Explain(announce.ProtocolL2, svc.Key, n.Name); why.Code != "" {
-				fmt.Fprintf(&b, "%v, %s: %v\n", svc.Key, n.Name, why)
-			}
+		for _, part := range r.Parts(svc.Key) {
+			renderReasons(&b, s, r, part)
 		}
 	}
 	return b.String()
 }
 
+func renderReasons(b *strings.Builder, s *model.Snapshot, r *announce.Result, part model.Part) {
+	name := part.Service.String()
+	if part.IP.IsValid() {
+		name += " at " + part.IP.String()
+	}
+	if v := r.Verdict(announce.ProtocolL2, part); v.Code != "" {
+		fmt.Fprintf(b, "%s: %v\n", name, v)
+	}
+	if _, ok := r.Group(part); !ok {
+		return
+	}
+	for _, n := range s.Nodes {
+		if why := r.Explain(announce.ProtocolL2, part, n.Name); why.Code != "" {
+			fmt.Fprintf(b, "%s, %s: %v\n", name, n.Name, why)
+		}
+	}
+}
+
 func renderGroup(b *strings.Builder, g *announce.Group) {
 	fmt.Fprintf(b, "group %v: answer for %v, used by %v\n", g.Key, g.Addresses, g.Services)
+	for _, s := range g.Siblings {
+		fmt.Fprintf(b, "    apart from %s (same pool: %t)\n", s.IP, s.SamePool)
+	}
+	if g.Owner != "" {
+		fmt.Fprintf(b, "    last owned by %s\n", g.Owner)
+	}
 	for _, c := range g.Candidates {
 		fmt.Fprintf(b, "    %s", c.Node)
 		if c.Score != 0 {

@@ -34,31 +34,33 @@ func TestRandom(t *testing.T) {
 		if diff := cmp.Diff(got, render(s, &again)); diff != "" {
 			t.Fatalf("seed %d/%d: two plans of one snapshot differ:\n%s", seed, i, diff)
 		}
-		if diff := cmp.Diff(dumbPlan(s), candidatesOf(&r)); diff != "" {
+		if diff := cmp.Diff(dumbPlan(dumbSplit(s)), candidatesOf(&r)); diff != "" {
 			t.Fatalf("seed %d/%d: candidates (-want +got):\n%s", seed, i, diff)
 		}
-		for j := range s.Services {
-			checkReasons(t, s, &r, &s.Services[j])
+		for _, svc := range s.Services {
+			for _, part := range r.Parts(svc.Key) {
+				checkReasons(t, s, &r, part)
+			}
 		}
 	}
 }
 
 // checkReasons asserts that whoever is not announced, or may not announce, has
 // a reason, and nobody else.
-func checkReasons(t *testing.T, s *model.Snapshot, r *announce.Result, svc *model.Service) {
+func checkReasons(t *testing.T, s *model.Snapshot, r *announce.Result, part model.Part) {
 	t.Helper()
-	g, ok := r.Group(svc.Key)
+	g, ok := r.Group(part)
 	announced := ok && len(g.Candidates) > 0
-	if v := r.Verdict(announce.ProtocolL2, svc.Key); v.Code == "" && !announced {
-		t.Errorf("%v is not announced without a reason", svc.Key)
+	if v := r.Verdict(announce.ProtocolL2, part); v.Code == "" && !announced {
+		t.Errorf("%v is not announced without a reason", part)
 	}
 	for _, n := range s.Nodes {
 		candidate := false
 		if ok {
 			_, candidate = g.Candidate(n.Name)
 		}
-		if why := r.Explain(announce.ProtocolL2, svc.Key, n.Name); (why.Code == "") != candidate {
-			t.Errorf("%v, %s: candidate is %v, but the reason is %q", svc.Key, n.Name, candidate, why)
+		if why := r.Explain(announce.ProtocolL2, part, n.Name); (why.Code == "") != candidate {
+			t.Errorf("%v, %s: candidate is %v, but the reason is %q", part, n.Name, candidate, why)
 		}
 	}
 }
@@ -74,6 +76,23 @@ func candidatesOf(r *announce.Result) map[netip.Addr]string {
 		}
 	}
 	return out
+}
+
+// dumbSplit replaces each Service that has several IPs of one family by one Service for each IP.
+func dumbSplit(s *model.Snapshot) *model.Snapshot {
+	split := *s
+	split.Services = nil
+	for _, svc := range s.Services {
+		if !model.SeveralOfOneFamily(svc.Assigned) {
+			split.Services = append(split.Services, svc)
+			continue
+		}
+		for _, ip := range svc.Assigned {
+			svc.Assigned = []netip.Addr{ip}
+			split.Services = append(split.Services, svc)
+		}
+	}
+	return &split
 }
 
 func dumbPlan(s *model.Snapshot) map[netip.Addr]string {
@@ -233,14 +252,8 @@ func randomCluster(rng *rand.Rand) *model.Snapshot {
 		})
 	}
 	for i, name := range []string{"p0", "p1"} {
-		from := netip.AddrFrom4([4]byte{192, 0, 2, byte(8 * i)})
-		s.Pools = append(
-			s.Pools,
-			model.Pool{
-				Name:   name,
-				Ranges: []model.Range{{From: from, To: netip.AddrFrom4([4]byte{192, 0, 2, byte(8*i + 7)})}},
-			},
-		)
+		ranges := fmt.Sprintf("192.0.2.%d-192.0.2.%d,2001:db8::%[1]d-2001:db8::%[2]d", 8*i, 8*i+7)
+		s.Pools = append(s.Pools, parsePool(name, []string{ranges}))
 	}
 	for i := range rng.IntN(4) {
 		ad := model.L2Advertisement{
@@ -276,8 +289,9 @@ func randomService(rng *rand.Rand, name string, nodes []model.Node) model.Servic
 		Key:    model.ServiceKey{Namespace: "ns", Name: name},
 		Labels: map[string]string{"k": randomLabel(rng)}, Local: chance(2),
 	}
-	for range rng.IntN(3) {
-		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(5 + rng.IntN(6))})
+	for range rng.IntN(4) {
+		prefix := []string{"192.0.2.", "2001:db8::"}[rng.IntN(2)]
+		ip := netip.MustParseAddr(fmt.Sprint(prefix, 6+rng.IntN(4)))
 		if !slices.Contains(svc.Assigned, ip) {
 			svc.Assigned = append(svc.Assigned, ip)
 		}

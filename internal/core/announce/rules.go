@@ -47,7 +47,7 @@ func (r *Result) RestrictsEgress(svc *model.Service) bool {
 	if !r.snapshot.HasEgress(svc) {
 		return false
 	}
-	_, hasGroup := r.Group(svc.Key)
+	_, hasGroup := r.Group(svc.Key.Whole())
 	return hasGroup || len(svc.Assigned) == 0
 }
 
@@ -60,11 +60,11 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 	if svc.Rules == nil || len(svc.Assigned) == 0 {
 		return reason.Reason{}
 	}
-	group, hasGroup := r.Group(svc.Key)
+	group, hasGroup := r.Group(svc.Key.Whole())
 	switch {
 	case svc.Rules.Invalid != "":
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
-	case !hasGroup:
+	case !hasGroup && !r.snapshot.HasSeparateIPs(svc):
 		return reason.New(reason.RulesRefused,
 			"egress needs an L2Advertisement: with BGP, no single node owns the address")
 	case !r.snapshot.HasEgress(svc):

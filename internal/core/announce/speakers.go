@@ -89,7 +89,7 @@ func (s *Speaker) reaches(node model.NodeName) bool {
 	return !unreachable
 }
 
-// Report is what a node's speaker reports about one Service that it owns, and so should answer ARP and NDP for.
+// Report is what a node's speaker reports about one part that it owns, and so should answer ARP and NDP for.
 type Report struct {
 	Node model.NodeName
 	// At is when the speaker first made the report.
@@ -106,8 +106,8 @@ type Report struct {
 // Reports holds the reports of all speakers.
 type Reports struct {
 	Speakers map[model.NodeName]*Speaker
-	// Services holds the L2 reports on each Service, sorted by node and then by time.
-	Services map[model.ServiceKey][]Report
+	// Services holds the L2 reports on each part of a Service, sorted by node and then by time.
+	Services map[model.Part][]Report
 	// Sessions holds the BGP report of each node.
 	Sessions map[model.NodeName]Sessions
 }
@@ -207,11 +207,11 @@ func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	}
 }
 
-// current returns the reports on a Service that are not outdated. Only the latest one of each node counts. And among
+// current returns the reports on a part that are not outdated. Only the latest one of each node counts. And among
 // nodes that reach each other only one owns a VIP, so there only the latest report counts too.
-func (r *Reports) current(key model.ServiceKey) []Report {
+func (r *Reports) current(id model.Part) []Report {
 	var latest []Report
-	for _, report := range r.Services[key] {
+	for _, report := range r.Services[id] {
 		if last := len(latest) - 1; last >= 0 && latest[last].Node == report.Node {
 			latest = latest[:last]
 		}

@@ -76,13 +76,17 @@ func (rk *ranker) movePending(g *group) bool {
 }
 
 // compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first, and then a node in
-// the VIPs' subnets. That is no part of the rank, because it is no reason for a handover. Ties are broken in the same
-// order as in MetalLB, so that a cluster which migrates keeps its owners.
-func (rk *ranker) compareNodes(g *group, a, b model.NodeName) int {
+// the VIPs' subnets. Next comes the node with fewer siblings, which only the election of an unowned group counts.
+// Neither is part of the rank, because neither is a reason for a handover. Ties are broken in the same order as in
+// MetalLB, so that a cluster which migrates keeps its owners.
+func (rk *ranker) compareNodes(g *group, a, b model.NodeName, siblings siblingCounts) int {
 	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
 		return order
 	}
 	if order := compareBool(rk.cluster.inSubnets(g, b), rk.cluster.inSubnets(g, a)); order != 0 {
+		return order
+	}
+	if order := siblings[a].compare(siblings[b]); order != 0 {
 		return order
 	}
 	rk.scheduler.work += workPerTieBreak
@@ -102,7 +106,7 @@ func tieBreaker(node model.NodeName, key netip.Addr) [sha256.Size]byte {
 
 // sortByRank sorts nodes so that the best owner of a group comes first.
 func (rk *ranker) sortByRank(g *group, nodes []model.NodeName) {
-	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b) })
+	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, nil) })
 }
 
 // backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, chosen by
@@ -208,7 +212,7 @@ func (rk *ranker) handoverTargets(g *group, canKeep bool) []model.NodeName {
 		rk.sortByRank(g, targets)
 		return targets
 	}
-	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b) })
+	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, nil) })
 	if !rk.mayPreempt(g, best) {
 		return nil
 	}

@@ -103,9 +103,12 @@ func (e *elector) elect(g *group, c replication.Claim) {
 	g.becomeElecting(e.now)
 	// The time of the nodes that go first counts from when their claims can have arrived. The best node does not wait.
 	turn := e.replicator.ConvergedBy(g.since)
+	siblings := e.locateSiblings(g)
 	for other := range g.ringNodes {
 		// The cheapest test comes first: there may be a thousand candidates.
-		goesFirst := e.alive(other) && e.ranker.compareNodes(g, other, e.cfg.Self) < 0 && e.ranker.canOwnSoon(g, other)
+		goesFirst := e.alive(other) &&
+			e.ranker.compareNodes(g, other, e.cfg.Self, siblings) < 0 &&
+			e.ranker.canOwnSoon(g, other)
 		if !goesFirst {
 			continue
 		}

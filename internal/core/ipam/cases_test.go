@@ -155,6 +155,12 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 			panic("no decision for " + svc.Key.String())
 		}
 		svc.Assigned = r.Services[j].Addresses
+		var records []model.IPRecord
+		for _, ip := range svc.Assigned {
+			external := slices.Contains(r.Services[j].ExternalIPs, ip)
+			records = append(records, model.IPRecord{IP: ip, Since: svc.RecordOf(ip).Since, External: external})
+		}
+		svc.Records = records
 		if len(svc.Assigned) > 0 {
 			svc.RestoredIPs = nil
 		}

@@ -18,9 +18,12 @@ func (svc *service) finders(families ...model.Family) []finder {
 	if slices.ContainsFunc(families, svc.requestsIP) {
 		return []finder{(*planner).findRequested}
 	}
+	if svc.keepOnly {
+		return []finder{(*planner).findRestored}
+	}
 	return []finder{
 		(*planner).findRestored, (*planner).findReserved, (*planner).findPrevious,
-		(*planner).findExternalIP, (*planner).findShared, (*planner).findFree,
+		(*planner).findShared, (*planner).findFree,
 	}
 }
 
@@ -169,20 +172,6 @@ func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 			continue
 		}
 		if from := p.pools.poolOf(ip); svc.mayUse(from) && p.available(svc, resource{ip: ip}) {
-			return newAllocation(ip, from)
-		}
-	}
-	return allocation{}
-}
-
-// findExternalIP finds an IP that svc lists in spec.externalIPs. No other Service can get that IP.
-func (p *planner) findExternalIP(svc *service, f model.Family) allocation {
-	if len(svc.externalIPs) == 0 {
-		return allocation{}
-	}
-	for _, from := range p.candidates(svc) {
-		ip := from.externalIPOf(svc, f)
-		if ip.IsValid() && !p.ledger.reservedForOthers(ip, svc) && p.available(svc, resource{ip: ip}) {
 			return newAllocation(ip, from)
 		}
 	}

@@ -61,9 +61,9 @@ func dumbPlan(snap model.Snapshot) *dumb {
 	d.turn = slices.Clone(d.svcs)
 	slices.SortStableFunc(d.turn, func(a, b *dumbService) int {
 		switch {
-		case a.changed == b.changed:
+		case a.changed == b.changed && a.Foreign == b.Foreign:
 			return 0
-		case a.changed:
+		case a.changed == b.changed && a.Foreign, a.changed && !b.changed:
 			return 1
 		}
 		return -1

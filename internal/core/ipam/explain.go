@@ -133,9 +133,10 @@ func (svc *service) describe() string {
 	return strings.Join(parts, " and ")
 }
 
-// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any.
+// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For the parts of a
+// Service, mergedReason does that.
 func (svc *service) keepsSuffix() string {
-	if text := svc.describe(); text != "" {
+	if text := svc.describe(); text != "" && !svc.isPart {
 		return "; keeps " + text
 	}
 	return ""

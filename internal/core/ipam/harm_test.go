@@ -151,11 +151,11 @@ func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after momen
 	t.Helper()
 	for i := range before.services {
 		svc := &before.services[i]
-		was, ok := before.plan.Group(svc.Key)
+		was, ok := before.plan.Group(svc.Key.Whole())
 		if svc.Key == changed || !ok {
 			continue
 		}
-		is, ok := after.plan.Group(svc.Key)
+		is, ok := after.plan.Group(svc.Key.Whole())
 		if !ok {
 			t.Errorf("%s was announced, and is not any more", svc.Key)
 			continue

@@ -36,6 +36,13 @@
 // up what it no longer requests, even if it then has to wait. So two Services can
 // swap their IPs.
 //
+// # Several IPs
+//
+// A Service may request several IPs of one family, with an annotation or in
+// spec.externalIPs. Each of them is planned on its own (parts.go). The Service
+// gives up the IPs that it no longer requests, unless no part of its request can
+// be met.
+//
 // # Sharing
 //
 // Services with the same sharing key can share an IP. A Service that joins must
@@ -120,8 +127,11 @@ type Decision struct {
 	// Addresses is the desired status.loadBalancer.ingress, in the order of the
 	// Service's IP families.
 	Addresses []netip.Addr
-	// Pools is the desired annotation ip-allocated-from-pool: the pool of each IP,
-	// in the same order, or one name if all have the same pool. Empty means no annotation.
+	// ExternalIPs are those of Addresses that the Service has because it listed them in spec.externalIPs.
+	// They are recorded in its status, so that a change of that field replaces them.
+	ExternalIPs []netip.Addr `json:",omitempty"`
+	// Pools is the desired annotation ip-allocated-from-pool: the pools of the IPs,
+	// in the same order and each once. Empty means no annotation.
 	Pools []string
 	// PendingLease is set if the Service's IPv4 address has yet to be leased from a DHCP server.
 	PendingLease *PendingLease `json:",omitempty"`

@@ -69,7 +69,7 @@ func (p *planner) compareRecords() {
 			continue
 		}
 		for _, ip := range spec.Assigned {
-			at := spec.RecordedAt[model.FamilyOf(ip)]
+			at := spec.RecordOf(ip).Since
 			if !at.Before(latest[ip]) {
 				latest[ip] = at
 			}
@@ -82,7 +82,7 @@ func (p *planner) compareRecords() {
 			switch {
 			case svc.spec.Foreign && svc.untouched && recorded:
 				svc.intruder = true
-			case !svc.spec.Foreign && svc.spec.RecordedAt[model.FamilyOf(ip)].Before(at):
+			case !svc.spec.Foreign && svc.spec.RecordOf(ip).Since.Before(at):
 				svc.superseded = true
 			}
 		}

@@ -50,7 +50,8 @@ func (p *pool) occupant(ip netip.Addr) *model.Occupied {
 
 // occupiedFor reports whether an occupant keeps svc from getting an IP of the pool.
 func (p *pool) occupiedFor(svc *service, ip netip.Addr) bool {
-	return p.occupant(ip) != nil && !slices.Contains(svc.externalIPs, ip)
+	o := p.occupant(ip)
+	return o != nil && !slices.Contains(o.Exempt, svc.spec.Key)
 }
 
 // avoids reports whether avoidBuggyIPs rules out ip.
@@ -64,20 +65,11 @@ func (p *pool) excludesFor(svc *service, ip netip.Addr) bool {
 	return p.avoids(ip) || p.occupiedFor(svc, ip)
 }
 
-// reservable reports whether an IPReservation may hold an IP in the pool's ranges. See model.ServiceAddress.
+// reservable reports whether an IP in the pool's ranges is meant for Services, so that an IPReservation may hold it.
+// See model.ServiceAddress.
 func (p *pool) reservable(ip netip.Addr) bool {
 	o := p.occupant(ip)
 	return !p.avoids(ip) && (o == nil || o.Kind == model.ServiceAddress)
-}
-
-// externalIPOf returns an IP of the pool that svc lists in spec.externalIPs and may get, or the zero Addr.
-func (p *pool) externalIPOf(svc *service, f model.Family) netip.Addr {
-	for _, ip := range svc.externalIPs {
-		if model.FamilyOf(ip) == f && p.Contains(ip) && !p.avoids(ip) {
-			return ip
-		}
-	}
-	return netip.Addr{}
 }
 
 // whyExcluded returns the message for an IP that the pool excludes.

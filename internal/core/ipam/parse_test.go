@@ -30,9 +30,9 @@ import (
 //	service NS/NAME OPTION...
 //	    families=4,6  policy=prefer|require|single  ports=80,udp/53
 //	    key=SHARING  local=SELECTOR  pods=SELECTOR  labels=k=v,k=v  headless
-//	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES  ofothers
+//	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES  ofothers  external=ADDRESS,ADDRESS
 //	    has=ADDRESS,ADDRESS  previous=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
-//	    foreign  contested  since=SECOND  (when its addresses were recorded)
+//	    foreign  contested  since=SECOND  (when the addresses of an earlier has= were recorded)
 //	    deleting  recorded=  (as if no sharing properties had been recorded)
 //	reservation NS/NAME OPTION...
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
@@ -187,6 +187,7 @@ func (c *cluster) service(name string, options []string) error {
 		svc.Created = old.Created
 		svc.Assigned = old.Assigned
 		svc.AssignedPools = old.AssignedPools
+		svc.Records = old.Records
 		svc.SharingProperties = old.SharingProperties
 	}
 	for _, o := range options {
@@ -257,7 +258,11 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 	case "since":
 		var second int64
 		second, err = strconv.ParseInt(value, 10, 64)
-		svc.RecordedAt = [2]time.Time{time.Unix(second, 0), time.Unix(second, 0)}
+		for _, ip := range svc.Assigned {
+			svc.Records = append(svc.Records, model.IPRecord{IP: ip, Since: time.Unix(second, 0)})
+		}
+	case "external":
+		svc.Request.ExternalIPs, err = parseAddrs(value)
 	case "foreign":
 		svc.Foreign = true
 	case "previous":

@@ -37,8 +37,11 @@ type planner struct {
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 
-// service is a Service of the snapshot, with what the planner has decided for it so far.
+// service is a Service of the snapshot or a part of one, with what the planner has decided for it so far.
 type service struct {
+	// original is the Service as it is in the snapshot. In spec, Request.Addresses includes requestedExternal,
+	// and the lists of IPs are limited to those of the part.
+	original *model.Service
 	spec     *model.Service
 	age      int // position in planner.services: lower is older
 	ns       *namespace
@@ -47,8 +50,12 @@ type service struct {
 	has      [2]allocation // indexed by family
 	// namedBy are the reservations without selectors that list the Service by name.
 	namedBy []*reservation
-	// externalIPs are the occupied IPs from which the Service is exempt: see model.Occupied.Exempt.
-	externalIPs []netip.Addr
+	// requestedExternal are the entries of spec.externalIPs that count as a request.
+	requestedExternal []netip.Addr
+	// isPart says that the Service was split. Its parts are adjacent in planner.services.
+	isPart bool
+	// keepOnly says that a part may keep or restore an IP, but gets no other one. Without an IP, it lacks nothing.
+	keepOnly bool
 
 	// sharing is the Service's current sharing key, ports and the like.
 	sharing model.SharingProperties
@@ -89,42 +96,57 @@ func newPlanner(s model.Snapshot) *planner {
 		pools:       pools,
 		ledger:      newLedger(pools, len(s.Services)),
 		namespaces:  make(map[string]*namespace, len(s.Namespaces)),
-		services:    make([]service, len(s.Services)),
+		services:    make([]service, 0, len(s.Services)),
 		previousIPs: map[model.ServiceKey][]netip.Addr{},
 	}
 	for _, ns := range s.Namespaces {
 		p.namespaces[ns.Name] = &namespace{Namespace: ns, known: true}
 	}
-	for i := range s.Services {
-		p.services[i].spec = &s.Services[i]
-	}
-	byAge := func(a, b service) int {
-		return cmp.Or(a.spec.Created.Compare(b.spec.Created), a.spec.Key.Compare(b.spec.Key))
-	}
-	if !slices.IsSortedFunc(p.services, byAge) {
-		slices.SortStableFunc(p.services, byAge)
-	}
-	externalIPs := map[model.ServiceKey][]netip.Addr{}
-	for _, o := range s.Occupied {
-		for _, key := range o.Exempt {
-			externalIPs[key] = append(externalIPs[key], o.IP)
-		}
+	for _, spec := range oldestFirst(s.Services) {
+		p.add(spec, &s)
 	}
 	for i := range p.services {
-		p.services[i].age = i
-		p.services[i].externalIPs = externalIPs[p.services[i].spec.Key]
-		p.prepare(&p.services[i], &s)
+		svc := &p.services[i]
+		svc.age = i
+		if len(s.Reservations) > 0 {
+			svc.ns.services = append(svc.ns.services, svc)
+		}
 	}
 	return p
+}
+
+func oldestFirst(services []model.Service) []*model.Service {
+	specs := make([]*model.Service, len(services))
+	for i := range services {
+		specs[i] = &services[i]
+	}
+	byAge := func(a, b *model.Service) int { return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key)) }
+	if !slices.IsSortedFunc(specs, byAge) {
+		slices.SortStableFunc(specs, byAge)
+	}
+	return specs
+}
+
+// add appends a Service, or its parts, to p.services.
+func (p *planner) add(spec *model.Service, s *model.Snapshot) {
+	last := len(p.services)
+	p.services = append(p.services, service{original: spec, spec: spec})
+	svc := &p.services[last]
+	p.prepare(svc, s)
+	if svc.needsParts() {
+		parts := p.split(svc)
+		p.services = slices.Replace(p.services, last, last+1, parts...)
+	}
 }
 
 // prepare fills in what follows from the snapshot alone, before anything is allocated.
 func (p *planner) prepare(svc *service, s *model.Snapshot) {
 	svc.ns = p.namespaceOf(svc.spec.Key.Namespace)
-	if len(s.Reservations) > 0 {
-		svc.ns.services = append(svc.ns.services, svc)
-	}
 	svc.families = desiredFamilies(svc.spec)
+	svc.requestedExternal = p.pools.requestedExternalIPs(svc.original)
+	if len(svc.requestedExternal) > 0 {
+		svc.spec = withExternalIPs(svc.original, svc.requestedExternal)
+	}
 	svc.request = p.pools.checkRequest(svc)
 	if !svc.request.refused() && len(s.Pools) > 0 {
 		svc.request.refusal = p.pools.awaitedRestore(svc)
@@ -142,7 +164,7 @@ func (p *planner) prepare(svc *service, s *model.Snapshot) {
 // servedByOtherLB reports whether the IPs of svc are from another load balancer: no pool is
 // eligible for svc, svc requests nothing from Herald, and nothing says that Herald allocated them.
 func (p *planner) servedByOtherLB(svc *service) bool {
-	spec := svc.spec
+	spec := svc.original // spec.externalIPs may be meant for the other load balancer
 	if len(spec.Assigned) == 0 || len(spec.AssignedPools) > 0 {
 		return false
 	}

@@ -47,6 +47,9 @@ func TestRandom(t *testing.T) {
 		for step := range 12 {
 			w.edit()
 			snap := w.snapshot()
+			for i := range snap.Services { // no Service here requests such IPs, so another controller has written them
+				snap.Services[i].Foreign = model.SeveralOfOneFamily(snap.Services[i].Assigned)
+			}
 			r := ipam.Plan(snap)
 			check(t, w, snap, r)
 			if t.Failed() {

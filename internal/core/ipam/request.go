@@ -63,7 +63,7 @@ func (p *pool) checkPoolRequest(svc *service) reason.Reason {
 	}
 	var lacking []model.Family
 	for _, f := range svc.families {
-		if p.space[f].total == 0 && !p.externalIPOf(svc, f).IsValid() {
+		if p.space[f].total == 0 {
 			lacking = append(lacking, f)
 		}
 	}
@@ -81,11 +81,10 @@ func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason 
 	ips := svc.spec.Request.Addresses
 	notRequested := func(f model.Family) bool { return !req.ips[f].IsValid() }
 	families := slices.DeleteFunc(slices.Clone(svc.families), notRequested)
-	// With PreferDualStack it is enough to request one IP. The other one is then chosen as usual.
-	tooFew := len(families) < len(svc.families) && svc.bothOrNothing()
+	// With PreferDualStack or spec.externalIPs it is enough to request one IP. The other one is then chosen as usual.
+	tooFew := len(families) < len(svc.families) && svc.bothOrNothing() && len(svc.requestedExternal) == 0
 	if tooFew || len(families) != len(ips) {
-		return becausef(reason.FamilyMismatch,
-			"requests %s, but the Service's IP families are %s", list(ips), list(svc.families))
+		return familyMismatch(ips, svc.families)
 	}
 	for _, f := range families {
 		if refusal := x.checkRequestedIP(svc, req.ips[f], req.pool); refusal.Code != "" {
@@ -93,6 +92,11 @@ func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason 
 		}
 	}
 	return reason.Reason{}
+}
+
+func familyMismatch(ips []netip.Addr, families []model.Family) reason.Reason {
+	return becausef(reason.FamilyMismatch,
+		"requests %s, but the Service's IP families are %s", list(ips), list(families))
 }
 
 // checkRequestedIP says why svc can never get ip. It returns the zero Reason if svc can.

@@ -87,13 +87,13 @@ func (ns *namespace) register(r *reservation) {
 		return
 	}
 	if ns.byName == nil {
-		ns.byName = make(map[string]*service, len(ns.services))
+		ns.byName = make(map[string][]*service, len(ns.services))
 		for _, svc := range ns.services {
-			ns.byName[svc.spec.Key.Name] = svc
+			ns.byName[svc.spec.Key.Name] = append(ns.byName[svc.spec.Key.Name], svc)
 		}
 	}
 	for _, name := range r.Services {
-		if svc := ns.byName[name]; svc != nil {
+		for _, svc := range ns.byName[name] {
 			svc.namedBy = append(svc.namedBy, r)
 		}
 	}

@@ -3,6 +3,7 @@
 package ipam
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -22,11 +23,40 @@ func (p *planner) decisions() []Decision {
 		slices.SortFunc(shared.slots, compareSlots)
 	}
 	out := make([]Decision, 0, len(p.services))
-	for i := range p.services {
-		out = append(out, p.decision(&p.services[i]))
+	for rest := p.services; len(rest) > 0; {
+		parts := partsOfFirst(rest)
+		rest = rest[len(parts):]
+		countUser(parts)
+		if parts[0].isPart {
+			out = append(out, p.mergedDecision(parts))
+		} else {
+			out = append(out, p.decision(&parts[0]))
+		}
 	}
 	slices.SortFunc(out, func(a, b Decision) int { return a.Key.Compare(b.Key) })
 	return out
+}
+
+// partsOfFirst returns the first element of a list, and those after it that belong to the same Service.
+func partsOfFirst(services []service) []service {
+	n := 1
+	for n < len(services) && services[n].original == services[0].original {
+		n++
+	}
+	return services[:n]
+}
+
+// countUser counts a Service, which is given as its parts, once in each pool that it has an IP from.
+func countUser(parts []service) {
+	counted := make([]*pool, 0, 2)
+	for i := range parts {
+		for _, a := range parts[i].has {
+			if a.ip.IsValid() && a.pool != nil && !slices.Contains(counted, a.pool) {
+				a.pool.services++
+				counted = append(counted, a.pool)
+			}
+		}
+	}
 }
 
 func (p *planner) decision(svc *service) Decision {
@@ -38,6 +68,7 @@ func (p *planner) decision(svc *service) Decision {
 	}
 	if svc.untouched {
 		d.Addresses = slices.Clone(svc.spec.Assigned)
+		d.ExternalIPs = svc.externalAmong(d.Addresses)
 		d.SharingProperties = svc.spec.SharingProperties
 		if !svc.spec.Contested { // speakers would announce the other controller's IPs as those of the pools
 			d.Pools = slices.Clone(svc.spec.AssignedPools)
@@ -49,14 +80,26 @@ func (p *planner) decision(svc *service) Decision {
 		d.waitFor(lease, svc)
 	}
 	if len(d.Addresses) > 0 {
+		d.ExternalIPs = svc.externalAmong(d.Addresses)
 		d.SharingProperties = svc.sharing
 	}
 	return d
 }
 
-// addIPs lists the IPs of svc and their pools, and counts svc as a user of these pools.
+// externalAmong returns Decision.ExternalIPs. A former entry of spec.externalIPs stays in it while its replacement
+// cannot be assigned. If there is no replacement, it becomes an ordinary IP.
+func (svc *service) externalAmong(ips []netip.Addr) (external []netip.Addr) {
+	awaitsReplacement := len(svc.requestedExternal) > 0 || svc.untouched
+	for _, ip := range ips {
+		if slices.Contains(svc.requestedExternal, ip) || (awaitsReplacement && svc.spec.RecordOf(ip).External) {
+			external = append(external, ip)
+		}
+	}
+	return external
+}
+
+// addIPs lists the IPs of svc and their pools.
 func (d *Decision) addIPs(svc *service) {
-	poolUnknown := false
 	for _, f := range svc.families {
 		a := &svc.has[f]
 		if !a.ip.IsValid() {
@@ -70,18 +113,19 @@ func (d *Decision) addIPs(svc *service) {
 		case a.added:
 			d.Added = append(d.Added, a.ip)
 		}
-		switch {
-		case a.pool == nil:
-			poolUnknown = true
-		case !slices.Contains(d.Pools, a.pool.Name):
-			a.pool.services++
-			d.Pools = append(d.Pools, a.pool.Name)
+		if a.pool != nil {
+			d.Pools = appendMissing(d.Pools, a.pool.Name)
 		}
 	}
-	if poolUnknown {
+	if svc.hasIPOfUnknownPool() {
 		// Whatever the annotation says, it is better than a guess.
 		d.Pools = slices.Clone(svc.spec.AssignedPools)
 	}
+}
+
+// hasIPOfUnknownPool reports whether svc keeps an IP from a frozen pool that cannot be identified.
+func (svc *service) hasIPOfUnknownPool() bool {
+	return slices.ContainsFunc(svc.has[:], func(a allocation) bool { return a.ip.IsValid() && a.pool == nil })
 }
 
 // waitFor records that svc waits for a lease. With RequireDualStack, a new IPv6 address waits with it.

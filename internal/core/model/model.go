@@ -270,8 +270,8 @@ type Service struct {
 	// Foreign means that Herald has not recorded all of Assigned as its own allocation: another
 	// controller may have written some.
 	Foreign bool
-	// RecordedAt is when Herald first recorded the assigned IP of each Family. It is zero if that is unknown.
-	RecordedAt [2]time.Time `json:",omitzero"`
+	// Records has what Herald has recorded about the assigned IPs, if anything.
+	Records []IPRecord `json:",omitempty"`
 	// Contested means that another controller keeps writing its own IPs to the status, so Herald leaves them alone.
 	Contested bool `json:",omitempty"`
 	// AssignedPools are the pools in the annotation ip-allocated-from-pool.
@@ -283,7 +283,7 @@ type Service struct {
 	// such an IP while another host uses it.
 	Tentative []netip.Addr
 	// Owner is the node that answers ARP and NDP for the VIPs according to the Service's status.
-	// It is empty if the status names none.
+	// It is empty if the status names none. If the IPs have different owners, it is one of them: see Records.
 	Owner NodeName
 
 	// Endpoints counts the serving endpoints on each node, sorted by node. As in kube-proxy, these
@@ -317,8 +317,10 @@ func (s *Service) EndpointsOn(node NodeName) int {
 
 // Request holds the IPs and the pool that a Service requests in its annotations or spec.
 type Request struct {
-	// Addresses are the IPs in an annotation or spec.loadBalancerIP, at most one per family.
+	// Addresses are the IPs in an annotation or spec.loadBalancerIP: each once, and at most MaxRequestedIPs.
 	Addresses []netip.Addr
+	// ExternalIPs is spec.externalIPs. Those that are in a pool are requested too.
+	ExternalIPs []netip.Addr `json:",omitempty"`
 	// FromOtherLB means that Addresses and Invalid come from an annotation of another load balancer,
 	// which may still serve the Service.
 	FromOtherLB bool `json:",omitempty"`

@@ -2,7 +2,10 @@
 
 package model
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Move is a request to hand a Service's VIPs over to a specific node. It is a one-time
 // command: once it has succeeded or failed, it has no further effect, even if its
@@ -10,4 +13,6 @@ import "time"
 type Move struct {
 	To NodeName
 	At time.Time // when it was requested
+	// IP limits the request to the VIPs that have the same owner as this one. The zero Addr means all VIPs.
+	IP netip.Addr `json:",omitzero"`
 }

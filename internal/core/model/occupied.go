@@ -15,7 +15,7 @@ type Occupied struct {
 	Node bool
 	// Ports are those on which the node serves the cluster. A Service on the node's IP cannot use them.
 	Ports []Port
-	// Exempt are the Services that may still be assigned the IP, because only they list it in spec.externalIPs.
+	// Exempt are the Services that may still be assigned the IP, because they request it in spec.externalIPs.
 	Exempt []ServiceKey `json:",omitempty"`
 }
 

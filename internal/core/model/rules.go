@@ -57,6 +57,8 @@ func (s *Snapshot) EgressRefusal(svc *Service) string {
 		return "it requires spec.externalTrafficPolicy: Local, so that the address is on the Pod's node"
 	case svc.BackendKey == "":
 		return "it requires spec.selector to identify the Pods"
+	case s.HasSeparateIPs(svc):
+		return "its IPs have separate owners: request only one IP per family, and move both to the same node"
 	case len(svc.Assigned) == 0 && !slices.ContainsFunc(s.Pools, func(p Pool) bool { return p.AllowEgress }):
 		return "no IPAddressPool has spec.allowEgress: true"
 	}

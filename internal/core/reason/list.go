@@ -39,6 +39,7 @@ const (
 const (
 	NeverAnnounced Code = "NeverAnnounced"
 	IPEstablished  Code = "IPEstablished"
+	ExternalIP     Code = "ExternalIP"
 	SharingEnabled Code = "SharingEnabled"
 	CurrentNode    Code = "CurrentNode"
 	LastNode       Code = "LastNode"
@@ -294,6 +295,10 @@ func allocationReasons() []Info {
 		{
 			Code: IPEstablished, Subject: Record, Good: true,
 			Meaning: "The IP has been announced, or predates Herald.",
+		},
+		{
+			Code: ExternalIP, Subject: Record, Good: true,
+			Meaning: "The Service has the IP because of spec.externalIPs. A change of that field replaces it.",
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,

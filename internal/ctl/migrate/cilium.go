@@ -204,7 +204,8 @@ func selectorList(s v1beta1.LabelSelector) []v1beta1.LabelSelector {
 func (c *converter) convertCiliumPolicy(o *ciliumObject) {
 	name := o.Metadata.Name
 	if o.Spec.ExternalIPs {
-		c.note("Policy %s announces spec.externalIPs, which Herald does not do. Keep the policy if you use them.", name)
+		c.note("Policy %s announces spec.externalIPs. Herald does that only for Services of type LoadBalancer, "+
+			"and for IPs in its pools. Keep the policy if you use others.", name)
 	}
 	selector, err := o.Spec.ServiceSelector.Selector()
 	if !o.Spec.LoadBalancerIPs || err != nil { // the policy makes Cilium announce no LoadBalancer IP

@@ -275,8 +275,9 @@ func (c *converter) addMarkCommand(s *corev1.Service, verb, key, value string) {
 	c.markCommands = append(c.markCommands, command)
 }
 
-// keepableIPs returns the IPs that a Service could keep: the first one of each family. kube-vip writes no status while
-// a Service with externalTrafficPolicy Local has no Pod, so there the requested IPs count.
+// keepableIPs returns the IPs that a Service could keep: those that it requests, or else the first one of each family.
+// kube-vip writes no status while a Service with externalTrafficPolicy Local has no Pod, so there the requested IPs
+// count.
 func (c *converter) keepableIPs(s *model.Service) (out []netip.Addr) {
 	ips := s.Assigned
 	if len(ips) == 0 && c.Name == "kube-vip" {
@@ -284,7 +285,8 @@ func (c *converter) keepableIPs(s *model.Service) (out []netip.Addr) {
 	}
 	for _, ip := range ips {
 		hasFamily := slices.ContainsFunc(out, func(kept netip.Addr) bool { return kept.Is4() == ip.Is4() })
-		if c.lost[ip] == "" && !ip.IsUnspecified() && !hasFamily {
+		requested := slices.Contains(s.Request.Addresses, ip)
+		if c.lost[ip] == "" && !ip.IsUnspecified() && (requested || !hasFamily) {
 			out = append(out, ip)
 		}
 	}
@@ -368,17 +370,19 @@ func (c *converter) report() string {
 			lines = append(lines, fmt.Sprintf("%s then has the reason %s: %s.", d.Key, d.Reason.Code, d.Reason.Text))
 		}
 		if len(d.Addresses) > 0 {
-			lines = append(lines, c.reportAnnouncement(&announced, d)...)
+			for _, part := range announced.Parts(d.Key) {
+				lines = append(lines, c.reportAnnouncement(&announced, part, d)...)
+			}
 		}
 	}
 	head := fmt.Sprintf("Services that keep their IPs: %d of %d.", unchanged, len(decisions))
 	return strings.Join(slices.Concat([]string{head}, lines, c.notes), "\n")
 }
 
-// reportAnnouncement returns a line if Herald will not announce a Service that has IPs, or not from the same node.
-func (c *converter) reportAnnouncement(plan *announce.Result, d *ipam.Decision) []string {
-	l2 := plan.Verdict(announce.ProtocolL2, d.Key)
-	bgp := plan.Verdict(announce.ProtocolBGP, d.Key)
+// reportAnnouncement returns a line if Herald will not announce a part of a Service, or not from the same node.
+func (c *converter) reportAnnouncement(plan *announce.Result, part model.Part, d *ipam.Decision) []string {
+	l2 := plan.Verdict(announce.ProtocolL2, part)
+	bgp := plan.Verdict(announce.ProtocolBGP, part)
 	if l2.Code != "" && bgp.Code != "" {
 		return []string{fmt.Sprintf("%s IS NOT ANNOUNCED by Herald: %s.", d.Key, l2.Text)}
 	}
@@ -386,7 +390,7 @@ func (c *converter) reportAnnouncement(plan *announce.Result, d *ipam.Decision) 
 	if !known || l2.Code != "" || len(d.Cleared) > 0 {
 		return nil
 	}
-	why := plan.Explain(announce.ProtocolL2, d.Key, node)
+	why := plan.Explain(announce.ProtocolL2, part, node)
 	text := why.Text
 	switch {
 	case why.Code == reason.NodeExcluded:

@@ -52,7 +52,7 @@ func request(obj *corev1.Service) model.Request {
 	ips, ipsName := firstAnnotation(obj, api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy)
 	pool, poolName := firstAnnotation(obj, api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy)
 	_, sharingName := SharingKey(obj)
-	r := model.Request{Pool: pool}
+	r := model.Request{Pool: pool, ExternalIPs: externalIPs(obj)}
 	for _, name := range []string{poolName, sharingName, ipsName} { // in alphabetical order
 		if strings.HasPrefix(name, api.PrefixLegacy) {
 			r.Deprecated = append(r.Deprecated, name)
@@ -97,7 +97,7 @@ func requestedIPs(annotation, value, specIP string) (ips []netip.Addr, invalid s
 	}
 }
 
-// parseIPList parses a comma-separated list with at most one IP of each family. The error continues a sentence whose
+// parseIPList parses a comma-separated list of IPs, and leaves out duplicates. The error continues a sentence whose
 // subject is the list.
 func parseIPList(text string) ([]netip.Addr, error) {
 	var out []netip.Addr
@@ -106,12 +106,12 @@ func parseIPList(text string) ([]netip.Addr, error) {
 		if err != nil || ip.Zone() != "" {
 			return nil, fmt.Errorf("contains %q, which is not an IP address", part)
 		}
-		ip = ip.Unmap()
-		if hasFamily(out, model.FamilyOf(ip)) {
-			return nil, fmt.Errorf("contains more than one %s address: request at most one per family",
-				model.FamilyOf(ip))
+		if !slices.Contains(out, ip.Unmap()) {
+			out = append(out, ip.Unmap())
 		}
-		out = append(out, ip)
+		if len(out) > model.MaxRequestedIPs {
+			return nil, fmt.Errorf("contains too many addresses: request at most %d", model.MaxRequestedIPs)
+		}
 	}
 	if len(out) == 0 {
 		return nil, errors.New("contains no address")
@@ -119,13 +119,12 @@ func parseIPList(text string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-func hasFamily(ips []netip.Addr, family model.Family) bool {
-	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return model.FamilyOf(ip) == family })
-}
+// maxRestoredIPs is the most that a Service can have had: those that it requested, and one more of each family.
+const maxRestoredIPs = model.MaxRequestedIPs + 2
 
-// RestoredIPs returns the IPs that a Service had before it was restored from a backup, at most one of each family. A
-// backup keeps the annotations and loses the status. So such a Service has no IP, and its annotation assigned-at names
-// IPs that were assigned before the Service was created.
+// RestoredIPs returns the IPs that a Service had before it was restored from a backup. A backup keeps the
+// annotations and loses the status. So such a Service has no IP, and its annotation assigned-at names IPs that were
+// assigned before the Service was created.
 func RestoredIPs(obj *corev1.Service) []netip.Addr {
 	if len(obj.Status.LoadBalancer.Ingress) > 0 {
 		return nil
@@ -133,7 +132,7 @@ func RestoredIPs(obj *corev1.Service) []netip.Addr {
 	var out []netip.Addr
 	times := AssignedAt(obj)
 	for _, ip := range slices.SortedFunc(maps.Keys(times), netip.Addr.Compare) {
-		if times[ip].Before(obj.CreationTimestamp.Time) && !hasFamily(out, model.FamilyOf(ip)) {
+		if times[ip].Before(obj.CreationTimestamp.Time) && len(out) < maxRestoredIPs {
 			out = append(out, ip)
 		}
 	}

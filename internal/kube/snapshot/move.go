@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"net/netip"
 	"strings"
 	"time"
 
@@ -12,17 +13,25 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// moveRequest parses the annotation "NODE TIME" that asks to move the VIPs of a Service to another node. It ignores a
-// malformed one: heraldctl writes the annotation, and notices if nothing moves.
+// moveRequest parses the annotation "NODE TIME [IP]" that asks to move VIPs of a Service to another node. It ignores
+// a malformed one: heraldctl writes the annotation, and notices if nothing moves.
 func moveRequest(obj *corev1.Service) model.Move {
 	text, ok := obj.Annotations[api.AnnotationL2MoveTo]
 	if !ok {
 		return model.Move{} // nearly always
 	}
-	node, when, _ := strings.Cut(strings.TrimSpace(text), " ")
-	at, err := time.Parse(time.RFC3339, strings.TrimSpace(when))
-	if node == "" || err != nil {
+	fields := strings.Fields(text)
+	if len(fields) != 2 && len(fields) != 3 {
 		return model.Move{}
 	}
-	return model.Move{To: model.NodeName(node), At: at}
+	move := model.Move{To: model.NodeName(fields[0])}
+	var err error
+	move.At, err = time.Parse(time.RFC3339, fields[1])
+	if err == nil && len(fields) == 3 {
+		move.IP, err = netip.ParseAddr(fields[2])
+	}
+	if err != nil {
+		return model.Move{}
+	}
+	return move
 }

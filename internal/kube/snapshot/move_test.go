@@ -3,10 +3,12 @@
 package snapshot
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -25,11 +27,13 @@ func TestMove(t *testing.T) {
 		"node2 2026-03-01T12:00:00Z":        {To: "node2", At: at},
 		" node2  2026-03-01T12:00:00Z ":     {To: "node2", At: at},
 		"node2 2026-03-01T13:00:00.0+01:00": {To: "node2", At: at},
+		"node2 2026-03-01T12:00:00Z ::1":    {To: "node2", At: at, IP: netip.IPv6Loopback()},
+		"node2 2026-03-01T12:00:00Z all":    {},
 	} {
 		got := moveRequest(&corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{api.AnnotationL2MoveTo: value}},
 		})
-		if diff := cmp.Diff(want, got); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", value, diff)
 		}
 	}

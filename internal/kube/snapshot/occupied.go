@@ -188,14 +188,11 @@ func externalIPs(s *corev1.Service) (ips []netip.Addr) {
 	return ips
 }
 
-// exempt returns the users of an IP if Herald may assign it to them: it serves them all, and they are one Service or
-// have the same sharing key. Otherwise it returns nil.
+// exempt returns the users of an IP if Herald serves them all, so that they compete for it like Services that request
+// it with an annotation. Otherwise it returns nil.
 func exempt(users []*corev1.Service, opt Options) (keys []model.ServiceKey) {
-	firstKey, _ := SharingKey(users[0])
 	for _, s := range users {
-		key, _ := SharingKey(s)
-		sharesWithFirst := s == users[0] || (key != "" && key == firstKey)
-		if !opt.Serves(s) || !sharesWithFirst {
+		if !opt.Serves(s) {
 			return nil
 		}
 		keys = append(keys, model.ServiceKey{Namespace: s.Namespace, Name: s.Name})

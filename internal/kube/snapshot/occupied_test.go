@@ -131,7 +131,7 @@ func TestOccupiedByServices(t *testing.T) {
 		"192.0.2.1 Service shop/edge, from another load balancer []",
 		"192.0.2.2 Service shop/legacy in its externalIPs []",
 		"192.0.2.3 Service shop/alone in its externalIPs [shop/alone]",
-		"192.0.2.4 Service shop/rival-a in its externalIPs []",
+		"192.0.2.4 Service shop/rival-a in its externalIPs [shop/rival-a shop/rival-b]",
 		"192.0.2.5 Service shop/sharer-a in its externalIPs [shop/sharer-a shop/sharer-b]",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -33,7 +33,34 @@ type Record struct {
 	SharingDigest string
 	// Announcer is who announced the Service last. It outlives a change of IP, as the speakers' reports do.
 	Announcer announce.Announcer
+	// AnnouncerByIP takes the place of Announcer if the IPs are announced separately.
+	AnnouncerByIP map[netip.Addr]announce.Announcer
+	// ExternalIPs are the IPs that the Service has because it listed them in spec.externalIPs.
+	ExternalIPs []netip.Addr
 }
+
+// AnnouncerOf returns who announced one IP of a Service last. Right after the IPs were separated, the Record still has
+// one Announcer, which applies to all but the new ones.
+func (r Record) AnnouncerOf(ip netip.Addr) announce.Announcer {
+	if len(r.AnnouncerByIP) > 0 || slices.Contains(r.Tentative, ip) {
+		return r.AnnouncerByIP[ip]
+	}
+	return r.Announcer
+}
+
+// AnnouncerOfWhole returns who announced a Service with the given IPs last. Right after these were joined, the Record
+// still has an Announcer for each IP. The first one that names an owner then stands for all.
+func (r Record) AnnouncerOfWhole(assigned []netip.Addr) announce.Announcer {
+	for _, ip := range assigned {
+		if a := r.AnnouncerByIP[ip]; a.LastOwner != "" {
+			return a
+		}
+	}
+	return r.Announcer
+}
+
+// Announced reports whether a node announces at least one IP of the Service.
+func (r Record) Announced() bool { return announce.AnyActive(r.Announcer, r.AnnouncerByIP) }
 
 // RecordOf returns the Record of a Service.
 func RecordOf(svc *corev1.Service) Record {
@@ -45,15 +72,12 @@ func RecordOf(svc *corev1.Service) Record {
 			r.addIP(name, reason.Code(c.Reason))
 		case api.ConditionPrefixSharing:
 			r.SharingDigest = name
-		case api.ConditionPrefixL2:
-			r.Announcer.LastOwner = model.NodeName(name)
-			if c.Reason == string(reason.CurrentNode) {
-				r.Announcer.Protocol = announce.ProtocolL2
-				r.Announcer.Node = model.NodeName(name)
+		case api.ConditionPrefixExternal:
+			if ip, ok := parseIPName(name); ok {
+				r.ExternalIPs = append(r.ExternalIPs, ip)
 			}
-		case api.ConditionPrefixBGP:
-			r.Announcer.Protocol = announce.ProtocolBGP
-			r.Announcer.Node = model.NodeName(name)
+		default:
+			r.addAnnouncer(prefix, model.NodeName(name), reason.Code(c.Reason))
 		}
 	}
 	return r
@@ -61,8 +85,8 @@ func RecordOf(svc *corev1.Service) Record {
 
 // addIP adds the IP that a condition type names, unless it is malformed.
 func (r *Record) addIP(name string, state reason.Code) {
-	ip, err := netip.ParseAddr(strings.ReplaceAll(name, "-", ":"))
-	if err != nil {
+	ip, ok := parseIPName(name)
+	if !ok {
 		return
 	}
 	r.IPs = append(r.IPs, ip)
@@ -71,9 +95,53 @@ func (r *Record) addIP(name string, state reason.Code) {
 	}
 }
 
-// IPConditionType returns the type of the condition that records an IP. A type cannot contain a colon, and its name
-// cannot begin or end with a dash.
-func IPConditionType(ip netip.Addr) string {
+// addAnnouncer adds the node that a condition type names, if its prefix is a result of AnnouncerPrefix.
+func (r *Record) addAnnouncer(prefix string, node model.NodeName, state reason.Code) {
+	head, isL2 := strings.CutSuffix(prefix, api.ConditionPrefixL2)
+	head, isBGP := strings.CutSuffix(head, api.ConditionPrefixBGP)
+	if !isL2 && !isBGP {
+		return
+	}
+	update := func(a announce.Announcer) announce.Announcer {
+		if isL2 {
+			a.LastOwner = node
+		}
+		if isBGP {
+			a.Protocol = announce.ProtocolBGP
+			a.Node = node
+		} else if state == reason.CurrentNode {
+			a.Protocol = announce.ProtocolL2
+			a.Node = node
+		}
+		return a
+	}
+	if head == "" {
+		r.Announcer = update(r.Announcer)
+		return
+	}
+	if ip, ok := parseIPName(strings.TrimSuffix(head, ".")); ok {
+		if r.AnnouncerByIP == nil {
+			r.AnnouncerByIP = map[netip.Addr]announce.Announcer{}
+		}
+		r.AnnouncerByIP[ip] = update(r.AnnouncerByIP[ip])
+	}
+}
+
+// AnnouncerPrefix returns the prefix of the condition type that names the node which announces an IP, such as
+// "192.0.2.1.l2.heraldlb.io/". base is api.ConditionPrefixL2 or api.ConditionPrefixBGP. The zero Addr means all IPs.
+func AnnouncerPrefix(base string, ip netip.Addr) string {
+	if !ip.IsValid() {
+		return base
+	}
+	return IPName(ip) + "." + base
+}
+
+// IPConditionType returns the type of the condition that records an IP.
+func IPConditionType(ip netip.Addr) string { return api.ConditionPrefixIP + IPName(ip) }
+
+// IPName formats an IP for the type of a condition. A type cannot contain a colon, and its parts cannot begin or end
+// with a dash.
+func IPName(ip netip.Addr) string {
 	text := ip.String()
 	if strings.HasPrefix(text, ":") {
 		text = "0" + text
@@ -81,7 +149,13 @@ func IPConditionType(ip netip.Addr) string {
 	if strings.HasSuffix(text, ":") {
 		text += "0"
 	}
-	return api.ConditionPrefixIP + strings.ReplaceAll(text, ":", "-")
+	return strings.ReplaceAll(text, ":", "-")
+}
+
+// parseIPName is the inverse of IPName.
+func parseIPName(name string) (netip.Addr, bool) {
+	ip, err := netip.ParseAddr(strings.ReplaceAll(name, "-", ":"))
+	return ip, err == nil
 }
 
 // SpeakerConditions returns the parts of a Service's conditions that speakers use, sorted by type. The rest must not
@@ -90,12 +164,12 @@ func SpeakerConditions(svc *corev1.Service) []metav1.Condition {
 	shares := RecordOf(svc).SharingDigest != ""
 	var out []metav1.Condition
 	for _, c := range svc.Status.Conditions {
-		switch prefix, _ := path.Split(c.Type); prefix {
-		case api.ConditionPrefixIP:
+		switch prefix, _ := path.Split(c.Type); {
+		case prefix == api.ConditionPrefixIP:
 			if shares || c.Reason != string(reason.IPEstablished) {
 				out = append(out, metav1.Condition{Type: c.Type, Reason: c.Reason})
 			}
-		case api.ConditionPrefixSharing, api.ConditionPrefixL2:
+		case prefix == api.ConditionPrefixSharing, strings.HasSuffix(prefix, api.ConditionPrefixL2):
 			out = append(out, metav1.Condition{Type: c.Type})
 		}
 	}
@@ -122,13 +196,21 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 	r := RecordOf(obj)
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })
 	for _, ip := range s.Assigned {
+		record := model.IPRecord{
+			IP:       ip,
+			Owner:    r.AnnouncerOf(ip).LastOwner,
+			External: slices.Contains(r.ExternalIPs, ip),
+		}
 		if c := meta.FindStatusCondition(obj.Status.Conditions, IPConditionType(ip)); c != nil {
-			s.RecordedAt[model.FamilyOf(ip)] = c.LastTransitionTime.Time
+			record.Since = c.LastTransitionTime.Time
+		}
+		if record != (model.IPRecord{IP: ip}) {
+			s.Records = append(s.Records, record)
 		}
 	}
 	s.Contested = len(s.Assigned) > 0 && allocatedReason(obj) == reason.Contested
 	s.Tentative = r.TentativeOf(s.Assigned)
-	s.Owner = r.Announcer.LastOwner
+	s.Owner = r.AnnouncerOfWhole(s.Assigned).LastOwner
 	if slices.ContainsFunc(s.Assigned, r.Covers) {
 		s.SharingProperties.Digest = r.SharingDigest
 	}

@@ -111,10 +111,10 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	return out
 }
 
-// serviceReports returns the L2 reports of each Service, sorted by node and then by time. It leaves out those that
-// have neither an interface nor a known reason.
-func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]announce.Report {
-	out := make(map[model.ServiceKey][]announce.Report, len(statuses))
+// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. It leaves out those
+// that have neither an interface nor a known reason.
+func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
+	out := make(map[model.Part][]announce.Report, len(statuses))
 	for _, s := range statuses {
 		r := announce.Report{
 			Node:             model.NodeName(s.Status.Node),
@@ -127,8 +127,8 @@ func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]
 			r.Problem = reason.Reason{Code: code, Text: s.Status.Message}
 		}
 		if !r.Suppressed || r.Problem.Code != "" {
-			key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
-			out[key] = append(out[key], r)
+			part := ReportedPart(s)
+			out[part] = append(out[part], r)
 		}
 	}
 	for _, reports := range out { // each list is sorted by itself, so the order of the map does not matter
@@ -137,6 +137,15 @@ func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]
 		})
 	}
 	return out
+}
+
+// ReportedPart returns the Service that a ServiceL2Status is about, and its IP if the status names one.
+func ReportedPart(s *v1beta1.ServiceL2Status) model.Part {
+	part := model.Part{Service: model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}}
+	if s.Status.Address != "" {
+		part.IP, _ = netip.ParseAddr(s.Status.Address) // only speakers write it
+	}
+	return part
 }
 
 // sessionReports returns the established BGP sessions of each node.

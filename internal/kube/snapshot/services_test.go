@@ -31,6 +31,7 @@ func addrs(texts ...string) []netip.Addr {
 
 func TestService(t *testing.T) {
 	t.Parallel()
+	const seventeenIPs = "::1,::2,::3,::4,::5,::6,::7,::8,::9,::a,::b,::c,::d,::e,::f,::10,::11"
 	dual := corev1.IPFamilyPolicyPreferDualStack
 	tests := []struct {
 		name   string
@@ -135,10 +136,14 @@ func TestService(t *testing.T) {
 		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," contains no address`
 		}},
-		{"two of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" contains more ` +
-				`than one IPv4 address: request at most one per family`
+		{"several of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.6,192.0.2.5,192.0.2.6"),
+			func(s *model.Service) { s.Request.Addresses = addrs("192.0.2.6", "192.0.2.5") }},
+		{"too many", annotated("metallb.io/loadBalancerIPs", seventeenIPs), func(s *model.Service) {
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "` + seventeenIPs +
+				`" contains too many addresses: request at most 16`
 		}},
+		{"external IPs", func(s *corev1.Service) { s.Spec.ExternalIPs = []string{"192.0.2.5"} },
+			func(s *model.Service) { s.Request.ExternalIPs = addrs("192.0.2.5") }},
 		{"annotation and field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/loadBalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.5"
@@ -182,9 +187,7 @@ func TestService(t *testing.T) {
 		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"),
 			func(s *model.Service) {
 				s.Request.FromOtherLB = true
-				s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" contains more ` +
-					`than one ` +
-					`IPv4 address: request at most one per family`
+				s.Request.Addresses = addrs("192.0.2.5", "192.0.2.6")
 			}},
 		{"MetalLB's annotations win", annotated(
 			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6",

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -31,7 +32,7 @@ func Unreachable(svc *corev1.Service) string {
 }
 
 // HasNewIP reports whether a Service with this Record was announced, and has got a new IP since. The reports of
-// speakers name no IPs, so for a moment they are still about the old one.
+// speakers name no IPs unless these have separate owners, so for a moment they are still about the old one.
 func HasNewIP(r snapshot.Record) bool {
 	return r.Announcer.Active() && len(r.Tentative) > 0
 }
@@ -52,11 +53,11 @@ func Announced(
 	next := editableCopy(svc)
 	if snapshot.LeftToOtherLB(svc) { // Herald does not know whether the IP is announced
 		removeConditions(next, api.ConditionAnnounced)
-		recordAnnouncer(next, record, announce.Announcer{}, record.Tentative, now)
+		recordAnnouncer(next, record, announce.Outcome{}, record.Tentative, now)
 		return servicePatch(svc, next)
 	}
 	setReason(&next.Status.Conditions, api.ConditionAnnounced, outcome.Reason, svc, now)
-	recordAnnouncer(next, record, outcome.Announcer, stillTentative(svc, record, outcome, inUse), now)
+	recordAnnouncer(next, record, outcome, stillTentative(svc, record, outcome, inUse), now)
 	w, needed := servicePatch(svc, next)
 	if needed && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionAnnounced) {
 		w.Events = announcementEvents(before, outcome.Reason)
@@ -69,6 +70,10 @@ func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Out
 	if outcome.Announcer.Active() {
 		return nil
 	}
+	if outcome.AnnouncerByIP != nil {
+		isAnnounced := func(ip netip.Addr) bool { return outcome.AnnouncerByIP[ip].Active() }
+		return slices.DeleteFunc(slices.Clone(r.Tentative), isAnnounced)
+	}
 	if len(inUse) > 0 && slices.Contains(snapshot.Assigned(svc), inUse[0]) { // else the report is about previous IPs
 		return r.TentativeOf(inUse)
 	}
@@ -78,12 +83,14 @@ func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Out
 // recordAnnouncer changes the announcement and the tentative IPs in the Record r of svc. If both are as before, it
 // leaves the stored Record alone.
 func recordAnnouncer(
-	svc *corev1.Service, r snapshot.Record, a announce.Announcer, tentative []netip.Addr, now time.Time,
+	svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, tentative []netip.Addr, now time.Time,
 ) {
-	if a == r.Announcer && slices.Equal(tentative, r.Tentative) {
+	sameAnnouncers := outcome.Announcer == r.Announcer && maps.Equal(outcome.AnnouncerByIP, r.AnnouncerByIP)
+	if sameAnnouncers && slices.Equal(tentative, r.Tentative) {
 		return
 	}
-	r.Announcer = a
+	r.Announcer = outcome.Announcer
+	r.AnnouncerByIP = outcome.AnnouncerByIP
 	r.Tentative = tentative
 	setRecord(svc, r, now)
 }

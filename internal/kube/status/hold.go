@@ -120,7 +120,9 @@ func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why stri
 	if len(remaining) == 0 {
 		d.SharingProperties = model.SharingProperties{}
 	}
-	d.Added = slices.DeleteFunc(slices.Clone(d.Added), func(ip netip.Addr) bool { return slices.Contains(held, ip) })
+	isHeld := func(ip netip.Addr) bool { return slices.Contains(held, ip) }
+	d.Added = slices.DeleteFunc(slices.Clone(d.Added), isHeld)
+	d.ExternalIPs = slices.DeleteFunc(slices.Clone(d.ExternalIPs), isHeld)
 	d.Reason = reason.New(reason.AddressReleasing, "%s", why)
 }
 

@@ -3,6 +3,8 @@
 package status_test
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,9 +114,25 @@ func TestExternalIPs(t *testing.T) {
 	}))
 	for i, want := range []bool{true, false} {
 		if c := meta.FindStatusCondition(o.Services[i].Status.Conditions,
-			api.ConditionAllocated); strings.Contains(c.Message, "announce spec.externalIPs") != want {
+			api.ConditionAllocated); strings.Contains(c.Message, "ignores spec.externalIPs") != want {
 			t.Errorf("%s: %s", o.Services[i].Name, c.Message)
 		}
+	}
+}
+
+// The status records that an IP is from spec.externalIPs, so that another one replaces it.
+func TestExternalIPIsReplaced(t *testing.T) {
+	t.Parallel()
+	o := converged(t, service("a", func(s *corev1.Service) { s.Spec.ExternalIPs = []string{"192.0.2.2"} }))
+	c := meta.FindStatusCondition(o.Services[0].Status.Conditions, api.ConditionPrefixExternal+"192.0.2.2")
+	if c == nil || c.Reason != string(reason.ExternalIP) {
+		t.Fatalf("conditions: %v", o.Services[0].Status.Conditions)
+	}
+	o.Services[0].Spec.ExternalIPs = []string{"192.0.2.1"}
+	svc := converged(t, o.Services[0]).Services[0]
+	want := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	if !slices.Equal(snapshot.Assigned(svc), want) || !slices.Equal(snapshot.RecordOf(svc).ExternalIPs, want) {
+		t.Errorf("status: %v", svc.Status)
 	}
 }
 

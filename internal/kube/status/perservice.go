@@ -11,17 +11,18 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // syncReports returns the writes that leave this node with exactly the desired reports of one kind. There is one
-// report for each Service, and statusOf returns its status. A report is never updated: an outdated one is deleted, and
-// a new one is created, which takes only one request.
+// report for each part of a Service, and statusOf returns its status. A report is never updated: an outdated one is
+// deleted, and a new one is created, which takes only one request.
 func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statusOf func(T) any) []Write {
-	missing := make(map[model.ServiceKey]T, len(desired))
+	missing := make(map[model.Part]T, len(desired))
 	for _, obj := range desired {
-		missing[reportedService(obj)] = obj
+		missing[reportedPart(obj)] = obj
 	}
 	sameStatus := func(a, b T) bool { return equality.Semantic.DeepEqual(statusOf(a), statusOf(b)) }
 	byName := func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) }
@@ -31,7 +32,7 @@ func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statu
 		if obj.GetLabels()[api.LabelNode] != string(speaker.Node) {
 			continue // the report of another node
 		}
-		key := reportedService(obj)
+		key := reportedPart(obj)
 		match, found := missing[key]
 		if found && sameOwner(obj.GetOwnerReferences(), match.GetOwnerReferences()) && sameStatus(obj, match) {
 			delete(missing, key)
@@ -40,7 +41,7 @@ func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statu
 		}
 	}
 	for _, obj := range desired {
-		if _, isMissing := missing[reportedService(obj)]; isMissing {
+		if _, isMissing := missing[reportedPart(obj)]; isMissing {
 			out = append(out, Write{
 				Object:    obj,
 				Create:    true,
@@ -53,10 +54,14 @@ func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statu
 	return out
 }
 
-// reportedService returns the Service that a report is about.
-func reportedService(report snapshot.Object) model.ServiceKey {
+// reportedPart returns what a report is about. Only a ServiceL2Status can be about a single IP.
+func reportedPart(report snapshot.Object) model.Part {
 	labels := report.GetLabels()
-	return model.ServiceKey{Namespace: labels[api.LabelServiceNamespace], Name: labels[api.LabelServiceName]}
+	part := model.ServiceKey{Namespace: labels[api.LabelServiceNamespace], Name: labels[api.LabelServiceName]}.Whole()
+	if l2, ok := report.(*v1beta1.ServiceL2Status); ok {
+		part.IP = snapshot.ReportedPart(l2).IP
+	}
+	return part
 }
 
 // reportMeta returns the metadata of a new report about the Service with the given namespace and name.

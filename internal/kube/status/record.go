@@ -26,9 +26,12 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	old := snapshot.RecordOf(svc)
 	assigned := snapshot.Assigned(svc)
 	next := snapshot.Record{
-		IPs:       d.Addresses,
-		Announcer: old.Announcer,
+		IPs:           d.Addresses,
+		ExternalIPs:   d.ExternalIPs,
+		Announcer:     old.Announcer,
+		AnnouncerByIP: old.AnnouncerByIP,
 	}
+	maps.DeleteFunc(next.AnnouncerByIP, func(ip netip.Addr, _ announce.Announcer) bool { return !next.Covers(ip) })
 	for _, ip := range d.Addresses {
 		if !slices.Contains(assigned, ip) || slices.Contains(old.Tentative, ip) {
 			next.Tentative = append(next.Tentative, ip)
@@ -40,7 +43,7 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
 	sameSharing := r.SharingDigest == d.SharingProperties.Digest
-	return sameSharing && sameIPs(r.IPs, d.Addresses)
+	return sameSharing && sameIPs(r.IPs, d.Addresses) && sameIPs(r.ExternalIPs, d.ExternalIPs)
 }
 
 // sameIPs compares two lists without duplicates, and ignores their order.
@@ -51,7 +54,7 @@ func sameIPs(a, b []netip.Addr) bool {
 // facts are conditions of a Record, by type.
 type facts map[string]reason.Reason
 
-// setRecord stores the IPs and the announcer of a Record in the conditions of svc.
+// setRecord stores the IPs and the announcers of a Record in the conditions of svc.
 func setRecord(svc *corev1.Service, r snapshot.Record, now time.Time) {
 	ips := facts{}
 	for _, ip := range r.IPs {
@@ -59,21 +62,36 @@ func setRecord(svc *corev1.Service, r snapshot.Record, now time.Time) {
 	}
 	setFacts(svc, api.ConditionPrefixIP, ips, now)
 
+	external := facts{}
+	for _, ip := range r.ExternalIPs {
+		why := reason.New(reason.ExternalIP, "spec.externalIPs has requested %s", ip)
+		external[api.ConditionPrefixExternal+snapshot.IPName(ip)] = why
+	}
+	setFacts(svc, api.ConditionPrefixExternal, external, now)
+
 	l2 := facts{}
-	if owner := r.Announcer.LastOwner; owner != "" {
-		why := reason.New(reason.LastNode, "node %q was the last to answer ARP and NDP", owner)
-		if r.Announcer.Protocol == announce.ProtocolL2 {
-			why = reason.New(reason.CurrentNode, "node %q answers ARP and NDP", owner)
-		}
-		l2[api.ConditionPrefixL2+string(owner)] = why
+	bgp := facts{}
+	addAnnouncer(l2, bgp, netip.Addr{}, r.Announcer)
+	for ip, a := range r.AnnouncerByIP { // setFacts sorts them
+		addAnnouncer(l2, bgp, ip, a)
 	}
 	setFacts(svc, api.ConditionPrefixL2, l2, now)
-
-	bgp := facts{}
-	if node := r.Announcer.Node; r.Announcer.Protocol == announce.ProtocolBGP {
-		bgp[api.ConditionPrefixBGP+string(node)] = reason.New(reason.CurrentNode, "node %q advertises a route", node)
-	}
 	setFacts(svc, api.ConditionPrefixBGP, bgp, now)
+}
+
+// addAnnouncer adds the facts that say who announces an IP. The zero Addr means all IPs of the Service.
+func addAnnouncer(l2, bgp facts, ip netip.Addr, a announce.Announcer) {
+	if owner := a.LastOwner; owner != "" {
+		why := reason.New(reason.LastNode, "node %q was the last to answer ARP and NDP", owner)
+		if a.Protocol == announce.ProtocolL2 {
+			why = reason.New(reason.CurrentNode, "node %q answers ARP and NDP", owner)
+		}
+		l2[snapshot.AnnouncerPrefix(api.ConditionPrefixL2, ip)+string(owner)] = why
+	}
+	if a.Protocol == announce.ProtocolBGP {
+		why := reason.New(reason.CurrentNode, "node %q advertises a route", a.Node)
+		bgp[snapshot.AnnouncerPrefix(api.ConditionPrefixBGP, ip)+string(a.Node)] = why
+	}
 }
 
 func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
@@ -95,12 +113,13 @@ func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.T
 	}
 }
 
-// setFacts replaces the conditions whose types have a prefix. They carry no generation, because a new generation of
-// the Service is not worth a write.
+// setFacts replaces the conditions whose types have a prefix, with or without an IP before it. They carry no
+// generation, because a new generation of the Service is not worth a write.
 func setFacts(svc *corev1.Service, prefix string, desired facts, now time.Time) {
 	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {
 		_, stays := desired[c.Type]
-		return strings.HasPrefix(c.Type, prefix) && !stays
+		hasPrefix := strings.HasPrefix(c.Type, prefix) || strings.Contains(c.Type, "."+prefix)
+		return hasPrefix && !stays
 	})
 	for _, kind := range slices.Sorted(maps.Keys(desired)) {
 		why := desired[kind]

@@ -193,25 +193,19 @@ func allocatedMessage(svc *corev1.Service, d *ipam.Decision) string {
 	for _, m := range snapshot.MisspeltAnnotations(svc.Annotations) {
 		text += ". " + m.String()
 	}
-	if hint := ExternalIPs(svc, d.Addresses); hint != "" {
+	if hint := ExternalIPsHint(svc, d); hint != "" {
 		text += ". " + hint
 	}
 	return truncate(text)
 }
 
-// ExternalIPs returns a hint, without a full stop, for a Service that seems to request IPs with spec.externalIPs and
-// is assigned none of them. Otherwise the result is empty.
-func ExternalIPs(svc *corev1.Service, assigned []netip.Addr) string {
-	if len(svc.Spec.ExternalIPs) == 0 || snapshot.RequestsIP(svc) {
+// ExternalIPsHint returns a hint, without a full stop, for a Service that seems to request IPs with spec.externalIPs,
+// none of which is in a pool. Otherwise the result is empty.
+func ExternalIPsHint(svc *corev1.Service, d *ipam.Decision) string {
+	if len(svc.Spec.ExternalIPs) == 0 || snapshot.RequestsIP(svc) || len(d.ExternalIPs) > 0 || !d.Reason.Good() {
 		return ""
 	}
-	for _, ip := range assigned {
-		if slices.Contains(svc.Spec.ExternalIPs, ip.String()) {
-			return ""
-		}
-	}
-	return "Herald does not allocate or announce spec.externalIPs: to request an address, " +
-		"use the annotation " + api.AnnotationLoadBalancerIPs
+	return "Herald ignores spec.externalIPs that no pool can assign: to have one announced, add it to an IPAddressPool"
 }
 
 // setPools makes the annotation ip-allocated-from-pool name the pools. The first change also removes the annotation

@@ -29,6 +29,10 @@ spec:
     - jsonPath: .status.reason
       name: Problem
       type: string
+    - jsonPath: .status.address
+      name: Address
+      priority: 1
+      type: string
     name: v1beta1
     schema:
       openAPIV3Schema:
@@ -58,6 +62,11 @@ spec:
           status:
             description: status is the observed state.
             properties:
+              address:
+                description: address is the IP that this status is about, if the Service's
+                  IPs have separate owners. Empty means all of them.
+                maxLength: 45
+                type: string
               conflictingNodes:
                 description: conflictingNodes lists other nodes answering for the
                   IP.

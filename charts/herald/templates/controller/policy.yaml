@@ -48,8 +48,8 @@ spec:
     - message: Herald may change only its own conditions on a Service
       expression: >-
         variables.resource != 'services' ||
-        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/')) ==
-        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9]+[.])?heraldlb[.]io/'))
+        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9.-]+[.])?heraldlb[.]io/')) ==
+        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.matches('^([a-z0-9.-]+[.])?heraldlb[.]io/'))
     - message: Herald may assign IPs only to LoadBalancer Services of its class
       expression: >-
         variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||

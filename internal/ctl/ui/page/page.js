@@ -40,39 +40,44 @@ const add = (list, more) => more?.forEach((x) => list.includes(x) || list.push(x
 
 const aboutService = (finding) => finding.kind === "Service";
 
-// servicesOf groups the IPs of an overview by Service. A Service that clients do not reach has a problem.
+// rowID identifies a row of the map: a Service, or one of its IPs if these are announced separately.
+const rowID = (name, ip) => (ip ? `${name}@${ip}` : name);
+
+// servicesOf groups the IPs of an overview into rows. A row that clients do not reach has a problem.
 function servicesOf(p) {
   const all = new Map();
-  const get = (name) => {
-    const hue = hues[all.size % hues.length];
-    const s = all.get(name) ?? { name, hue, ips: [], nodes: [], routers: [], pods: p.pods[name] ?? {} };
-    all.set(name, s);
+  const hueOf = new Map();
+  const get = (name, ip) => {
+    if (!hueOf.has(name)) hueOf.set(name, hues[hueOf.size % hues.length]);
+    const id = rowID(name, ip);
+    const s = all.get(id) ?? { id, name, hue: hueOf.get(name), ips: [], nodes: [], routers: [], pods: p.pods[name] ?? {} };
+    all.set(id, s);
     return s;
   };
   for (const a of p.addresses.filter((a) => a.service)) {
-    const s = get(`${a.namespace}/${a.service}`);
+    const s = get(`${a.namespace}/${a.service}`, a.separate && a.address);
     s.ips.push(a.address);
     add(s.nodes, a.nodes);
     add(s.routers, a.routers);
   }
-  for (const finding of p.status.problems.filter(aboutService)) get(finding.name).problem = finding;
+  for (const finding of p.status.problems.filter(aboutService)) get(finding.name, finding.address).problem = finding;
   return all;
 }
 
-// serviceOf returns the Service that a finding is about, if it is about one.
-const serviceOf = (finding, all) => (aboutService(finding) ? all.get(finding.name) : undefined);
+// serviceOf returns the row that a finding is about, if it is about a Service.
+const serviceOf = (finding, all) => (aboutService(finding) ? all.get(rowID(finding.name, finding.address)) : undefined);
 
 // recordEvents compares the Services with their previous state, and adds an event for each change.
 function recordEvents(services) {
   const record = (text) => events.push({ text, at: Date.now() });
   const moved = [];
   for (const s of services.values()) {
-    const old = previous.get(s.name);
+    const old = previous.get(s.id);
     const from = old?.nodes.filter((n) => !s.nodes.includes(n)) ?? [];
     const to = s.nodes.filter((n) => !old?.nodes.includes(n));
     s.moved = old?.moved;
-    if (old && !old.problem && s.problem) record(`${s.name} became unreachable`);
-    if (old?.problem && !s.problem) record(`${s.name} is reachable again`);
+    if (old && !old.problem && s.problem) record(`${s.id} became unreachable`);
+    if (old?.problem && !s.problem) record(`${s.id} is reachable again`);
     if (from.length && to.length) {
       s.moved = { from, at: Date.now() };
       moved.push(`${s.ips.join(", ")} has moved from ${from.join(", ")} to ${to.join(", ")}`);
@@ -81,7 +86,7 @@ function recordEvents(services) {
     const hadL2Owner = old?.nodes.length && !s.routers.length;
     const noneOrBoth = !s.nodes.length || (to.length && !from.length);
     const moving = hadL2Owner && !s.problem && noneOrBoth;
-    previous.set(s.name, moving ? { ...s, nodes: old.nodes } : s);
+    previous.set(s.id, moving ? { ...s, nodes: old.nodes } : s);
   }
   if (moved.length > 3) record(`${moved.length} Services have moved to another node`);
   else moved.forEach(record);
@@ -148,7 +153,7 @@ const dots = (n) => (n > 6 ? [`${n} Pods`] : Array.from({ length: n }, () => el(
 function pods(s) {
   const on = Object.entries(s.pods).sort();
   const shown = on.slice(0, on.length > 4 ? 3 : 4);
-  const e = box("p:" + s.name, "pods", null,
+  const e = box("p:" + s.id, "pods", null,
     ...shown.map(([node, n]) => el("span", "", ...dots(n), ` ${node || "outside"}`)),
     on.length > shown.length && `and ${on.length - shown.length} more nodes`);
   e.title = count(sum(on.map(([, n]) => n)), "Pod");
@@ -158,7 +163,7 @@ function pods(s) {
 function address(s) {
   const movedRecently = s.moved && Date.now() - s.moved.at < eventLifetime;
   const from = movedRecently && s.moved.from.filter((n) => !s.nodes.includes(n)).join(", ");
-  const e = box("a:" + s.name, from ? "ip moved" : "ip", () => explain(s.name),
+  const e = box("a:" + s.id, from ? "ip moved" : "ip", () => explain(s.name),
     ...s.ips.map((ip) => el("b", "", ip)), el("small", "", s.name), from && el("small", "", `was on ${from}`));
   return style(e, "--hue", s.hue);
 }
@@ -175,16 +180,16 @@ function linksOf(p, good, routers, many) {
   }
   const down = p.sessions.filter((x) => x.state !== "Established" || x.problem);
   for (const s of good) {
-    const [a, pod] = ["a:" + s.name, "p:" + s.name];
+    const [a, pod] = ["a:" + s.id, "p:" + s.id];
     s.nodes.forEach((n, i) => {
       const via = s.routers.filter((r) => p.sessions.some((x) => x.node === n && x.peer === r && !down.includes(x)));
       const route = { of: [a, "n:" + n, pod, ...via.map((r) => "r:" + r)], hue: s.hue, bad: p.nodes[n] };
       for (const r of via) {
-        link(`a ${s.name} ${r}`, a, "r:" + r, route);
+        link(`a ${s.id} ${r}`, a, "r:" + r, route);
         link(`r ${r} ${n}`, "r:" + r, "n:" + n, { of: route.of });
       }
-      link(`a ${s.name} ${i}`, a, "n:" + n, { ...route, unless: via.length && "r:" + via[0] });
-      link(`p ${s.name} ${i}`, "n:" + n, pod, route);
+      link(`a ${s.id} ${i}`, a, "n:" + n, { ...route, unless: via.length && "r:" + via[0] });
+      link(`p ${s.id} ${i}`, "n:" + n, pod, route);
     });
   }
   for (const x of down) link(`r ${x.peer} ${x.node}`, "r:" + x.peer, "n:" + x.node, { bad: true });
@@ -220,10 +225,11 @@ function draw(p, good, rows) {
   answering.id = "nodes";
   const whole = (id, ...texts) => [box(id, "", null, el("b", "", texts[0]), texts[1] && el("small", "", texts[1]))];
   const ips = sum(good.map((s) => s.ips.length));
-  const running = sum(good.flatMap((s) => Object.values(s.pods)));
+  const services = [...new Set(good.map((s) => s.name))];
+  const running = sum(services.flatMap((name) => Object.values(p.pods[name] ?? {})));
   const columns = [
     [el("h2", "", "Clients connect to"),
-      ...(many ? whole("a:", count(good.length, "Service"), count(ips, "address")) : good.map(address))],
+      ...(many ? whole("a:", count(services.length, "Service"), count(ips, "address")) : good.map(address))],
     [el("h2", "routers", "through router"), el("div", "stack routers", ...routers.flatMap((r) => whole("r:" + r, r)))],
     [el("h2", "", "answered by node"), answering],
     [el("h2", "", many ? "served by" : "served by Pods on"),

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// siblingCounts says how many siblings of a group each node owns; see announce.Group.Siblings.
+type siblingCounts map[model.NodeName]siblingCount
+
+type siblingCount struct{ samePool, all int }
+
+// compare is negative if the node with a is the better owner. IPs of one pool count most, because clients probably
+// choose among them. Those of another pool may be for another network.
+func (a siblingCount) compare(b siblingCount) int {
+	return cmp.Or(cmp.Compare(a.samePool, b.samePool), cmp.Compare(a.all, b.all))
+}
+
+// locateSiblings returns where the siblings of an unowned group are, or are about to be. A Service gets its IPs all at
+// once, so their elections run at the same time. Each node therefore predicts the results for the siblings with lower
+// keys, and all nodes that know the same claims and peers agree. It returns nil for a group without siblings.
+func (e *elector) locateSiblings(g *group) siblingCounts {
+	if len(g.Siblings) == 0 {
+		return nil
+	}
+	owners := map[netip.Addr]model.NodeName{}
+	var electedBefore []*group
+	for _, s := range g.Siblings {
+		sibling := e.plan.byVIP[s.IP]
+		if sibling == nil || sibling == g {
+			continue
+		}
+		owners[s.IP] = e.claim(sibling).Owner
+		if owners[s.IP] == "" && sibling.Key.Less(g.Key) {
+			electedBefore = append(electedBefore, sibling)
+		}
+	}
+	for _, sibling := range electedBefore {
+		owner := e.predictOwner(sibling, countSiblings(sibling, owners))
+		for _, vip := range sibling.Addresses {
+			owners[vip] = owner
+		}
+	}
+	return countSiblings(g, owners)
+}
+
+// countSiblings counts the siblings of a group by node, given the owners of VIPs.
+func countSiblings(g *group, owners map[netip.Addr]model.NodeName) siblingCounts {
+	counts := siblingCounts{}
+	for _, s := range g.Siblings {
+		count := counts[owners[s.IP]]
+		count.all++
+		if s.SamePool {
+			count.samePool++
+		}
+		counts[owners[s.IP]] = count
+	}
+	return counts
+}
+
+// predictOwner returns the node that will claim an unowned group first, or the empty name if none can.
+func (e *elector) predictOwner(g *group, siblings siblingCounts) (best model.NodeName) {
+	e.cluster.locateVIPs(g)
+	for node := range g.ringNodes {
+		if e.ranker.canOwnSoon(g, node) && (best == "" || e.ranker.compareNodes(g, node, best, siblings) < 0) {
+			best = node
+		}
+	}
+	return best
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// MaxRequestedIPs is how many IPs one Service may request.
+const MaxRequestedIPs = 16
+
+// Part names those IPs of a Service that are announced together, and in L2 mode have one owner. Most Services have a
+// single part. One for which Snapshot.HasSeparateIPs holds has a part for each IP.
+type Part struct {
+	Service ServiceKey
+	// IP is the only IP of the part. The zero Addr means all IPs of the Service.
+	IP netip.Addr `json:",omitzero"`
+}
+
+// Whole returns the part that has all IPs of the Service.
+func (k ServiceKey) Whole() Part { return Part{Service: k} }
+
+// IPRecord is what Herald has recorded in the status of a Service about one of its IPs.
+type IPRecord struct {
+	IP netip.Addr
+	// Since is when Herald first recorded the IP. It is zero if that is unknown.
+	Since time.Time `json:",omitzero"`
+	// Owner is the last node that answered ARP or NDP for the IP, or empty.
+	Owner NodeName `json:",omitempty"`
+	// External means that the Service has the IP because it listed it in spec.externalIPs.
+	External bool `json:",omitempty"`
+}
+
+// RecordOf returns the record of an IP, or the zero value if there is none.
+func (s *Service) RecordOf(ip netip.Addr) IPRecord {
+	for _, r := range s.Records {
+		if r.IP == ip {
+			return r
+		}
+	}
+	return IPRecord{}
+}
+
+// HasSeparateIPs reports whether each IP of a Service is announced on its own. That is so if the Service has or
+// requests several IPs of one family. When it is down to one IP per family, the two stay separate for as long as they
+// have different owners, because moving one of them would break its connections.
+func (s *Snapshot) HasSeparateIPs(svc *Service) bool {
+	if len(svc.Assigned) < 2 {
+		return false
+	}
+	current := slices.DeleteFunc(slices.Clone(svc.Assigned), s.inOldPrefix)
+	return SeveralOfOneFamily(current) || SeveralOfOneFamily(svc.Request.Addresses) || svc.hasSeveralOwners()
+}
+
+// inOldPrefix reports whether an IP is in the previous prefix of a pool. A Service has such an IP only while it is
+// being renumbered, in addition to the one in the current prefix.
+func (s *Snapshot) inOldPrefix(ip netip.Addr) bool {
+	for i := range s.Pools {
+		if prefix := s.Pools[i].Prefix; prefix != nil && prefix.Old.Contains(ip) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Service) hasSeveralOwners() bool {
+	return slices.ContainsFunc(s.Records, func(r IPRecord) bool { return r.Owner != "" && r.Owner != s.Owner })
+}
+
+// SeveralOfOneFamily reports whether a list has more than one IPv4 address, or more than one IPv6 address.
+func SeveralOfOneFamily(ips []netip.Addr) bool {
+	return len(ips) > 2 || (len(ips) == 2 && FamilyOf(ips[0]) == FamilyOf(ips[1]))
+}
