@@ -136,6 +136,15 @@ func (m *migration) run(sh shell, found migrate.Found, o migrate.Options) error 
 			fmt.Fprintf(sh.ErrOrStderr(), "heraldctl: warning: ignoring failed preflight checks:\n%v\n", err)
 		}
 	}
+	if m.back {
+		warnings, err := migrate.RollbackWarnings(found, sh.kubectl)
+		if err != nil {
+			warnings = []string{"cannot check whether the Services would keep their IPs: " + err.Error()}
+		}
+		for _, warning := range warnings {
+			printWarning(sh.Command, warning)
+		}
+	}
 	return sh.runSteps(migrate.Remaining(migrate.Steps(found, o), m.back), m.dryRun, m.yes)
 }
 
