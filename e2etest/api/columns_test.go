@@ -91,9 +91,9 @@ func (s suite) columns(t *testing.T) {
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status, metadata: {name: l2}}`,
-			`{node: n1, serviceName: s, serviceNamespace: ns}`,
-			"Name, Allocated Node, Service Name, Service Namespace, Problem",
-			"l2, n1, s, ns, <nil>",
+			`{node: n1, serviceName: s, serviceNamespace: ns, address: 192.0.2.1}`,
+			"Name, Allocated Node, Service Name, Service Namespace, Problem | Address",
+			"l2, n1, s, ns, <nil> | 192.0.2.1",
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ServiceBGPStatus, metadata: {name: bgp}}`,
