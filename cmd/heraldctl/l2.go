@@ -113,7 +113,8 @@ func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to st
 		return err
 	}
 	if len(moves) == 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for %s.\n", to, ctl.Move{Service: key, IP: ip}.Subject())
+		subject := ctl.Move{Service: key, IP: ip}.Subject()
+		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for %s.\n", to, subject)
 		return nil
 	}
 	printWarning(cmd, v.MoveWarning(moves...))

@@ -188,7 +188,8 @@ func (v *View) explainSession(
 	svc part, node *model.Node, desired *bgp.Session, plan *bgp.Desired,
 ) (why reason.Reason, fix string) {
 	routes := v.sessionRoutes(node.Name, desired, plan, svc.Key)
-	routes = slices.DeleteFunc(routes, func(r Route) bool { return !slices.ContainsFunc(svc.Assigned, r.Prefix.Contains) })
+	forOtherPart := func(r Route) bool { return !slices.ContainsFunc(svc.Assigned, r.Prefix.Contains) }
+	routes = slices.DeleteFunc(routes, forOtherPart)
 	if len(routes) == 0 {
 		return v.whyNoRoute(svc.Service, node, desired)
 	}

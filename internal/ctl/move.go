@@ -74,7 +74,8 @@ func (v *View) Moves(key model.ServiceKey, ip netip.Addr, to string) ([]Move, er
 			continue
 		}
 		if len(owners) == 0 {
-			return nil, fmt.Errorf("no node answers for %s now: see heraldctl explain service %s", describePart(id), key)
+			return nil, fmt.Errorf("no node answers for %s now: see heraldctl explain service %s",
+				describePart(id), key)
 		}
 		if err := v.checkMoveTarget(id, g, owners[0], to); err != nil {
 			return nil, err

@@ -68,7 +68,8 @@ func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.
 		return reason.Reason{}
 	case slices.ContainsFunc(paths, sessionUp):
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
-		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, r.waitText(r.part(id).Service, node))
+		waiting := r.waitText(r.part(id).Service, node)
+		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, waiting)
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 	case inGroup:

@@ -118,7 +118,8 @@ func (r *Result) siblingsOf(p *part) (siblings []Sibling) {
 	ownPools := r.selection.poolsOf(own, p.whole)
 	for _, ip := range slices.SortedFunc(slices.Values(p.whole.Assigned), netip.Addr.Compare) {
 		if ip != own && model.FamilyOf(ip) == model.FamilyOf(own) {
-			siblings = append(siblings, Sibling{IP: ip, SamePool: slices.Equal(r.selection.poolsOf(ip, p.whole), ownPools)})
+			samePool := slices.Equal(r.selection.poolsOf(ip, p.whole), ownPools)
+			siblings = append(siblings, Sibling{IP: ip, SamePool: samePool})
 		}
 	}
 	return siblings

@@ -152,10 +152,7 @@ func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]t
 			if p == suspect || path.nic != nic.Name || !path.up() {
 				continue
 			}
-			inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.fastProbeInterval()/2
-			// While heartbeats arrive on the path, an unanswered link probe was merely lost.
-			provenByHeartbeats := path.carriesHeartbeats && !n.overdue(p)
-			if path.linkProbeAnswered || (path.byLinkProbe && (inFlight || provenByHeartbeats)) {
+			if n.answersLinkProbes(p, path) {
 				links = append(links, path.linkTarget())
 			}
 			kernels = append(kernels, path.kernelTarget())
@@ -172,6 +169,14 @@ func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]t
 		}
 	}
 	return tiers
+}
+
+// answersLinkProbes reports whether a peer is expected to answer the next link probe on one of its paths.
+func (n *nicSet) answersLinkProbes(p *peer, path *path) bool {
+	inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.fastProbeInterval()/2
+	// While heartbeats arrive on the path, an unanswered link probe was merely lost.
+	provenByHeartbeats := path.carriesHeartbeats && !n.overdue(p)
+	return path.linkProbeAnswered || (path.byLinkProbe && (inFlight || provenByHeartbeats))
 }
 
 // probeReferenceHosts sends a round of probes to the reference hosts because a path is unanswered, unless another path

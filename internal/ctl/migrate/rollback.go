@@ -23,7 +23,8 @@ func RollbackWarnings(f Found, kubectl Kubectl) ([]string, error) {
 		served := snapshot.Options{LBClass: f.LBClass}.Serves(s)
 		if ips := snapshot.Assigned(s); served && model.SeveralOfOneFamily(ips) {
 			warnings = append(warnings, fmt.Sprintf("MetalLB will clear the IPs of Service %s, because it supports "+
-				"only one per family. To keep %s, request only that IP in the annotation %s, and remove spec.externalIPs",
+				"only one per family. To keep %s, request only that IP in the annotation %s, "+
+				"and remove spec.externalIPs",
 				keyOf(s), ips[0], api.AnnotationLoadBalancerIPs))
 		}
 	}
