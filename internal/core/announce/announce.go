@@ -101,8 +101,7 @@ func (r *Result) LocalVIPs() map[netip.Addr]uint16 {
 // Group is a set of VIPs with one owner. All VIPs of a part are in one group, so that the traffic of a dual-stack
 // Service arrives at one node.
 type Group struct {
-	// Key identifies the group. It is the IP that most of its Services have; in a tie, the first one of the oldest
-	// Service.
+	// Key identifies the group. It is one of the IPs of its Services: see groupKey.
 	Key netip.Addr
 	// Addresses are the group's VIPs: those IPs of its Services that an L2Advertisement covers, sorted.
 	Addresses []netip.Addr

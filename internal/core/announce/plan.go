@@ -167,14 +167,15 @@ func (g *Group) addPart(p *part) {
 	}
 }
 
-// groupKey returns the IP that most Services of a component have; in a tie, the first one of the oldest Service. The
-// owner of that IP owns the others too. So a Service that joins with an IP of its own brings that IP to the node of
-// the other Services, and does not move theirs.
+// groupKey returns the IP that most Services of a component have. In a tie it prefers one that clients may already
+// use, and then the first one of the oldest Service. The owner of that IP owns the others too. So a Service that joins
+// does not move the IP of the others, and a dual-stack Service that replaces one IP does not move its other one.
 func (r *Result) groupKey(component []int) netip.Addr {
 	best := r.parts[component[0]].Assigned[0]
 	for _, i := range component {
 		for _, ip := range r.parts[i].Assigned {
-			if len(r.users[ip]) > len(r.users[best]) {
+			more := len(r.users[ip]) - len(r.users[best])
+			if more > 0 || (more == 0 && r.isTentative(best) && !r.isTentative(ip)) {
 				best = ip
 			}
 		}

@@ -64,7 +64,7 @@ func TestPlan(t *testing.T) {
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
 //	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is terminating) move=n1@TIME[@IP]
-//	    owners=n1,n2 (of each IP)
+//	    owners=n1,n2 (of each IP) tentative=IP
 func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
 	s := &model.Snapshot{}
@@ -183,6 +183,8 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 			}
 			svc.Move = model.Move{To: model.NodeName(node), At: when}
 			svc.Move.IP, _ = netip.ParseAddr(only)
+		case k == "tentative":
+			svc.Tentative = append(svc.Tentative, netip.MustParseAddr(v))
 		case k == "owners":
 			for i, node := range strings.Split(v, ",") {
 				svc.Records = append(svc.Records, model.IPRecord{IP: svc.Assigned[i], Owner: model.NodeName(node)})
