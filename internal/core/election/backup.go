@@ -64,7 +64,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if !found || e.sync.state == resyncing {
 		return
 	}
-	e.ranker.sortByRank(g, backups)
+	e.ranker.sortByRank(g, backups, nil)
 	index := max(0, slices.Index(backups, e.cfg.Self))
 	turn := f.at.Add(e.skewTime(index))
 	// Proxy only for a node that may be serving without its speaker. Without probeFirst, the owner has failed or its

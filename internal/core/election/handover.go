@@ -50,7 +50,7 @@ func (p *offerPacing) resetBackoff() {
 // planHandover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
 // the node is no longer eligible, or is leaving the cluster.
 func (e *elector) planHandover(g *group, c replication.Claim, canKeep bool) handover {
-	targets := e.ranker.handoverTargets(g, canKeep)
+	targets := e.ranker.handoverTargets(g, canKeep, e.locateSiblings(g))
 	h := handover{since: e.now}
 	if g.state == Offering {
 		h.since = g.since

@@ -76,7 +76,7 @@ func (rk *ranker) movePending(g *group) bool {
 }
 
 // compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first, and then a node in
-// the VIPs' subnets. Next comes the node with fewer siblings, which only the election of an unowned group counts.
+// the VIPs' subnets. Next comes the node with fewer siblings, which a failover does not count.
 // Neither is part of the rank, because neither is a reason for a handover. Ties are broken in the same order as in
 // MetalLB, so that a cluster which migrates keeps its owners.
 func (rk *ranker) compareNodes(g *group, a, b model.NodeName, siblings siblingCounts) int {
@@ -105,8 +105,8 @@ func tieBreaker(node model.NodeName, key netip.Addr) [sha256.Size]byte {
 }
 
 // sortByRank sorts nodes so that the best owner of a group comes first.
-func (rk *ranker) sortByRank(g *group, nodes []model.NodeName) {
-	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, nil) })
+func (rk *ranker) sortByRank(g *group, nodes []model.NodeName, siblings siblingCounts) {
+	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, siblings) })
 }
 
 // backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, chosen by
@@ -197,7 +197,7 @@ func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.Nod
 
 // handoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
 // best node only. The owner wins a tie, so no group moves for the sake of balance.
-func (rk *ranker) handoverTargets(g *group, canKeep bool) []model.NodeName {
+func (rk *ranker) handoverTargets(g *group, canKeep bool, siblings siblingCounts) []model.NodeName {
 	targets := rk.backups(g, rk.cfg.Self)
 	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
 		if node != rk.cfg.Self && !slices.Contains(targets, node) && rk.canOwn(g, node) {
@@ -209,10 +209,10 @@ func (rk *ranker) handoverTargets(g *group, canKeep bool) []model.NodeName {
 	targets = slices.DeleteFunc(targets, func(node model.NodeName) bool { return rk.rank(g, node).compare(own) <= 0 })
 
 	if !canKeep || len(targets) == 0 {
-		rk.sortByRank(g, targets)
+		rk.sortByRank(g, targets, siblings)
 		return targets
 	}
-	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, nil) })
+	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, siblings) })
 	if !rk.mayPreempt(g, best) {
 		return nil
 	}

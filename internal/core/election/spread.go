@@ -20,9 +20,9 @@ func (a siblingCount) compare(b siblingCount) int {
 	return cmp.Or(cmp.Compare(a.samePool, b.samePool), cmp.Compare(a.all, b.all))
 }
 
-// locateSiblings returns where the siblings of an unowned group are, or are about to be. A Service gets its IPs all at
-// once, so their elections run at the same time. Each node therefore predicts the results for the siblings with lower
-// keys, and all nodes that know the same claims and peers agree. It returns nil for a group without siblings.
+// locateSiblings returns where the siblings of a group are, or are about to be. Siblings usually need an owner at the
+// same time, so the outcome is predicted for those with lower keys. All nodes that know the same claims and peers agree
+// on the result. It is nil for a group without siblings.
 func (e *elector) locateSiblings(g *group) siblingCounts {
 	if len(g.Siblings) == 0 {
 		return nil
@@ -34,9 +34,14 @@ func (e *elector) locateSiblings(g *group) siblingCounts {
 		if sibling == nil || sibling == g {
 			continue
 		}
-		owners[s.IP] = e.claim(sibling).Owner
-		if owners[s.IP] == "" && sibling.Key.Less(g.Key) {
+		c := e.claim(sibling)
+		switch {
+		case g.Key.Less(sibling.Key):
+			owners[s.IP] = c.Owner
+		case c.Owner == "":
 			electedBefore = append(electedBefore, sibling)
+		default:
+			owners[s.IP] = cmp.Or(c.OfferedTo, c.Owner)
 		}
 	}
 	for _, sibling := range electedBefore {

@@ -76,6 +76,25 @@ func TestSiblingsOfOnePoolComeFirst(t *testing.T) {
 	})
 }
 
+// VIPs that must leave a node, as in a rolling update with externalTrafficPolicy Local, go to different ones.
+func TestSiblingsAreHandedOverToDifferentNodes(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, []int{4}, func(w *world, owner model.NodeName) nodeList {
+		vips := w.addSiblings(nil, 140, 141, 142)
+		for _, vip := range vips {
+			w.requestMove(vip, owner)
+		}
+		w.Run(time.Second)
+		w.wantMostOnOneNode(vips, 3)
+		for _, vip := range vips {
+			w.keepCandidates(vip, w.allExcept(owner)...)
+		}
+		w.Run(2 * time.Second)
+		w.wantMostOnOneNode(vips, 1)
+		return anyMoves
+	})
+}
+
 // With more VIPs than live nodes, each of these gets its share.
 func TestSiblingsAvoidDeadNode(t *testing.T) {
 	t.Parallel()
