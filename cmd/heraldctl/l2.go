@@ -135,8 +135,8 @@ func applyMove(cmd *cobra.Command, api client.Client, namespace string, m ctl.Mo
 	return err
 }
 
-const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails. It does not
-move the IPs of a Service that has several of one family.`
+const balanceLong = `Moves VIPs one at a time until they are spread evenly, continuing if a move fails. If a Service
+has several IPs of one family, it first spreads these across the nodes.`
 
 func balanceCommand(s *source) *cobra.Command {
 	var dryRun bool

@@ -260,7 +260,7 @@ func readOwners(ctx context.Context, c client.Client, namespace string, id model
 }
 
 // Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
-// only to one of its most preferred nodes. The IPs of a Service with several stay, so that they remain spread.
+// only to one of its most preferred nodes. The IPs of a Service with several are spread among themselves.
 func (v *View) Balance() []Move {
 	assignments := make([]balance.Assignment, 0, len(v.announce.Groups))
 	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
@@ -271,11 +271,12 @@ func (v *View) Balance() []Move {
 			continue
 		}
 		moves[g.Key] = newMove(g.Parts[0], g)
-		a := balance.Assignment{Key: g.Key, Owner: model.NodeName(o.Nodes[0])}
-		if len(g.Siblings) == 0 {
-			a.Candidates = v.preferredCandidates(g)
-		}
-		assignments = append(assignments, a)
+		assignments = append(assignments, balance.Assignment{
+			Key:        g.Key,
+			Owner:      model.NodeName(o.Nodes[0]),
+			Candidates: v.preferredCandidates(g),
+			Siblings:   closestSiblings(g),
+		})
 	}
 	var out []Move
 	for _, planned := range balance.Plan(assignments) {
@@ -285,6 +286,17 @@ func (v *View) Balance() []Move {
 		out = append(out, m)
 	}
 	return out
+}
+
+// closestSiblings returns the siblings of a VIP group from its own pool or, if there are none, all of them.
+func closestSiblings(g *announce.Group) (ips []netip.Addr) {
+	anyOfSamePool := slices.ContainsFunc(g.Siblings, func(s announce.Sibling) bool { return s.SamePool })
+	for _, s := range g.Siblings {
+		if s.SamePool || !anyOfSamePool {
+			ips = append(ips, s.IP)
+		}
+	}
+	return ips
 }
 
 // preferredCandidates returns, of a VIP group's candidates that could serve it, those with the highest preference.

@@ -21,6 +21,9 @@ type Assignment struct {
 	Owner model.NodeName
 	// Candidates may own the group now, and have equal preference. The owner need not be among them.
 	Candidates []model.NodeName
+	// Siblings are the keys of the groups that should have other owners than this one. A group with siblings moves only
+	// to get away from them.
+	Siblings []netip.Addr
 }
 
 // Move gives the VIP group with that key another owner.
@@ -30,19 +33,18 @@ type Move struct {
 }
 
 // Plan returns a sequence of moves after which no node owns two groups more than another node that could take one of
-// them. The result does not depend on the order of the assignments.
+// them. It first spreads siblings. The result does not depend on the order of the assignments.
 func Plan(assignments []Assignment) []Move {
 	p := newPlanner(assignments)
-	var out []Move
+	for i := range p.assignments {
+		p.spread(&p.assignments[i])
+	}
 	for {
 		a, to := p.nextMove()
 		if a == nil {
-			return out
+			return p.moves
 		}
-		out = append(out, Move{Key: a.Key, From: a.Owner, To: to})
-		p.load[a.Owner]--
-		p.load[to]++
-		a.Owner = to
+		p.move(a, to)
 	}
 }
 
@@ -50,6 +52,7 @@ func Plan(assignments []Assignment) []Move {
 type planner struct {
 	assignments []Assignment           // those with an owner, sorted by key
 	load        map[model.NodeName]int // the number of groups that each node owns
+	moves       []Move
 }
 
 func newPlanner(assignments []Assignment) *planner {
@@ -62,6 +65,32 @@ func newPlanner(assignments []Assignment) *planner {
 	}
 	slices.SortFunc(p.assignments, func(a, b Assignment) int { return a.Key.Compare(b.Key) })
 	return p
+}
+
+func (p *planner) move(a *Assignment, to model.NodeName) {
+	p.moves = append(p.moves, Move{Key: a.Key, From: a.Owner, To: to})
+	p.load[a.Owner]--
+	p.load[to]++
+	a.Owner = to
+}
+
+// spread moves a group to the least loaded of the candidates with the fewest siblings, if its owner has more of them.
+func (p *planner) spread(a *Assignment) {
+	if len(a.Siblings) == 0 || len(a.Candidates) == 0 {
+		return
+	}
+	siblings := map[model.NodeName]int{}
+	for _, other := range p.assignments {
+		if slices.Contains(a.Siblings, other.Key) {
+			siblings[other.Owner]++
+		}
+	}
+	best := slices.MinFunc(a.Candidates, func(x, y model.NodeName) int {
+		return cmp.Or(cmp.Compare(siblings[x], siblings[y]), p.mostLoadedFirst(y, x))
+	})
+	if siblings[best] < siblings[a.Owner] {
+		p.move(a, best)
+	}
 }
 
 // nextMove returns the best move from the most loaded node that has one. The assignment is nil if there is none.
@@ -85,7 +114,7 @@ func (p *planner) mostLoadedFirst(a, b model.NodeName) int {
 func (p *planner) bestMoveFrom(from model.NodeName) (best *Assignment, to model.NodeName) {
 	for i := range p.assignments {
 		a := &p.assignments[i]
-		if a.Owner != from {
+		if a.Owner != from || len(a.Siblings) > 0 {
 			continue
 		}
 		for _, candidate := range a.Candidates {

@@ -81,3 +81,25 @@ func applyMoves(
 	}
 	return load
 }
+
+// Siblings are spread even if that leaves the load uneven, and then they stay.
+func TestSiblings(t *testing.T) {
+	t.Parallel()
+	nodes := []model.NodeName{"a", "b", "c"}
+	var keys []netip.Addr
+	for i := range byte(7) {
+		keys = append(keys, netip.AddrFrom4([4]byte{192, 0, 2, i}))
+	}
+	var assignments []balance.Assignment
+	for i, key := range keys[:3] {
+		siblings := []netip.Addr{keys[(i+1)%3], keys[(i+2)%3]}
+		assignments = append(assignments, balance.Assignment{Key: key, Owner: "a", Candidates: nodes, Siblings: siblings})
+	}
+	for _, pinned := range keys[3:] {
+		assignments = append(assignments, balance.Assignment{Key: pinned, Owner: "b"})
+	}
+	want := []balance.Move{{Key: keys[0], From: "a", To: "c"}, {Key: keys[1], From: "a", To: "b"}}
+	if got := balance.Plan(assignments); !slices.Equal(got, want) {
+		t.Errorf("moves %v, want %v", got, want)
+	}
+}

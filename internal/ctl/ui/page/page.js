@@ -98,7 +98,9 @@ function headline(p, all) {
   let text = total === 1 ? "The Service is reachable" : `All ${count(total, "Service")} are reachable`;
   if (total === 0) text = "There is no Service of type LoadBalancer yet";
   const unreachable = total === 1 ? "The Service" : `${total - good} of ${count(total, "Service")}`;
-  if (good < total) text = `${unreachable} ${total - good === 1 ? "is" : "are"} unreachable`;
+  const working = new Set([...all.values()].filter((s) => !s.problem).map((s) => s.name));
+  const partly = [...all.values()].some((s) => s.problem && working.has(s.name));
+  if (good < total) text = `${unreachable} ${total - good === 1 ? "is" : "are"} ${partly ? "not fully reachable" : "unreachable"}`;
   else if (others) text += `, but there ${others === 1 ? "is" : "are"} ${count(others, "problem")}`;
   document.title = `${good < total || others ? "✕ " : ""}${text} – Herald`;
   const h1 = document.getElementById("headline");
