@@ -4,5 +4,5 @@
 
 package speaker
 
-// addAlphaFeatures adds nothing: this build has only the stable and beta features.
+// addAlphaFeatures adds nothing: this build has only the core and beta features.
 func (*featureHost) addAlphaFeatures() {}

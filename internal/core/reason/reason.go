@@ -3,7 +3,7 @@
 // Package reason is the closed list of reason codes that Herald reports.
 //
 // Every planner decision carries one Reason. Its Code is the reason of a
-// Kubernetes condition, stable enough to alert on; its Text is the sentence
+// Kubernetes condition, which alerts can match on; its Text is the sentence
 // a person reads, with the names, values and the fix in it. docs/reference/reasons.md
 // is generated from the list in list.go.
 package reason
