@@ -57,13 +57,27 @@ help: ## | | this list
 root:
 	@((EUID == 0)) || { echo "make $(MAKECMDGOALS): it makes network namespaces: run it as root" >&2; exit 1; }
 
+# $(call quietly,TARGETS) builds the targets without echoing commands or listing module downloads. Errors still appear.
+quietly = { $(MAKE) --silent $(1) 2>&1 >&3 | sed -u '/^go: downloading /d' >&2; } 3>&1
+
+.PHONY: demo-programs
+demo-programs: root
+	@echo "Building the demo. The times are for a first run on two cores, plus downloads; later runs take seconds."
+	@echo "[1/3] Debian packages, Kubernetes, etcd and Helm: 2 minutes with micromamba, 12 without"
+	+@$(call quietly,deps bin/kubernetes bin/helm bin/containerd bin/routers)
+	@echo "[2/3] The lab that runs the cluster: 2 minutes"
+	+@$(call quietly,bin/lab bin/demo)
+	@echo "[3/3] Herald's controller, speaker and heraldctl: 5 minutes"
+	+@$(call quietly,build)
+
 .PHONY: demo
-demo: root deps bin/demo lab-programs ## 9m | 1m | a cluster, a Service, a client, a cut cable: watch Herald work (root)
-	bin/demo $(DEMO_ARGS)
+demo: demo-programs ## 9m | 1m | a cluster, a Service, a client, a cut cable: watch Herald work (root)
+	@bin/demo $(DEMO_ARGS)
 
 .PHONY: vip-demo
-vip-demo: root deps bin/demo kubeadm-programs ## 6m | 2m | kubeadm makes a control plane of three nodes through Herald's VIP; its owner loses power (root)
-	bin/demo -vip $(DEMO_ARGS)
+vip-demo: demo-programs ## 6m | 2m | kubeadm makes a control plane of three nodes through Herald's VIP; its owner loses power (root)
+	+@$(call quietly,kubeadm-programs)
+	@bin/demo -vip $(DEMO_ARGS)
 
 .PHONY: kind-demo
 kind-demo: bin/kind ## 4m | 2m | the same on kind, with Docker: runs examples/kind/demo.sh (without Docker: 17m, root)
@@ -397,6 +411,7 @@ bin/traefik:
 
 # After bin/kube, with which it shares most packages.
 bin/kubeadm: e2etest/kube/kubeadm/main.go bin/kube
+	@echo "building $@"
 	go build -C e2etest/kube -trimpath -ldflags "$(KUBE_LDFLAGS)" -o ../../$@ ./kubeadm
 	@touch $@
 
