@@ -98,5 +98,7 @@ jobs:
           docker run --rm "$registry/controller:$GITHUB_REF_NAME" --help
           docker run --rm "$registry/speaker:$GITHUB_REF_NAME" --help
           helm pull "oci://$registry/charts/herald" --version "${GITHUB_REF_NAME#v}"
-          curl -fsSL "https://github.com/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME/heraldctl-linux-amd64.tar.gz" | tar -xz
+          curl -fsSL --remote-name-all "https://github.com/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME/"{heraldctl-linux-amd64.tar.gz,checksums.txt}
+          sha256sum --check --ignore-missing checksums.txt
+          tar -xzf heraldctl-linux-amd64.tar.gz heraldctl
           ./heraldctl --help

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const downloadedArchive = "heraldctl-linux-amd64.tar.gz"
+
+var releaseURL = regexp.MustCompile(`https://github.com/\S+/releases/download/[^/]+`)
+
+// TestDocumentedDownload runs each page's download commands against the files that a release writes. They must unpack
+// heraldctl, unless the archive was replaced.
+func TestDocumentedDownload(t *testing.T) {
+	t.Parallel()
+	genuine := serveRelease(t, nil)
+	tampered := serveRelease(t, archiveWith(t, "tampered"))
+	// Each match is a curl command and the line after it.
+	found, err := options{source: "../.."}.output(t.Context(), nil,
+		"git", "grep", "-h", "-A1", "^curl .*"+downloadedArchive, "--", "*.md")
+	must(t, err)
+	for commands := range strings.SplitSeq(found, "\n--\n") {
+		if out, unpacked := download(t, commands, genuine); !unpacked {
+			t.Errorf("these commands do not unpack heraldctl:\n%s\n%s", commands, out)
+		}
+		if out, unpacked := download(t, commands, tampered); unpacked {
+			t.Errorf("these commands unpack an archive with the wrong checksum:\n%s\n%s", commands, out)
+		}
+	}
+}
+
+// archiveWith returns an archive whose heraldctl contains the text.
+func archiveWith(t *testing.T, text string) []byte {
+	t.Helper()
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "heraldctl"), []byte(text), 0o600))
+	archive, err := exec.CommandContext(t.Context(), "tar", "-C", dir, "-cz", "heraldctl").Output()
+	must(t, err)
+	return archive
+}
+
+// serveRelease returns the URL of a release. A replacement overwrites the archive after the checksums were written.
+func serveRelease(t *testing.T, replacement []byte) string {
+	t.Helper()
+	files := map[string][]byte{downloadedArchive: archiveWith(t, "genuine"), "herald.yaml": nil}
+	r := release{options: options{out: t.TempDir()}, files: files}
+	must(t, r.write())
+	if replacement != nil {
+		must(t, os.WriteFile(filepath.Join(r.out, downloadedArchive), replacement, 0o600))
+	}
+	server := httptest.NewServer(http.FileServer(http.Dir(r.out)))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func download(t *testing.T, commands, url string) (output []byte, unpacked bool) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", releaseURL.ReplaceAllString(commands, url))
+	cmd.Dir = t.TempDir()
+	output, _ = cmd.CombinedOutput() // a user's shell also continues after an error
+	_, err := os.Stat(filepath.Join(cmd.Dir, "heraldctl"))
+	return bytes.TrimSpace(output), err == nil
+}
