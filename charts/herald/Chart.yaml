@@ -7,6 +7,7 @@ appVersion: v0.1.0
 # CEL's ip() and cidr(), which the CRDs use, are part of the API server since 1.31.
 kubeVersion: ">=1.31.0-0"
 home: https://github.com/heraldlb/herald
+icon: https://raw.githubusercontent.com/heraldlb/herald/main/docs/icon.svg
 sources:
   - https://github.com/heraldlb/herald
 keywords: [load-balancer, bare-metal, vip, failover, arp, ndp, bgp, bfd, metallb, kube-vip]

@@ -16,6 +16,8 @@ enabled: true
 global:
   # -- Replaces the registry host of both images.
   imageRegistry: ""
+  # -- Added to `imagePullSecrets`. Each entry is a Secret name or `{name: ...}`.
+  imagePullSecrets: []
 
 # -- Class of the Services to handle. Empty: those without a class.
 loadBalancerClass: ""
@@ -255,6 +257,17 @@ controller:
   # -- Update strategy.
   strategy:
     type: RollingUpdate
+  # -- How long a new Pod must be ready before a rollout continues.
+  minReadySeconds: 0
+  podDisruptionBudget:
+    # -- Create a PodDisruptionBudget.
+    enabled: true
+    # -- Number or percentage of replicas that can be evicted at a time.
+    maxUnavailable: 1
+    # -- If set, replaces `maxUnavailable`. Keep it below `replicas`, or it blocks node drains.
+    minAvailable: null
+    # -- `IfHealthyBudget` or `AlwaysAllow`. Empty: the Kubernetes default.
+    unhealthyPodEvictionPolicy: ""
   # -- The name is generated if empty.
   serviceAccount:
     create: true
@@ -319,6 +332,10 @@ controller:
   extraArgs: []
   # -- Additional environment variables.
   extraEnv: []
+  # -- Additional Pod volumes.
+  extraVolumes: []
+  # -- Additional volume mounts for the main container.
+  extraVolumeMounts: []
 
 # The speaker runs on every node and announces LoadBalancer IPs with ARP, NDP and BGP.
 speaker:
@@ -406,6 +423,8 @@ speaker:
   # -- Update strategy.
   updateStrategy:
     type: RollingUpdate
+  # -- How long a new Pod must be ready before a rollout continues.
+  minReadySeconds: 0
   # -- The name is generated if empty.
   serviceAccount:
     create: true
@@ -461,6 +480,10 @@ speaker:
   extraArgs: []
   # -- Additional environment variables.
   extraEnv: []
+  # -- Additional Pod volumes.
+  extraVolumes: []
+  # -- Additional volume mounts for the main container.
+  extraVolumeMounts: []
 
 # -- Used if the `image` values refer to MetalLB.
 fallbackImages:

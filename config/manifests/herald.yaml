@@ -11,7 +11,6 @@ metadata:
     app.kubernetes.io/version: "v0.1.0"
     app.kubernetes.io/component: controller
 spec:
-  # Not minAvailable: with one replica that would make every drain wait for ever.
   maxUnavailable: 1
   selector:
     matchLabels:

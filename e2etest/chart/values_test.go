@@ -13,9 +13,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 // A typo is an error, with the place in the message.
@@ -31,6 +33,9 @@ func TestSchemaRejects(t *testing.T) {
 		{"controller.livenessProbe.failures=1", "additional properties 'failures' not allowed"},
 		{"controller.resources.limit.cpu=1", "additional properties 'limit' not allowed"},
 		{"speaker.image.digest=abc", "/speaker/image/digest"},
+		{"speaker.minReadySeconds=-1", "/speaker/minReadySeconds"},
+		{"controller.podDisruptionBudget.minAvailable=half", "/controller/podDisruptionBudget/minAvailable"},
+		{"global.imagePullSecrets[0].secret=a", "/global/imagePullSecrets/0"},
 		{"enabled=false", "condition: herald.enabled"},
 		{"ipAddressPools[0].name=a,ipAddressPools[0].addresses={fd00::/120}", "'addresses' not allowed"},
 		{"bgpPeers[0].name=a,bgpPeers[0].spec.myAsn=1", "BGPPeer a: unknown field spec.myAsn"},
@@ -156,7 +161,8 @@ func TestReusedValues(t *testing.T) {
 		"networkpolicies", "prometheus.serviceMonitor", "prometheus.prometheusRule", "prometheus.grafanaDashboard",
 		"prometheus.rbacPrometheus",
 		"controller.startupProbe", "speaker.startupProbe", "controller.extraContainers", "speaker.extraContainers",
-		"controller.topologySpreadConstraints",
+		"controller.topologySpreadConstraints", "controller.podDisruptionBudget",
+		"controller.extraVolumes", "controller.extraVolumeMounts", "speaker.extraVolumes", "speaker.extraVolumeMounts",
 		"controller.runtimeClassName", "speaker.runtimeClassName",
 		"global", "enabled", "commonLabels", "extraObjects", "fallbackImages", "speaker.extraArgs", "speaker.extraEnv",
 	} {
@@ -292,6 +298,87 @@ func TestExtraArgsAndEnv(t *testing.T) {
 }
 
 // controllerPolicy returns the NetworkPolicy of the controller.
+func TestExtraVolumes(t *testing.T) {
+	t.Parallel()
+	// The certificate is the controller's only volume of its own, and it is optional.
+	for _, certificate := range []string{"", "metrics"} {
+		base := "tls.controllerMetricsTLSSecret=" + certificate
+		wantController, wantSpeaker := pods(t, render(t, "--set", base))
+		args := []string{"--set", base}
+		for name, want := range map[string]*corev1.PodSpec{"controller": &wantController, "speaker": &wantSpeaker} {
+			args = append(args,
+				"--set-json", name+`.extraVolumes=[{"name":"`+name+`"}]`,
+				"--set-json", name+`.extraVolumeMounts=[{"name":"`+name+`","mountPath":"/extra"}]`)
+			want.Volumes = append(want.Volumes, corev1.Volume{Name: name})
+			container := &want.Containers[0]
+			container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: "/extra"})
+		}
+		controller, speaker := pods(t, render(t, args...))
+		if diff := cmp.Diff(wantController, controller) + cmp.Diff(wantSpeaker, speaker); diff != "" {
+			t.Errorf("Pods with %s (-want +got):\n%s", base, diff)
+		}
+	}
+}
+
+func TestGlobalImagePullSecrets(t *testing.T) {
+	t.Parallel()
+	controller, speaker := pods(t, render(t, "--set", "imagePullSecrets[0].name=a",
+		"--set-json", `global.imagePullSecrets=["a","b",{"name":"c"}]`))
+	want := []corev1.LocalObjectReference{{Name: "a"}, {Name: "b"}, {Name: "c"}}
+	if diff := cmp.Diff(want, controller.ImagePullSecrets) + cmp.Diff(want, speaker.ImagePullSecrets); diff != "" {
+		t.Errorf("imagePullSecrets (-want +got):\n%s", diff)
+	}
+}
+
+func TestMinReadySeconds(t *testing.T) {
+	t.Parallel()
+	objs := render(t, "--set", "controller.minReadySeconds=5,speaker.minReadySeconds=7")
+	controller := one[*appsv1.Deployment](t, objs).Spec.MinReadySeconds
+	speaker := one[*appsv1.DaemonSet](t, objs).Spec.MinReadySeconds
+	if controller != 5 || speaker != 7 {
+		t.Errorf("minReadySeconds is %d for the controller and %d for the speaker, want 5 and 7", controller, speaker)
+	}
+}
+
+func TestPodDisruptionBudget(t *testing.T) {
+	t.Parallel()
+	const prefix = "controller.podDisruptionBudget."
+	for set, want := range map[string]policyv1.PodDisruptionBudgetSpec{
+		"maxUnavailable=0": {MaxUnavailable: new(intstr.FromInt32(0))},
+		"minAvailable=0":   {MinAvailable: new(intstr.FromInt32(0))},
+		"minAvailable=50%": {MinAvailable: new(intstr.FromString("50%"))},
+		"unhealthyPodEvictionPolicy=AlwaysAllow": {
+			MaxUnavailable:             new(intstr.FromInt32(1)),
+			UnhealthyPodEvictionPolicy: new(policyv1.AlwaysAllow),
+		},
+	} {
+		got := one[*policyv1.PodDisruptionBudget](t, render(t, "--set", prefix+set)).Spec
+		got.Selector = nil // see TestController
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", set, diff)
+		}
+	}
+	if len(find[*policyv1.PodDisruptionBudget](render(t, "--set", prefix+"enabled=false"))) != 0 {
+		t.Error("enabled=false still renders a PodDisruptionBudget")
+	}
+}
+
+func TestIconIsInRepository(t *testing.T) {
+	t.Parallel()
+	metadata, err := os.ReadFile(filepath.Join(root, "charts/herald/Chart.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, found := strings.Cut(string(metadata), "\nicon: https://raw.githubusercontent.com/heraldlb/herald/main/")
+	if !found {
+		t.Fatal("Chart.yaml has no icon from this repository")
+	}
+	path, _, _ := strings.Cut(rest, "\n")
+	if _, err := os.Stat(filepath.Join(root, path)); err != nil {
+		t.Error(err)
+	}
+}
+
 func controllerPolicy(t *testing.T, objs objects) *networkingv1.NetworkPolicy {
 	t.Helper()
 	for _, policy := range find[*networkingv1.NetworkPolicy](objs) {

@@ -114,6 +114,21 @@ imagePullPolicy: {{ . }}
 {{- end }}
 {{- end }}
 
+{{/* imagePullSecrets merges the chart's list with the global one, in which parent charts often use plain names. */}}
+{{- define "herald.imagePullSecrets" -}}
+{{- $secrets := list }}
+{{- range concat (default list .Values.imagePullSecrets) (default list (.Values.global).imagePullSecrets) }}
+{{- if kindIs "string" . }}
+{{- $secrets = append $secrets (dict "name" .) }}
+{{- else }}
+{{- $secrets = append $secrets (pick . "name") }}
+{{- end }}
+{{- end }}
+{{- with uniq $secrets }}
+{{- toYaml . }}
+{{- end }}
+{{- end }}
+
 {{/* metricsSecret names the Secret with the metrics certificate. Before 0.16, MetalLB had this value under prometheus. */}}
 {{- define "herald.metricsSecret" -}}
 {{- $key := print .name "MetricsTLSSecret" }}
@@ -219,8 +234,17 @@ relabelings:
 {{- end }}
 {{- end }}
 
-{{/* alertLabels takes the values of an alert. */}}
+{{/*
+alertLabels takes a list of the root and the values of an alert. It adds Herald's namespace, which aggregation drops,
+because an AlertmanagerConfig only matches alerts that are labeled with its own namespace.
+*/}}
 {{- define "herald.alertLabels" -}}
+labels:
+  {{- merge dict ((last .).labels | default dict) (dict "namespace" (first .).Release.Namespace) | toYaml | nindent 2 }}
+{{- end }}
+
+{{/* serviceAlertLabels takes the values of an alert about a Service. Its query provides the namespace label. */}}
+{{- define "herald.serviceAlertLabels" -}}
 {{- with .labels -}}
 labels:
   {{- toYaml . | nindent 2 }}

@@ -3,6 +3,8 @@
 {{- $runbook := printf "%s/blob/%s/docs/troubleshooting/alerts.md" .Chart.Home .Chart.AppVersion }}
 {{- /* Keeps an alert on the leader's metrics firing while there is no leader. Its arguments: labels, alert name. */}}
 {{- $stillFiring := `(max by (%s) (ALERTS{alertname="%s",alertstate="firing"}) unless on () leader_election_master_status{name="herald-controller"} == 1)` }}
+{{- /* Arguments of label_replace that take the namespace from the service label. The target's namespace is Herald's. */}}
+{{- $serviceNamespace := `"namespace", "$1", "service", "(.+)/.+"` }}
 {{- if $r.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -23,7 +25,7 @@ spec:
         - alert: HeraldControllerDown
           expr: absent(leader_election_master_status{name="herald-controller",namespace="{{ .Release.Namespace }}"} == 1)
           for: 2m
-          {{- include "herald.alertLabels" $r.controllerDown | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.controllerDown) | nindent 10 }}
           annotations:
             summary: 'No Herald controller is leading, or Prometheus cannot scrape it'
             description: 'Without a controller, new Services stay pending and unreachable Services raise no new alerts. Run: kubectl get pods -n {{ .Release.Namespace }}'
@@ -33,7 +35,7 @@ spec:
         - alert: HeraldSpeakersAbsent
           expr: absent(herald_speakers_known{namespace="{{ .Release.Namespace }}"})
           for: 2m
-          {{- include "herald.alertLabels" $r.speakersAbsent | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.speakersAbsent) | nindent 10 }}
           annotations:
             summary: 'No Herald speaker is running, or Prometheus cannot scrape any'
             description: 'Without speakers, no LoadBalancer IP is announced. Run: kubectl get pods -n {{ .Release.Namespace }}'
@@ -43,7 +45,7 @@ spec:
         - alert: HeraldSpeakerDown
           expr: up{namespace="{{ .Release.Namespace }}",container="speaker"} == 0
           for: 5m
-          {{- include "herald.alertLabels" $r.speakerDown | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.speakerDown) | nindent 10 }}
           annotations:
             summary: '{{`Prometheus cannot scrape {{ $labels.pod }}`}}'
             description: 'The speaker or its node is down, or a firewall blocks TCP port {{ .Values.prometheus.metricsPort }}.'
@@ -53,10 +55,10 @@ spec:
         - alert: HeraldServiceUnreachable
           # A Service without Pods is not a fault of Herald. A route waits a moment for kube-proxy.
           expr: |-
-            max by (service, reason) (herald_service_unreachable{reason!~"NoEndpoints|ProxyNotReady"}) == 1
-            or {{ printf $stillFiring "service, reason" "HeraldServiceUnreachable" }}
+            label_replace(max by (service, reason) (herald_service_unreachable{reason!~"NoEndpoints|ProxyNotReady"}) == 1, {{ $serviceNamespace }})
+            or {{ printf $stillFiring "namespace, service, reason" "HeraldServiceUnreachable" }}
           for: 1m
-          {{- include "herald.alertLabels" $r.serviceUnreachable | nindent 10 }}
+          {{- include "herald.serviceAlertLabels" $r.serviceUnreachable | nindent 10 }}
           annotations:
             summary: '{{`Service {{ $labels.service }} is unreachable: {{ $labels.reason }}`}}'
             description: '{{`For the cause and the fix, run: heraldctl explain service {{ $labels.service }}`}}'
@@ -66,9 +68,9 @@ spec:
         - alert: HeraldClientsUnanswered
           # The speakers have already waited for several seconds of unanswered connections.
           expr: |-
-            max by (service, node) (herald_service_clients_unanswered) == 1
-            or {{ printf $stillFiring "service, node" "HeraldClientsUnanswered" }}
-          {{- include "herald.alertLabels" $r.clientsUnanswered | nindent 10 }}
+            label_replace(max by (service, node) (herald_service_clients_unanswered) == 1, {{ $serviceNamespace }})
+            or {{ printf $stillFiring "namespace, service, node" "HeraldClientsUnanswered" }}
+          {{- include "herald.serviceAlertLabels" $r.clientsUnanswered | nindent 10 }}
           annotations:
             summary: '{{`Most new connections to Service {{ $labels.service }} get no answer on node {{ $labels.node }}`}}'
             description: '{{`The cause may be a Pod, a policy or the node. Run: heraldctl explain service {{ $labels.service }}`}}'
@@ -80,7 +82,7 @@ spec:
             max by (node, reason) (herald_node_unhealthy) == 1
             or {{ printf $stillFiring "node, reason" "HeraldNodeUnhealthy" }}
           for: 1m
-          {{- include "herald.alertLabels" $r.nodeUnhealthy | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.nodeUnhealthy) | nindent 10 }}
           annotations:
             summary: '{{`Node {{ $labels.node }} is failing a health check: {{ $labels.reason }}`}}'
             description: 'For the cause and the fix, run: heraldctl status'
@@ -90,7 +92,7 @@ spec:
         - alert: HeraldControlPlaneProblem
           expr: herald_vip_problem_bool == 1
           for: 1m
-          {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.controlPlane) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} reports a problem with control-plane VIP {{ $labels.ip }}`}}'
             description: 'For details, run: heraldctl status'
@@ -99,7 +101,7 @@ spec:
           # A single-node control plane does not fire this alert.
           expr: herald_vip_serving_bool == 1 and herald_vip_backups == 0 and on (ip) max by (ip) (max_over_time(herald_vip_backups[1d])) > 0
           for: 5m
-          {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.controlPlane) | nindent 10 }}
           annotations:
             summary: '{{`Control-plane VIP {{ $labels.ip }} has no backup node`}}'
             description: 'For details, run this on a control-plane node: heraldctl vip status'
@@ -109,7 +111,7 @@ spec:
         - alert: HeraldMultipleOwners
           expr: count by (ip) (count by (ip, node) (metallb_speaker_announced{protocol="layer2"})) > 1
           for: 1m
-          {{- include "herald.alertLabels" $r.multipleOwners | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.multipleOwners) | nindent 10 }}
           annotations:
             summary: '{{`{{ $value }} nodes are announcing VIP {{ $labels.ip }}`}}'
             description: 'Some connections fail. The speakers of these nodes cannot reach each other. Check whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP) between the nodes.'
@@ -119,7 +121,7 @@ spec:
         - alert: HeraldSpeakerIsolated
           expr: herald_speaker_isolated_bool == 1
           for: 1m
-          {{- include "herald.alertLabels" $r.speakerIsolated | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.speakerIsolated) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} cannot reach any other speaker`}}'
             description: 'No other node can take over its VIPs, or several nodes answer for them. Check whether the other speakers are running, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
@@ -131,7 +133,7 @@ spec:
           expr: |-
             sum(increase(herald_l2_takeovers_total[1h])) > {{ $r.frequentFailovers.perHour }}
             and sum(increase(herald_l2_takeovers_total[1h])) > 3 * (sum(increase(herald_l2_takeovers_total[1d] offset 1h)) / 24 or vector(0))
-          {{- include "herald.alertLabels" $r.frequentFailovers | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.frequentFailovers) | nindent 10 }}
           annotations:
             summary: '{{`VIPs failed over {{ printf "%.0f" $value }} times in the last hour`}}'
             description: 'Each failover can break established connections. Check whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
@@ -143,7 +145,7 @@ spec:
             max by (kind, name, reason) (herald_object_invalid) == 1
             or {{ printf $stillFiring "kind, name, reason" "HeraldObjectInvalid" }}
           for: 1m
-          {{- include "herald.alertLabels" $r.objectInvalid | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.objectInvalid) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.kind }} {{ $labels.name }} is invalid: {{ $labels.reason }}`}}'
             description: '{{`Check its Valid condition: kubectl get {{ $labels.kind }}.metallb.io {{ $labels.name }}`}} -n {{ .Release.Namespace }} -o yaml'
@@ -153,7 +155,7 @@ spec:
         - alert: MetalLBStaleConfig
           expr: metallb_k8s_client_config_stale_bool == 1
           for: 1m
-          {{- include "herald.alertLabels" $r.staleConfig | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.staleConfig) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} is using a stale configuration`}}'
             description: '{{`It cannot read or apply the new one. Check its log: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
@@ -164,7 +166,7 @@ spec:
           # Standby controllers load no configuration, so this alert covers only speakers.
           expr: metallb_k8s_client_config_loaded_bool{container="speaker"} == 0
           for: 1m
-          {{- include "herald.alertLabels" $r.configNotLoaded | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.configNotLoaded) | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} has no configuration`}}'
             description: '{{`It is not announcing any IPs. Check its log: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
@@ -177,7 +179,7 @@ spec:
             max by (pool) (metallb_allocator_addresses_in_use_total{{ include "herald.excludePools" . }}) >= max by (pool) (metallb_allocator_addresses_total) > 0
             or {{ printf $stillFiring "pool" "MetalLBAddressPoolExhausted" }}
           for: 1m
-          {{- include "herald.alertLabels" . | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ .) | nindent 10 }}
           annotations:
             summary: '{{`Pool {{ $labels.pool }} has no free addresses`}}'
             description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
@@ -193,7 +195,7 @@ spec:
             100 * max by (pool) (metallb_allocator_addresses_in_use_total{{ $exclude }}) / max by (pool) (metallb_allocator_addresses_total) > {{ .percent }}
             or {{ printf $stillFiring "pool" (printf "MetalLBAddressPoolUsage%vPercent" .percent) }}
           for: 1m
-          {{- include "herald.alertLabels" . | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ .) | nindent 10 }}
           annotations:
             summary: 'Pool {{`{{ $labels.pool }}`}} is more than {{ .percent }}% full'
             description: 'Add addresses to the pool before it is full.'
@@ -205,7 +207,7 @@ spec:
         - alert: MetalLBBGPSessionDown
           expr: metallb_bgp_session_up == 0
           for: 1m
-          {{- include "herald.alertLabels" $r.bgpSessionDown | nindent 10 }}
+          {{- include "herald.alertLabels" (list $ $r.bgpSessionDown) | nindent 10 }}
           annotations:
             summary: '{{`The BGP session between {{ $labels.pod }} and {{ $labels.peer }} is down`}}'
             description: 'For details, run: heraldctl bgp sessions'

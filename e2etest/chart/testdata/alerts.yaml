@@ -19,7 +19,7 @@ tests:
       - eval_time: 2m
         alertname: HeraldServiceUnreachable
         exp_alerts:
-          - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker}
+          - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker, namespace: shop}
             exp_annotations:
               summary: 'Service shop/web is unreachable: NoSpeaker'
               description: 'For the cause and the fix, run: heraldctl explain service shop/web'
@@ -32,7 +32,7 @@ tests:
       - eval_time: 0s
         alertname: HeraldClientsUnanswered
         exp_alerts:
-          - exp_labels: {severity: warning, service: shop/web, node: n1}
+          - exp_labels: {severity: warning, service: shop/web, node: n1, namespace: shop}
             exp_annotations:
               summary: 'Most new connections to Service shop/web get no answer on node n1'
               description: 'The cause may be a Pod, a policy or the node. Run: heraldctl explain service shop/web'
@@ -51,11 +51,11 @@ tests:
       - eval_time: 2m
         alertname: HeraldNodeUnhealthy
         exp_alerts:
-          - exp_labels: {severity: warning, node: n1, reason: ForwardingOff}
+          - exp_labels: {severity: warning, node: n1, reason: ForwardingOff, namespace: ns}
             exp_annotations:
               summary: 'Node n1 is failing a health check: ForwardingOff'
               description: 'For the cause and the fix, run: heraldctl status'
-          - exp_labels: {severity: warning, node: n2, reason: KubeProxyDown}
+          - exp_labels: {severity: warning, node: n2, reason: KubeProxyDown, namespace: ns}
             exp_annotations:
               summary: 'Node n2 is failing a health check: KubeProxyDown'
               description: 'For the cause and the fix, run: heraldctl status'
@@ -82,7 +82,7 @@ tests:
       - eval_time: 3m
         alertname: HeraldMultipleOwners
         exp_alerts:
-          - exp_labels: {severity: critical, ip: 192.0.2.1}
+          - exp_labels: {severity: critical, ip: 192.0.2.1, namespace: ns}
             exp_annotations:
               summary: '2 nodes are announcing VIP 192.0.2.1'
               description: 'Some connections fail. The speakers of these nodes cannot reach each other. Check whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
@@ -144,7 +144,7 @@ tests:
       - eval_time: 25h
         alertname: HeraldFrequentFailovers
         exp_alerts:
-          - exp_labels: {severity: warning}
+          - exp_labels: {severity: warning, namespace: ns}
             exp_annotations:
               summary: 'VIPs failed over 60 times in the last hour'
               description: 'Each failover can break established connections. Check whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
@@ -165,7 +165,7 @@ tests:
       - eval_time: 2m
         alertname: HeraldObjectInvalid
         exp_alerts:
-          - exp_labels: {severity: warning, kind: IPAddressPool, name: main, reason: PoolOverlap}
+          - exp_labels: {severity: warning, kind: IPAddressPool, name: main, reason: PoolOverlap, namespace: ns}
             exp_annotations:
               summary: 'IPAddressPool main is invalid: PoolOverlap'
               description: 'Check its Valid condition: kubectl get IPAddressPool.metallb.io main -n ns -o yaml'
@@ -212,36 +212,36 @@ tests:
       - eval_time: 2m
         alertname: MetalLBAddressPoolExhausted
         exp_alerts:
-          - exp_labels: {severity: critical, pool: full}
+          - exp_labels: {severity: critical, pool: full, namespace: ns}
             exp_annotations:
               summary: 'Pool full has no free addresses'
               description: 'New Services get an address from another pool, or stay pending. Add addresses to the pool.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage75Percent
         exp_alerts:
-          - exp_labels: {severity: warning, pool: full}
+          - exp_labels: {severity: warning, pool: full, namespace: ns}
             exp_annotations:
               summary: 'Pool full is more than 75% full'
               description: 'Add addresses to the pool before it is full.'
-          - exp_labels: {severity: warning, pool: most}
+          - exp_labels: {severity: warning, pool: most, namespace: ns}
             exp_annotations:
               summary: 'Pool most is more than 75% full'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage85Percent
         exp_alerts:
-          - exp_labels: {severity: warning, pool: full}
+          - exp_labels: {severity: warning, pool: full, namespace: ns}
             exp_annotations:
               summary: 'Pool full is more than 85% full'
               description: 'Add addresses to the pool before it is full.'
-          - exp_labels: {severity: warning, pool: most}
+          - exp_labels: {severity: warning, pool: most, namespace: ns}
             exp_annotations:
               summary: 'Pool most is more than 85% full'
               description: 'Add addresses to the pool before it is full.'
       - eval_time: 2m
         alertname: MetalLBAddressPoolUsage95Percent
         exp_alerts:
-          - exp_labels: {severity: critical, pool: full}
+          - exp_labels: {severity: critical, pool: full, namespace: ns}
             exp_annotations:
               summary: 'Pool full is more than 95% full'
               description: 'Add addresses to the pool before it is full.'
@@ -277,14 +277,14 @@ tests:
       - eval_time: 7m
         alertname: HeraldControllerDown
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: critical, namespace: ns}
             exp_annotations:
               summary: 'No Herald controller is leading, or Prometheus cannot scrape it'
               description: 'Without a controller, new Services stay pending and unreachable Services raise no new alerts. Run: kubectl get pods -n ns'
       - eval_time: 7m
         alertname: HeraldServiceUnreachable
         exp_alerts:
-          - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker}
+          - exp_labels: {severity: critical, service: shop/web, reason: NoSpeaker, namespace: shop}
             exp_annotations:
               summary: 'Service shop/web is unreachable: NoSpeaker'
               description: 'For the cause and the fix, run: heraldctl explain service shop/web'

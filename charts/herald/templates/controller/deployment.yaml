@@ -18,6 +18,9 @@ spec:
   replicas: {{ $c.replicas }}
   strategy:
     {{- toYaml $c.strategy | nindent 4 }}
+  {{- with $c.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 $c }}
   selector:
     matchLabels:
@@ -34,9 +37,9 @@ spec:
     spec:
       serviceAccountName: {{ include "herald.controllerServiceAccount" . }}
       terminationGracePeriodSeconds: 30
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "herald.imagePullSecrets" . }}
       imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       securityContext:
         {{- include "herald.controllerSecurityContext" . | nindent 8 }}
@@ -140,19 +143,29 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          {{- if $metricsSecret }}
+          {{- if or $metricsSecret $c.extraVolumeMounts }}
           volumeMounts:
+            {{- if $metricsSecret }}
             - name: metrics-certificate
               mountPath: /etc/herald-metrics
               readOnly: true
+            {{- end }}
+            {{- with $c.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           {{- end }}
         {{- with $c.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with $metricsSecret }}
+      {{- if or $metricsSecret $c.extraVolumes }}
       volumes:
+        {{- with $metricsSecret }}
         - name: metrics-certificate
           secret:
             secretName: {{ . }}
             defaultMode: 0644
+        {{- end }}
+        {{- with $c.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- end }}

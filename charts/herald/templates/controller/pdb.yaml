@@ -1,3 +1,5 @@
+{{- $budget := .Values.controller.podDisruptionBudget | default dict }}
+{{- if dig "enabled" true $budget }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -7,9 +9,16 @@ metadata:
     {{- include "herald.labels" . | nindent 4 }}
     app.kubernetes.io/component: controller
 spec:
-  # Not minAvailable: with one replica that would make every drain wait for ever.
-  maxUnavailable: 1
+  {{- if kindIs "invalid" $budget.minAvailable }}
+  maxUnavailable: {{ dig "maxUnavailable" 1 $budget }}
+  {{- else }}
+  minAvailable: {{ $budget.minAvailable }}
+  {{- end }}
+  {{- with $budget.unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "herald.selectorLabels" . | nindent 6 }}
       app.kubernetes.io/component: controller
+{{- end }}

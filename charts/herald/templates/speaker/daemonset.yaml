@@ -11,6 +11,9 @@ metadata:
 spec:
   updateStrategy:
     {{- toYaml $s.updateStrategy | nindent 4 }}
+  {{- with $s.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 $s }}
   selector:
     matchLabels:
@@ -33,9 +36,9 @@ spec:
       # The node's resolver: announcing must not depend on the cluster's DNS.
       dnsPolicy: Default
       terminationGracePeriodSeconds: 30
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "herald.imagePullSecrets" . }}
       imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       securityContext:
         {{- $s.securityContext | default dict | toYaml | nindent 8 }}
@@ -231,6 +234,9 @@ spec:
             {{- end }}
             - name: saved
               mountPath: /var/lib/herald
+            {{- with $s.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
         {{- with $s.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -253,3 +259,6 @@ spec:
         # The last plan, for a container that restarts while the API server does not answer. It has no passwords in it.
         - name: saved
           emptyDir: {}
+        {{- with $s.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
