@@ -27,7 +27,7 @@ type Options struct {
 	// Such a lab cannot be reset.
 	Kubeadm bool
 	// K3s configures the cluster like k3s: the datastore is kine with SQLite, the API server denies anonymous requests,
-	// and ProxyMode defaults to iptables. It does not run k3s itself.
+	// kube-proxy binds port 10256 to loopback, and ProxyMode defaults to iptables. It does not run k3s itself.
 	K3s bool
 	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default
 	// bin/kubernetes.

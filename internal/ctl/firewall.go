@@ -34,7 +34,8 @@ func (s *Status) checkFirewalls(v *View) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(blockedFrom)) {
 		s.warning(named("Node", node), "", "neither %s nor the kubelet responds to the health checks of %s, "+
-			"so its VIPs move if its speaker stalls for 5 s: open TCP port 10256 between the nodes",
+			"so its VIPs move after 5 s, whether it hangs or only its speaker stalls: "+
+			"open TCP port 10250 between the nodes, and 10256 except on k3s, RKE2 and MicroK8s",
 			v.serviceProxy(), enumerate(blockedFrom[node], 3))
 	}
 }

@@ -43,6 +43,8 @@ type Config struct {
 	ProxyMode   string
 	ProxyToken  string
 	ClusterCIDR string
+	// ProxyHealthOnLoopback makes kube-proxy serve its health check on 127.0.0.1 only.
+	ProxyHealthOnLoopback bool
 	// LogDir takes the logs of the node's programs, and PodLogDir those of its Pods. Both are below StateDir, the only
 	// directory of the host that the node may write to.
 	StateDir, LogDir, PodLogDir string
@@ -95,11 +97,17 @@ func (c Config) runProxy(ctx context.Context, log *slog.Logger, dir string) erro
 	for _, ip := range c.IPs {
 		own = append(own, netip.PrefixFrom(ip, ip.BitLen()).String())
 	}
-	// Connection tracking limits belong to the whole host: leave them alone.
-	return c.keepRunning(ctx, log, "kube-proxy", filepath.Join(c.Programs, "kube-proxy"), "--kubeconfig="+path,
-		"--proxy-mode="+c.ProxyMode, "--hostname-override="+c.Node, "--cluster-cidr="+c.ClusterCIDR,
-		"--nodeport-addresses="+strings.Join(own, ","), "--conntrack-max-per-core=0",
-		"--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0")
+	argv := []string{
+		filepath.Join(c.Programs, "kube-proxy"), "--kubeconfig=" + path, "--proxy-mode=" + c.ProxyMode,
+		"--hostname-override=" + c.Node, "--cluster-cidr=" + c.ClusterCIDR,
+		"--nodeport-addresses=" + strings.Join(own, ","),
+		// Connection tracking limits belong to the whole host: leave them alone.
+		"--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0",
+	}
+	if c.ProxyHealthOnLoopback {
+		argv = append(argv, "--healthz-bind-address=127.0.0.1")
+	}
+	return c.keepRunning(ctx, log, "kube-proxy", argv...)
 }
 
 // keepRunning runs a program, and starts it again a second after it has ended. Its output goes to NAME-NODE.log.

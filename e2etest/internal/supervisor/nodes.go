@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -125,6 +124,8 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		Registry:    "http://" + s.registryAddr(),
 		Disk:        s.disk(h.name),
 		Volumes:     volumes,
+
+		ProxyHealthOnLoopback: s.opts.K3s,
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
 		c.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
@@ -423,12 +424,7 @@ func proxyReady(ctx context.Context, h host) bool {
 		Timeout:   time.Second,
 		Transport: &http.Transport{DialContext: wire.Dialer(wire.Path(h.name)), DisableKeepAlives: true},
 	}
-	req, err := http.NewRequestWithContext(
-		ctx,
-		http.MethodGet,
-		"http://"+netip.AddrPortFrom(h.ips[0].Addr(), 10256).String()+"/healthz",
-		nil,
-	)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:10256/healthz", nil)
 	if err != nil {
 		return false
 	}
