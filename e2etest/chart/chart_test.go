@@ -362,6 +362,9 @@ func TestCRDs(t *testing.T) {
 			t.Errorf("%s: want resource-policy keep, got %q: helm uninstall would delete every pool of the cluster",
 				crd.GetName(), got)
 		}
+		if crd.GetAnnotations()["argocd.argoproj.io/ignore-healthcheck"] != "true" {
+			t.Errorf("%s: without ignore-healthcheck, a new Argo CD Application can stay Degraded", crd.GetName())
+		}
 	}
 	if left := customResources(render(t, "--set", "crds.enabled=false"), "CustomResourceDefinition"); len(left) != 0 {
 		t.Errorf("crds.enabled=false leaves %d CRDs", len(left))
