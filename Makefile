@@ -21,7 +21,7 @@ test-race test-all: DEBIAN_PACKAGES += gcc libc6-dev
 test-all bench: DEBIAN_PACKAGES += chromium
 # ufw and firewalld are written in Python.
 test-all test-everyday bench: DEBIAN_PACKAGES += python3
-# The floating-ip scenario runs an example that needs jq, against an API in Python.
+# The floating-ip scenario runs an example that needs jq, against an API in Python. The gitops scenarios need jq, too.
 test-all $(if $(ALL),test-e2e): DEBIAN_PACKAGES += jq python3
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
@@ -100,7 +100,7 @@ test: driver-programs api-programs ## 15m | 5m | levels 1 to 5: unit, driver, AP
 	@tools/test.sh unit+drivers api
 
 .PHONY: test-e2e
-test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/helm3 kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
+test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/helm3 bin/argocd bin/flux kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-everyday
@@ -292,7 +292,7 @@ driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3) bin/helm bin/gotestsum build
 
 .PHONY: real-programs
-real-programs: kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik
+real-programs: kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik bin/argocd bin/flux
 
 # The guests of QEMU run the programs of this machine, so it must be one of their kind.
 .PHONY: kernel-programs
@@ -407,6 +407,19 @@ bin/traefik:
 	@if command -v micromamba >/dev/null; then \
 		micromamba create --yes --quiet --prefix $(CURDIR)/bin/traefik-env --channel conda-forge --override-channels traefik=3.7.1; \
 		ln -sf traefik-env/bin/traefik $@; \
+	fi
+
+# Two gitops scenarios run it. Its one binary is also the controller and the repo server. Without micromamba, they are skipped.
+bin/argocd:
+	@if command -v micromamba >/dev/null; then \
+		micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge --override-channels argocd-cli=3.4.3 redis-server=8.8.0; \
+	fi
+
+# The gitops-flux scenario validates the manifests in docs/how-to/gitops.md against its CRDs. Without micromamba, it is skipped.
+bin/flux:
+	@if command -v micromamba >/dev/null; then \
+		micromamba create --yes --quiet --prefix $(CURDIR)/bin/flux-env --channel conda-forge --override-channels flux=2.8.8; \
+		ln -sf flux-env/bin/flux $@; \
 	fi
 
 # After bin/kube, with which it shares most packages.

@@ -132,14 +132,18 @@ func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, di
 	return s.result.Result, s.longestStall
 }
 
-// condition evaluates the prefixes [all], [k3s] and [previous] of a line. The last is true if there is a release to
-// upgrade from. A clone without history has none, and no installation can change that, so even CI accepts it.
+// condition evaluates the prefix of a line. [all] and [k3s] are options. [argocd] and [flux] are true if that program
+// is in bin. [previous] is true if there is a release to upgrade from. A clone without history has none, and no
+// installation can change that, so even CI accepts it.
 func (o Options) condition(name string) (bool, error) {
 	switch name {
 	case "all":
 		return o.All, nil
 	case "k3s":
 		return o.K3s, nil
+	case "argocd", "flux":
+		_, err := os.Stat(filepath.Join(o.Root, "bin", name))
+		return err == nil, nil
 	case previousRelease:
 		_, err := os.Stat(previousDir(o.Root))
 		return err == nil, nil
@@ -265,7 +269,7 @@ func commands() map[string]command {
 	for _, group := range []map[string]command{
 		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(),
 		connectionCommands(), rackCommands(),
-		serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
+		serviceCommands(), eventCommands(), versionCommands(), pageCommands(), gitopsCommands(),
 	} {
 		maps.Copy(all, group)
 	}
