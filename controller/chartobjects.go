@@ -5,8 +5,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,17 +23,12 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-const (
-	// chartConfigMap holds the hash of the release's current values. Only the chart writes it.
-	chartConfigMap = "herald-chart-values"
-	// labelManagedBy is set to chartManager on the objects that chartObjectReconciler may change.
-	labelManagedBy = "app.kubernetes.io/managed-by"
-	// chartManager is also the field manager for server-side apply.
-	chartManager = "herald-controller"
-)
+// chartConfigMap holds the hash of the release's current values. Only the chart writes it.
+const chartConfigMap = "herald-chart-values"
 
 // The chart values that list configuration objects.
 const (
@@ -60,13 +52,6 @@ func chartKinds() map[string]client.Object {
 	}
 }
 
-// chartEntry is an item of a chart value such as ipAddressPools.
-type chartEntry struct {
-	Name   string            `json:"name"`
-	Labels map[string]string `json:"labels"`
-	Spec   map[string]any    `json:"spec"`
-}
-
 // chartObjects maps each chart value that is set to the objects that it lists. An empty list means that the objects
 // created for that value must be deleted. A missing key means that they are left alone, so that an upgrade without the
 // values file causes no outage.
@@ -78,7 +63,7 @@ func (o *Options) chartObjects() (chartObjects, error) {
 	if o.ChartObjects == "" {
 		return objects, nil
 	}
-	var values map[string][]chartEntry
+	var values map[string][]chartobject.Entry
 	if err := json.Unmarshal([]byte(o.ChartObjects), &values); err != nil {
 		return nil, fmt.Errorf("parse --chart-objects: %w", err)
 	}
@@ -90,33 +75,12 @@ func (o *Options) chartObjects() (chartObjects, error) {
 		}
 		objects[value] = nil
 		for _, entry := range entries {
-			object := entry.object(value)
+			object := entry.Object(value)
 			object.SetGroupVersionKind(kube.KindOf(kind, scheme))
 			objects[value] = append(objects[value], object)
 		}
 	}
 	return objects, nil
-}
-
-func (e chartEntry) object(value string) *unstructured.Unstructured {
-	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
-	labels := map[string]string{}
-	maps.Copy(labels, e.Labels)
-	labels[labelManagedBy] = chartManager
-	labels[api.LabelChartValue] = value
-	labels[api.LabelChartValueHash] = shortHash(e.Name) + "-" + shortHash(string(text))
-
-	spec := map[string]any{} // never null
-	maps.Copy(spec, e.Spec)
-	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	object.SetName(e.Name)
-	object.SetLabels(labels)
-	return object
-}
-
-func shortHash(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:8])
 }
 
 // all returns the objects of all values, in a stable order.
@@ -253,7 +217,7 @@ func (r *chartObjectReconciler) send(ctx context.Context, writer client.Writer, 
 	}
 	// With server-side apply, RBAC can limit even the creation of an object to a name.
 	return writer.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
-		client.FieldOwner(chartManager), client.ForceOwnership)
+		client.FieldOwner(chartobject.Manager), client.ForceOwnership)
 }
 
 // checkCurrent fails if the release has different values than this replica. During a rolling update, an old replica can
@@ -320,11 +284,11 @@ func writesFor(want *unstructured.Unstructured, stored []client.Object) ([]chart
 	switch {
 	case !exists:
 		return []chartWrite{{chartCreate, want}}, nil
-	case found.GetLabels()[labelManagedBy] != chartManager:
+	case found.GetLabels()[chartobject.LabelManagedBy] != chartobject.Manager:
 		return nil, fmt.Errorf("%s %s already exists and is not managed by the chart; "+
 			"remove it from the chart values, or label it %s=%s",
-			want.GetKind(), want.GetName(), labelManagedBy, chartManager)
-	case found.GetLabels()[api.LabelChartValueHash] != want.GetLabels()[api.LabelChartValueHash]:
+			want.GetKind(), want.GetName(), chartobject.LabelManagedBy, chartobject.Manager)
+	case !chartobject.IsCurrent(found, want):
 		return []chartWrite{{chartUpdate, want}}, nil
 	}
 	return nil, nil
@@ -349,12 +313,8 @@ func (r *chartObjectReconciler) deletions(stored storedObjects) []chartWrite {
 }
 
 func (r *chartObjectReconciler) wasRemoved(value string, object client.Object) bool {
-	labels := object.GetLabels()
-	if labels[labelManagedBy] != chartManager || labels[api.LabelChartValue] != value {
+	if !chartobject.CreatedFor(value, object) {
 		return false
-	}
-	if !strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName())) {
-		return false // a user's copy, with the labels of the original
 	}
 	_, listed := findByName(r.wanted[value], object.GetName())
 	return !listed

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/kube/chartobject"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -61,7 +62,7 @@ func (s *chartServer) write(name string, dryRun []string) error {
 func TestChartWrites(t *testing.T) {
 	t.Parallel()
 	applied := func(value, name string) metav1.ObjectMeta {
-		return metav1.ObjectMeta{Name: name, Labels: chartEntry{Name: name}.object(value).GetLabels()}
+		return metav1.ObjectMeta{Name: name, Labels: chartobject.Entry{Name: name}.Object(value).GetLabels()}
 	}
 	copied := applied(valuePools, "removed")
 	copied.Name = "copy"

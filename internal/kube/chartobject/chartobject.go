@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package chartobject labels and recognizes the objects that the chart values define. The controller applies them, and
+// heraldctl predicts what it will do.
+package chartobject
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/heraldlb/herald/api"
+)
+
+const (
+	// LabelManagedBy is set to Manager on the objects that the controller may change.
+	LabelManagedBy = "app.kubernetes.io/managed-by"
+	// Manager is also the field manager for server-side apply.
+	Manager = "herald-controller"
+)
+
+// Entry is an item of a chart value such as ipAddressPools.
+type Entry struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels"`
+	Spec   map[string]any    `json:"spec"`
+}
+
+// Object returns the object for an entry of the named value, without its kind and namespace.
+func (e Entry) Object(value string) *unstructured.Unstructured {
+	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
+	labels := map[string]string{}
+	maps.Copy(labels, e.Labels)
+	labels[LabelManagedBy] = Manager
+	labels[api.LabelChartValue] = value
+	labels[api.LabelChartValueHash] = shortHash(e.Name) + "-" + shortHash(string(text))
+
+	spec := map[string]any{} // never null
+	maps.Copy(spec, e.Spec)
+	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	object.SetName(e.Name)
+	object.SetLabels(labels)
+	return object
+}
+
+// IsCurrent reports whether a stored object was last applied from the same entry as want. The controller then leaves
+// it alone, even if someone has edited it.
+func IsCurrent(stored, want metav1.Object) bool {
+	return stored.GetLabels()[api.LabelChartValueHash] == want.GetLabels()[api.LabelChartValueHash]
+}
+
+// CreatedFor reports whether the controller created an object for the named value. It is false for a user's copy, which
+// has the labels of the original but another name.
+func CreatedFor(value string, object metav1.Object) bool {
+	labels := object.GetLabels()
+	if labels[LabelManagedBy] != Manager || labels[api.LabelChartValue] != value {
+		return false
+	}
+	return strings.HasPrefix(labels[api.LabelChartValueHash], shortHash(object.GetName()))
+}
+
+func shortHash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
