@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -15,14 +14,14 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// explainCommand accepts "explain NAMESPACE/NAME" as a short form of "explain service NAMESPACE/NAME".
+// explainCommand accepts "explain NAME" as a short form of "explain service NAME".
 func explainCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "explain",
 		Short:             "Explain the state of a Service",
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && strings.Contains(args[0], "/") {
+			if len(args) == 1 {
 				return explainService(cmd, s, args[0])
 			}
 			if len(args) > 0 {

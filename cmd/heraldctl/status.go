@@ -45,24 +45,34 @@ func statusCommand(s *source) *cobra.Command {
 			if watch {
 				return watchStatus(cmd, s, output)
 			}
-			v, err := s.view(cmd, output, model.ServiceKey{})
-			if err != nil {
-				return err
-			}
-			status := v.Status()
-			if err := ctl.PrintStatus(cmd.OutOrStdout(), &status, output); err != nil {
-				return err
-			}
-			if len(status.Problems) > 0 {
-				return program.Exit(exitProblems)
-			}
-			return nil
+			return printStatus(cmd, s, output)
 		},
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "watch for changes")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
 	return cmd
+}
+
+func printStatus(cmd *cobra.Command, s *source, output string) error {
+	if err := ctl.CheckOutput(output); err != nil {
+		return err
+	}
+	c, err := s.load(cmd, model.ServiceKey{})
+	if err != nil {
+		return err
+	}
+	if !c.Absent { // the status reports that, and the notes would only repeat it
+		printNotes(cmd, c)
+	}
+	status := ctl.NewView(c).Status()
+	if err := ctl.PrintStatus(cmd.OutOrStdout(), &status, output); err != nil {
+		return err
+	}
+	if len(status.Problems) > 0 {
+		return program.Exit(exitProblems)
+	}
+	return nil
 }
 
 const (

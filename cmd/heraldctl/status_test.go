@@ -134,3 +134,25 @@ func TestPlugin(t *testing.T) {
 		}
 	}
 }
+
+// In a cluster without Herald's CRDs, each command says once what to do.
+func TestBeforeInstallation(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isCustom := strings.Contains(r.URL.Path, "lb.io/")
+		list := listOf(r.URL.Path, "")
+		if isCustom || list == "{}" {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(list))
+	}))
+	t.Cleanup(server.Close)
+	for name, notes := range map[string]int{"status": 0, "addresses": 1} {
+		stdout, stderr, err := run(t, name, "--kubeconfig", kubeconfigOf(t, server.URL))
+		if strings.Count(stdout+stderr, "heraldctl install") != 1 || strings.Count(stderr, "note:") != notes {
+			t.Errorf("%s returned %v, and printed:\n%s%s", name, err, stderr, stdout)
+		}
+	}
+}

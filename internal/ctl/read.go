@@ -74,6 +74,10 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, e
 	if r.err != nil {
 		return nil, r.err
 	}
+	if c.Absent && slices.Contains(r.missing, "ipaddresspools") {
+		// All other notes follow from this one.
+		c.Notes = []string{"Herald is not installed. To install it, run: heraldctl install"}
+	}
 	c.collectDecodeErrors()
 	c.LBClass = ptr.Deref(opt.LBClass, c.LBClass)
 	c.IgnoreExcludeLB = ptr.Deref(opt.IgnoreExcludeLB, c.IgnoreExcludeLB)
@@ -88,6 +92,7 @@ type reader struct {
 	cluster *Cluster
 	err     error    // the first error
 	denied  []string // resources that the user may not list
+	missing []string // resources whose CustomResourceDefinitions are not installed
 }
 
 func (r *reader) note(format string, args ...any) {
@@ -318,6 +323,7 @@ func (r *reader) store(list client.ObjectList, err error) {
 		kube.Put(&r.objs, list)
 	case apierrors.IsNotFound(err) && isCustom:
 		r.note("The %s kind is not installed: install Herald's CustomResourceDefinitions.", kind)
+		r.missing = append(r.missing, kind.Resource)
 	case apierrors.IsForbidden(err) && unknown != "":
 		r.note("You are not allowed to list %s, so heraldctl does not know %s.", kind.Resource, unknown)
 		r.denied = append(r.denied, kind.Resource)

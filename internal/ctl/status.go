@@ -187,8 +187,8 @@ func (v *View) componentStatus(component string) ComponentStatus {
 func (s *Status) checkComponents(v *View) {
 	c := v.cluster
 	if c.Absent {
-		s.problem(whole("Herald"), "", "no Pods found in namespace %s: install Herald, or set --herald-namespace",
-			c.Namespace)
+		s.problem(whole("Herald"), "",
+			"no Pods found in namespace %s: run heraldctl install, or set --herald-namespace", c.Namespace)
 	}
 	if len(c.Pods) == 0 {
 		return // a note says that nothing is known about them
