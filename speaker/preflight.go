@@ -6,9 +6,15 @@ package speaker
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
+	"syscall"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
@@ -38,20 +44,20 @@ func Preflight(ctx context.Context, apiServer string, probes []netip.Addr) (pref
 	}
 	hasIPVS := slices.ContainsFunc(nics, func(nic net.Interface) bool { return nic.Name == ipvsInterface })
 	usesIPVS := node.ProxyMode == "ipvs" || (node.ProxyMode == "" && hasIPVS)
-	probeNIC := ""
+	var probeNIC net.Interface
 	for _, nic := range nics {
 		for _, address := range addressesOf(nic) {
 			report.Addresses = append(report.Addresses, address)
 			if usesIPVS && address.Addr().Is4() && !hasStrictARP(nic.Name) {
 				report.NeedsStrictARP = true
 			}
-			if probeNIC == "" && slices.ContainsFunc(probes, address.Contains) {
-				probeNIC = nic.Name
+			if probeNIC.Name == "" && slices.ContainsFunc(probes, address.Contains) {
+				probeNIC = nic
 			}
 		}
 	}
 	report.Addresses = report.Addresses[:min(len(report.Addresses), maxReportedAddresses)]
-	report.Replies, err = findHosts(probeNIC, probes)
+	report.Probed, err = findHosts(probeNIC, probes)
 	return report, err
 }
 
@@ -74,20 +80,61 @@ func addressesOf(nic net.Interface) (addresses []netip.Prefix) {
 	return addresses
 }
 
-// findHosts returns a MAC address for each IP that replies.
-func findHosts(nic string, ips []netip.Addr) (map[netip.Addr]string, error) {
-	hosts := map[netip.Addr]string{}
+// findHosts probes IPs on a NIC.
+func findHosts(nic net.Interface, ips []netip.Addr) (found preflight.Probed, err error) {
+	if len(ips) == 0 {
+		return found, nil
+	}
+	var gateway []preflight.Reply
+	if ip := netlink.GatewayOf(nic.Index); ip.IsValid() {
+		// If this fails, the gateway's replies count as conflicts.
+		gateway, _ = netcheck.Host{}.Probe(nic.Name, []netip.Addr{ip})
+	}
 	for batch := range slices.Chunk(ips, probesPerBatch) {
-		replies, err := netcheck.Host{}.Resolve(nic, batch) // waits for half a second
+		replies, err := netcheck.Host{}.Probe(nic.Name, batch) // waits for half a second
 		if err != nil {
-			return nil, err
+			return found, err
 		}
-		for ip, macs := range replies {
-			hosts[ip] = macs[0]
+		for _, reply := range replies {
+			found.Add(reply, gateway)
 		}
-		if len(hosts) >= maxReportedReplies {
+		if len(found.Hosts) >= maxReportedReplies {
 			break
 		}
 	}
-	return hosts, nil
+	return found, nil
+}
+
+// BusyPorts tries to listen on addresses such as "udp/[192.0.2.1]:7946" or "tcp/:9120", and returns the ports that are
+// in use.
+func BusyPorts(ctx context.Context, addresses []string) (busy []preflight.Port, err error) {
+	for _, text := range addresses {
+		network, address, _ := strings.Cut(text, "/")
+		_, port, _ := net.SplitHostPort(address)
+		number, err := strconv.Atoi(port)
+		if err != nil {
+			return nil, fmt.Errorf("parse %q: %w", text, err)
+		}
+		err = tryListen(ctx, network, address)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			busy = append(busy, preflight.Port{Network: network, Number: number})
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return busy, nil
+}
+
+func tryListen(ctx context.Context, network, address string) (err error) {
+	var config net.ListenConfig
+	var socket io.Closer
+	if network == "udp" {
+		socket, err = config.ListenPacket(ctx, network, address)
+	} else {
+		socket, err = config.Listen(ctx, network, address)
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
 }

@@ -118,6 +118,12 @@ func (d *deployment) addDeployFlags(cmd *cobra.Command) {
 
 // deploy installs or upgrades Herald.
 func (d *deployment) deploy(cmd *cobra.Command, upgrade bool) error {
+	if err := install.ValidateIgnored(d.ignored); err != nil {
+		return fmt.Errorf("--ignore-checks: %w", err)
+	}
+	if err := install.ValidateAddresses(d.addresses); err != nil {
+		return fmt.Errorf("--addresses: %w", err)
+	}
 	installer, err := d.installer(cmd)
 	if err != nil {
 		return err
@@ -188,6 +194,10 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 	if err != nil {
 		return nil, err
 	}
+	view, err := d.source.connect()
+	if err != nil {
+		return nil, err
+	}
 	namespace := cmp.Or(d.source.heraldNamespace, d.source.namespace, "metallb-system")
 	helm := install.Helm{
 		Release:    d.release,
@@ -199,6 +209,7 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 	}
 	return &install.Installer{
 		Cluster:           install.Cluster{Client: api, Namespace: namespace, Timeout: d.timeout},
+		ViewClient:        view,
 		Helm:              helm,
 		Build:             thisBuild(),
 		KubernetesVersion: serverVersion.GitVersion,

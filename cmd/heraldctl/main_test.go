@@ -67,6 +67,7 @@ func TestFromDump(t *testing.T) {
 			"Service shop/web has 192.0.2.0, but no node announces it: NoAdvertisement.", "",
 		},
 		{"explain svc -n shop web --from -", "something could not be read", ""},
+		{"explain web -n shop --from -", "Service shop/web has 192.0.2.0", ""},
 		{"version", "dev", ""},
 	} {
 		t.Run(tc.args, func(t *testing.T) {
@@ -100,6 +101,10 @@ func TestWrongUse(t *testing.T) {
 		"explain service a/b/c --from -":            "use NAMESPACE/NAME",
 		"explain service shop/web -n bank --from -": "specify only one",
 		"explain service web --from -":              "there is no Service default/web; did you mean shop/web?",
+		"explain web --from -":                      "did you mean shop/web?",
+		"install --ignore-checks subnet,freeips":    `unknown check "freeips"; the checks are announcement, `,
+		"install --addresses 192.0.2.9-192.0.2.1":   "use 192.0.2.1-192.0.2.9",
+		"upgrade --addresses 192.0.2.9":             "use 192.0.2.9/32",
 		"explain pool main":                         `cannot explain "pool"`,
 		"drain":                                     "specify one node",
 		"drain node1 --wait --undo":                 "none of the others can be",

@@ -437,6 +437,7 @@ spec:
       containers:
         - name: speaker
           image: "ghcr.io/heraldlb/speaker:v0.1.0"
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --log-level=info
             - --port=9120
@@ -601,6 +602,7 @@ spec:
       containers:
         - name: controller
           image: "ghcr.io/heraldlb/controller:v0.1.0"
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --log-level=info
             - --port=9120

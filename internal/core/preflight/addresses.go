@@ -54,16 +54,51 @@ func ToProbe(ips model.Range, assigned map[netip.Addr]bool) (probes []netip.Addr
 	return probes
 }
 
-// Free checks that neither a node nor another host uses an IP of the range. replies is the outcome of the probes.
-func (r Reports) Free(ips model.Range, probes []netip.Addr, replies map[netip.Addr]string) Result {
+// Reply is an ARP reply or a neighbor advertisement.
+type Reply struct {
+	IP  netip.Addr
+	MAC string
+	// Override is NDP's flag of that name, which a proxy does not set. ARP has no such flag.
+	Override bool
+}
+
+// Probed is the outcome of probing IPs.
+type Probed struct {
+	// Hosts maps each IP that is in use to a MAC address that replied.
+	Hosts map[netip.Addr]string `json:"hosts,omitempty"`
+	// Proxied is true if the gateway replied as a proxy.
+	Proxied bool `json:"proxied,omitempty"`
+}
+
+// Add records a reply. gateway has the default gateway's replies for its own IP. Like the speaker (package l2), Add
+// takes the gateway's replies for other IPs to be proxy ARP or NDP.
+func (p *Probed) Add(reply Reply, gateway []Reply) {
+	isProxy := func(own Reply) bool { return own.MAC == reply.MAC && own.IP != reply.IP }
+	if !reply.Override && slices.ContainsFunc(gateway, isProxy) {
+		p.Proxied = true
+		return
+	}
+	if p.Hosts == nil {
+		p.Hosts = map[netip.Addr]string{}
+	}
+	p.Hosts[reply.IP] = reply.MAC
+}
+
+// Free checks that neither a node nor another host uses an IP of the range.
+func (r Reports) Free(ips model.Range, probes []netip.Addr, found Probed) Result {
 	users := map[netip.Addr]string{}
-	maps.Copy(users, replies)
+	maps.Copy(users, found.Hosts)
 	for _, node := range slices.Sorted(maps.Keys(r)) {
 		for _, address := range r[node].Addresses {
 			if ips.Contains(address.Addr()) {
 				users[address.Addr()] = "node " + node
 			}
 		}
+	}
+	if len(users) == 0 && found.Proxied {
+		return Pass("only the gateway replied in %s (IPs probed: %d)\n"+
+			"Herald takes that for proxy ARP or NDP. Make sure that the gateway does not use these IPs itself.",
+			ips, len(probes))
 	}
 	if len(users) == 0 {
 		return Pass("no host replied in %s (IPs probed: %d)", ips, len(probes))

@@ -49,8 +49,10 @@ type Report struct {
 	NeedsStrictARP bool `json:"needsStrictARP,omitempty"`
 	// Addresses are the node's own IPs, with the lengths of their subnets.
 	Addresses []netip.Prefix `json:"addresses"`
-	// Replies maps each probed IP that is in use to a MAC address that replied.
-	Replies map[netip.Addr]string `json:"replies,omitempty"`
+	// BusyPorts are the speaker's ports on which another socket is listening.
+	BusyPorts []Port `json:"busyPorts,omitempty"`
+	// Probed is empty unless IPs were probed.
+	Probed Probed `json:"probed,omitzero"`
 }
 
 // Reports maps node names to their reports.

@@ -35,6 +35,8 @@ type inventory struct {
 	systemPods corev1.PodList // includes static Pods
 	pools      v1beta1.IPAddressPoolList
 	peers      v1beta2.BGPPeerList
+	// ciliumIPAM is the result of runsCiliumIPAM.
+	ciliumIPAM bool
 }
 
 func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
@@ -51,7 +53,9 @@ func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
 			return nil, err
 		}
 	}
-	return inv, nil
+	var err error
+	inv.ciliumIPAM, err = c.runsCiliumIPAM(ctx)
+	return inv, err
 }
 
 // forget drops the release's own speakers, which are not another load balancer.
@@ -71,7 +75,14 @@ func checkKubernetes(gitVersion string) error {
 }
 
 // otherLoadBalancer is a load balancer that is running in the cluster.
-type otherLoadBalancer struct{ name, fix string }
+type otherLoadBalancer struct {
+	name, fix string
+	// hasSameCRDs is true if it installs CRDs with the names of Herald's.
+	hasSameCRDs bool
+}
+
+// migrateFrom is advice that ends with the name of a load balancer.
+const migrateFrom = "Install Herald without a pool, and then run: heraldctl migrate from "
 
 // isHeraldSpeaker tells Herald's speaker from MetalLB's, which has the same labels.
 func isHeraldSpeaker(c corev1.Container) bool {
@@ -85,16 +96,18 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 	}
 	kubeVIPServices := slices.Contains(c.Env, corev1.EnvVar{Name: "svc_enable", Value: "true"}) ||
 		slices.Contains(c.Args, "--services")
-	const replace = "Install Herald without a pool, and then run: heraldctl migrate from "
 	switch {
 	case isHeraldSpeaker(c):
-		return otherLoadBalancer{"another Herald", "Upgrade that installation instead, or set loadBalancerClass."}, true
+		const fix = "Upgrade that installation instead, or set loadBalancerClass."
+		return otherLoadBalancer{name: "another Herald", fix: fix, hasSameCRDs: true}, true
 	case hasEnv("METALLB_NODE_NAME"):
-		return otherLoadBalancer{"MetalLB", "To replace it and keep your IPs, run: heraldctl migrate"}, true
+		const fix = "To replace it and keep your IPs, run: heraldctl migrate"
+		return otherLoadBalancer{name: "MetalLB", fix: fix, hasSameCRDs: true}, true
 	case strings.Contains(c.Image, "kube-vip") && kubeVIPServices:
-		return otherLoadBalancer{"kube-vip", replace + "kube-vip"}, true
+		return otherLoadBalancer{name: "kube-vip", fix: migrateFrom + "kube-vip"}, true
 	case strings.Contains(c.Image, "klipper-lb"):
-		return otherLoadBalancer{"ServiceLB", "Start k3s with --disable=servicelb. Or: " + replace + "servicelb"}, true
+		const fix = "Start k3s with --disable=servicelb. Or: " + migrateFrom + "servicelb"
+		return otherLoadBalancer{name: "ServiceLB", fix: fix}, true
 	}
 	return other, false
 }
@@ -112,10 +125,13 @@ func (inv *inventory) running() (other otherLoadBalancer, found bool) {
 	}
 	for _, container := range containers {
 		if other, found = identify(container); found {
-			break
+			return other, true
 		}
 	}
-	return other, found
+	if inv.ciliumIPAM {
+		return otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium"}, true
+	}
+	return other, false
 }
 
 // checkOthers looks for a load balancer that would compete for the same Services. Without a pool, Herald does not
@@ -144,7 +160,7 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 			Fix:      "Start every k3s server with --disable=servicelb.",
 		}
 	}
-	return preflight.Pass("none found")
+	return preflight.Pass("found no MetalLB, kube-vip, ServiceLB, Cilium LB-IPAM or other Herald")
 }
 
 // enablesServiceLB reports whether a node is a k3s server whose arguments do not mention ServiceLB. ServiceLB has
@@ -218,45 +234,23 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 			Fix:      "A node that is down can stall the rollout. Repair or delete it first.",
 		}
 	}
-	return preflight.Pass("%d of %d may announce VIPs", eligible, len(inv.nodes.Items))
+	return preflight.Pass("%d of %d are not excluded from load balancing", eligible, len(inv.nodes.Items))
 }
 
-// checkOverlap fails if two ranges in the values share an IP.
-func checkOverlap(ranges []poolRange) preflight.Result {
+// checkOverlap fails if a range in the values shares an IP with another one, or with a range of an existing pool.
+func checkOverlap(ranges, existing []poolRange) preflight.Result {
 	for i, a := range ranges {
-		for _, b := range ranges[:i] {
+		for _, b := range slices.Concat(existing, ranges[:i]) {
 			if a.Contains(b.From) || b.Contains(a.From) {
 				return preflight.Result{
 					Severity: preflight.Failure,
 					Message:  fmt.Sprintf("%s overlaps %s", a.Range, b.Range),
-					Fix:      "List each IP once. --addresses creates a pool in addition to ipAddressPools.",
+					Fix:      "List each IP once. --addresses creates a pool in addition to your other pools.",
 				}
 			}
 		}
 	}
 	return preflight.Pass("no overlap")
-}
-
-// checkRenumbering fails if the new values drop an IP that a Service is using.
-func (inv *inventory) checkRenumbering(before, after []poolRange) preflight.Result {
-	isDropped := func(ip netip.Addr) bool {
-		contains := func(r poolRange) bool { return r.Contains(ip) }
-		return slices.ContainsFunc(before, contains) && !slices.ContainsFunc(after, contains)
-	}
-	var names []string
-	for _, svc := range inv.services.Items {
-		if slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isDropped) {
-			names = append(names, svc.Namespace+"/"+svc.Name)
-		}
-	}
-	if len(names) == 0 {
-		return preflight.Pass("all remain in a pool")
-	}
-	return preflight.Result{
-		Severity: preflight.Failure,
-		Message:  "the new values drop the IPs of " + preflight.List(names),
-		Fix:      "Lists replace the old ones, so include the old ranges. Ignoring this check renumbers the Services.",
-	}
 }
 
 // checkRestart checks that established connections survive a restart of the running speakers.

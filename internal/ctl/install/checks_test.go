@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/charts"
@@ -67,19 +68,19 @@ func TestChecks(t *testing.T) {
 		{"failed: another Herald", herald.checkOthers("", true)},
 		{"failed: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", true)},
 		{"warning: kube-vip", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, true)).checkOthers("", false)},
-		{"ok: none", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, false)).checkOthers("", true)},
+		{"ok: found no", inventoryOf(t, "pod", fmt.Sprintf(kubeVIP, false)).checkOthers("", true)},
 		{"failed: ServiceLB", inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}}").checkOthers("", true)},
 		{"warning: ServiceLB", inventoryOf(t, "node", fmt.Sprintf(k3s, "")).checkOthers("", true)},
-		{"ok: none", inventoryOf(t, "node", fmt.Sprintf(k3s, `,"--disable","servicelb"`)).checkOthers("", true)},
+		{"ok: found no", inventoryOf(t, "node", fmt.Sprintf(k3s, `,"--disable","servicelb"`)).checkOthers("", true)},
+		{"failed: Cilium", (&inventory{ciliumIPAM: true}).checkOthers("", true)},
+		{"warning: Cilium", (&inventory{ciliumIPAM: true}).checkOthers("", false)},
 		{"warning: a/web", inventoryOf(t, "service", service).checkOthers("", true)},
-		{"ok: none", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
-		{"ok: none", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
-		{"failed: a/web", inventoryOf(t, "service", service).checkRenumbering(ranges, ranges[1:])},
-		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(ranges, ranges[:1])},
-		{"ok: remain", inventoryOf(t, "service", service).checkRenumbering(nil, ranges[1:])},
+		{"ok: found no", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
+		{"ok: found no", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
-		{"ok: no overlap", checkOverlap(ranges)},
-		{"failed: overlaps", checkOverlap([]poolRange{ranges[0], ranges[1], ranges[0]})},
+		{"ok: no overlap", checkOverlap(ranges, nil)},
+		{"failed: overlaps", checkOverlap(ranges[:1], ranges)},
+		{"failed: overlaps", checkOverlap([]poolRange{ranges[0], ranges[1], ranges[0]}, nil)},
 		{"failed: label", excluded.checkNodes(false)},
 		{"ok: 1 of 1", excluded.checkNodes(true)},
 		{"warning: BGPPeer tor", inventoryOf(t, "peer", "{metadata: {name: tor}}").checkRestart()},
@@ -136,4 +137,53 @@ func TestOnlyProgressExtendsTheTimeout(t *testing.T) {
 			t.Errorf("got %v after %s", err, elapsed)
 		}
 	})
+}
+
+func TestCiliumConfiguration(t *testing.T) {
+	t.Parallel()
+	for data, want := range map[string]bool{
+		`{}`: true,
+		`{enable-lb-ipam: "true", default-lb-service-ipam: lbipam}`:  true,
+		`{enable-lb-ipam: "true", default-lb-service-ipam: none}`:    false,
+		`{enable-lb-ipam: "false", default-lb-service-ipam: lbipam}`: false,
+	} {
+		var config corev1.ConfigMap
+		if err := yaml.Unmarshal([]byte(data), &config.Data); err != nil {
+			t.Fatal(err)
+		}
+		if got := enablesCiliumIPAM(config); got != want {
+			t.Errorf("%s: got %t", data, got)
+		}
+	}
+}
+
+func TestAdviceForAddresses(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"192.168.2.140-192.168.2.130": "is reversed; use 192.168.2.130-192.168.2.140",
+		"192.168.2.130":               "use 192.168.2.130/32; for several, 192.168.2.130-LAST_IP",
+		"fd00::1":                     "use fd00::1/128",
+		"192.168.2.130/24": "covers all of 192.168.2.0-192.168.2.255. For one IP, use 192.168.2.130/32; " +
+			"for several, 192.168.2.130-LAST_IP; for the whole block, 192.168.2.0/24",
+		"192.168.2.130-140":   "neither a CIDR nor a range",
+		"fd00::1-192.168.2.1": "neither a CIDR nor a range",
+		"lan":                 "neither a CIDR nor a range",
+	} {
+		if err := ValidateAddresses([]string{"192.0.2.0/28", text}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestEveryCheckIsDocumented(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/how-to/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range IgnorableChecks() {
+		if !strings.Contains(string(page), "\n| `"+name+"` |") {
+			t.Errorf("install.md has no row for %s", name)
+		}
+	}
 }

@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -77,13 +80,21 @@ func (h *Helm) run(ctx context.Context, stdin io.Reader, args ...string) ([]byte
 	return out, err
 }
 
+// exists reports whether Helm has a record of the release. It names each state, because Helm 3 lists only some of them
+// by default, and Helm 4 has no --all flag.
+func (h *Helm) exists(ctx context.Context) (bool, error) {
+	out, err := h.run(ctx, nil, "list", "--short", "--filter=^"+regexp.QuoteMeta(h.Release)+"$",
+		"--deployed", "--failed", "--pending", "--superseded", "--uninstalled", "--uninstalling")
+	return slices.Contains(strings.Fields(string(out)), h.Release), err
+}
+
 // find returns the installed release, or the zero value if there is none. It fails for a release
 // of another chart, such as one that has Herald as a subchart: an upgrade would delete everything else in it.
 func (h *Helm) find(ctx context.Context) (installed, error) {
-	out, err := h.run(ctx, nil, "get", "metadata", h.Release, "--output=json")
-	if err != nil && strings.Contains(err.Error(), "release: not found") {
-		return installed{}, nil
+	if exists, err := h.exists(ctx); err != nil || !exists {
+		return installed{}, err
 	}
+	out, err := h.run(ctx, nil, "get", "metadata", h.Release, "--output=json")
 	if err != nil {
 		return installed{}, err
 	}
@@ -95,16 +106,6 @@ func (h *Helm) find(ctx context.Context) (installed, error) {
 		return installed{}, fmt.Errorf("release %s is not from Herald's own chart; manage it with Helm", h.Release)
 	}
 	return found, nil
-}
-
-// installedRanges returns the ranges in the values of the installed release.
-func (h *Helm) installedRanges(ctx context.Context) ([]poolRange, error) {
-	values, err := h.run(ctx, nil, "get", "values", h.Release, "--output=json")
-	if err != nil {
-		return nil, err
-	}
-	ranges, _, _ := parsePools(values) // invalid values must not block the upgrade that corrects them
-	return ranges, nil
 }
 
 // installedClass returns the loadBalancerClass in the values of the installed release.
@@ -137,6 +138,30 @@ func (h *Helm) plan(ctx context.Context) (*release, error) {
 		return nil, fmt.Errorf("parse the output of helm: %w", err)
 	}
 	return planned, nil
+}
+
+// mergedValues returns the values that plan uses, even if the chart rejects them: it plans a chart without templates.
+// It fails if values come from standard input, which can be read only once.
+func (h *Helm) mergedValues(ctx context.Context) (values []byte, ok bool) {
+	if slices.Contains(h.Values, "--values=-") {
+		return nil, false
+	}
+	dir, err := os.MkdirTemp("", "herald-values-")
+	if err != nil {
+		return nil, false
+	}
+	defer os.RemoveAll(dir)
+	const metadata = "{apiVersion: v2, name: herald, version: 0.0.0}"
+	if err := os.WriteFile(filepath.Join(dir, "Chart.yaml"), []byte(metadata), 0o600); err != nil {
+		return nil, false
+	}
+	empty := *h
+	empty.Chart = dir
+	planned, err := empty.plan(ctx)
+	if err != nil {
+		return nil, false
+	}
+	return planned.Values, true
 }
 
 // apply installs or upgrades the release with exactly the values that were checked.

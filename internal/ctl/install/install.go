@@ -11,14 +11,17 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 const labelPodSecurity = "pod-security.kubernetes.io/enforce"
@@ -28,8 +31,10 @@ var errCanceled = errors.New("canceled; the release was not changed")
 // Installer installs, upgrades or uninstalls one Helm release of Herald. Use it for one operation.
 type Installer struct {
 	Cluster
-	Helm  Helm
-	Build charts.Build
+	// ViewClient comes from kube.NewViewClient.
+	ViewClient client.Client
+	Helm       Helm
+	Build      charts.Build
 	// KubernetesVersion is the API server's gitVersion.
 	KubernetesVersion string
 	// Out receives the progress.
@@ -49,9 +54,12 @@ type Plan struct {
 	release   *release
 	workloads *workloads
 	inventory *inventory
-	// ranges are those in the values, and oldRanges those in the values of the installed release.
-	ranges, oldRanges []poolRange
-	createsPool       bool
+	// live has the objects that the allocator reads, and pools those that will replace its pools.
+	live  *ctl.Cluster
+	pools []*v1beta1.IPAddressPool
+	// ranges are those in the values.
+	ranges      []poolRange
+	createsPool bool
 }
 
 // newRanges returns the ranges in the values that no pool has yet.
@@ -74,11 +82,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 		return nil, err
 	}
 	if p.release, err = in.Helm.plan(ctx); err != nil {
-		// MetalLB owns CRDs with the same names, which Helm reports in many words.
-		if other, found := p.inventory.running(); found && strings.Contains(err.Error(), "ownership") && !upgrade {
-			return nil, fmt.Errorf("%s is already installed. %s", other.name, other.fix)
-		}
-		return nil, err
+		return nil, in.explainRefusal(ctx, p, err)
 	}
 	if p.workloads, err = parseWorkloads([]byte(p.release.Manifest)); err != nil {
 		return nil, err
@@ -86,35 +90,57 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.ranges, p.createsPool, err = parsePools(p.release.Values); err != nil {
 		return nil, err
 	}
-	if upgrade {
-		if p.oldRanges, err = in.Helm.installedRanges(ctx); err != nil {
-			return nil, err
-		}
+	options := ctl.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
+	if p.live, err = ctl.Read(ctx, in.ViewClient, options); err != nil {
+		return nil, err
+	}
+	if p.pools, err = p.workloads.lists.poolsAfter(p.live); err != nil {
+		return nil, err
 	}
 	p.inventory.forget(&p.workloads.speaker)
 	in.checkCluster(p, from)
 	return p, in.stopOnFailure()
 }
 
-func (in *Installer) checkCluster(p *Plan, installedVersion string) {
-	fmt.Fprintln(in.Out, "Checking the cluster")
-	in.report("kubernetes", preflight.Pass("%s", in.KubernetesVersion))
-	for line := range strings.Lines(p.release.Info.Notes) {
-		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
-			in.report("values", preflight.Result{Severity: preflight.Warning, Message: warning})
+// explainRefusal looks for a cause of Helm's refusal to render the release for which there is better advice.
+func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error) error {
+	if values, ok := in.Helm.mergedValues(ctx); ok {
+		if _, _, err := parsePools(values); err != nil {
+			return err
 		}
 	}
-	if len(p.ranges) > 1 {
-		in.report("ranges", checkOverlap(p.ranges))
+	// Helm does not overwrite the CRDs of another release.
+	if other, _ := p.inventory.running(); other.hasSameCRDs && !p.upgrade {
+		return fmt.Errorf("%w\n\n%s is already installed. %s", refusal, other.name, other.fix)
 	}
-	in.report("nodes", p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+	return refusal
+}
+
+func (in *Installer) checkCluster(p *Plan, installedVersion string) {
+	fmt.Fprintln(in.Out, "Checking the cluster")
+	in.report(kubernetesCheck, preflight.Pass("%s", in.KubernetesVersion))
+	for line := range strings.Lines(p.release.Info.Notes) {
+		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
+			in.report(valuesCheck, preflight.Result{Severity: preflight.Warning, Message: warning})
+		}
+	}
+	if len(p.ranges) > 0 {
+		in.report(rangesCheck, checkOverlap(p.ranges, p.workloads.lists.unlistedRanges(p.live)))
+	}
+	in.report(nodesCheck, p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
 	if p.upgrade {
-		in.report("version", checkVersions(p.workloads, installedVersion, in.Build.Tag()))
-		in.report("bgp", p.inventory.checkRestart())
-		in.report("assigned-ips", p.inventory.checkRenumbering(p.oldRanges, p.ranges))
+		in.report(versionCheck, checkVersions(p.workloads, installedVersion, in.Build.Tag()))
+		in.report(bgpCheck, p.inventory.checkRestart())
+	}
+	// Pools and IPs outlive a release, so a new installation can change them too.
+	if deletions := p.workloads.lists.checkDeletions(p.live); p.upgrade || deletions.Severity != preflight.Passed {
+		in.report(deletionsCheck, deletions)
+	}
+	if r := p.live.Renumbering(p.pools); p.upgrade || len(r.Kept)+len(r.Dropped) > 0 {
+		in.report(assignedIPsCheck, checkRenumbering(r))
 	}
 	if firstPool := p.createsPool && len(p.inventory.pools.Items) == 0; firstPool || !p.upgrade {
-		in.report("other-load-balancers", p.inventory.checkOthers(p.workloads.class(), p.createsPool))
+		in.report(othersCheck, p.inventory.checkOthers(p.workloads.class(), p.createsPool))
 	}
 }
 
@@ -140,7 +166,7 @@ func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(in.Out, "A dry run does not check the images, the data plane or the IPs.")
+	fmt.Fprintln(in.Out, "A dry run does not check the images, the ports, the data plane or the network.")
 	if !p.upgrade {
 		kubectl := "kubectl" + in.Helm.clusterFlags("--context")
 		fmt.Fprintf(w, "%s create namespace %s &&\n", kubectl, in.Namespace)
@@ -212,35 +238,38 @@ func (in *Installer) createNamespace(ctx context.Context) error {
 
 func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	fmt.Fprintln(in.Out, "Pulling the images and checking the nodes")
+	ownPorts := in.speakerPorts(ctx, p.workloads)
 	reports, err := in.tryImages(ctx, p.workloads)
 	if ctx.Err() != nil {
 		return
 	}
 	if err != nil {
-		in.report("images", preflight.Result{Severity: preflight.Failure, Message: err.Error()})
-		fmt.Fprintln(in.Out, "  The data plane and the IPs were not checked.")
+		in.report(imagesCheck, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		fmt.Fprintln(in.Out, "  The ports, the data plane and the IPs were not checked.")
 		in.warned = true // ignoring the images must not skip the other checks without confirmation
 		return
 	}
-	in.report("images", preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
-	in.report("data-plane", reports.DataPlane())
+	in.report(imagesCheck, preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))
+	in.report(portsCheck, reports.Ports(p.workloads.hostPorts(), ownPorts))
+	in.report(dataPlaneCheck, reports.DataPlane())
 	usesARP := func(r poolRange) bool { return r.l2 && r.From.Is4() }
-	in.report("strict-arp", reports.StrictARP(slices.ContainsFunc(p.newRanges(), usesARP)))
+	in.report(strictARPCheck, reports.StrictARP(slices.ContainsFunc(p.newRanges(), usesARP)))
 	for _, r := range p.newRanges() {
 		if r.l2 {
-			in.report("subnet", reports.Subnet(r.Range))
+			in.report(subnetCheck, reports.Subnet(r.Range))
 		}
 		attached := reports.Attached(r.Range)
 		if len(attached) == 0 {
 			continue
 		}
 		probes := preflight.ToProbe(r.Range, p.inventory.assigned())
-		replies, err := in.probe(ctx, p.workloads, attached[0], probes)
+		found, err := in.probe(ctx, p.workloads, attached[0], probes)
 		if err != nil {
-			in.report("free-ips", preflight.Result{Severity: preflight.Warning, Message: "not checked: " + err.Error()})
+			message := "not checked: " + err.Error()
+			in.report(freeIPsCheck, preflight.Result{Severity: preflight.Warning, Message: message})
 			continue
 		}
-		in.report("free-ips", reports.Free(r.Range, probes, replies))
+		in.report(freeIPsCheck, reports.Free(r.Range, probes, found))
 	}
 }
 
@@ -267,13 +296,17 @@ func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 	return in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
 }
 
-// report prints and records the result of a check. Users pass the same name to --ignore-checks.
-func (in *Installer) report(name string, result preflight.Result) {
-	if result.Severity != preflight.Passed && slices.Contains(in.IgnoredChecks, name) {
+func (in *Installer) ignores(name check) bool {
+	return slices.Contains(in.IgnoredChecks, string(name))
+}
+
+// report prints and records the result of a check.
+func (in *Installer) report(name check, result preflight.Result) {
+	if result.Severity != preflight.Passed && in.ignores(name) {
 		result = preflight.Result{Severity: preflight.Ignored, Message: result.Message}
 	}
-	if result.Severity == preflight.Failure && !slices.Contains(in.failedChecks, name) {
-		in.failedChecks = append(in.failedChecks, name)
+	if result.Severity == preflight.Failure && !slices.Contains(in.failedChecks, string(name)) {
+		in.failedChecks = append(in.failedChecks, string(name))
 	}
 	if result.Severity == preflight.Warning {
 		in.warned = true

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
 )
@@ -25,15 +27,15 @@ func TestOnlyNamedChecksAreIgnored(t *testing.T) {
 	warning := preflight.Result{Severity: preflight.Warning}
 	in := Installer{Out: io.Discard, IgnoredChecks: []string{"subnet", "nodes"}}
 
-	in.report("subnet", failure)
-	in.report("nodes", warning)
+	in.report(subnetCheck, failure)
+	in.report(nodesCheck, warning)
 	if err := in.stopOnFailure(); err != nil || in.warned {
 		t.Errorf("ignored checks: got %v, warned: %t", err, in.warned)
 	}
 
-	in.report("free-ips", failure)
-	in.report("free-ips", failure)
-	in.report("bgp", warning)
+	in.report(freeIPsCheck, failure)
+	in.report(freeIPsCheck, failure)
+	in.report(bgpCheck, warning)
 	if err := in.stopOnFailure(); err == nil || !strings.HasSuffix(err.Error(), "=free-ips") || !in.warned {
 		t.Errorf("other checks: got %v, warned: %t", err, in.warned)
 	}
@@ -88,17 +90,47 @@ func TestTimeoutNamesTheStuckPod(t *testing.T) {
 		Spec:       corev1.PodSpec{NodeName: "node2"},
 		Status:     corev1.PodStatus{Phase: corev1.PodPending},
 	}
+	crashing := *pending.DeepCopy()
+	crashing.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name: "speaker",
+		LastTerminationState: corev1.ContainerState{
+			Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "a\nb\nc\nin use\n"},
+		},
+	}}
 	for _, tt := range []struct {
 		pods []corev1.Pod
 		want string
 	}{
 		{[]corev1.Pod{ready}, "timed out"},
+		{[]corev1.Pod{pending, crashing}, "container speaker exited with code 1 (Error)\n  b\n  c\n  in use"},
 		{[]corev1.Pod{ready, terminating}, "Pod old is still terminating; check node node1"},
 		{[]corev1.Pod{ready, terminating, pending}, `Pod new is not ready: it is Pending on node "node2"`},
 	} {
 		cluster := Cluster{Client: podClient{pods: tt.pods}}
 		if err := cluster.explainTimeout(t.Context(), errTimeout, nil); !strings.HasSuffix(err.Error(), tt.want) {
 			t.Errorf("got %q, want %q at the end", err, tt.want)
+		}
+	}
+}
+
+func TestPodSecurityAdviceDependsOnTheNamespace(t *testing.T) {
+	t.Parallel()
+	forbidden := apierrors.NewForbidden(corev1.Resource("pods"), "check", errors.New("denied"))
+	for _, tt := range []struct {
+		level     string
+		rejection error
+		advises   bool
+	}{
+		{"baseline", forbidden, true},
+		{"privileged", forbidden, false},
+		{"baseline", errors.New("connection reset"), false},
+	} {
+		labels := map[string]string{labelPodSecurity: tt.level}
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "lb", Labels: labels}}
+		cluster := Cluster{Client: fake.NewClientBuilder().WithObjects(namespace).Build(), Namespace: "lb"}
+		err := cluster.explainRejection(t.Context(), tt.rejection)
+		if strings.Contains(err.Error(), "kubectl label") != tt.advises {
+			t.Errorf("%s: got %v", tt.level, err)
 		}
 	}
 }

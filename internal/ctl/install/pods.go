@@ -85,9 +85,10 @@ func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Rep
 	if err != nil {
 		return nil, err
 	}
+	w.addPortChecks(&pod.Spec.Containers[0])
 	// A DaemonSet reports rejected Pods only in events.
 	if err := c.Client.Create(ctx, pod.DeepCopy(), client.DryRunAll); err != nil {
-		return nil, c.explainRejection(err)
+		return nil, c.explainRejection(ctx, err)
 	}
 	set := daemonSetOf(pod)
 	defer c.remove(ctx, set)
@@ -102,12 +103,18 @@ func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Rep
 	return reports, nil
 }
 
-func (c *Cluster) explainRejection(err error) error {
-	if !strings.Contains(err.Error(), "PodSecurity") {
-		return err
+// explainRejection adds advice if Pod Security admission may be what forbids a speaker Pod.
+func (c *Cluster) explainRejection(ctx context.Context, rejection error) error {
+	if !apierrors.IsForbidden(rejection) {
+		return rejection
 	}
-	return fmt.Errorf("%w\nThe speaker needs host networking: kubectl label --overwrite namespace %s %s=privileged",
-		err, c.Namespace, labelPodSecurity)
+	var namespace corev1.Namespace
+	err := c.Client.Get(ctx, client.ObjectKey{Name: c.Namespace}, &namespace)
+	if err != nil || namespace.Labels[labelPodSecurity] == "privileged" {
+		return rejection
+	}
+	return fmt.Errorf("%w\nThe speaker needs host networking. To make Pod Security allow that, run:\n"+
+		"kubectl label --overwrite namespace %s %s=privileged", rejection, c.Namespace, labelPodSecurity)
 }
 
 // daemonSetOf returns a DaemonSet that runs the container of a speaker Pod once on each node, and then idles.
@@ -162,26 +169,24 @@ func (c *Cluster) collectReports(ctx context.Context, set *appsv1.DaemonSet, int
 	return "", nil
 }
 
-// probe looks up IPs with ARP or NDP from one node, and returns the MAC addresses that reply.
-func (c *Cluster) probe(
-	ctx context.Context, w *workloads, node string, ips []netip.Addr,
-) (map[netip.Addr]string, error) {
+// probe looks up IPs with ARP or NDP from one node.
+func (c *Cluster) probe(ctx context.Context, w *workloads, node string, ips []netip.Addr) (preflight.Probed, error) {
 	args := []string{"preflight"}
 	for _, ip := range ips {
 		args = append(args, ip.String())
 	}
 	pod, err := c.temporaryPod(ctx, &w.speaker.Spec.Template.Spec, args...)
 	if err != nil {
-		return nil, err
+		return preflight.Probed{}, err
 	}
 	pod.Spec.NodeName = node
 	message, err := c.runPod(ctx, pod)
 	if err != nil {
-		return nil, err
+		return preflight.Probed{}, err
 	}
 	var report preflight.Report
 	err = json.Unmarshal([]byte(message), &report)
-	return report.Replies, err
+	return report.Probed, err
 }
 
 // temporaryPod returns a Pod with a component's image, privileges and nodes. It has no API token, no ports that could

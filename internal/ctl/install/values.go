@@ -5,6 +5,7 @@ package install
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -38,6 +39,9 @@ func parsePools(values []byte) (ranges []poolRange, createsPool bool, err error)
 	if err := json.Unmarshal(values, &v); err != nil {
 		return nil, false, fmt.Errorf("parse the values: %w", err)
 	}
+	if err := ValidateAddresses(splitList(v.Addresses)); err != nil {
+		return nil, false, fmt.Errorf("addresses: %w", err)
+	}
 	if ranges, err = parseRanges(splitList(v.Addresses), true); err != nil {
 		return nil, false, fmt.Errorf("addresses: %w", err)
 	}
@@ -54,13 +58,49 @@ func parsePools(values []byte) (ranges []poolRange, createsPool bool, err error)
 
 func parseRanges(texts []string, l2 bool) (ranges []poolRange, err error) {
 	for _, text := range texts {
-		ips, err := snapshot.ParseRange(text)
+		ips, err := parseRange(text)
 		if err != nil {
-			return nil, fmt.Errorf("%q: %w", text, err)
+			return nil, err
 		}
 		ranges = append(ranges, poolRange{Range: ips, l2: l2})
 	}
 	return ranges, nil
+}
+
+// ValidateAddresses checks the items of --addresses. Unlike a pool, it rejects a CIDR with host bits: whoever writes
+// 192.168.2.130/24 rarely means the whole LAN.
+func ValidateAddresses(texts []string) error {
+	for _, text := range texts {
+		ips, err := parseRange(text)
+		if err != nil {
+			return err
+		}
+		if prefix, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil && prefix != prefix.Masked() {
+			ip := prefix.Addr()
+			return fmt.Errorf("%s covers all of %s-%s. For one IP, use %s/%d; for several, %[4]s-LAST_IP; "+
+				"for the whole block, %[6]s", prefix, ips.From, ips.To, ip, ip.BitLen(), prefix.Masked())
+		}
+	}
+	return nil
+}
+
+// parseRange is snapshot.ParseRange with advice for common mistakes.
+func parseRange(text string) (model.Range, error) {
+	ips, err := snapshot.ParseRange(text)
+	if err == nil {
+		return ips, nil
+	}
+	first, last, isRange := strings.Cut(strings.ReplaceAll(text, " ", ""), "-")
+	from, _ := netip.ParseAddr(first)
+	to, _ := netip.ParseAddr(last)
+	switch {
+	case from.IsValid() && !isRange:
+		return ips, fmt.Errorf("%s is a single IP. For a pool with only that IP, use %[1]s/%d; "+
+			"for several, %[1]s-LAST_IP", from, from.BitLen())
+	case from.BitLen() == to.BitLen() && to.Less(from):
+		return ips, fmt.Errorf("%s is reversed; use %s-%s", text, to, from)
+	}
+	return ips, fmt.Errorf("%q: %w", text, err)
 }
 
 func splitList(value any) (items []string) {

@@ -55,19 +55,19 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 	if err := in.Client.Create(ctx, svc); err != nil {
 		return err
 	}
-	check := "announcement"
+	step := announcementCheck
 	err = in.awaitAnnouncement(ctx, svc)
 	if err == nil {
-		check = "test-service"
+		step = testServiceCheck
 		err = in.connect(ctx, p.workloads, host, snapshot.IngressIPs(svc.Status.LoadBalancer))
 	}
 	switch {
 	case errors.Is(err, errPoolsFull):
-		in.report("test-service", preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
+		in.report(testServiceCheck, preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
 		return nil
 	case errors.Is(err, errTimeout):
-		in.report(check, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
-		if slices.Contains(in.IgnoredChecks, check) {
+		in.report(step, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
+		if in.ignores(step) {
 			return nil
 		}
 		diagnose(model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name})
@@ -140,7 +140,7 @@ func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network
 		}
 		if obstacle != "" {
 			message := fmt.Sprintf("%s is announced, but %s", vip, obstacle)
-			in.report("test-service", preflight.Result{Severity: preflight.Warning, Message: message})
+			in.report(testServiceCheck, preflight.Result{Severity: preflight.Warning, Message: message})
 			continue
 		}
 		err := in.wait(ctx, func() (pending string, _ error) {
@@ -152,7 +152,7 @@ func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network
 		if err != nil {
 			return err
 		}
-		in.report("test-service", preflight.Pass("%s accepts connections from this host", vip))
+		in.report(testServiceCheck, preflight.Pass("%s accepts connections from this host", vip))
 	}
 	return nil
 }

@@ -3,9 +3,12 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -74,6 +77,12 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 		return err
 	}
 	pods, _ := c.pods(ctx, labels) // best effort
+	// A container that has exited is the most likely cause, and its failed probes are only a symptom.
+	for _, pod := range pods {
+		if exit := lastExit(&pod); exit != "" && pod.DeletionTimestamp == nil {
+			return fmt.Errorf("%w\nPod %s on node %s is not ready: %s", err, pod.Name, pod.Spec.NodeName, exit)
+		}
+	}
 	for _, pod := range pods {
 		if !ctl.PodReady(&pod) && pod.DeletionTimestamp == nil {
 			return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, c.whyNotReady(ctx, &pod))
@@ -86,6 +95,23 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 		}
 	}
 	return err
+}
+
+// lastExit describes why a container that is not ready last failed. It returns "" if there is none. The message is the
+// end of the container's log.
+func lastExit(pod *corev1.Pod) string {
+	const shownLines = 3
+	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+		if status.Ready || exit == nil || exit.ExitCode == 0 {
+			continue
+		}
+		lines := strings.Split(strings.TrimSpace(exit.Message), "\n")
+		lines = lines[max(0, len(lines)-shownLines):]
+		summary := fmt.Sprintf("container %s exited with code %d (%s)", status.Name, exit.ExitCode, exit.Reason)
+		return strings.TrimSpace(summary + "\n  " + strings.Join(lines, "\n  "))
+	}
+	return ""
 }
 
 // whyNotReady returns the last warning event of a Pod, or else its phase.

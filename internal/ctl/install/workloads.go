@@ -25,6 +25,8 @@ type workloads struct {
 	speaker    appsv1.DaemonSet
 	// isolated is true if a NetworkPolicy keeps clients away from the controller.
 	isolated bool
+	// lists are the objects that the controller will apply.
+	lists chartLists
 }
 
 // parseWorkloads reads a stream of YAML documents.
@@ -46,6 +48,11 @@ func parseWorkloads(rendered []byte) (*workloads, error) {
 	}
 	if w.controller.Name == "" || w.speaker.Name == "" {
 		return nil, errors.New("with these values, the chart installs no controller or no speaker")
+	}
+	if lists, ok := ctl.Args(w.controller.Spec.Template.Spec.Containers[0].Args).Value("chart-objects"); ok {
+		if err := json.Unmarshal([]byte(lists), &w.lists); err != nil {
+			return nil, fmt.Errorf("parse the controller's --chart-objects: %w", err)
+		}
 	}
 	return w, nil
 }

@@ -16,10 +16,12 @@ import (
 
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ndp"
+
+	"github.com/heraldlb/herald/internal/core/preflight"
 )
 
 const (
-	// resolveTime is how long Resolve collects replies. It does not stop at the first: a second host may reply too.
+	// resolveTime is how long Probe collects replies. It does not stop at the first: a second host may reply too.
 	resolveTime = 500 * time.Millisecond
 	// ackTimeout lets the kernel retransmit a lost SYN once, or a lost FIN three times.
 	ackTimeout = 2 * time.Second
@@ -60,9 +62,24 @@ func onLink(ifi *net.Interface, from, to netip.Addr) bool {
 	})
 }
 
-// Resolve sends an ARP request (RFC 826) or a neighbor solicitation (RFC 4861) for each IP, and returns for each the
-// sorted MAC addresses that reply. There must be at least one IP, and all of one family. It needs CAP_NET_RAW.
-func (Host) Resolve(iface string, ips []netip.Addr) (map[netip.Addr][]string, error) {
+// Resolve is like Probe, but returns the sorted MAC addresses that reply for each IP.
+func (h Host) Resolve(iface string, ips []netip.Addr) (map[netip.Addr][]string, error) {
+	replies, err := h.Probe(iface, ips)
+	if err != nil {
+		return nil, err
+	}
+	macs := map[netip.Addr][]string{}
+	for _, reply := range replies {
+		if at, known := slices.BinarySearch(macs[reply.IP], reply.MAC); !known {
+			macs[reply.IP] = slices.Insert(macs[reply.IP], at, reply.MAC)
+		}
+	}
+	return macs, nil
+}
+
+// Probe sends an ARP request (RFC 826) or a neighbor solicitation (RFC 4861) for each IP, and returns the distinct
+// replies. There must be at least one IP, and all of one family. It needs CAP_NET_RAW.
+func (Host) Probe(iface string, ips []netip.Addr) ([]preflight.Reply, error) {
 	ifi, err := net.InterfaceByName(iface)
 	if err != nil {
 		return nil, err
@@ -71,22 +88,21 @@ func (Host) Resolve(iface string, ips []netip.Addr) (map[netip.Addr][]string, er
 	if ips[0].Is6() {
 		probe = probeNDP
 	}
-	macs := map[netip.Addr][]string{}
-	err = probe(ifi, ips, func(ip netip.Addr, mac net.HardwareAddr) {
-		at, known := slices.BinarySearch(macs[ip], mac.String())
-		if !known && slices.Contains(ips, ip) {
-			macs[ip] = slices.Insert(macs[ip], at, mac.String())
+	var replies []preflight.Reply
+	err = probe(ifi, ips, func(reply preflight.Reply) {
+		if slices.Contains(ips, reply.IP) && !slices.Contains(replies, reply) {
+			replies = append(replies, reply)
 		}
 	})
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, fmt.Errorf("probe on %s: %w", iface, err)
 	}
-	return macs, nil
+	return replies, nil
 }
 
 // probeARP sends a request for each IP, and calls onReply for every ARP reply that arrives within resolveTime. It
 // always returns an error: os.ErrDeadlineExceeded if all went well.
-func probeARP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net.HardwareAddr)) error {
+func probeARP(ifi *net.Interface, ips []netip.Addr, onReply func(preflight.Reply)) error {
 	c, err := arp.Dial(ifi)
 	if err != nil {
 		return err
@@ -106,13 +122,13 @@ func probeARP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net
 			return err
 		}
 		if p.Operation == arp.OperationReply {
-			onReply(p.SenderIP, p.SenderHardwareAddr)
+			onReply(preflight.Reply{IP: p.SenderIP, MAC: p.SenderHardwareAddr.String()})
 		}
 	}
 }
 
 // probeNDP is probeARP for IPv6.
-func probeNDP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net.HardwareAddr)) error {
+func probeNDP(ifi *net.Interface, ips []netip.Addr, onReply func(preflight.Reply)) error {
 	c, _, err := ndp.Listen(ifi, ndp.Unspecified)
 	if err != nil {
 		return err
@@ -139,7 +155,7 @@ func probeNDP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net
 		}
 		for _, option := range reply.Options {
 			if mac, ok := option.(*ndp.LinkLayerAddress); ok {
-				onReply(reply.TargetAddress, mac.Addr)
+				onReply(preflight.Reply{IP: reply.TargetAddress, MAC: mac.Addr.String(), Override: reply.Override})
 			}
 		}
 	}

@@ -218,6 +218,13 @@ func prefixesByIndex(addrs []rtnl.Addr) (all, deprecated map[int][]netip.Prefix)
 	return all, deprecated
 }
 
+// GatewayOf returns the Interface.Gateway of the interface with that index.
+func GatewayOf(index int) netip.Addr {
+	interfaces := []Interface{{Index: index}}
+	addGateways(interfaces)
+	return interfaces[0].Gateway
+}
+
 // addGateways sets Interface.Gateway. For each family it looks up the route to an unused address, because listing
 // all routes would take long on a node with a full table. A change of the route is only noticed with the next change of
 // an interface.

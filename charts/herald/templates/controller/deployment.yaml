@@ -81,6 +81,7 @@ spec:
       containers:
         - name: controller
           {{- include "herald.image" (dict "root" . "name" "controller") | nindent 10 }}
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --log-level={{ $c.logLevel }}
             {{- include "herald.metricsArgs" (dict "root" . "secret" $metricsSecret) | nindent 12 }}

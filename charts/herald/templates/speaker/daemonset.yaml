@@ -73,6 +73,7 @@ spec:
       containers:
         - name: speaker
           {{- include "herald.image" (dict "root" . "name" "speaker") | nindent 10 }}
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --log-level={{ $s.logLevel }}
             {{- include "herald.metricsArgs" (dict "root" . "secret" $metricsSecret) | nindent 12 }}

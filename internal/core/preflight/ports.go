@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package preflight
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Port is a port on a node.
+type Port struct {
+	// Network is "tcp" or "udp".
+	Network string `json:"network"`
+	Number  int    `json:"number"`
+}
+
+// String returns "7946/tcp".
+func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network) }
+
+// Ports checks that the speaker can open its ports. own has those that the speakers being replaced hold, by node.
+func (r Reports) Ports(ports []Port, own map[string][]Port) Result {
+	var names, conflicts []string
+	for _, port := range ports {
+		names = append(names, port.String())
+		nodes := r.nodesWhere(func(n Report) bool { return slices.Contains(n.BusyPorts, port) })
+		nodes = slices.DeleteFunc(nodes, func(node string) bool { return slices.Contains(own[node], port) })
+		if len(nodes) > 0 {
+			conflicts = append(conflicts, fmt.Sprintf("%s is in use on %s", port, List(nodes)))
+		}
+	}
+	switch {
+	case len(conflicts) > 0:
+		return Result{
+			Severity: Failure,
+			Message:  strings.Join(conflicts, "\n"),
+			Fix: "Find the process with ss -tulpn on the node. Stop it, or change the port with --set:\n" +
+				"speaker.memberlist.mlBindPort, prometheus.metricsPort or speaker.healthProbePort.",
+		}
+	case len(own) > 0:
+		return Pass("%s are free, or belong to the running speakers", List(names))
+	}
+	return Pass("%s are free", List(names))
+}

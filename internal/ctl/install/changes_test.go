@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
+)
+
+const clusterWithService = `
+namespace: lb
+taken: "2026-03-01T12:00:00Z"
+namespaces: [{metadata: {name: a}}]
+services:
+- metadata: {name: web, namespace: a, annotations: {metallb.io/ip-allocated-from-pool: default}}
+  spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ipFamilies: [IPv4]}
+  status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}
+`
+
+func decode[T any](t *testing.T, text string) (value T) {
+	t.Helper()
+	if err := yaml.Unmarshal([]byte(text), &value); err != nil {
+		t.Fatal(err)
+	}
+	return value
+}
+
+func TestChangesAreComparedWithLivePools(t *testing.T) {
+	t.Parallel()
+	const (
+		same    = "{name: default, spec: {addresses: [192.0.2.0/28]}}"
+		moved   = "{name: default, spec: {addresses: [192.0.2.16/28]}}"
+		renamed = "{name: lan, spec: {addresses: [192.0.2.0/28]}}"
+		other   = "{name: other, spec: {addresses: [192.0.2.16/28]}}"
+		pinned  = "{name: default, spec: {addresses: [192.0.2.0/28], serviceAllocation: {namespaces: [b]}}}"
+		dhcp    = "{name: default, spec: {dhcp: {}}}"
+		resized = "{name: default, spec: {dhcp: {maxLeases: 9}}}"
+		lease   = `{dhcp: {leases: [{service: a/web, mac: "02:00:00:00:00:01", address: 192.0.2.1, ` +
+			`since: "2026-03-01T11:59:00Z"}]}}`
+	)
+	pools := func(entries ...string) string { return "ipAddressPools: [" + strings.Join(entries, ",") + "]" }
+	edit := func(pool *v1beta1.IPAddressPool) { pool.Spec.Addresses = []string{"192.0.2.0/28"} }
+	disown := func(pool *v1beta1.IPAddressPool) { pool.Labels = nil }
+	grant := func(pool *v1beta1.IPAddressPool) { pool.Status = decode[v1beta1.IPAddressPoolStatus](t, lease) }
+	for name, tt := range map[string]struct {
+		before, after  string
+		since          func(*v1beta1.IPAddressPool) // what happened to the pool in between
+		drops, deletes bool
+	}{
+		"unchanged":              {before: same, after: pools(same)},
+		"value unset":            {before: same, after: "{}"},
+		"range replaced":         {before: same, after: pools(moved), drops: true},
+		"pool renamed":           {before: same, after: pools(renamed), deletes: true},
+		"pool replaced":          {before: same, after: pools(other), drops: true, deletes: true},
+		"last pool deleted":      {before: same, after: pools(), drops: true, deletes: true},
+		"pool restricted":        {before: same, after: pools(pinned), drops: true},
+		"user's pool":            {before: same, since: disown, after: pools(other)},
+		"edit kept":              {before: moved, since: edit, after: pools(moved)},
+		"edit overwritten":       {before: "{name: default}", since: edit, after: pools(moved), drops: true},
+		"DHCP pool changed":      {before: dhcp, since: grant, after: pools(resized)},
+		"DHCP pool replaced":     {before: dhcp, since: grant, after: pools(other), drops: true, deletes: true},
+		"range replaced by DHCP": {before: same, after: pools(dhcp), drops: true},
+	} {
+		live := decode[*ctl.Cluster](t, clusterWithService)
+		var err error
+		if live.Pools, err = decode[chartLists](t, pools(tt.before)).poolsAfter(live); err != nil {
+			t.Fatal(err)
+		}
+		if tt.since != nil {
+			tt.since(live.Pools[0])
+		}
+		lists := decode[chartLists](t, tt.after)
+		after, err := lists.poolsAfter(live)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := checkRenumbering(live.Renumbering(after))
+		if (got.Severity == preflight.Failure) != tt.drops || !strings.Contains(got.Message, "a/web") {
+			t.Errorf("%s: got %+v", name, got)
+		}
+		if got := lists.checkDeletions(live); (got.Severity == preflight.Warning) != tt.deletes {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

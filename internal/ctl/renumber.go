@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"net/netip"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// Renumbering is the effect of a change of pools on the Services that have an IP. It has their names.
+type Renumbering struct {
+	// Kept are the Services whose IPs all remain in a pool.
+	Kept []string
+	// Dropped are the Services that lose an IP, or that are left without any pool.
+	Dropped []string
+}
+
+// Renumbering runs the allocator as if these pools replaced the cluster's. It leaves out the Services that Herald would
+// not touch.
+func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
+	var r Renumbering
+	if len(pools) == 0 && len(c.Pools) == 0 {
+		return r
+	}
+	next := *c
+	next.Pools = pools
+	v := NewView(&next)
+	for i := range v.snap.Services {
+		svc := &v.snap.Services[i]
+		d := v.decision(svc.Key)
+		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || d.Reason.Code == reason.OtherLoadBalancer {
+			continue
+		}
+		isLost := func(ip netip.Addr) bool {
+			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
+		}
+		if len(pools) == 0 || slices.ContainsFunc(svc.Assigned, isLost) {
+			r.Dropped = append(r.Dropped, svc.Key.String())
+		} else {
+			r.Kept = append(r.Kept, svc.Key.String())
+		}
+	}
+	return r
+}
+
+// lacksLease reports whether all the named pools use DHCP, and none has leased the IP. That happens when a pool is
+// converted to DHCP: the Service keeps its IP only until the server refuses it.
+func lacksLease(pools []*v1beta1.IPAddressPool, names []string, ip netip.Addr) bool {
+	isForIP := func(lease v1beta1.Lease) bool { return lease.Address == ip.String() }
+	lacks := false
+	for _, pool := range pools {
+		if !slices.Contains(names, pool.Name) {
+			continue
+		}
+		leases := ptr.Deref(pool.Status.DHCP, v1beta1.DHCPStatus{}).Leases
+		if pool.Spec.DHCP == nil || slices.ContainsFunc(leases, isForIP) {
+			return false
+		}
+		lacks = true
+	}
+	return lacks
+}
