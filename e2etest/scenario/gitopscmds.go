@@ -8,8 +8,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
-	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -100,7 +99,7 @@ func (s *session) serveRegistry(certFile string) error {
 	if err := os.WriteFile(certFile, certPEM, 0o600); err != nil {
 		return err
 	}
-	quiet := log.New(io.Discard, "", 0)
+	quiet := slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	handler := registry.New(registry.Logger(quiet))
 	server := &httptest.Server{
 		Config: &http.Server{Handler: handler, ErrorLog: quiet, ReadHeaderTimeout: defaultWait},
