@@ -106,7 +106,8 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 	case strings.Contains(c.Image, "kube-vip") && kubeVIPServices:
 		return otherLoadBalancer{name: "kube-vip", fix: migrateFrom + "kube-vip"}, true
 	case strings.Contains(c.Image, "klipper-lb"):
-		const fix = "Start k3s with --disable=servicelb. Or: " + migrateFrom + "servicelb"
+		const fix = "Start k3s with --disable=servicelb, and remove ServiceLB's finalizer from its Services " +
+			"(see docs/how-to/k3s.md). Or: " + migrateFrom + "servicelb"
 		return otherLoadBalancer{name: "ServiceLB", fix: fix}, true
 	}
 	return other, false
