@@ -18,6 +18,8 @@ type Renumbering struct {
 	Kept []string
 	// Dropped are the Services that lose an IP, or that are left without any pool.
 	Dropped []string
+	// Adopted are the Services that lose an IP which another load balancer has left, when the first pool is created.
+	Adopted []string
 }
 
 // Renumbering runs the allocator as if these pools replaced the cluster's. It leaves out the Services that Herald would
@@ -39,10 +41,13 @@ func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
 		isLost := func(ip netip.Addr) bool {
 			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
 		}
-		if len(pools) == 0 || slices.ContainsFunc(svc.Assigned, isLost) {
-			r.Dropped = append(r.Dropped, svc.Key.String())
-		} else {
+		switch {
+		case len(pools) > 0 && !slices.ContainsFunc(svc.Assigned, isLost):
 			r.Kept = append(r.Kept, svc.Key.String())
+		case len(svc.AssignedPools) == 0 && len(c.Pools) == 0:
+			r.Adopted = append(r.Adopted, svc.Key.String())
+		default:
+			r.Dropped = append(r.Dropped, svc.Key.String())
 		}
 	}
 	return r

@@ -102,7 +102,7 @@ func deletedFrom[T metav1.Object](l chartLists, value, kind string, objects []T)
 	return names
 }
 
-// checkRenumbering fails if a Service would lose an IP.
+// checkRenumbering fails if a Service would lose an IP that it has from a pool.
 func checkRenumbering(r ctl.Renumbering) preflight.Result {
 	switch {
 	case len(r.Dropped) > 0:
@@ -111,6 +111,12 @@ func checkRenumbering(r ctl.Renumbering) preflight.Result {
 			Message:  "no pool would keep the IPs of " + preflight.List(r.Dropped),
 			Fix: "Include their ranges or DHCP pool in the values: a new list replaces the old one.\n" +
 				"If you ignore this check, these Services get other IPs, or become unreachable.",
+		}
+	case len(r.Adopted) > 0:
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(r.Adopted),
+			Fix:      "To keep these IPs, see: heraldctl migrate from --help",
 		}
 	case len(r.Kept) == 0:
 		return preflight.Pass("no Service has an IP from a pool")

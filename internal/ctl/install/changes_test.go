@@ -89,3 +89,18 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 		}
 	}
 }
+
+// ServiceLB and kube-vip leave their IPs in the status of Services. Those are no reason to refuse the first pool.
+func TestFirstPoolReplacesLeftoverIP(t *testing.T) {
+	t.Parallel()
+	live := decode[*ctl.Cluster](t, clusterWithService)
+	live.Services[0].Annotations = nil
+	lists := decode[chartLists](t, "ipAddressPools: [{name: default, spec: {addresses: [198.51.100.0/28]}}]")
+	after, err := lists.poolsAfter(live)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := checkRenumbering(live.Renumbering(after)); got.Severity != preflight.Warning {
+		t.Errorf("got %+v, want a warning", got)
+	}
+}

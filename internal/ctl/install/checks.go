@@ -35,8 +35,7 @@ type inventory struct {
 	systemPods corev1.PodList // includes static Pods
 	pools      v1beta1.IPAddressPoolList
 	peers      v1beta2.BGPPeerList
-	// ciliumIPAM is the result of runsCiliumIPAM.
-	ciliumIPAM bool
+	cilium     ciliumScope
 }
 
 func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
@@ -54,7 +53,7 @@ func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
 		}
 	}
 	var err error
-	inv.ciliumIPAM, err = c.runsCiliumIPAM(ctx)
+	inv.cilium, err = c.readCiliumScope(ctx)
 	return inv, err
 }
 
@@ -113,7 +112,7 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 	return other, false
 }
 
-// running returns the first load balancer that it recognizes.
+// running returns the first load balancer that it recognizes by its containers.
 func (inv *inventory) running() (other otherLoadBalancer, found bool) {
 	var containers []corev1.Container
 	for _, set := range inv.daemonSets.Items {
@@ -129,18 +128,22 @@ func (inv *inventory) running() (other otherLoadBalancer, found bool) {
 			return other, true
 		}
 	}
-	if inv.ciliumIPAM {
-		return otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium"}, true
-	}
 	return other, false
 }
 
 // checkOthers looks for a load balancer that would compete for the same Services. Without a pool, Herald does not
 // compete, which is how a migration begins.
 func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Result {
-	if other, found := inv.running(); found {
+	other, found := inv.running()
+	servesClass := class == ""
+	if inv.cilium.manages(class) || (!found && inv.cilium == ciliumByDefault) {
+		other = otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium"}
+		found = true
+		servesClass = inv.cilium.manages(class)
+	}
+	if found {
 		result := preflight.Result{Severity: preflight.Warning, Message: other.name + " is installed", Fix: other.fix}
-		if class != "" {
+		if !servesClass {
 			result.Fix = "Make sure that it does not serve the " + class + " class, and that it uses other IPs."
 		} else if createsPool || len(inv.pools.Items) > 0 {
 			result.Severity = preflight.Failure
@@ -181,6 +184,27 @@ func (inv *inventory) servedByOthers(class string) (names []string) {
 		}
 	}
 	return names
+}
+
+// checkClassChange fails if Services of the class that Herald will stop serving have IPs from its pools.
+func (inv *inventory) checkClassChange(oldClass string) preflight.Result {
+	var names []string
+	inPool := func(ip netip.Addr) bool { return inv.hasRange(ip, ip) }
+	for i := range inv.services.Items {
+		svc := &inv.services.Items[i]
+		fromPool := len(snapshot.AllocatedPools(svc)) > 0 || slices.ContainsFunc(snapshot.Assigned(svc), inPool)
+		if fromPool && ptr.Deref(svc.Spec.LoadBalancerClass, "") == oldClass {
+			names = append(names, svc.Namespace+"/"+svc.Name)
+		}
+	}
+	if len(names) == 0 {
+		return preflight.Pass("no Service of the previous loadBalancerClass has an IP from a pool")
+	}
+	return preflight.Result{
+		Severity: preflight.Failure,
+		Message:  "with another loadBalancerClass, Herald would stop announcing " + preflight.List(names),
+		Fix:      "Keep the class: that of a Service cannot be changed. Or delete these Services first.",
+	}
 }
 
 // hasRange reports whether one range of an existing pool contains both IPs.

@@ -72,8 +72,13 @@ func TestChecks(t *testing.T) {
 		{"failed: ServiceLB", inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}}").checkOthers("", true)},
 		{"warning: ServiceLB", inventoryOf(t, "node", fmt.Sprintf(k3s, "")).checkOthers("", true)},
 		{"ok: found no", inventoryOf(t, "node", fmt.Sprintf(k3s, `,"--disable","servicelb"`)).checkOthers("", true)},
-		{"failed: Cilium", (&inventory{ciliumIPAM: true}).checkOthers("", true)},
-		{"warning: Cilium", (&inventory{ciliumIPAM: true}).checkOthers("", false)},
+		{"failed: Cilium", (&inventory{cilium: ciliumByDefault}).checkOthers("", true)},
+		{"warning: Cilium", (&inventory{cilium: ciliumByDefault}).checkOthers("", false)},
+		{"warning: Cilium", (&inventory{cilium: ciliumByDefault}).checkOthers("example.com/lb", true)},
+		{"failed: Cilium", (&inventory{cilium: ciliumOwnClasses}).checkOthers("io.cilium/l2-announcer", true)},
+		{"ok: found no", (&inventory{cilium: ciliumOwnClasses}).checkOthers("", true)},
+		{"failed: a/web", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkClassChange("")},
+		{"ok: no Service", inventoryOf(t, "service", service).checkClassChange("")},
 		{"warning: a/web", inventoryOf(t, "service", service).checkOthers("", true)},
 		{"ok: found no", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
 		{"ok: found no", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
@@ -151,7 +156,7 @@ func TestCiliumConfiguration(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(data), &config.Data); err != nil {
 			t.Fatal(err)
 		}
-		if got := enablesCiliumIPAM(config); got != want {
+		if got := configuredCiliumScope(config).manages(""); got != want {
 			t.Errorf("%s: got %t", data, got)
 		}
 	}

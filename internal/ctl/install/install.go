@@ -60,6 +60,8 @@ type Plan struct {
 	// ranges are those in the values.
 	ranges      []poolRange
 	createsPool bool
+	// installedClass is the loadBalancerClass before an upgrade.
+	installedClass string
 }
 
 // newRanges returns the ranges in the values that no pool has yet.
@@ -96,6 +98,11 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	}
 	if p.pools, err = p.workloads.lists.poolsAfter(p.live); err != nil {
 		return nil, err
+	}
+	if upgrade {
+		if p.installedClass, err = in.Helm.installedClass(ctx); err != nil {
+			return nil, err
+		}
 	}
 	p.inventory.forget(&p.workloads.speaker)
 	in.checkCluster(p, from)
@@ -136,10 +143,15 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	if deletions := p.workloads.lists.checkDeletions(p.live); p.upgrade || deletions.Severity != preflight.Passed {
 		in.report(deletionsCheck, deletions)
 	}
-	if r := p.live.Renumbering(p.pools); p.upgrade || len(r.Kept)+len(r.Dropped) > 0 {
+	if r := p.live.Renumbering(p.pools); p.upgrade || len(r.Kept)+len(r.Dropped)+len(r.Adopted) > 0 {
 		in.report(assignedIPsCheck, checkRenumbering(r))
 	}
-	if firstPool := p.createsPool && len(p.inventory.pools.Items) == 0; firstPool || !p.upgrade {
+	changesClass := p.upgrade && p.installedClass != p.workloads.class()
+	if changesClass {
+		in.report(assignedIPsCheck, p.inventory.checkClassChange(p.installedClass))
+	}
+	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
+	if firstPool || changesClass || !p.upgrade {
 		in.report(othersCheck, p.inventory.checkOthers(p.workloads.class(), p.createsPool))
 	}
 }
