@@ -66,7 +66,8 @@ func TestRelease(t *testing.T) {
 
 	v.underTraffic(func() { v.prints(firstVersion+" to "+secondVersion, newCLI, "upgrade") })
 	v.prints(secondVersion, "kubectl", "exec", "-n", "metallb-system", "ds/herald-speaker", "--", "/speaker", "version")
-	v.prints("drop the IPs of default/my-lb", "sh", "-c", `! "$0" upgrade --addresses=192.168.2.150/32`, newCLI)
+	v.prints("no pool would keep the IPs of default/my-lb",
+		"sh", "-c", `! "$0" upgrade --addresses=192.168.2.150/32`, newCLI)
 	v.prints(releasePool, "helm", "get", "values", "herald", "-n", "metallb-system")
 
 	v.prints("uninstalled", newCLI, "uninstall", "--yes")
