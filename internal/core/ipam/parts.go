@@ -236,9 +236,11 @@ func mergedReason(parts []service, reasons []reason.Reason) reason.Reason {
 		why := reasons[i]
 		switch {
 		case why.Code == reason.AddressAssigned:
+			// Nothing to report but the IP.
 		case why.Code == reason.AddressKept:
 			goodCode = why.Code
 		case part.keepOnly:
+			// This part requests no IP, so lacking one is not a problem.
 		case part.isPreferredFamily() && why.Code != reason.LeasePending:
 			goodCode = reason.SecondFamilyMissing
 			problems = append(problems, why.Text)
