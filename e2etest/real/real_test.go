@@ -88,6 +88,23 @@ type inspector struct {
 	*lab.Lab
 }
 
+// startLab starts a lab in a temporary directory, and stops it when the test ends.
+func startLab(t *testing.T, o lab.Options) inspector {
+	t.Helper()
+	o.StateDir = t.TempDir()
+	o.Progress = t.Output()
+	l, err := lab.Up(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	return inspector{T: t, Lab: l}
+}
+
 // contains repeats a command on the control plane's host, or on the one named in front of a colon, until its output
 // contains text.
 func (v inspector) contains(text string, argv ...string) {

@@ -5,7 +5,6 @@
 package real_test
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -121,18 +120,7 @@ func (v inspector) prints(want string, argv ...string) {
 
 // labWithRegistry starts an empty cluster that reaches a registry at its loopback address.
 func labWithRegistry(t *testing.T, host string, handler http.Handler) inspector {
-	l, err := lab.Up(t.Context(), lab.Options{
-		Name: "test-release", Nodes: 2, NoInstall: true, StateDir: t.TempDir(), Progress: t.Output(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	v := inspector{T: t, Lab: l}
+	v := startLab(t, lab.Options{Name: "test-release", Nodes: 2, NoInstall: true})
 	v.listen("cp", host, handler)
 	for _, node := range []string{"node1", "node2"} {
 		v.listen(node, host, handler)

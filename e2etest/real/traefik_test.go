@@ -86,24 +86,13 @@ func installTraefik(t *testing.T) inspector {
 	pool := page.Blocks[0]
 	values := page.Blocks[1]
 
-	l, err := lab.Up(t.Context(), lab.Options{
-		Name:     "traefik",
-		Nodes:    3,
-		StateDir: t.TempDir(),
-		Progress: t.Output(),
-		Images:   map[string]string{"traefik": traefikBinary},
+	v := startLab(t, lab.Options{
+		Name:   "traefik",
+		Nodes:  3,
+		Images: map[string]string{"traefik": traefikBinary},
 		// As in the scenarios, a busy host must not cause a failover.
 		ChartValues: []string{"speaker.failoverAfter=3s"},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	v := inspector{T: t, Lab: l}
 	v.feed(pool.Text+"---"+application, "kubectl", "apply", "-f", "-")
 	v.feed(values.Text, "helm", "install", "traefik", "testdata/traefik", "-n", "traefik", "--create-namespace",
 		"-f", "-", "--wait")

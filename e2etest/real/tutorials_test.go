@@ -64,20 +64,10 @@ func newTutorial(t *testing.T, o lab.Options) tutorial {
 	t.Helper()
 	o.Name = "tutorial"
 	o.NoInstall = true
-	o.StateDir = t.TempDir()
-	o.Progress = t.Output()
-	l, err := lab.Up(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
+	v := startLab(t, o)
 	// Every lab has this namespace, but the reader's cluster does not.
-	inspector{T: t, Lab: l}.run("cp", "kubectl", "delete", "namespace", "metallb-system")
-	return tutorial{T: t, lab: l, shells: map[string]*shell{}}
+	v.run("cp", "kubectl", "delete", "namespace", "metallb-system")
+	return tutorial{T: t, lab: v.Lab, shells: map[string]*shell{}}
 }
 
 // follow runs the page docs/NAME.md.
