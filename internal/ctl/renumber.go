@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -18,7 +19,7 @@ type Renumbering struct {
 	Kept []string
 	// Dropped are the Services that lose an IP, or that are left without any pool.
 	Dropped []string
-	// Adopted are the Services that lose an IP which another load balancer has left, when the first pool is created.
+	// Adopted are the Services that get an IP from a pool in place of one that another load balancer has left.
 	Adopted []string
 }
 
@@ -29,6 +30,7 @@ func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
 	if len(pools) == 0 && len(c.Pools) == 0 {
 		return r
 	}
+	poolIPs := c.PoolIPs()
 	next := *c
 	next.Pools = pools
 	v := NewView(&next)
@@ -41,16 +43,37 @@ func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
 		isLost := func(ip netip.Addr) bool {
 			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
 		}
+		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, poolIPs.Contains)
+		getsIP := len(d.Addresses) > 0 || d.Reason.Code == reason.LeasePending
 		switch {
-		case len(pools) > 0 && !slices.ContainsFunc(svc.Assigned, isLost):
+		case len(pools) == 0:
+			r.Dropped = append(r.Dropped, svc.Key.String())
+		case !slices.ContainsFunc(svc.Assigned, isLost):
 			r.Kept = append(r.Kept, svc.Key.String())
-		case len(svc.AssignedPools) == 0 && len(c.Pools) == 0:
+		case isLeftover && getsIP:
 			r.Adopted = append(r.Adopted, svc.Key.String())
 		default:
 			r.Dropped = append(r.Dropped, svc.Key.String())
 		}
 	}
 	return r
+}
+
+// IPSet is a set of IPs.
+type IPSet []model.Range
+
+// Contains reports whether an IP is in the set.
+func (s IPSet) Contains(ip netip.Addr) bool {
+	return slices.ContainsFunc(s, func(r model.Range) bool { return r.Contains(ip) })
+}
+
+// PoolIPs returns the IPs of the cluster's pools as the allocator sees them, including DHCP leases and IPv6 prefixes.
+func (c *Cluster) PoolIPs() IPSet {
+	var ips IPSet
+	for _, pool := range NewView(c).snap.Pools {
+		ips = append(ips, pool.Ranges...)
+	}
+	return ips
 }
 
 // lacksLease reports whether all the named pools use DHCP, and none has leased the IP. That happens when a pool is

@@ -90,17 +90,38 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 	}
 }
 
-// ServiceLB and kube-vip leave their IPs in the status of Services. Those are no reason to refuse the first pool.
-func TestFirstPoolReplacesLeftoverIP(t *testing.T) {
+// ServiceLB and kube-vip leave their IPs in the status of Services. That is no reason to refuse a pool, provided that
+// it has other IPs for them.
+func TestLeftoverIPIsReplaced(t *testing.T) {
 	t.Parallel()
-	live := decode[*ctl.Cluster](t, clusterWithService)
-	live.Services[0].Annotations = nil
-	lists := decode[chartLists](t, "ipAddressPools: [{name: default, spec: {addresses: [198.51.100.0/28]}}]")
-	after, err := lists.poolsAfter(live)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := checkRenumbering(live.Renumbering(after)); got.Severity != preflight.Warning {
-		t.Errorf("got %+v, want a warning", got)
+	const (
+		ipv4 = "ipAddressPools: [{name: default, spec: {addresses: [198.51.100.0/28]}}]"
+		ipv6 = "ipAddressPools: [{name: default, spec: {addresses: ['2001:db8::/120']}}]"
+		dhcp = "ipAddressPools: [{name: default, spec: {dhcp: {}}}]"
+		same = "ipAddressPools: [{name: default, spec: {addresses: [192.0.2.0/28]}}]"
+	)
+	for name, tt := range map[string]struct {
+		before, after string
+		want          preflight.Severity
+	}{
+		"first pool":           {"{}", ipv4, preflight.Warning},
+		"first pool uses DHCP": {"{}", dhcp, preflight.Warning},
+		"pool existed":         {ipv4, ipv4, preflight.Warning},
+		"no IP of its family":  {"{}", ipv6, preflight.Failure},
+		"IP was from a pool":   {same, ipv4, preflight.Failure},
+	} {
+		live := decode[*ctl.Cluster](t, clusterWithService)
+		live.Services[0].Annotations = nil
+		var err error
+		if live.Pools, err = decode[chartLists](t, tt.before).poolsAfter(live); err != nil {
+			t.Fatal(err)
+		}
+		after, err := decode[chartLists](t, tt.after).poolsAfter(live)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := checkRenumbering(live.Renumbering(after)); got.Severity != tt.want {
+			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
+		}
 	}
 }

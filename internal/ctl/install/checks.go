@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -36,6 +37,8 @@ type inventory struct {
 	pools      v1beta1.IPAddressPoolList
 	peers      v1beta2.BGPPeerList
 	cilium     ciliumScope
+	// poolIPs are the IPs of the existing pools.
+	poolIPs ctl.IPSet
 }
 
 func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
@@ -78,6 +81,9 @@ type otherLoadBalancer struct {
 	name, fix string
 	// hasSameCRDs is true if it installs CRDs with the names of Herald's.
 	hasSameCRDs bool
+	namespace   string
+	// serves reports whether it serves the Services of a loadBalancerClass.
+	serves func(class string) bool
 }
 
 // migrateFrom is advice that ends with the name of a load balancer.
@@ -112,43 +118,57 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 	return other, false
 }
 
-// running returns the first load balancer that it recognizes by its containers.
-func (inv *inventory) running() (other otherLoadBalancer, found bool) {
-	var containers []corev1.Container
+// others returns the load balancers that are running.
+func (inv *inventory) others() (others []otherLoadBalancer) {
 	for _, set := range inv.daemonSets.Items {
-		containers = append(containers, set.Spec.Template.Spec.Containers...)
+		others = append(others, identifyAll(set.Namespace, set.Spec.Template.Spec.Containers)...)
 	}
 	for _, pod := range inv.systemPods.Items {
 		if _, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; static {
-			containers = append(containers, pod.Spec.Containers...)
+			others = append(others, identifyAll(pod.Namespace, pod.Spec.Containers)...)
 		}
 	}
+	if inv.cilium != ciliumOff {
+		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium", serves: inv.cilium.manages}
+		others = append(others, cilium)
+	}
+	return others
+}
+
+// identifyAll returns the load balancers among the containers of a Pod.
+func identifyAll(namespace string, containers []corev1.Container) (others []otherLoadBalancer) {
 	for _, container := range containers {
-		if other, found = identify(container); found {
-			return other, true
+		if other, found := identify(container); found {
+			// Only MetalLB and Herald have this flag. kube-vip and ServiceLB serve the Services without a class.
+			ownClass, _ := ctl.Args(container.Args).Value("lb-class")
+			other.serves = func(class string) bool { return class == ownClass }
+			other.namespace = namespace
+			others = append(others, other)
 		}
 	}
-	return other, false
+	return others
+}
+
+// poolsInUse reports whether a running MetalLB or Herald allocates from the pools in a namespace.
+func (inv *inventory) poolsInUse(namespace string) bool {
+	return slices.ContainsFunc(inv.others(), func(other otherLoadBalancer) bool {
+		return other.hasSameCRDs && other.namespace == namespace
+	})
 }
 
 // checkOthers looks for a load balancer that would compete for the same Services. Without a pool, Herald does not
 // compete, which is how a migration begins.
 func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Result {
-	other, found := inv.running()
-	servesClass := class == ""
-	if inv.cilium.manages(class) || (!found && inv.cilium == ciliumByDefault) {
-		other = otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium"}
-		found = true
-		servesClass = inv.cilium.manages(class)
-	}
-	if found {
-		result := preflight.Result{Severity: preflight.Warning, Message: other.name + " is installed", Fix: other.fix}
-		if !servesClass {
-			result.Fix = "Make sure that it does not serve the " + class + " class, and that it uses other IPs."
-		} else if createsPool || len(inv.pools.Items) > 0 {
-			result.Severity = preflight.Failure
+	others := inv.others()
+	for _, other := range others {
+		if !other.serves(class) {
+			continue
 		}
-		return result
+		severity := preflight.Warning
+		if createsPool || len(inv.pools.Items) > 0 {
+			severity = preflight.Failure
+		}
+		return preflight.Result{Severity: severity, Message: other.name + " is installed", Fix: other.fix}
 	}
 	if names := inv.servedByOthers(class); len(names) > 0 {
 		return preflight.Result{
@@ -164,6 +184,13 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 			Fix:      "Start every k3s server with --disable=servicelb.",
 		}
 	}
+	if len(others) > 0 {
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  others[0].name + " is installed",
+			Fix:      "Make sure that it does not serve Herald's loadBalancerClass, and that it uses other IPs.",
+		}
+	}
 	return preflight.Pass("found no MetalLB, kube-vip, ServiceLB, Cilium LB-IPAM or other Herald")
 }
 
@@ -176,7 +203,7 @@ func enablesServiceLB(node corev1.Node) bool {
 
 // servedByOthers names the Services of a class that have an IP from outside the existing pools.
 func (inv *inventory) servedByOthers(class string) (names []string) {
-	isForeign := func(ip netip.Addr) bool { return !inv.hasRange(ip, ip) }
+	isForeign := func(ip netip.Addr) bool { return !inv.poolIPs.Contains(ip) }
 	for _, svc := range inv.services.Items {
 		ownClass := ptr.Deref(svc.Spec.LoadBalancerClass, "")
 		if ownClass == class && slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isForeign) {
@@ -186,24 +213,22 @@ func (inv *inventory) servedByOthers(class string) (names []string) {
 	return names
 }
 
-// checkClassChange fails if Services of the class that Herald will stop serving have IPs from its pools.
-func (inv *inventory) checkClassChange(oldClass string) preflight.Result {
+// checkClass fails if Services have IPs from Herald's pools, but not the class that Herald will serve.
+func (inv *inventory) checkClass(class string) preflight.Result {
 	var names []string
-	inPool := func(ip netip.Addr) bool { return inv.hasRange(ip, ip) }
-	for i := range inv.services.Items {
-		svc := &inv.services.Items[i]
-		fromPool := len(snapshot.AllocatedPools(svc)) > 0 || slices.ContainsFunc(snapshot.Assigned(svc), inPool)
-		if fromPool && ptr.Deref(svc.Spec.LoadBalancerClass, "") == oldClass {
+	for _, svc := range inv.services.Items {
+		ownClass := ptr.Deref(svc.Spec.LoadBalancerClass, "")
+		if ownClass != class && slices.ContainsFunc(snapshot.Assigned(&svc), inv.poolIPs.Contains) {
 			names = append(names, svc.Namespace+"/"+svc.Name)
 		}
 	}
 	if len(names) == 0 {
-		return preflight.Pass("no Service of the previous loadBalancerClass has an IP from a pool")
+		return preflight.Pass("no Service of another loadBalancerClass has an IP from a pool")
 	}
 	return preflight.Result{
 		Severity: preflight.Failure,
-		Message:  "with another loadBalancerClass, Herald would stop announcing " + preflight.List(names),
-		Fix:      "Keep the class: that of a Service cannot be changed. Or delete these Services first.",
+		Message:  "with this loadBalancerClass, Herald would not announce the IPs of " + preflight.List(names),
+		Fix:      "Use the class of these Services, which cannot be changed. Or delete them first.",
 	}
 }
 
@@ -224,7 +249,7 @@ func (inv *inventory) assigned() map[netip.Addr]bool {
 	ips := map[netip.Addr]bool{}
 	for _, svc := range inv.services.Items {
 		for _, ip := range snapshot.IngressIPs(svc.Status.LoadBalancer) {
-			ips[ip] = inv.hasRange(ip, ip)
+			ips[ip] = inv.poolIPs.Contains(ip)
 		}
 	}
 	return ips

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 // inventoryOf parses pairs of a resource and one object in YAML.
@@ -30,6 +31,11 @@ func inventoryOf(t *testing.T, pairs ...string) *inventory {
 			t.Fatal(err)
 		}
 	}
+	live := &ctl.Cluster{}
+	for i := range inv.pools.Items {
+		live.Pools = append(live.Pools, &inv.pools.Items[i])
+	}
+	inv.poolIPs = live.PoolIPs()
 	return inv
 }
 
@@ -53,6 +59,18 @@ func TestChecks(t *testing.T) {
 		k3s     = `{metadata: {annotations: {k3s.io/node-args: '["server"%s]'}}}`
 	)
 	metalLB := inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{env: [{name: METALLB_NODE_NAME}]}]}}}}")
+	metalLBWithClass := inventoryOf(t, "daemonset", "{spec: {template: {spec: {containers: [{args: [--lb-class=example.com/lb], env: [{name: METALLB_NODE_NAME}]}]}}}}")
+	withCilium := *metalLBWithClass
+	withCilium.cilium = ciliumByDefault
+	inRange := inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}")
+	leased := inventoryOf(t, "service", service, "pool", "{spec: {dhcp: {}}, status: {dhcp: {leases: [{address: 192.0.2.1}]}}}")
+	inPrefix := inventoryOf(t, "service", strings.Replace(service, "192.0.2.1", "'2001:db8::1:1'", 1),
+		"pool", "{spec: {ipv6Prefix: {suffixes: '::1:0/120'}}, status: {ipv6Prefix: {current: '2001:db8::/64'}}}")
+	ciliumOnK3s := inventoryOf(t, "node", fmt.Sprintf(k3s, ""))
+	ciliumOnK3s.cilium = ciliumOwnClasses
+	// Two installations can both have a pool named default.
+	foreign := inventoryOf(t, "service", service, "pool", "{metadata: {name: default}, spec: {addresses: [192.0.2.16/28]}}")
+	foreign.services.Items[0].Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": "default"}
 	excluded := inventoryOf(t, "node", "{metadata: {labels: {node.kubernetes.io/exclude-from-external-load-balancers: ''}}}")
 	w := defaultWorkloads(t)
 	herald := &inventory{}
@@ -76,12 +94,20 @@ func TestChecks(t *testing.T) {
 		{"warning: Cilium", (&inventory{cilium: ciliumByDefault}).checkOthers("", false)},
 		{"warning: Cilium", (&inventory{cilium: ciliumByDefault}).checkOthers("example.com/lb", true)},
 		{"failed: Cilium", (&inventory{cilium: ciliumOwnClasses}).checkOthers("io.cilium/l2-announcer", true)},
-		{"ok: found no", (&inventory{cilium: ciliumOwnClasses}).checkOthers("", true)},
-		{"failed: a/web", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkClassChange("")},
-		{"ok: no Service", inventoryOf(t, "service", service).checkClassChange("")},
+		{"warning: Cilium", (&inventory{cilium: ciliumOwnClasses}).checkOthers("", true)},
+		{"failed: MetalLB", metalLBWithClass.checkOthers("example.com/lb", true)},
+		{"warning: MetalLB", metalLBWithClass.checkOthers("", true)},
+		{"failed: Cilium", withCilium.checkOthers("", true)},
+		{"failed: a/web", inRange.checkClass("example.com/lb")},
+		{"failed: a/web", leased.checkClass("example.com/lb")},
+		{"failed: a/web", inPrefix.checkClass("example.com/lb")},
+		{"warning: ServiceLB", ciliumOnK3s.checkOthers("", true)},
+		{"ok: no Service", inRange.checkClass("")},
+		{"ok: no Service", foreign.checkClass("example.com/lb")},
+		{"ok: found no", leased.checkOthers("", true)},
 		{"warning: a/web", inventoryOf(t, "service", service).checkOthers("", true)},
 		{"ok: found no", inventoryOf(t, "service", service).checkOthers("example.com/lb", true)},
-		{"ok: found no", inventoryOf(t, "service", service, "pool", "{spec: {addresses: [192.0.2.0/28]}}").checkOthers("", true)},
+		{"ok: found no", inRange.checkOthers("", true)},
 		{"warning: not Ready: a", inventoryOf(t, "node", "{metadata: {name: a}, status: {conditions: [{type: Ready, status: Unknown}]}}").checkNodes(false)},
 		{"ok: no overlap", checkOverlap(ranges, nil)},
 		{"failed: overlaps", checkOverlap(ranges[:1], ranges)},
@@ -97,6 +123,17 @@ func TestChecks(t *testing.T) {
 		severity, message, _ := strings.Cut(tc.want, ": ")
 		if string(tc.got.Severity) != severity || !strings.Contains(tc.got.Message, message) {
 			t.Errorf("case %d: got %+v, want %s", i, tc.got, tc.want)
+		}
+	}
+}
+
+func TestOnlyALoadBalancerInTheNamespaceUsesItsPools(t *testing.T) {
+	t.Parallel()
+	const metalLB = "{metadata: {namespace: lb}, spec: {template: {spec: {containers: [{env: [{name: METALLB_NODE_NAME}]}]}}}}"
+	inv := inventoryOf(t, "daemonset", metalLB)
+	for namespace, want := range map[string]bool{"lb": true, "second": false} {
+		if got := inv.poolsInUse(namespace); got != want {
+			t.Errorf("%s: got %t", namespace, got)
 		}
 	}
 }

@@ -47,15 +47,16 @@ func (c *Cluster) readCiliumScope(ctx context.Context) (ciliumScope, error) {
 	if err := c.Client.List(ctx, &pools); err != nil {
 		return ciliumOff, fmt.Errorf("list Cilium's pools: %w", err)
 	}
+	if len(pools.Items) == 0 {
+		return ciliumOff, nil
+	}
 	var configs corev1.ConfigMapList
 	if err := c.Client.List(ctx, &configs, client.MatchingFields{"metadata.name": "cilium-config"}); err != nil {
 		return ciliumOff, fmt.Errorf("read Cilium's configuration: %w", err)
 	}
 	scope := ciliumOff
-	if len(pools.Items) > 0 {
-		for _, config := range configs.Items {
-			scope = max(scope, configuredCiliumScope(config))
-		}
+	for _, config := range configs.Items {
+		scope = max(scope, configuredCiliumScope(config))
 	}
 	return scope, nil
 }

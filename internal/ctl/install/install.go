@@ -64,6 +64,10 @@ type Plan struct {
 	installedClass string
 }
 
+func (p *Plan) changesClass() bool {
+	return p.upgrade && p.installedClass != p.workloads.class()
+}
+
 // newRanges returns the ranges in the values that no pool has yet.
 func (p *Plan) newRanges() []poolRange {
 	exists := func(r poolRange) bool { return p.inventory.hasRange(r.From, r.To) }
@@ -96,6 +100,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.live, err = ctl.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
+	p.inventory.poolIPs = p.live.PoolIPs()
 	if p.pools, err = p.workloads.lists.poolsAfter(p.live); err != nil {
 		return nil, err
 	}
@@ -117,8 +122,10 @@ func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error)
 		}
 	}
 	// Helm does not overwrite the CRDs of another release.
-	if other, _ := p.inventory.running(); other.hasSameCRDs && !p.upgrade {
-		return fmt.Errorf("%w\n\n%s is already installed. %s", refusal, other.name, other.fix)
+	for _, other := range p.inventory.others() {
+		if other.hasSameCRDs && !p.upgrade {
+			return fmt.Errorf("%w\n\n%s is already installed. %s", refusal, other.name, other.fix)
+		}
 	}
 	return refusal
 }
@@ -143,16 +150,26 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	if deletions := p.workloads.lists.checkDeletions(p.live); p.upgrade || deletions.Severity != preflight.Passed {
 		in.report(deletionsCheck, deletions)
 	}
-	if r := p.live.Renumbering(p.pools); p.upgrade || len(r.Kept)+len(r.Dropped)+len(r.Adopted) > 0 {
-		in.report(assignedIPsCheck, checkRenumbering(r))
-	}
-	changesClass := p.upgrade && p.installedClass != p.workloads.class()
-	if changesClass {
-		in.report(assignedIPsCheck, p.inventory.checkClassChange(p.installedClass))
-	}
+	in.checkAssignedIPs(p)
 	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
-	if firstPool || changesClass || !p.upgrade {
+	if firstPool || p.changesClass() || !p.upgrade {
 		in.report(othersCheck, p.inventory.checkOthers(p.workloads.class(), p.createsPool))
+	}
+}
+
+// checkAssignedIPs reports the Services that would lose their IPs, because of the class or because of the pools.
+func (in *Installer) checkAssignedIPs(p *Plan) {
+	inheritsPools := !p.upgrade && !p.inventory.poolsInUse(in.Namespace)
+	class := p.inventory.checkClass(p.workloads.class())
+	wrongClass := (p.changesClass() || inheritsPools) && class.Severity != preflight.Passed
+	if wrongClass {
+		in.report(assignedIPsCheck, class)
+	}
+	r := p.live.Renumbering(p.pools)
+	renumbering := checkRenumbering(r)
+	showsPass := !wrongClass && (p.upgrade || len(r.Kept) > 0)
+	if renumbering.Severity != preflight.Passed || showsPass {
+		in.report(assignedIPsCheck, renumbering)
 	}
 }
 
