@@ -202,7 +202,7 @@ func startSideBySide(f Found, o Options) Step {
 		Title: "Start Herald alongside MetalLB's speakers, on different ports",
 		Done:  f.Herald.Ready || (f.Herald.exists() && f.Herald.Port != sideBySidePort),
 		Begun: f.Herald.exists() || f.OwnDefinitions,
-		Do:    installHerald(f, o, sideBySideValues()),
+		Do:    withRollout(f, helmUpgrade(f, o, sideBySideValues())),
 		Undo:  append(undo, reconnectFRR(f)...),
 	}
 }
@@ -298,15 +298,15 @@ func restartOnUsualPorts(f Found, o Options) Step {
 		Title: "Restart Herald on the default ports, one node at a time",
 		Done:  f.Herald.Ready && onUsualPorts,
 		Begun: f.Herald.exists() && (onUsualPorts || blocksFRR),
-		Do:    installHerald(f, o, ""),
-		Undo:  installHerald(f, o, sideBySideValues()+",speaker.noBFD=true"),
+		Do:    withRollout(f, helmUpgrade(f, o, "")),
+		Undo:  withRollout(f, helmAmend(f, o, sideBySideValues()+",speaker.noBFD=true")),
 	}
 }
 
-// installHerald returns the commands that install Herald or change its values, and wait for the rollout.
-func installHerald(f Found, o Options, values string) []string {
+// withRollout returns a helm command, followed by the commands that wait for Herald's rollout.
+func withRollout(f Found, helm string) []string {
 	return []string{
-		helmUpgrade(f, o, values),
+		helm,
 		f.kubectl("rollout status deployment/herald-controller --timeout=5m"),
 		f.kubectl("rollout status daemonset/herald-speaker --timeout=15m"),
 	}
@@ -316,6 +316,12 @@ func installHerald(f Found, o Options, values string) []string {
 // arguments. It may be empty.
 func helmUpgrade(f Found, o Options, values string) string {
 	return helmCommand("upgrade --install --take-ownership --reset-values", f, o, values)
+}
+
+// helmAmend is like helmUpgrade, but keeps the release's earlier values. During a rollback, Herald alone serves the
+// VIPs, so it must keep its images and tolerations even if the user does not repeat the arguments.
+func helmAmend(f Found, o Options, values string) string {
+	return helmCommand("upgrade --install --take-ownership --reset-then-reuse-values", f, o, values)
 }
 
 // helmCommand returns a helm command line for Herald's release, with the settings of MetalLB and the user's arguments.
