@@ -48,12 +48,16 @@ func dropForwarded(match string) string {
 
 // conntrackFlush: the conntrack tables of all nodes are flushed. Only connections to a Local Service can survive that,
 // because they get the same Pod and source IP again.
+//
+// The connections are idle during the flush. If the first packet after it is a response, conntrack takes the Pod for
+// the client and creates an entry without DNAT, which breaks the connection with any load balancer.
 func conntrackFlush(t *trial) {
 	t.watch()
-	t.hold(requestEvery, l2Local, bgpLocal)
+	t.hold(0, l2Local, bgpLocal)
 	for _, node := range nodes() {
 		t.sh(node, "conntrack -F")
 	}
+	t.requestOnHeld()
 	t.dial(allVIPs()...)
 }
 

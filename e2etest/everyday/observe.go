@@ -105,6 +105,16 @@ func (t *trial) hold(every time.Duration, vips ...vip) {
 	}
 }
 
+// requestOnHeld sends one request on each established connection. Those that fail count when the event ends.
+func (t *trial) requestOnHeld() {
+	t.step(func() error {
+		for _, held := range t.held {
+			held.Check()
+		}
+		return nil
+	})
+}
+
 // holdThroughStall establishes busy connections to a VIP that the event stalls. They wait for up to stallTimeout.
 func (t *trial) holdThroughStall(v vip) {
 	t.hold(requestEvery, v)
