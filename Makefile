@@ -104,11 +104,11 @@ test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/helm
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-everyday
-test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 29m | 25m | level 6: everyday events must cost clients nothing, with and without speaker.netAdmin (root); RUN=NAME picks events, VALUES=default or netAdmin one half
+test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 38m | 34m | level 6: everyday events must cost clients nothing, with and without speaker.netAdmin (root); RUN=NAME picks events, VALUES=default or netAdmin one half
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 150m | 100m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
+test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 175m | 135m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels $(ARM64_LEVELS)
 	@$(MAKE) test-k3s KUBERNETES=$(KUBERNETES)
 	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
