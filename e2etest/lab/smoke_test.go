@@ -5,7 +5,6 @@
 package lab_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -21,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
 	"github.com/heraldlb/herald/e2etest/internal/need"
 	"github.com/heraldlb/herald/e2etest/internal/watchlist"
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -289,18 +289,7 @@ func TestHelperStartsLab(t *testing.T) {
 func up(t *testing.T, o lab.Options) *lab.Lab {
 	t.Helper()
 	need.Lab(t)
-	o.StateDir = t.TempDir()
-	o.Progress = t.Output()
-	l, err := lab.Up(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	return l
+	return labtest.Up(t, o)
 }
 
 // answers waits until a server in the lab says which Pod it is: kube-proxy follows the endpoints with a delay.

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
 	"github.com/heraldlb/herald/e2etest/internal/need"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -91,18 +92,7 @@ type inspector struct {
 // startLab starts a lab in a temporary directory, and stops it when the test ends.
 func startLab(t *testing.T, o lab.Options) inspector {
 	t.Helper()
-	o.StateDir = t.TempDir()
-	o.Progress = t.Output()
-	l, err := lab.Up(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
-			t.Error(err)
-		}
-	})
-	return inspector{T: t, Lab: l}
+	return inspector{T: t, Lab: labtest.Up(t, o)}
 }
 
 // contains repeats a command on the control plane's host, or on the one named in front of a colon, until its output
