@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // Lab is a handle on a running lab. Its methods may be called from several goroutines.
@@ -275,6 +276,11 @@ const (
 	Freeze Action = "freeze"
 	// Thaw undoes Freeze.
 	Thaw Action = "thaw"
+	// Suspend imitates a hypervisor that stops a VM: it freezes the node, and blocks the ports of all its NICs. Unlike
+	// in a VM, the kernel's timers keep running.
+	Suspend Action = "suspend"
+	// Resume undoes Suspend.
+	Resume Action = "resume"
 	// Kill cuts the power: processes and network are gone at once.
 	Kill Action = "kill"
 	// Reboot cuts the power, if it is on, and starts the node again with the same name and addresses. The volumes of
@@ -292,6 +298,15 @@ const Switch = "switch"
 func (l *Lab) Act(ctx context.Context, action Action, target string) error {
 	_, err := l.call(ctx, http.MethodPost, "/v1/nodes/"+target+"/"+string(action), nil)
 	return err
+}
+
+// Pause suspends a node for a duration, as a VM snapshot or a live migration does. It returns after resuming the node.
+func (l *Lab) Pause(ctx context.Context, node string, d time.Duration) error {
+	if err := l.Act(ctx, Suspend, node); err != nil {
+		return err
+	}
+	sleep.For(ctx, d)
+	return errors.Join(ctx.Err(), l.Act(context.WithoutCancel(ctx), Resume, node))
 }
 
 // Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables,

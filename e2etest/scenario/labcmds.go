@@ -17,6 +17,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/checker"
 	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/internal/sleep"
 )
 
 func labCommands() map[string]command {
@@ -41,11 +42,12 @@ func labCommands() map[string]command {
 			run:       startLab,
 		},
 		"node": {
-			usage: "cut|plug|block|unblock|freeze|thaw|kill|reboot|renumber NODE",
+			usage: "cut|plug|block|unblock|freeze|thaw|suspend|resume|kill|reboot|renumber NODE",
 			help: "cut pulls the cable, and plug puts it back. block drops all frames while the link stays up. " +
 				"freeze pauses all processes, and thaw resumes them. kill cuts the power, and reboot also starts " +
 				"the node again. renumber is reboot with another MAC, and an IP that is 40 higher: node1 gets " +
-				".51.\nNODE-pub0 is the second NIC of a node. block switch blocks all ports. In a rack, " +
+				".51. suspend begins an open-ended pause-node, and resume ends it.\n" +
+				"NODE-pub0 is the second NIC of a node. block switch blocks all ports. In a rack, " +
 				"NODE-eth0 and NODE-eth1 are the cables of a bond.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) != 2 {
@@ -54,11 +56,17 @@ func labCommands() map[string]command {
 				action := lab.Action(args[0])
 				node := args[1]
 				s.lastFault = time.Now()
-				if action == lab.Plug || action == lab.Unblock {
+				if action == lab.Plug || action == lab.Unblock || action == lab.Resume {
 					s.reconnects = append(s.reconnects, reconnect{node: node, at: s.lastFault})
 				}
 				return "", s.lab.Act(ctx, action, node)
 			},
+		},
+		"pause-node": {
+			usage: "NODE TIME",
+			help: "Pause a node like a VM during a snapshot: its processes stop, and its ports drop all frames while " +
+				"the links stay up. Returns when the node runs again.",
+			run: pauseNode,
 		},
 		"split-brain": {
 			usage: "limit TIME REASON... | expect REASON...",
@@ -200,6 +208,24 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 		w.ChartValues = slices.Concat(relaxed, w.ChartValues) // of two values, Helm takes the last
 	}
 	return "", s.enter(ctx, w)
+}
+
+func pauseNode(ctx context.Context, s *session, args []string) (string, error) {
+	if len(args) != 2 {
+		return "", fmt.Errorf("want a node and a duration, got %q", args)
+	}
+	node := args[0]
+	d, err := time.ParseDuration(args[1])
+	if err != nil {
+		return "", err
+	}
+	s.lastFault = time.Now()
+	if err := s.lab.Act(ctx, lab.Suspend, node); err != nil {
+		return "", err
+	}
+	sleep.For(ctx, d)
+	s.reconnects = append(s.reconnects, reconnect{node: node, at: time.Now()})
+	return "", s.lab.Act(ctx, lab.Resume, node)
 }
 
 func ownerHistory(_ context.Context, s *session, args []string) (string, error) {

@@ -187,6 +187,10 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 		return s.signalAll(n, unix.SIGSTOP, lab.PowerFrozen)
 	case action == lab.Thaw:
 		return s.signalAll(n, unix.SIGCONT, lab.PowerOn)
+	case action == lab.Suspend:
+		return errors.Join(s.act(ctx, lab.Freeze, name), s.actOnAllPorts(ctx, lab.Block, name))
+	case action == lab.Resume:
+		return errors.Join(s.actOnAllPorts(ctx, lab.Unblock, name), s.act(ctx, lab.Thaw, name))
 	case action == lab.Kill:
 		return s.powerOff(n)
 	}
@@ -198,6 +202,14 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	defer s.mu.Unlock()
 	n.cable = cable
 	return nil
+}
+
+// actOnAllPorts applies an action to the switch port of each NIC of a node.
+func (s *Supervisor) actOnAllPorts(ctx context.Context, action lab.Action, name string) error {
+	if err := s.act(ctx, action, name); err != nil || !s.opts.SecondSubnet {
+		return err
+	}
+	return s.act(ctx, action, name+"-"+secondNIC)
 }
 
 // setPort changes a port of the switch, and returns the new state of its cable.
