@@ -25,7 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
-	"github.com/heraldlb/herald/internal/sleep"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 // Lab is a handle on a running lab. Its methods may be called from several goroutines.
@@ -305,8 +305,8 @@ func (l *Lab) Pause(ctx context.Context, node string, d time.Duration) error {
 	if err := l.Act(ctx, Suspend, node); err != nil {
 		return err
 	}
-	sleep.For(ctx, d)
-	return errors.Join(ctx.Err(), l.Act(context.WithoutCancel(ctx), Resume, node))
+	interrupted := wait.Sleep(ctx, d)
+	return errors.Join(interrupted, l.Act(context.WithoutCancel(ctx), Resume, node))
 }
 
 // Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables,

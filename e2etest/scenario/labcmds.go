@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/internal/sleep"
 )
 
 func labCommands() map[string]command {
@@ -223,7 +223,9 @@ func pauseNode(ctx context.Context, s *session, args []string) (string, error) {
 	if err := s.lab.Act(ctx, lab.Suspend, node); err != nil {
 		return "", err
 	}
-	sleep.For(ctx, d)
+	if err := wait.Sleep(ctx, d); err != nil {
+		return "", err
+	}
 	s.reconnects = append(s.reconnects, reconnect{node: node, at: time.Now()})
 	return "", s.lab.Act(ctx, lab.Resume, node)
 }
