@@ -87,7 +87,10 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	deadline := turn.Add(gateTimeout + e.grace)
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
-		e.takeOver(g, c, f.cause, f.probeFirst)
+		// The handoff rules must precede the first announcement. VIP probes leave enough time for that.
+		if f.probeFirst || e.connectionHandoff.prepare(g, c) {
+			e.takeOver(g, c, f.cause, f.probeFirst)
+		}
 	case !ownerMayServe:
 		e.scheduler.schedule(g, deadline)
 	}

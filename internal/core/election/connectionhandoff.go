@@ -13,7 +13,7 @@ import (
 )
 
 // The election has two tasks in connection handoff (section 6.10): it keeps the previous owners in the claim, and it
-// accepts an offer only when this node is ready to forward to the owner. Package ruleset decides who forwards to whom.
+// takes a group only when this node is ready to forward to the owner. Package ruleset decides who forwards to whom.
 
 // Assignments tells package ruleset which VIPs this node is involved in.
 type Assignments struct {
@@ -22,9 +22,9 @@ type Assignments struct {
 	// Self is this node, and Interfaces are its NICs.
 	Self       model.NodeName
 	Interfaces []Interface
-	// List has the VIPs that this node owns, has owned, or is about to accept, in the order of the plan.
+	// List has the VIPs that this node owns, has owned, or is about to take, in the order of the plan.
 	List []Assignment
-	// Peers has the other nodes that List names as an owner, as a previous owner or in HandoverFrom.
+	// Peers has the other nodes that List names as an owner, as a previous owner or in TakeoverFrom.
 	Peers map[model.NodeName]Peer
 }
 
@@ -34,8 +34,8 @@ type Assignment struct {
 	// Owner and PreviousOwners are those of the claim. They are set only if this node is one of them.
 	Owner          model.NodeName
 	PreviousOwners []model.NodeName
-	// HandoverFrom is the owner whose offer this node is about to accept. It is empty if there is no such offer.
-	HandoverFrom model.NodeName
+	// TakeoverFrom is the owner that this node is about to replace. It is empty if no takeover is pending.
+	TakeoverFrom model.NodeName
 	// AnnouncedOn has the indexes of the NICs on which this node has announced the VIP as its owner.
 	AnnouncedOn []int
 }
@@ -71,7 +71,7 @@ type connectionHandoff struct {
 // groupConnectionHandoff is the part of a group that concerns connection handoff.
 type groupConnectionHandoff struct {
 	involvement involvement
-	incoming    incomingHandover
+	incoming    incomingTakeover
 	// waiting means that the group is in connectionHandoff.waiting.
 	waiting bool
 }
@@ -81,14 +81,14 @@ type groupConnectionHandoff struct {
 type involvement struct {
 	owner          model.NodeName
 	previousOwners replication.PreviousOwners
-	handoverFrom   model.NodeName
+	takeoverFrom   model.NodeName
 }
 
-// incomingHandover is an offer for which this node has asked for connection handoff rules. It is zero if there is none.
-type incomingHandover struct {
+// incomingTakeover is a takeover for which this node has requested handoff rules. It is zero if there is none.
+type incomingTakeover struct {
 	from  model.NodeName
 	since time.Time
-	// version is that of the first Assignments that include the offer.
+	// version is that of the first Assignments that include the takeover.
 	version uint64
 }
 
@@ -104,15 +104,20 @@ func (h *connectionHandoff) setRulesApplied(version uint64) {
 	h.waiting = nil
 }
 
-// prepare asks for the rules that forward unknown connections to the owner of an offered group, and reports
-// whether this node may accept the offer. Without these rules, it would reset the owner's connections.
-func (h *connectionHandoff) prepare(g *group, offer replication.Claim) (ready bool) {
-	if h.cfg.ConnectionHandoffTimeout == 0 || !offer.Announced {
+// appliesTo reports whether a claim that this node replaces may have connections to hand off.
+func (h *connectionHandoff) appliesTo(g *group, old replication.Claim) bool {
+	return h.cfg.ConnectionHandoffTimeout > 0 && old.Announced && g.hasService(old.ServiceID)
+}
+
+// prepare asks for the rules that forward unknown connections to the owner of a group, and reports whether this node
+// may take over. Without these rules, it would reset the owner's connections.
+func (h *connectionHandoff) prepare(g *group, old replication.Claim) (ready bool) {
+	if !h.appliesTo(g, old) {
 		return true
 	}
 	incoming := &g.connectionHandoff.incoming
-	if incoming.from != offer.Owner {
-		*incoming = incomingHandover{from: offer.Owner, since: h.now, version: h.version + 1}
+	if incoming.from != old.Owner {
+		*incoming = incomingTakeover{from: old.Owner, since: h.now, version: h.version + 1}
 		h.stale = true
 	}
 	if h.applied >= incoming.version || h.scheduler.elapsed(g, incoming.since, rulesTimeout) {
@@ -129,12 +134,12 @@ func (h *connectionHandoff) prepare(g *group, offer replication.Claim) (ready bo
 func (h *connectionHandoff) previousOwnersAfterTakeover(
 	g *group, old replication.Claim, cause Cause,
 ) replication.PreviousOwners {
-	if h.cfg.ConnectionHandoffTimeout == 0 || !old.Announced || !g.hasService(old.ServiceID) {
+	if !h.appliesTo(g, old) {
 		return replication.PreviousOwners{}
 	}
 	nodes := old.PreviousOwners.List()
-	stillForwards := cause != CauseNodeFailed && cause != CauseInterfaceDown
-	if stillForwards && old.Owner != "" {
+	// An owner that seems to have failed may only be paused. One that reports its interface as down leaves no doubt.
+	if cause != CauseInterfaceDown && old.Owner != "" {
 		nodes = slices.Insert(nodes, 0, old.Owner)
 	}
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool { return node == h.cfg.Self })
@@ -159,7 +164,8 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 			return true
 		}
 		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
-		return failed && h.scheduler.elapsed(g, failedAt, previousOwnerTimeout)
+		// A longer dead interval has already used up part of the timeout.
+		return failed && h.scheduler.elapsed(g, failedAt, PreviousOwnerTimeout-h.grace)
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
@@ -190,9 +196,9 @@ func (h *connectionHandoff) updateAssignment(g *group) {
 	c := h.claim(g)
 	incoming := &g.connectionHandoff.incoming
 	if incoming.from != c.Owner || h.scheduler.elapsed(g, incoming.since, incomingTTL) {
-		*incoming = incomingHandover{}
+		*incoming = incomingTakeover{}
 	}
-	next := involvement{handoverFrom: incoming.from}
+	next := involvement{takeoverFrom: incoming.from}
 	if c.Owner == h.cfg.Self || slices.Contains(c.PreviousOwners[:], h.cfg.Self) {
 		next.owner = c.Owner
 		next.previousOwners = c.PreviousOwners
@@ -238,7 +244,7 @@ func (h *connectionHandoff) addAssignments(a *Assignments, g *group) {
 	shared := Assignment{
 		Owner:          involved.owner,
 		PreviousOwners: involved.previousOwners.List(),
-		HandoverFrom:   involved.handoverFrom,
+		TakeoverFrom:   involved.takeoverFrom,
 	}
 	for _, vip := range g.Addresses {
 		assignment := shared
@@ -248,7 +254,7 @@ func (h *connectionHandoff) addAssignments(a *Assignments, g *group) {
 		}
 		a.List = append(a.List, assignment)
 	}
-	for _, node := range append([]model.NodeName{shared.Owner, shared.HandoverFrom}, shared.PreviousOwners...) {
+	for _, node := range append([]model.NodeName{shared.Owner, shared.TakeoverFrom}, shared.PreviousOwners...) {
 		if node != "" && node != h.cfg.Self {
 			a.Peers[node] = Peer{SpeakerAddr: h.cluster.SpeakerAddr(node), Interfaces: h.table.Record(node).Interfaces}
 		}

@@ -74,14 +74,14 @@ const (
 	// moveRequestTTL is how long a request to move a group counts. The annotation may stay on its Service for ever.
 	moveRequestTTL = time.Minute
 
-	// rulesTimeout is how long a node that is offered a group waits for its handoff rules, which normally take
-	// milliseconds. Then it accepts anyway.
+	// rulesTimeout is how long a node that is about to take a group waits for its handoff rules, which normally take
+	// milliseconds. Then it takes over anyway.
 	rulesTimeout = time.Second
 	// incomingTTL is how long it keeps these rules without becoming the owner. It outlasts minOfferBackoff.
 	incomingTTL = 3 * time.Second
-	// previousOwnerTimeout is how long a previous owner must fail its probes before its connections are given up. They
-	// survive a shorter outage.
-	previousOwnerTimeout = 3 * time.Second
+	// PreviousOwnerTimeout is how long a previous owner may be silent before its connections are given up. They
+	// survive a shorter outage, such as the pause of a VM. MetalLB resets them after about the same time.
+	PreviousOwnerTimeout = 5 * time.Second
 
 	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent. It is far longer
 	// than a claim takes to arrive, and two conflict checks of the responder span it.

@@ -27,6 +27,9 @@ const (
 	// blockedThreshold replaces it for failures while the node's speaker is up. TCP outlasts a short outage, such as a
 	// firewall reload, but skipping the node resets its connections.
 	blockedThreshold = 10
+	// previousOwnerThreshold replaces both for failures of a previous owner, which may only be paused. It outlasts the
+	// election's timeout, and the second that the kernel may then need to resolve the node's MAC address.
+	previousOwnerThreshold = int((election.PreviousOwnerTimeout+time.Second)/ProbeInterval) + 1
 	// restIntervals is the average number of ProbeIntervals between two probes of a path that is not in doubt.
 	restIntervals = 20
 )
@@ -53,6 +56,8 @@ type Prober struct {
 type probedNode struct {
 	// speakerUp means that the node's speaker is running, and has written its rules.
 	speakerUp bool
+	// previousOwner means that the node is a previous owner of a VIP in L2 mode.
+	previousOwner bool
 	// paths has a probe without an ID for each NIC and IP family. pending are those whose echoes are awaited.
 	paths, pending []Probe
 	sent           time.Time
@@ -85,6 +90,10 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 		}
 	}
 	p.setPaths(paths, network.Speakers)
+	for name, n := range p.nodes {
+		ownedBefore := func(r Role) bool { return slices.Contains(r.PreviousOwners, name) }
+		n.previousOwner = slices.ContainsFunc(roles, ownedBefore)
+	}
 }
 
 // setPaths keeps the state of the nodes that still have a path, and forgets the others.
@@ -153,6 +162,9 @@ func (n *probedNode) evaluate(echoed map[uint16]bool) {
 	if lost && n.speakerUp {
 		needed = blockedThreshold
 		n.blocked = &n.pending[i]
+	}
+	if lost && n.previousOwner {
+		needed = previousOwnerThreshold
 	}
 	n.pending = nil
 	n.streak++

@@ -101,6 +101,24 @@ func TestNodeWithoutSpeaker(t *testing.T) {
 	p.expect(false, false)
 }
 
+func TestPausedPreviousOwnerIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	p := newProbing(t)
+	p.role.PreviousOwners = []model.NodeName{"peer"}
+	p.role.After = []ruleset.Member{{Node: "peer"}}
+	p.setSpeaker(false)
+	p.run(election.PreviousOwnerTimeout, false)
+	p.expect(false, false)
+	p.setSpeaker(true)
+	p.run(time.Second, false) // the kernel has yet to resolve its MAC address
+	p.run(time.Second, true)
+	p.expect(false, false)
+
+	p.setSpeaker(false)
+	p.run(election.PreviousOwnerTimeout+2*time.Second, false)
+	p.expect(true, false)
+}
+
 func TestOwnersProbeDifferentNeighbours(t *testing.T) {
 	t.Parallel()
 	nic := nicWith("203.0.113.12/24")

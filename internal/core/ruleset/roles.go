@@ -33,7 +33,7 @@ type Role struct {
 	VIP netip.Addr
 	// Owner means that this node has the claim.
 	Owner bool
-	// Accepting means that it is about to take the VIP in a handover.
+	// Accepting means that it is about to take the VIP from its owner.
 	Accepting bool
 	// Interfaces has the indexes of the NICs on which this node has announced the VIP as its owner.
 	Interfaces []int
@@ -88,13 +88,13 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 	role := Role{
 		VIP:            a.VIP,
 		Owner:          a.Owner == all.Self,
-		Accepting:      a.HandoverFrom != "",
+		Accepting:      a.TakeoverFrom != "",
 		Interfaces:     a.AnnouncedOn,
 		PreviousOwners: a.PreviousOwners,
 	}
 	nodes := append([]model.NodeName{a.Owner}, a.PreviousOwners...)
 	if role.Accepting { // it already forwards as it will when it is the owner
-		nodes = []model.NodeName{all.Self, a.HandoverFrom}
+		nodes = []model.NodeName{all.Self, a.TakeoverFrom}
 	}
 	side := &role.Before
 	for _, node := range nodes {

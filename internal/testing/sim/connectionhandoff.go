@@ -56,6 +56,15 @@ func (c *Cluster) HandoffChain(vip netip.Addr) (chain []model.NodeName) {
 	return chain
 }
 
+// NextInChain returns the node to which a node forwards the unknown connections of a VIP, even if that one is down. It
+// returns the empty string at the end of the chain.
+func (c *Cluster) NextInChain(name model.NodeName, vip netip.Addr) model.NodeName {
+	if next := c.nodeAt(c.byName[name].role(vip).Next()); next != nil {
+		return next.name
+	}
+	return ""
+}
+
 // role returns the role for which the kernel of a node has rules. It is zero if there are none for the VIP.
 func (n *node) role(vip netip.Addr) *ruleset.Role {
 	if i := slices.IndexFunc(n.roles, func(r ruleset.Role) bool { return r.VIP == vip }); i >= 0 {

@@ -17,6 +17,9 @@ import (
 
 var withConnectionHandoff = sim.Config{ConnectionHandoffTimeout: 20 * time.Second}
 
+// silentOwnerTime is how long a silent node stays in the chain.
+const silentOwnerTime = 5 * time.Second
+
 // moveWithHandoff hands a VIP over to a node, and checks that the packets of its clients reach the previous owners all
 // the time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
 // dropped, and retransmitted.
@@ -109,16 +112,68 @@ func TestConnectionHandoffSurvivesFailures(t *testing.T) {
 		}
 
 		w.PowerOff(b)
-		w.Run(5 * time.Second)
+		w.Run(silentOwnerTime + failoverTime)
 		w.wantChain(w.vip, c, a)
 
 		w.keepCandidates(w.vip, c, d)
 		w.Run(100 * ms)
 		w.PowerOff(c)
 		w.wantServedWithin(failoverTime, w.vip)
-		w.Run(100 * ms)
+		w.Run(silentOwnerTime + 100*ms)
 		w.wantChain(w.vip, d, a)
 		return anyMoves
+	})
+}
+
+// wantForwardingFor checks that whichever node takes a VIP from its owner forwards to it from the first packet on.
+func (w *world) wantForwardingFor(d time.Duration, vip netip.Addr, owner model.NodeName) {
+	for end := w.Now() + d; w.Now() < end; w.Run(ms) {
+		entry := w.Owner(vip)
+		if entry != "" && entry != owner && w.NextInChain(entry, vip) != owner {
+			w.fail("at %v, %s receives the packets for %v, and does not forward to %s", w.Now(), entry, vip, owner)
+		}
+	}
+}
+
+// A paused owner loses its VIP, but not its connections. Later pauses move the VIP back to a previous owner.
+func TestPausedOwnerKeepsConnections(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, _ model.NodeName) nodeList {
+		for _, pause := range []time.Duration{silentOwnerTime, failoverTime, time.Second} {
+			owner := w.Owner(w.vip)
+			w.PauseNode(owner, true)
+			w.wantForwardingFor(pause, w.vip, owner)
+			w.wantMovedFrom(w.vip, owner)
+			successor := w.Owner(w.vip)
+			w.PauseNode(owner, false)
+			w.wantForwardingFor(2*silentOwnerTime, w.vip, owner)
+			w.wantOwner(w.vip, successor)
+		}
+		return anyMoves
+	})
+}
+
+func TestDeadOwnerLeavesChain(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.PowerOff(owner)
+		w.wantForwardingFor(silentOwnerTime, w.vip, owner)
+		w.Run(failoverTime)
+		if next := w.NextInChain(w.Owner(w.vip), w.vip); next != "" {
+			w.fail("the new owner still forwards to %s", next)
+		}
+		return nodeList{owner}
+	})
+}
+
+// Rules that are never applied delay a failover by a second, but do not prevent it.
+func TestFailoverWhileRulesHang(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.RulesHang = true
+		w.PowerOff(owner)
+		w.wantServedWithin(failoverTime+time.Second, w.vip)
+		return nodeList{owner}
 	})
 }
 
