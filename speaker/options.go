@@ -61,9 +61,6 @@ type Options struct {
 	// L2ProxyTimeout is how long a backup does proxy ARP/NDP for a healthy owner whose speaker is down, before it takes
 	// over.
 	L2ProxyTimeout time.Duration
-	// L2TerminatingTimeout is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are
-	// terminating but still serving.
-	L2TerminatingTimeout time.Duration
 	// L2AnswerPing makes the owner of a VIP answer ICMP echo requests for it. IPs from DHCP answer them anyway.
 	L2AnswerPing bool
 
@@ -163,8 +160,6 @@ func (o *Options) validateL2(v *validation) {
 		"--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
 	v.require(o.L2ProxyTimeout >= 0,
 		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
-	v.require(o.L2TerminatingTimeout >= 0,
-		"--l2-terminating-timeout %v is negative (chart: speaker.l2TerminatingTimeout)", o.L2TerminatingTimeout)
 	v.require(o.L2.Limit == 0 || o.L2.Limit >= l2.MinLimit,
 		"--l2-rate-limit %d is neither 0 (off) nor at least %d (chart: speaker.l2RateLimit)", o.L2.Limit, l2.MinLimit)
 }

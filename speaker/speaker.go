@@ -372,12 +372,11 @@ func newEngine(
 		return nil, err
 	}
 	return failover.New(failover.Config{
-		Drivers:            d,
-		TerminatingTimeout: o.L2TerminatingTimeout,
-		Excluded:           excluded,
-		Changed:            notify.announcementsChanged,
-		Alarm:              notify.alarm.Notify,
-		Logger:             withComponent(log, "failover"),
+		Drivers:  d,
+		Excluded: excluded,
+		Changed:  notify.announcementsChanged,
+		Alarm:    notify.alarm.Notify,
+		Logger:   withComponent(log, "failover"),
 		TookOver: func(takeovers []election.Takeover) {
 			auditLog.AddTakeovers(takeovers)
 			notify.audit.Notify()

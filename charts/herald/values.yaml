@@ -374,8 +374,6 @@ speaker:
   healthChecks: true
   # -- How long a healthy node keeps its VIPs while its speaker is down. Empty: 2m.
   l2ProxyTimeout: ""
-  # -- How long terminating endpoints keep the VIP of a `Local` Service on their node. Empty: 30s.
-  l2TerminatingTimeout: ""
   # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs.
   netAdmin: false
   # -- How long connections are served after their VIP moves. `0s` disables handoff. Empty: 1h.

@@ -108,8 +108,6 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 		"answer ping for all L2 VIPs, not only DHCP leases")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down")
-	f.DurationVar(&o.L2TerminatingTimeout, "l2-terminating-timeout", election.DefaultTerminatingTimeout,
-		"how long terminating endpoints hold a VIP with externalTrafficPolicy Local")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
 		"file of interface patterns to ignore (default: container interfaces)")
 }

@@ -204,7 +204,7 @@ func TestFlagsAreKnown(t *testing.T) {
 			"--set",
 			"loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,"+
 				"speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2RateLimit=0,"+
-				"speaker.l2TerminatingTimeout=3s,speaker.l2ProxyTimeout=10m,speaker.announceDelay=1s,"+
+				"speaker.l2ProxyTimeout=10m,speaker.announceDelay=1s,"+
 				"speaker.bgpShutdownDelay=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
 				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+
 				"speaker.bgpConflictHoldDown=0s,"+

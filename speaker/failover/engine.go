@@ -42,8 +42,6 @@ type Engine struct {
 	tap     healthcheck.TapConfig
 	// planIsNew means that the machine has not got plan yet.
 	planIsNew bool
-	// terminatingEnds is when the next node with only terminating endpoints stops being a candidate. It may be zero.
-	terminatingEnds time.Time
 	// probedPorts is what Config.PodPorts has got last.
 	probedPorts []netip.AddrPort
 	// loggedPeers is what logPeers has logged last.
@@ -53,14 +51,13 @@ type Engine struct {
 // New returns an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg:         cfg,
-		plans:       latest.New[Plan](),
-		queries:     make(chan func(*election.Machine)),
-		ended:       make(chan struct{}),
-		machine:     election.New(cfg.Election),
-		terminating: election.TerminatingEndpoints{Limit: cfg.TerminatingTimeout},
-		gateStates:  latest.New[readiness.State](),
-		clients:     health.NewMonitor(),
+		cfg:        cfg,
+		plans:      latest.New[Plan](),
+		queries:    make(chan func(*election.Machine)),
+		ended:      make(chan struct{}),
+		machine:    election.New(cfg.Election),
+		gateStates: latest.New[readiness.State](),
+		clients:    health.NewMonitor(),
 	}
 }
 
@@ -171,7 +168,7 @@ func (e *Engine) step(input func()) {
 	}
 	input()
 	e.receiveQueued()
-	e.applyPlan(now)
+	e.applyPlan()
 	if e.machine.NeedsResponderState() {
 		e.machine.SetResponderState(e.cfg.Responder.State())
 	}
@@ -227,14 +224,13 @@ func (e *Engine) setPlan(p Plan) {
 }
 
 // applyPlan gives the machine the plan and the candidates with terminating endpoints, if either has changed.
-func (e *Engine) applyPlan(now time.Time) {
-	terminatingDue := !e.terminatingEnds.IsZero() && !now.Before(e.terminatingEnds)
-	if !e.planIsNew && !terminatingDue {
+func (e *Engine) applyPlan() {
+	if !e.planIsNew {
 		return
 	}
 	e.planIsNew = false
 	plan := e.plan.Plan
-	plan.Groups, e.terminatingEnds = e.terminating.Apply(now, plan.Groups)
+	plan.Groups = e.terminating.Apply(plan.Groups)
 	e.machine.SetPlan(plan)
 }
 

@@ -138,10 +138,9 @@ func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 			Liveness:     liveness.Config{Clock: uint64(len(p.nodes)+1) << 50},
 			ProxyTimeout: time.Minute,
 		},
-		TerminatingTimeout: 30 * time.Second,
-		Changed:            func() {},
-		Alarm:              func() {},
-		Logger:             slog.New(slog.DiscardHandler),
+		Changed: func() {},
+		Alarm:   func() {},
+		Logger:  slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { _ = n.engine.Run(ctx) }()
@@ -258,12 +257,15 @@ func rollout(ports ...netip.AddrPort) announce.Group {
 	}
 }
 
-func TestTerminatingTimeout(t *testing.T) {
+func TestTerminatingPodKeepsVIPUntilItIsGone(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {
 		p.plan(rollout(podPort))
-		p.expect(t, 29*time.Second, "a probes [10.1.0.1:80]")
-		p.expect(t, 2*time.Second, "b answers", "b claims", "a stops", "a probes []")
+		p.expect(t, 2*time.Minute, "a probes [10.1.0.1:80]")
+		p.plan(announce.Group{Local: true, Candidates: candidates("b")})
+		synctest.Wait()
+		p.forget("a probes []") // it races with b
+		p.expect(t, 100*time.Millisecond, "b answers", "b claims", "a stops")
 	})
 }
 

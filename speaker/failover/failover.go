@@ -110,13 +110,10 @@ type Drivers struct {
 	PodPorts PodPorts
 }
 
-// Config configures an Engine. All fields but Excluded, TookOver and TerminatingTimeout are required.
+// Config configures an Engine. All fields but Excluded and TookOver are required.
 type Config struct {
 	Drivers
 	Election election.Config
-	// TerminatingTimeout is how long a node with only terminating endpoints of a Service stays a candidate
-	// (election.TerminatingEndpoints).
-	TerminatingTimeout time.Duration
 	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
 	// Changed is called when this node answers for other VIPs, has other interfaces, or has another view of the other

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -50,33 +49,26 @@ func format(cs []announce.Candidate) string {
 
 func TestTerminatingEndpoints(t *testing.T) {
 	t.Parallel()
-	m := election.TerminatingEndpoints{Limit: 30 * time.Second}
-	start := time.Unix(1_000_000, 0)
-	m.Apply(start, []announce.Group{local("n1 n2", "")})
+	var m election.TerminatingEndpoints
 	plan := []announce.Group{local("n2", "n1")}
-	out, next := m.Apply(start.Add(time.Minute), plan)
-	if got := format(out[0].Candidates); got != "n2|n1" || !next.Equal(start.Add(90*time.Second)) {
-		t.Errorf("the Pod begins to terminate: %s until %v", got, next.Sub(start))
+	out := m.Apply(plan)
+	if got, want := format(out[0].Candidates), "n2|n1"; got != want {
+		t.Errorf("candidates = %s, want %s", got, want)
 	}
 	if diff := cmp.Diff(nodes("n2"), plan[0].Candidates); diff != "" {
 		t.Errorf("the plan was changed (-want +got):\n%s", diff)
-	}
-	out, next = m.Apply(next, plan)
-	if format(out[0].Candidates) != "n2|" || !next.IsZero() {
-		t.Errorf("after the limit: %s until %v", format(out[0].Candidates), next)
 	}
 }
 
 func TestTerminatingPorts(t *testing.T) {
 	t.Parallel()
-	m := election.TerminatingEndpoints{Limit: 30 * time.Second}
-	now := time.Unix(1_000_000, 0)
+	var m election.TerminatingEndpoints
 	ports := []netip.AddrPort{netip.MustParseAddrPort("10.1.0.1:80"), netip.MustParseAddrPort("10.1.0.1:443")}
 	plan := []announce.Group{local("n2", "n1")}
 	plan[0].TerminatingPorts = ports
 	expect := func(what string, state election.State, kept, probed []netip.AddrPort) {
 		t.Helper()
-		out, _ := m.Apply(now, plan)
+		out := m.Apply(plan)
 		if got := out[0].TerminatingPorts; !slices.Equal(got, kept) {
 			t.Errorf("%s: the group has the ports %v, want %v", what, got, kept)
 		}
@@ -89,6 +81,6 @@ func TestTerminatingPorts(t *testing.T) {
 	m.ProbeFailed(ports[1])
 	expect("after a failure", election.Owner, nil, nil)
 	expect("with the next plan", election.Owner, nil, nil)
-	m.Apply(now, []announce.Group{local("n1 n2", "")})
+	m.Apply([]announce.Group{local("n1 n2", "")})
 	expect("another Pod with the same IP", election.Owner, ports, ports)
 }

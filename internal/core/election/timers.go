@@ -10,9 +10,6 @@ const (
 	DefaultProxyTimeout = 2 * time.Minute
 	// DefaultConnectionHandoffTimeout is the default of Config.ConnectionHandoffTimeout.
 	DefaultConnectionHandoffTimeout = time.Hour
-	// DefaultTerminatingTimeout is the default of TerminatingEndpoints.Limit: the default termination grace period of a
-	// Pod.
-	DefaultTerminatingTimeout = 30 * time.Second
 )
 
 // The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a

@@ -110,9 +110,6 @@ spec:
             {{- with $s.l2ProxyTimeout }}
             - --l2-proxy-timeout={{ . }}
             {{- end }}
-            {{- with $s.l2TerminatingTimeout }}
-            - --l2-terminating-timeout={{ . }}
-            {{- end }}
             {{- if $s.netAdmin }}
             - --net-admin
             {{- with $s.connectionHandoffTimeout }}
