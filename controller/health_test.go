@@ -142,7 +142,10 @@ func TestHungOwner(t *testing.T) {
 	s.reports("b", "a")
 	s.state("b").ProxyingFor = []string{"a"}
 	s.after(0)
-	s.want("its speaker is down", s.after(announce.Debounce), "delete l2-a")
+	const proxied = `True Announcing: announcing from node "a" with protocol "layer2"; but its speaker is down, ` +
+		`so node "b" answers ARP and NDP on its behalf: new clients cannot connect if the network drops such ` +
+		`replies; check the speaker Pod on node "a"`
+	s.want("its speaker is down", s.after(announce.Debounce), "delete l2-a", proxied, "nodeAssigned")
 	s.state("b").Hung = []string{"a"}
 	s.wantFailure("NodeHung")
 	s.want("it hangs", s.healthEvents(), "a Warning NodeHung")

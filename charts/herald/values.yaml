@@ -372,7 +372,7 @@ speaker:
   l2Refresh: ""
   # -- Move VIPs off hung nodes, and report TCP clients that get no answer.
   healthChecks: true
-  # -- How long a healthy node keeps its VIPs while its speaker is down. Empty: 2m.
+  # -- How long a healthy node keeps its VIPs while its speaker is down. Empty: 30s.
   l2ProxyTimeout: ""
   # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs.
   netAdmin: false

@@ -242,6 +242,12 @@ func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeNa
 			"%s; but its speaker and that of node %q cannot reach each other: %s",
 			out.Reason.Text, other, r.reports.OpenPortHint(other))
 		out.Delay = Debounce
+	} else if proxy := r.proxies[owner]; proxy != "" {
+		out.Reason = reason.New(reason.Announcing,
+			"%s; but its speaker is down, so node %q answers ARP and NDP on its behalf: "+
+				"new clients cannot connect if the network drops such replies; check the speaker Pod on node %q",
+			out.Reason.Text, proxy, owner)
+		out.Delay = Debounce // a quick restart causes no write
 	}
 	return out
 }

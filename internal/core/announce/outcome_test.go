@@ -263,8 +263,8 @@ func TestOutcome(t *testing.T) {
 			map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: []model.NodeName{"a"}}},
 			nil,
 			answeredBy("a"),
-			`Announcing: announcing from node "a" with protocol "layer2"`,
-			true,
+			`Announcing: announcing from node "a" with protocol "layer2"; but its speaker is down, so node "b" answers`,
+			false,
 		},
 		{
 			"the owner answers ARP, and nothing else",

@@ -6,8 +6,9 @@ import "time"
 
 // The defaults of the timers that users can set.
 const (
-	// DefaultProxyTimeout is the default of Config.ProxyTimeout: enough to pull an image and start a speaker.
-	DefaultProxyTimeout = 2 * time.Minute
+	// DefaultProxyTimeout is the default of Config.ProxyTimeout: enough to replace a speaker's Pod. It also bounds
+	// the outage on a network that drops proxied replies, which no speaker can detect.
+	DefaultProxyTimeout = 30 * time.Second
 	// DefaultConnectionHandoffTimeout is the default of Config.ConnectionHandoffTimeout.
 	DefaultConnectionHandoffTimeout = time.Hour
 )

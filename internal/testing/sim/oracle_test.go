@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
@@ -376,8 +377,9 @@ func TestGainsOverMetalLB(t *testing.T) {
 			t.Parallel()
 			trial := newTrial(sim.Config{Seed: 1, Nodes: 3, ClosedPorts: tt.closedPorts}, t.Fatalf)
 			owner := trial.local.FirstOwner
-			tt.begin(trial, owner, time.Minute)
-			trial.Run(time.Minute + bootTime)
+			const downtime = election.DefaultProxyTimeout * 2 / 3
+			tt.begin(trial, owner, downtime)
+			trial.Run(downtime + bootTime)
 			if got := trial.local.MetalLB(); got.Resets == 0 {
 				t.Errorf("the cost with the model is %+v, want resets", got)
 			}

@@ -205,7 +205,7 @@ func TestSpeakerReplacedLate(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.Kill(owner)
-		w.Run(30 * time.Second)
+		w.Run(20 * time.Second)
 		w.Stop(owner, true)
 		w.wantServedFor(3*time.Second, w.vip)
 		w.Start(owner)
