@@ -260,8 +260,8 @@ controller:
   # -- How long a new Pod must be ready before a rollout continues.
   minReadySeconds: 0
   podDisruptionBudget:
-    # -- Create a PodDisruptionBudget.
-    enabled: true
+    # -- Create a PodDisruptionBudget. It blocks draining the only schedulable node.
+    enabled: false
     # -- Number or percentage of replicas that can be evicted at a time.
     maxUnavailable: 1
     # -- If set, replaces `maxUnavailable`. Keep it below `replicas`, or it blocks node drains.

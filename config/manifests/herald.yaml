@@ -1,23 +1,5 @@
 # Generated from charts/herald by make generate; do not edit.
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: herald-controller
-  namespace: metallb-system
-  labels:
-    app.kubernetes.io/name: herald
-    app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "v0.1.0"
-    app.kubernetes.io/component: controller
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: herald
-      app.kubernetes.io/instance: herald
-      app.kubernetes.io/component: controller
----
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -74,7 +74,7 @@ func TestController(t *testing.T) {
 	if *d.Spec.Replicas != 2 {
 		t.Errorf("replicas: want 2, got %d", *d.Spec.Replicas)
 	}
-	pdb := one[*policyv1.PodDisruptionBudget](t, objs)
+	pdb := one[*policyv1.PodDisruptionBudget](t, render(t, "--set", "controller.podDisruptionBudget.enabled=true"))
 	if pdb.Spec.MaxUnavailable.IntValue() != 1 || pdb.Spec.MinAvailable != nil {
 		t.Errorf("disruption budget: want maxUnavailable 1, got %+v", pdb.Spec)
 	}

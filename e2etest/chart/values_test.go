@@ -352,14 +352,14 @@ func TestPodDisruptionBudget(t *testing.T) {
 			UnhealthyPodEvictionPolicy: new(policyv1.AlwaysAllow),
 		},
 	} {
-		got := one[*policyv1.PodDisruptionBudget](t, render(t, "--set", prefix+set)).Spec
+		got := one[*policyv1.PodDisruptionBudget](t, render(t, "--set", prefix+"enabled=true,"+prefix+set)).Spec
 		got.Selector = nil // see TestController
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", set, diff)
 		}
 	}
-	if len(find[*policyv1.PodDisruptionBudget](render(t, "--set", prefix+"enabled=false"))) != 0 {
-		t.Error("enabled=false still renders a PodDisruptionBudget")
+	if len(find[*policyv1.PodDisruptionBudget](render(t))) != 0 {
+		t.Error("the default values render a PodDisruptionBudget, which blocks draining a single node")
 	}
 }
 

@@ -1,5 +1,5 @@
 {{- $budget := .Values.controller.podDisruptionBudget | default dict }}
-{{- if dig "enabled" true $budget }}
+{{- if $budget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
