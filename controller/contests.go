@@ -17,10 +17,9 @@ import (
 const (
 	// contestRevocations is how often Herald revokes another controller's IP from a Service before it backs off.
 	contestRevocations = 3
-	// The pause doubles with each additional revocation, from firstContestPause up to maxContestPause. Herald keeps
-	// retrying because that is the only way to notice that the other controller is gone, as after a migration.
-	firstContestPause = time.Minute
-	maxContestPause   = time.Hour
+	// contestPause is how long Herald then waits after each revocation. Retrying is the only way to notice that the
+	// other controller is gone, as after a migration, so the Service may be unreachable for this long.
+	contestPause = 15 * time.Second
 	// contestMemory is how long Herald remembers a contest once it is free to act and has revoked nothing.
 	contestMemory = 10 * time.Minute
 )
@@ -114,20 +113,12 @@ func (c *contest) revoked(cleared []ipam.Cleared, now time.Time) {
 		anyForeign = anyForeign || c.isForeign(x.Address)
 		delete(c.own, x.Address)
 	}
-	if anyForeign {
-		c.revocations++
-		c.pausedUntil = now.Add(contestPause(c.revocations))
+	if !anyForeign {
+		return
 	}
-}
-
-// contestPause returns how long Herald leaves a Service alone after a number of revocations.
-func contestPause(revocations int) time.Duration {
-	if revocations < contestRevocations {
-		return 0
+	c.revocations++
+	c.pausedUntil = now
+	if c.revocations >= contestRevocations {
+		c.pausedUntil = now.Add(contestPause)
 	}
-	pause := firstContestPause
-	for range revocations - contestRevocations {
-		pause = min(2*pause, maxContestPause)
-	}
-	return pause
 }

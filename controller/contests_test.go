@@ -42,7 +42,7 @@ func (c *contestCluster) overwrite(ip string) {
 	c.service().Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip}}
 }
 
-// step runs one reconcile, lets 10 seconds pass, and returns the expiry of the plan.
+// step runs one reconcile, lets 5 seconds pass, and returns the expiry of the plan.
 func (c *contestCluster) step() time.Duration {
 	snap, _ := snapshot.Build(c.objs, snapshot.Options{Namespace: ns})
 	expiry := c.contests.mark(snap.Services, c.now)
@@ -58,11 +58,11 @@ func (c *contestCluster) step() time.Duration {
 			w.Succeeded()
 		}
 	}
-	c.now = c.now.Add(10 * time.Second)
+	c.now = c.now.Add(5 * time.Second)
 	return expiry
 }
 
-// A rival restores its IP immediately, for three hours, and is then switched off.
+// A rival restores its IP immediately, for 100 seconds, and is then switched off.
 func TestContestBacksOff(t *testing.T) {
 	t.Parallel()
 	const rival = "203.0.113.1"
@@ -70,17 +70,17 @@ func TestContestBacksOff(t *testing.T) {
 		c := newContestCluster(t)
 		c.onlyFallbacks = onlyFallbacks
 		start := c.now
-		var minutes []int
-		for c.now.Sub(start) < 3*time.Hour {
+		var seconds []int
+		for c.now.Sub(start) < 100*time.Second {
 			c.overwrite(rival)
 			at := c.now
 			c.step()
 			if !c.has(rival) {
-				minutes = append(minutes, int(at.Sub(start).Minutes()))
+				seconds = append(seconds, int(at.Sub(start).Seconds()))
 			}
 		}
-		if want := []int{0, 0, 0, 1, 3, 7, 15, 31, 63, 123}; !slices.Equal(minutes, want) {
-			t.Errorf("only fallbacks: %t: revoked in the minutes %v, want %v", onlyFallbacks, minutes, want)
+		if want := []int{0, 5, 10, 25, 40, 55, 70, 85}; !slices.Equal(seconds, want) {
+			t.Errorf("only fallbacks: %t: revoked in the seconds %v, want %v", onlyFallbacks, seconds, want)
 		}
 		if !snapshot.LeftToOtherLB(c.service()) {
 			t.Errorf("conditions: %v", c.service().Status.Conditions)

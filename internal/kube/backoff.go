@@ -33,8 +33,9 @@ const (
 	conflictsBeforeFallback = 2
 
 	// The Writer reverts another controller's changes to an object at once, up to driftBurst times. Then it backs off
-	// from retryFirst up to retryMax, until the other controller has left the object alone for twice retryMax.
+	// from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
 	driftBurst = 3
+	driftMax   = 15 * time.Second
 )
 
 // objectID identifies the target of a write, for backing off.
@@ -137,7 +138,7 @@ func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, 
 			due = append(due, *write)
 		}
 	}
-	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*retryMax })
+	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*driftMax })
 	maps.DeleteFunc(w.backoffs, func(id objectID, b backoff) bool { return !desired[id] && !now.Before(b.until) })
 	return due, next
 }
@@ -184,7 +185,7 @@ func (w *Writer) noteRevert(id objectID, write *status.Write, now time.Time) {
 	key := instance{objectID: id, uid: write.Object.GetUID()}
 	drift := driftBackoff{until: now, reverts: w.drifts[key].reverts + 1}
 	if drift.reverts >= driftBurst {
-		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, retryMax))
+		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, driftMax))
 	}
 	w.drifts[key] = drift
 	if drift.reverts == driftBurst {

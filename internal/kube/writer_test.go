@@ -437,7 +437,7 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 		}
 		warnedOnce := len(f.events.Events) == 1 &&
 			<-f.events.Events == "Warning Overwritten Repeated conflict: it is undone"
-		if written != 21 || !warnedOnce { // 8 in the first 31 s, and then one in retryMax
+		if written != 25 || !warnedOnce { // 7 in the first 15 s, and then one in driftMax
 			t.Errorf("%d writes, %d events", written, len(f.events.Events))
 		}
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
