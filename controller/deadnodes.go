@@ -88,10 +88,11 @@ func (r *deadNodeReconciler) SetupWithManager(mgr ctrl.Manager) error {
 func (r *deadNodeReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	started := time.Now()
 	plan, nodes, err := r.plan(ctx)
+	now := time.Now()
+	r.history.RecordSilent(plan.Silent, now) // also after an error: time without probes is not silence
 	if err != nil {
 		return kube.Result(0, err)
 	}
-	now := time.Now()
 	results := r.patchPods(ctx, &plan, now)
 	for i, change := range plan.Changes {
 		err = errors.Join(err, r.finishChange(nodes[change.Node], change, results[i], now))

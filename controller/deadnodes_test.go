@@ -156,6 +156,17 @@ func (m *deadNodeFixture) dies(node string) {
 	}
 }
 
+// waitOutSilence lets the controller notice a failure, and waits until it may act. It needs a synctest bubble.
+func (m *deadNodeFixture) waitOutSilence(t *testing.T) {
+	t.Helper()
+	for range deadnode.MinSilence / recheckInterval {
+		if got := m.reconcileOnce(t); len(got) > 0 {
+			t.Errorf("the controller has acted on what may be a pause: %q", got)
+		}
+		time.Sleep(recheckInterval)
+	}
+}
+
 func (m *deadNodeFixture) lives() {
 	m.unreachable = nil
 	for _, n := range []string{"a", "b", "c"} {
@@ -178,12 +189,15 @@ func TestPodsThatStayReady(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newDeadNodeFixture(t)
-			change(&m.stage.objs)
-			m.dies("c")
-			if got := m.reconcileOnce(t); len(got) > 0 {
-				t.Errorf("the controller has acted: %q", got)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				m := newDeadNodeFixture(t)
+				change(&m.stage.objs)
+				m.dies("c")
+				m.waitOutSilence(t)
+				if got := m.reconcileOnce(t); len(got) > 0 {
+					t.Errorf("the controller has acted: %q", got)
+				}
+			})
 		})
 	}
 }
@@ -200,7 +214,7 @@ func TestDeadNode(t *testing.T) {
 			{"all is well", func() {}, nil},
 			{
 				"the API server is unavailable",
-				func() { m.dies("c"); m.refuses = errors.New("connection refused") },
+				func() { m.dies("c"); m.waitOutSilence(t); m.refuses = errors.New("connection refused") },
 				nil,
 			},
 			{"a node is dead", func() { m.refuses = nil }, []string{"web-c False NodeDead", "c Warning NodeDead"}},
@@ -208,22 +222,22 @@ func TestDeadNode(t *testing.T) {
 			{"it is back", m.lives, []string{"web-c True", "c Normal NodeRecovered"}},
 			{
 				"it dies again, and somebody else changes the Pod",
-				func() { m.dies("c") },
+				func() { m.dies("c"); m.waitOutSilence(t) },
 				[]string{"web-c False NodeDead", "c Warning NodeDead"},
 			},
 			{
 				"so it is the kubelet that says whether the Pod is ready",
-				func() { time.Sleep(time.Hour); m.version = "99"; m.lives() },
+				func() { m.version = "99"; m.lives() },
 				[]string{"c Normal NodeRecovered"},
 			},
 			{
 				"it dies with a Pod that was not ready, of a Service with publishNotReadyAddresses",
-				func() { m.broken = true; m.dies("c") },
+				func() { m.broken = true; m.dies("c"); m.waitOutSilence(t) },
 				[]string{"web-c False NodeDead", "c Warning NodeDead"},
 			},
 			{
 				"so nobody says that this Pod is ready",
-				func() { time.Sleep(time.Hour); m.lives() },
+				func() { m.lives() },
 				[]string{"c Normal NodeRecovered"},
 			},
 		}
@@ -246,18 +260,22 @@ func TestDeadNode(t *testing.T) {
 
 func TestHungNode(t *testing.T) {
 	t.Parallel()
-	m := newDeadNodeFixture(t)
-	m.dies("c")
-	m.hung = "c"
-	if got := m.reconcileOnce(t); got != nil {
-		t.Errorf("got %q for a node whose kernel answers, and that nobody reports as hung", got)
-	}
-	for _, state := range m.stage.objs.ConfigurationStates {
-		state.Status.Hung = state.Status.Unreachable
-	}
-	if diff := cmp.Diff([]string{"web-c False NodeDead", "c Warning NodeDead"}, m.reconcileOnce(t)); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newDeadNodeFixture(t)
+		m.dies("c")
+		m.hung = "c"
+		m.waitOutSilence(t)
+		if got := m.reconcileOnce(t); got != nil {
+			t.Errorf("got %q for a node whose kernel answers, and that nobody reports as hung", got)
+		}
+		for _, state := range m.stage.objs.ConfigurationStates {
+			state.Status.Hung = state.Status.Unreachable
+		}
+		m.waitOutSilence(t)
+		if diff := cmp.Diff([]string{"web-c False NodeDead", "c Warning NodeDead"}, m.reconcileOnce(t)); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	})
 }
 
 // TestProbeNode probes real sockets: a closed port is an answer, silence is none.

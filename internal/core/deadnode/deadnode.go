@@ -8,6 +8,8 @@
 //   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. Nobody waits for the others.
 //   - The controller's own probe of the node fails. If only the speaker is down, the probe succeeds. An answer of the
 //     kernel is enough, unless two of the reporters say that the node hangs: then its kubelet must respond.
+//   - All of its probes have failed for MinSilence. A mark is not free even if it is undone: a stalled rollout replaces
+//     Pods that are not ready.
 //   - The controller reaches at least two of the nodes that report it. Otherwise it is probably the controller that
 //     is isolated.
 //
@@ -48,8 +50,10 @@ const (
 	// maxPodsPerNamespace bounds the Pods of one namespace and node in one plan. A real node has fewer, but whoever
 	// may write EndpointSlices can make up any number. The next plans have the rest.
 	maxPodsPerNamespace = 256
-	// Window is how long a failure still counts after the node has recovered: towards the limit of a third of the
-	// nodes, and to leave a flapping node to the kubelet.
+	// MinSilence is how long a node must fail the controller's probes before its Pods are marked. It outlasts the pause
+	// of a VM, whatever the speakers' dead interval is.
+	MinSilence = 5 * time.Second
+	// Window is how long a failure still counts towards the limit of a third of the nodes.
 	Window = time.Minute
 	// massFailureGrace is how long a node's Pods are left alone after the node was part of a mass failure.
 	massFailureGrace = 10 * time.Second
@@ -101,6 +105,8 @@ type Result struct {
 	// NeedsKubelet has the nodes whose probes succeed only if the kubelet itself responds, or the kernel refuses the
 	// connection. For all others it is enough that the kernel accepts it.
 	NeedsKubelet map[model.NodeName]bool
+	// Silent are the nodes with Pods to mark that have failed their probes, by name. Pass it to History.RecordSilent.
+	Silent []model.NodeName
 	// Changes lists the dead nodes with ready Pods, by name, and then the nodes that have recovered.
 	Changes []Change
 	// Recheck means that the result can change without a new event, so the caller must plan again soon.

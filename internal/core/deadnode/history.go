@@ -4,13 +4,14 @@ package deadnode
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// History records which Pods one controller has marked and restored, by node. It is lost when the controller restarts;
-// the kubelet then restores the Pods.
+// History records what one controller has observed and which Pods it has marked, by node. It is lost when the
+// controller restarts; the kubelet then restores the Pods.
 type History map[model.NodeName]NodeHistory
 
 // NodeHistory is the part of a History that concerns one node. A zero time means never.
@@ -20,8 +21,8 @@ type NodeHistory struct {
 	Marked map[Pod]string
 	// LastMarked is when Pods of the node were last marked not ready.
 	LastMarked time.Time
-	// LastRestored is when Pods of the node were last made ready again.
-	LastRestored time.Time
+	// SilentSince is when the node's current run of failed probes began.
+	SilentSince time.Time
 	// LastMassFailure is when the node was last dead during a mass failure; see Change.MassFailure.
 	LastMassFailure time.Time
 }
@@ -32,9 +33,6 @@ func (h History) Record(c Change, versions map[Pod]string, now time.Time) {
 	switch {
 	case c.Alive:
 		node.Marked = nil
-		if len(c.Pods) > 0 {
-			node.LastRestored = now
-		}
 	case c.MassFailure:
 		node.LastMassFailure = now
 	case len(versions) > 0:
@@ -45,4 +43,20 @@ func (h History) Record(c Change, versions map[Pod]string, now time.Time) {
 		node.LastMarked = now
 	}
 	h[c.Node] = node
+}
+
+// RecordSilent notes the Result.Silent of a plan. The silence of all other nodes ends.
+func (h History) RecordSilent(silent []model.NodeName, now time.Time) {
+	for name, node := range h { // the entries are independent
+		if !slices.Contains(silent, name) {
+			node.SilentSince = time.Time{}
+			h[name] = node
+		}
+	}
+	for _, name := range silent {
+		if node := h[name]; node.SilentSince.IsZero() {
+			node.SilentSince = now
+			h[name] = node
+		}
+	}
 }

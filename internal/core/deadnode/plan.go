@@ -26,7 +26,11 @@ func Plan(s *Snapshot) Result {
 		return result
 	}
 	for _, node := range slices.Sorted(maps.Keys(markable)) {
-		if !p.Reached[node] {
+		if p.Reached[node] {
+			continue
+		}
+		result.Silent = append(result.Silent, node)
+		if since := p.History[node].SilentSince; !since.IsZero() && p.Now.Sub(since) >= MinSilence {
 			result.Changes = append(result.Changes, p.planMarking(node, markable[node]))
 		}
 	}
@@ -265,8 +269,8 @@ func limitPerNamespace(pods []Pod) []Pod {
 	return limited
 }
 
-// planRecovery decides which marked Pods of a recovered node become ready again. If the node is flapping, or if
-// Kubernetes has lost contact with its kubelet, all of them are left to the kubelet.
+// planRecovery decides which marked Pods of a recovered node become ready again. If Kubernetes has lost contact with
+// its kubelet, it considers them not ready too, and only the kubelet may change that.
 func (p *planner) planRecovery(node model.NodeName) Change {
 	change := Change{
 		Node:  node,
@@ -274,12 +278,10 @@ func (p *planner) planRecovery(node model.NodeName) Change {
 		Why: reason.New(reason.NodeRecovered,
 			"The node has recovered. Its Pods are ready again, or the kubelet will update their readiness"),
 	}
-	history := p.History[node]
-	flapping := p.Now.Sub(history.LastRestored) < Window
-	if flapping || p.Speakers[node].KubeletLost {
+	if p.Speakers[node].KubeletLost {
 		return change
 	}
-	for pod, version := range history.Marked { // sorted below
+	for pod, version := range p.History[node].Marked { // sorted below
 		if version != "" {
 			change.Pods = append(change.Pods, pod)
 		}

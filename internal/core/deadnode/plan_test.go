@@ -3,6 +3,8 @@
 package deadnode_test
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -32,13 +34,15 @@ type cluster struct {
 	history deadnode.History
 }
 
+// snapshot returns the cluster with faults that have lasted for MinSilence.
 func (c cluster) snapshot() *deadnode.Snapshot {
 	s := &deadnode.Snapshot{
 		Now:      now,
 		Speakers: map[model.NodeName]*announce.Speaker{},
 		Served:   map[model.ServiceKey]bool{},
-		History:  c.history,
+		History:  deadnode.History{},
 	}
+	maps.Copy(s.History, c.history)
 	for _, word := range strings.Fields(c.speakers) {
 		name, says, _ := strings.Cut(word, ":")
 		node, lost := strings.CutSuffix(name, "!")
@@ -64,6 +68,7 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 			})
 		}
 	}
+	s.History.RecordSilent(slices.Collect(maps.Keys(s.Speakers)), now.Add(-deadnode.MinSilence))
 	return s
 }
 
@@ -108,12 +113,9 @@ func (c cluster) plan(t *testing.T) string {
 	return strings.Join(out, "; ")
 }
 
-// marked is the history of node x whose Pod of the Service web was marked, and restored, that long ago.
-func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History {
+// marked is the history of node x whose Pod of the Service web was marked that long ago.
+func marked(last time.Duration, pods ...deadnode.Pod) deadnode.History {
 	p := deadnode.NodeHistory{Marked: map[deadnode.Pod]string{}, LastMarked: now.Add(-last)}
-	if restored > 0 {
-		p.LastRestored = now.Add(-restored)
-	}
 	for _, pod := range pods {
 		p.Marked[pod] = "1"
 	}
@@ -123,7 +125,7 @@ func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History
 // afterMassFailure is the history of node x, which was dead together with half of all nodes that long ago, and alone a
 // moment ago.
 func afterMassFailure(ago time.Duration) deadnode.History {
-	h := deadnode.History{}
+	h := deadnode.History{"x": {SilentSince: now.Add(-time.Hour)}}
 	note := func(c cluster, at time.Time) {
 		s := c.snapshot()
 		s.Now = at
@@ -287,7 +289,7 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:y b:y x:y y",
 				endpoints:   "web=a,y",
 				unreachable: "y",
-				history:     marked(time.Second, time.Second),
+				history:     marked(time.Second),
 			},
 			"y TooManyDeadNodes",
 		},
@@ -297,7 +299,7 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:y b:y x:y y",
 				endpoints:   "web=a,y",
 				unreachable: "y",
-				history:     marked(time.Minute, time.Minute),
+				history:     marked(time.Minute),
 			},
 			"y NodeDead web-y",
 		},
@@ -350,7 +352,7 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:x b:x x",
 				endpoints:   "web=a",
 				unreachable: "x",
-				history:     marked(time.Second, 0, pod("web", "x")),
+				history:     marked(time.Second, pod("web", "x")),
 			},
 			"",
 		},
@@ -360,7 +362,7 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:x b:x x",
 				endpoints:   "web=a,x",
 				unreachable: "x",
-				history:     marked(time.Second, 0, pod("web", "x")),
+				history:     marked(time.Second, pod("web", "x")),
 			},
 			"",
 		},
@@ -370,19 +372,19 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:x b:x x",
 				endpoints:   "web=a shop=a,x",
 				unreachable: "x",
-				history:     marked(time.Second, 0, pod("web", "x")),
+				history:     marked(time.Second, pod("web", "x")),
 			},
 			"x NodeDead shop-x",
 		},
 
 		{
 			"the node is back",
-			cluster{speakers: "a b x", endpoints: "web=a", history: marked(time.Second, 0, pod("web", "x"))},
+			cluster{speakers: "a b x", endpoints: "web=a", history: marked(time.Second, pod("web", "x"))},
 			"x NodeRecovered restore",
 		},
 		{
 			"one speaker reaches it",
-			cluster{speakers: "a:x b x", endpoints: "web=a", history: marked(time.Second, 0, pod("web", "x"))},
+			cluster{speakers: "a:x b x", endpoints: "web=a", history: marked(time.Second, pod("web", "x"))},
 			"",
 		},
 		{
@@ -391,13 +393,13 @@ func TestPlan(t *testing.T) {
 				speakers:    "a b x",
 				endpoints:   "web=a",
 				unreachable: "x",
-				history:     marked(time.Second, 0, pod("web", "x")),
+				history:     marked(time.Second, pod("web", "x")),
 			},
 			"",
 		},
 		{
 			"the kubelet has not reported yet",
-			cluster{speakers: "a b x!", endpoints: "web=a", history: marked(time.Minute, 0, pod("web", "x"))},
+			cluster{speakers: "a b x!", endpoints: "web=a", history: marked(time.Minute, pod("web", "x"))},
 			"x NodeRecovered leave to the kubelet",
 		},
 		{
@@ -406,18 +408,9 @@ func TestPlan(t *testing.T) {
 				speakers:    "a:x b:x x",
 				endpoints:   "web=a,x",
 				unreachable: "x",
-				history:     marked(2*time.Second, time.Second),
+				history:     marked(2 * time.Second),
 			},
 			"x NodeDead web-x",
-		},
-		{
-			"a flapping cable: back again",
-			cluster{
-				speakers:  "a b x",
-				endpoints: "web=a",
-				history:   marked(time.Second, 9*time.Second, pod("web", "x")),
-			},
-			"x NodeRecovered leave to the kubelet",
 		},
 	}
 	for _, tt := range tests {
@@ -462,4 +455,53 @@ func TestMadeUpPods(t *testing.T) {
 	if len(order) > 300 || !r.Recheck {
 		t.Errorf("%d Pods in one plan, so the next death would wait; another plan follows: %t", len(order), r.Recheck)
 	}
+}
+
+// TestSilence plans once a second. In a timeline, node x is silent (#), healthy (.), or has only lost its speaker (s).
+// Its Pod is marked (M) or restored (R).
+func TestSilence(t *testing.T) {
+	t.Parallel()
+	tests := []struct{ name, timeline, want string }{
+		{"a pause", "#####.", "------"},
+		{"a failure", "#######.", "-----M-R"},
+		{"pauses do not add up", "####.####.", "----------"},
+		{"pauses while the speaker is down", "ssssss###s###s", "--------------"},
+		{"repeated failures", "######.######.", "-----MR-----MR"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			history := deadnode.History{}
+			var got []byte
+			for second, state := range tt.timeline {
+				got = append(got, planSecond(history, second, state))
+			}
+			if string(got) != tt.want {
+				t.Errorf("timeline %s: got %s, want %s", tt.timeline, got, tt.want)
+			}
+		})
+	}
+}
+
+// planSecond runs one step of a timeline of TestSilence.
+func planSecond(history deadnode.History, second int, state rune) byte {
+	c := cluster{speakers: "a:x b:x x", endpoints: "web=a,x"}
+	if state == '.' {
+		c.speakers = "a b x"
+	}
+	s := c.snapshot()
+	s.Now = now.Add(time.Duration(second) * time.Second)
+	s.History = history
+	s.Reached = map[model.NodeName]bool{"a": true, "b": true, "x": state != '#'}
+	r := deadnode.Plan(s)
+	history.RecordSilent(r.Silent, s.Now)
+	if len(r.WriteOrder()) == 0 {
+		return '-'
+	}
+	change := r.Changes[0]
+	history.Record(change, map[deadnode.Pod]string{change.Pods[0]: "1"}, s.Now)
+	if change.Alive {
+		return 'R'
+	}
+	return 'M'
 }

@@ -130,6 +130,7 @@ func (w *world) act() {
 		}
 		r = deadnode.Plan(s)
 	}
+	w.history.RecordSilent(r.Silent, w.now)
 	for _, c := range r.Changes {
 		versions := map[deadnode.Pod]string{}
 		if w.dead[c.Node] == c.Alive && (c.Alive || len(c.Pods) > 0) {
