@@ -198,7 +198,7 @@ func (s *server) loop(ctx context.Context) error {
 		case sessions := <-s.speakerSessions:
 			s.machine.SetSpeakerSessions(time.Now(), sessions)
 		case <-s.engineChanged:
-			s.engine.Query(func(m *election.Machine) { s.machine.SetUnreachable(m.Status().Unreachable) })
+			s.engine.Query(func(m *election.Machine) { s.machine.SetEngineStatus(m.Status()) })
 		case <-ticker.C:
 			if err := s.updateInterfaces(); err != nil {
 				return err

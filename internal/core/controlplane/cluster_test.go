@@ -70,6 +70,7 @@ type node struct {
 	served     bool // as the rules in the kernel say
 	key        int
 	firewalled bool      // a firewall drops the messages of the engine
+	apiBlocked bool      // a firewall drops connections from other nodes to its API server
 	session    bgp.State // empty: established
 	tickled    []model.Connection
 	// Its API server answers /readyz with health after delay, or with 401 if it denies. If it is NotResponding, it
@@ -185,12 +186,12 @@ func (c *cluster) finishChecks(n *node) {
 	var pending []userSpaceCheck
 	for _, check := range n.checks {
 		result := liveness.UserSpaceSilent
-		if check.of.off {
+		if check.of.off || check.of.apiBlocked {
 			result = liveness.UserSpaceUnreachable
 		} else if check.of.health >= Responding {
 			result = liveness.UserSpaceResponds
 		}
-		waits := check.of.off || check.of.health == NotResponding
+		waits := check.of.off || check.of.apiBlocked || check.of.health == NotResponding
 		if waits && c.now.Sub(check.begun) < liveness.UserSpaceTimeout {
 			pending = append(pending, check)
 		} else {
@@ -214,7 +215,7 @@ func (c *cluster) step(n *node, running []*node) {
 		n.engine.SetResponderState(state)
 	}
 	r := n.engine.Ready()
-	n.machine.SetUnreachable(n.engine.Status().Unreachable)
+	n.machine.SetEngineStatus(n.engine.Status())
 	if r.Responder != nil {
 		n.desired = *r.Responder
 	}

@@ -39,6 +39,8 @@ type peer struct {
 	lastHello time.Time
 	// blockedSince is since when its hellos arrive although the failover engine cannot reach it. It is zero otherwise.
 	blockedSince time.Time
+	// lastAPIFailure is when it was last unreachable, or reported that its API server does not respond.
+	lastAPIFailure time.Time
 }
 
 func isServing(p *peer) bool { return p.Serving }

@@ -469,6 +469,44 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 	}
 }
 
+func TestFirewallHidesTheAPIServer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready, Responding)
+	c.run(2 * Window)
+	owner := c.nodes[0]
+	backup := c.nodes[1]
+	backup.health = Ready
+	owner.apiBlocked = true
+	c.run(35 * time.Second)
+	status := owner.machine.Status()
+	if got := status.Nodes[1].Problem; !strings.Contains(got, "192.0.2.11") || !strings.Contains(got, "port 6443") {
+		t.Errorf("the backup's problem is %q, want the owner and its port", got)
+	}
+	if !owner.serves || c.takeovers != 1 {
+		t.Errorf("the VIP has moved: %d takeovers", c.takeovers)
+	}
+	owner.apiBlocked = false
+	c.run(blockedAPIDelay)
+	if s := backup.machine.Status(); s.Problem() != "" {
+		t.Errorf("the problem stays: %q", s.Problem())
+	}
+}
+
+func TestLateAPIServerIsNotBlamedOnFirewall(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), NotListening, NotListening)
+	c.run(35 * time.Second)
+	c.last.health = Ready
+	for range 20 {
+		c.run(time.Second)
+		for _, n := range c.nodes {
+			if s := n.machine.Status(); s.Problem() != "" {
+				t.Fatalf("the problem is %q, want none", s.Problem())
+			}
+		}
+	}
+}
+
 // TestOwnAddressIsGone: such a node reaches no other node, so it must stop by itself.
 func TestOwnAddressIsGone(t *testing.T) {
 	t.Parallel()

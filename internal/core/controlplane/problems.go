@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -36,8 +37,8 @@ type problems struct {
 
 	// missingIPs are those of Attachment.Own that the interface has lost.
 	missingIPs []netip.Prefix
-	// engineUnreachable are the nodes that the failover engine cannot reach.
-	engineUnreachable []model.NodeName
+	// engine tells which nodes and API servers the failover engine cannot reach.
+	engine election.Status
 
 	// Foreign nodes share a VIP with this one, but have another key or further VIPs. They may have been there first,
 	// and must be left alone also while their owner restarts. Anybody can pose as one, so they count only until a node
@@ -109,8 +110,8 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 	}
 }
 
-// SetUnreachable gives the nodes that the failover engine cannot reach.
-func (m *Machine) SetUnreachable(nodes []model.NodeName) { m.problems.engineUnreachable = nodes }
+// SetEngineStatus gives the status of the failover engine.
+func (m *Machine) SetEngineStatus(status election.Status) { m.problems.engine = status }
 
 // KernelState is the result of one attempt to give the kernel Work.Rules.
 type KernelState struct {
@@ -169,9 +170,10 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	m.self.Worst = min(m.self.Worst, maxHealth)
 
 	blocked := m.checkBlockedPeers(now)
+	blockedAPI := m.checkBlockedAPIServers(now)
 	routes := m.checkLocalRoutes(now)
-	m.self.Problem = cmp.Or(
-		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, routes, p.credentials, p.noResets)
+	m.self.Problem = cmp.Or(p.rulesError, missing, p.vipOnInterface, foreign, p.conflict,
+		blockedAPI, blocked, routes, p.credentials, p.noResets)
 	vipInUse := p.vipOnInterface != "" || foreign != ""
 	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
 }
@@ -211,7 +213,7 @@ func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem s
 // not follow the health of the two nodes.
 func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 	for _, p := range m.sortedPeers() {
-		if p.Unreachable || !slices.Contains(m.problems.engineUnreachable, p.id) {
+		if p.Unreachable || !slices.Contains(m.problems.engine.Unreachable, p.id) {
 			p.blockedSince = time.Time{}
 			continue
 		}
@@ -222,6 +224,22 @@ func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 			problem = fmt.Sprintf(
 				"node %s is reachable on port %d, but not on port %d: open that port for TCP and UDP",
 				p.Addr, m.cfg.HelloPort(), m.cfg.Port)
+		}
+	}
+	return problem
+}
+
+// checkBlockedAPIServers describes a peer whose API server responds on its own node, but not to this one, if there is
+// one. The VIP does not move for that, because the firewall may as well be on this node.
+func (m *Machine) checkBlockedAPIServers(now time.Time) (problem string) {
+	for _, p := range m.sortedPeers() {
+		if p.Unreachable || p.Worst < Responding {
+			p.lastAPIFailure = now
+		}
+		respondsLocally := now.Sub(p.lastAPIFailure) >= blockedAPIDelay
+		if respondsLocally && slices.Contains(m.problems.engine.ChecksBlocked, p.id) {
+			problem = fmt.Sprintf("the API server on node %s responds locally, but is unreachable from this node: "+
+				"open TCP port %d in the firewall", p.Addr, m.cfg.APIPort)
 		}
 	}
 	return problem

@@ -20,6 +20,9 @@ const (
 	// blockedPortDelay is how long a neighbor must answer on the hello port, but not on the gossip port, before that is
 	// reported. It leaves memberlist time to join a node that has just started.
 	blockedPortDelay = 15 * time.Second
+	// blockedAPIDelay is how long a neighbor's API server must have responded locally before failed checks from this
+	// node point to a firewall. The failover engine repeats its check within that time.
+	blockedAPIDelay = 15 * time.Second
 	// Retention is how long a silent neighbor is remembered.
 	Retention = 10 * time.Minute
 )
