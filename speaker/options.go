@@ -49,7 +49,7 @@ type Options struct {
 	GossipSecretPath string
 
 	// FailoverAfter is the dead interval: how long a node may miss heartbeats before its VIPs fail over. Required: from
-	// liveness.DefaultDeadInterval to liveness.MaxDeadInterval.
+	// liveness.MinDeadInterval to liveness.MaxDeadInterval.
 	FailoverAfter time.Duration
 
 	// HealthChecks makes the speaker report clients that get no answer, and take over the VIPs of hung nodes.
@@ -145,10 +145,10 @@ func (o *Options) validateGossip(v *validation) {
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
 		v.errs = append(v.errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
 	}
-	v.require(o.FailoverAfter >= liveness.DefaultDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
+	v.require(o.FailoverAfter >= liveness.MinDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
 		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; use 1s to 3s if nodes pause, "+
 			"or omit it)",
-		o.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
+		o.FailoverAfter, liveness.MinDeadInterval, liveness.MaxDeadInterval)
 }
 
 func (o *Options) validateL2(v *validation) {

@@ -217,11 +217,11 @@ func newDrivers(
 	}
 	self := model.NodeName(o.NodeName)
 	transport, err := gossip.New(gossip.Config{
-		NodeName:    self,
-		Bind:        o.bind(),
-		Secret:      key,
-		GracePeriod: o.FailoverAfter - liveness.DefaultDeadInterval,
-		Logger:      withComponent(log, "gossip"),
+		NodeName:     self,
+		Bind:         o.bind(),
+		Secret:       key,
+		DeadInterval: o.FailoverAfter,
+		Logger:       withComponent(log, "gossip"),
 	})
 	if err != nil {
 		return drivers{}, err

@@ -88,7 +88,7 @@ func addGossipFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"),
 		"mount path of the memberlist Secret [METALLB_ML_SECRET_KEY_PATH]")
 	f.DurationVar(&o.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
-		"heartbeat dead interval, 250ms to 10s; must match on all nodes")
+		"how long a node may be silent before its VIPs move, 250ms to 10s")
 	if port := os.Getenv("METALLB_ML_BIND_PORT"); port != "" {
 		cobra.CheckErr(f.Set("ml-bindport", port))
 	}

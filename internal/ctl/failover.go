@@ -79,7 +79,8 @@ func failoverTimeOf(f *v1beta1.FailoverStatus, backupWait time.Duration) Failove
 }
 
 func failoverSeconds(f *v1beta1.FailoverStatus, recovery time.Duration) float64 {
-	return liveness.FailoverTime(f.DeadInterval.Duration, recovery).Round(100 * time.Millisecond).Seconds()
+	timing := liveness.Timing{DeadInterval: f.DeadInterval.Duration}
+	return timing.FailoverTime(recovery).Round(100 * time.Millisecond).Seconds()
 }
 
 func failoverLines(times []FailoverTime) (lines []string) {

@@ -129,11 +129,11 @@ func (d *daemon) logger(component string) *slog.Logger {
 func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte) error {
 	ownIP := s.attachment.Addr()
 	peers, err := gossip.New(gossip.Config{
-		NodeName:    controlplane.Name(ownIP),
-		Bind:        netip.AddrPortFrom(ownIP, s.cfg.Port),
-		Secret:      fmt.Append(slices.Clip(key), s.cfg.Sorted()), // nodes with other VIPs are another group
-		GracePeriod: s.cfg.FailoverAfter - liveness.DefaultDeadInterval,
-		Logger:      s.logger("gossip"),
+		NodeName:     controlplane.Name(ownIP),
+		Bind:         netip.AddrPortFrom(ownIP, s.cfg.Port),
+		Secret:       fmt.Append(slices.Clip(key), s.cfg.Sorted()), // nodes with other VIPs are another group
+		DeadInterval: s.cfg.FailoverAfter,
+		Logger:       s.logger("gossip"),
 	})
 	if err != nil {
 		return err

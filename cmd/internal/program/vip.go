@@ -42,7 +42,7 @@ func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 		"node-to-node TCP and UDP port; also uses the next UDP port")
 	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile,
 		"key shared by all nodes")
-	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
+	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.MinDeadInterval,
 		"heartbeat dead interval, 250ms to 10s")
 	f.Var(addresses{list: &c.Routers}, "bgp-router",
 		"routers to advertise the VIP to (default: L2 mode)")

@@ -28,7 +28,7 @@ func config() Config {
 		Port:          DefaultPort,
 		APIPort:       DefaultAPIPort,
 		KeyFile:       DefaultKeyFile,
-		FailoverAfter: liveness.DefaultDeadInterval,
+		FailoverAfter: liveness.MinDeadInterval,
 	}
 }
 

@@ -110,9 +110,9 @@ func (c *Config) Validate() error {
 	require(c.APIPort > 0, "--api-port must not be 0")
 	require(c.APIPort != c.Port, "--port %d conflicts with --api-port: --port is for node-to-node traffic", c.Port)
 	require(c.KeyFile != "", "--key-file is required: nodes use the key to authenticate each other")
-	require(c.FailoverAfter >= liveness.DefaultDeadInterval && c.FailoverAfter <= liveness.MaxDeadInterval,
+	require(c.FailoverAfter >= liveness.MinDeadInterval && c.FailoverAfter <= liveness.MaxDeadInterval,
 		"--failover-after %v is not between %v and %v",
-		c.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
+		c.FailoverAfter, liveness.MinDeadInterval, liveness.MaxDeadInterval)
 	hasCert := c.Credentials.CertFile != ""
 	hasToken := c.Credentials.TokenFile != ""
 	hasCA := c.Credentials.CAFile != ""

@@ -84,7 +84,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
 	// If the owner does not serve, take over at the deadline even with a closed gate: its clients have nothing to lose.
-	deadline := turn.Add(gateTimeout + e.grace)
+	deadline := turn.Add(e.stretched(gateTimeout))
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
 		// The handoff rules must precede the first announcement. VIP probes leave enough time for that.
@@ -158,7 +158,7 @@ func (e *elector) interfaceDown(g *group, owner replication.NodeRecord) failover
 		e.replicator.SendRecord(owner.Node, owner)
 	}
 	g.monitor.setStatus(e.now, ownerInterfaceDown)
-	return failover{cause: CauseInterfaceDown, at: g.monitor.statusSince.Add(staleRecordTimeout + e.grace)}
+	return failover{cause: CauseInterfaceDown, at: g.monitor.statusSince.Add(staleRecordTimeout + e.grace())}
 }
 
 // ownerHangs reports whether the user space of a group's owner hangs, and that is a reason to move the group. Without a
@@ -192,7 +192,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	if !c.Announced { // there are no connections to protect
 		timeout = min(timeout, unannouncedProxyTimeout)
 	}
-	timeout = max(timeout, e.grace+e.peers.RecoveryTime(c.Owner))
+	timeout = max(timeout, e.peers.SuspectTime(c.Owner))
 	return failover{cause: CauseSpeakerDown, at: downSince.Add(timeout), probeFirst: true}
 }
 
@@ -212,8 +212,8 @@ func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 // not run: for silenceTimeout after its last heartbeat, or after the last check that found its kube-proxy healthy.
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 	// A long dead interval, or a slow bond, delays the verdicts that name a cause. Mere silence must not overtake them.
-	verdictTime := e.takeoverTimeoutWithGrace() + max(liveness.UserSpaceTimeout, e.peers.RecoveryTime(c.Owner))
-	timeout := max(silenceTimeout, verdictTime)
+	verdictTime := takeoverTimeout + max(liveness.UserSpaceTimeout, e.peers.SuspectTime(c.Owner))
+	timeout := max(silenceTimeout-e.peers.Timing().SuspectAfter(), verdictTime)
 	expiry := g.monitor.statusSince.Add(timeout)
 	if onlyOnService := c.Epoch == 0; onlyOnService {
 		// Only the Service names this owner, as after a cold start. Wait just long enough for one check.

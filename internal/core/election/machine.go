@@ -45,11 +45,7 @@ func New(cfg Config) *Machine {
 	if cfg.Self == "" {
 		panic("election: Config.Self is empty")
 	}
-	m := &Machine{view: &view{
-		cfg:   cfg,
-		grace: max(0, cfg.Liveness.DeadInterval-liveness.DefaultDeadInterval),
-		table: replication.NewTable(),
-	}}
+	m := &Machine{view: &view{cfg: cfg, table: replication.NewTable()}}
 	m.cluster = &cluster{
 		view:     m.view,
 		self:     ring.PositionOf(cfg.Self),
@@ -235,15 +231,19 @@ func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 // running reports whether the machine has both a plan and interfaces.
 func (m *Machine) running() bool { return m.plan.received && m.local.interfaces != nil }
 
-// Next returns when the next step is due: at most liveness.HeartbeatInterval from now. Call it after Ready.
+// Next returns when the next step is due: at most a heartbeat interval from now. Call it after Ready.
 func (m *Machine) Next() time.Time {
 	if !m.running() {
-		return m.now.Add(liveness.HeartbeatInterval)
+		return m.now.Add(liveness.MinHeartbeatInterval)
 	}
+	next := m.peers.Next()
 	if due, ok := m.scheduler.nextDue(); ok {
-		return pace.Earlier(m.peers.Next(), due)
+		next = pace.Earlier(next, due)
 	}
-	return m.peers.Next()
+	if m.responder.probing {
+		next = pace.Earlier(next, m.now.Add(probeResultInterval))
+	}
+	return next
 }
 
 // SetMember tells whether memberlist considers the speaker of a node alive.

@@ -61,12 +61,13 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 // onHeartbeat gives a heartbeat to the failure detector, and compares its digest with that of this node's table.
 func (m *Machine) onHeartbeat(msg *replication.Message) {
 	sentAfter, fresh := m.peers.ReceiveHeartbeat(liveness.Heartbeat{
-		Node:       msg.Sender,
-		Clock:      msg.Clock,
-		Echo:       msg.Echo,
-		Monitoring: msg.Monitoring,
-		InSync:     msg.Digest == m.table.Digest(),
-		Queued:     msg.Queued,
+		Node:         msg.Sender,
+		Clock:        msg.Clock,
+		Echo:         msg.Echo,
+		Monitoring:   msg.Monitoring,
+		DeadInterval: msg.DeadInterval,
+		InSync:       msg.Digest == m.table.Digest(),
+		Queued:       msg.Queued,
 	})
 	switch {
 	case !fresh:
@@ -86,7 +87,13 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
 	m.ready.Send = m.replicator.Flush()
 	for _, h := range heartbeats {
-		msg := replication.Message{Sender: m.cfg.Self, Clock: h.Clock, Echo: h.Echo, Monitoring: h.Monitoring}
+		msg := replication.Message{
+			Sender:       m.cfg.Self,
+			Clock:        h.Clock,
+			Echo:         h.Echo,
+			Monitoring:   h.Monitoring,
+			DeadInterval: h.DeadInterval,
+		}
 		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker
 			msg.Digest = m.table.Digest()
 			msg.Routine = h.Routine

@@ -89,7 +89,7 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 }
 
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
-// has claimTimeout plus grace to claim it first.
+// has claimTimeout to claim it first.
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admitsClaim(g) {
 		g.becomeUnowned()
@@ -112,7 +112,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 		if !goesFirst {
 			continue
 		}
-		turn = turn.Add(claimTimeout + e.grace)
+		turn = turn.Add(e.stretched(claimTimeout))
 		if turn.After(e.now) {
 			e.scheduler.schedule(g, turn)
 			return

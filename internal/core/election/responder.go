@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
@@ -117,7 +116,7 @@ func (r *responderLink) addProbedMACs(byMAC map[l2.MAC]model.NodeName, nodes []m
 func (m *Machine) NeedsResponderState() bool { return m.responder.needsState() }
 
 func (r *responderLink) needsState() bool {
-	return r.probing && (r.readNow || r.now.Sub(r.lastRead) >= liveness.HeartbeatInterval)
+	return r.probing && (r.readNow || r.now.Sub(r.lastRead) >= probeResultInterval)
 }
 
 // awaitProbeResults postpones a group whose VIPs are being probed to the next step, unless this step has read the

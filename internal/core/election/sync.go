@@ -81,8 +81,14 @@ func (m *Machine) Lease() time.Time { return m.sync.lease }
 
 func (s *synchronizer) renewLease() {
 	if s.state != resyncing {
-		s.lease = s.now.Add(pauseThreshold + s.grace)
+		s.lease = s.now.Add(s.longestGap())
 	}
+}
+
+// longestGap is the time between two steps after which a backup may have taken over. That depends on the backup's dead
+// interval.
+func (s *synchronizer) longestGap() time.Duration {
+	return pauseThreshold + s.peers.StrictestTiming().Grace()
 }
 
 // detectPause begins to resync if the time since the previous tick was long enough for a backup to take over.
@@ -90,7 +96,7 @@ func (s *synchronizer) detectPause(previousTick time.Time) {
 	// The wall clock counts too: the monotonic clock stands still while a virtual machine is suspended.
 	monotonicGap := s.now.Sub(previousTick)
 	wallClockGap := s.now.Round(0).Sub(previousTick.Round(0))
-	paused := max(monotonicGap, wallClockGap) >= pauseThreshold+s.grace
+	paused := max(monotonicGap, wallClockGap) >= s.longestGap()
 	if paused && s.state != joining && !s.peers.Alone() {
 		s.becomeResyncing()
 	}
@@ -148,7 +154,7 @@ func (s *synchronizer) joinTimedOut() bool {
 	if slices.ContainsFunc(s.peers.HeartbeatPeers(), s.isReady) {
 		timeout = joinTimeout
 	}
-	return s.now.Sub(s.plan.firstAt) >= timeout+s.grace
+	return s.now.Sub(s.plan.firstAt) >= s.stretched(timeout)
 }
 
 func (s *synchronizer) isReady(node model.NodeName) bool {
@@ -162,7 +168,7 @@ func (s *synchronizer) electionsBegin() time.Time {
 	if !s.now.Before(latest) || s.allPeersAlive() {
 		return time.Time{}
 	}
-	earliest := s.plan.firstAt.Add(arrivalTimeout + s.grace)
+	earliest := s.plan.firstAt.Add(s.stretched(arrivalTimeout))
 	if quiet := s.lastArrival.Add(arrivalTimeout); quiet.After(earliest) {
 		return pace.Earlier(quiet, latest)
 	}

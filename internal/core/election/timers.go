@@ -13,13 +13,14 @@ const (
 	DefaultConnectionHandoffTimeout = time.Hour
 )
 
-// The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a
-// comment says "plus grace", view.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
+// The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. A cluster
+// that tolerates pauses must wait for paused nodes everywhere. So some timers are "stretched" to the dead interval if
+// that is longer, and others get liveness.Timing.Grace added.
 const (
-	// firstContactTimeout, plus grace, is how long a speaker that starts waits to hear from one that has the table.
+	// firstContactTimeout, stretched, is how long a speaker that starts waits to hear from one that has the table.
 	// That takes milliseconds if there is one, and after a cold start every client is waiting.
 	firstContactTimeout = 500 * time.Millisecond
-	// joinTimeout, plus grace, is how long it waits for the table itself. Their plans may differ for a moment.
+	// joinTimeout, stretched, is how long it waits for the table itself. Their plans may differ for a moment.
 	joinTimeout = 3 * time.Second
 	// arrivalTimeout is how long a speaker that starts waits for the next of its missing peers before it takes part in
 	// first elections, and maxElectionDelay is how long it waits for all of them.
@@ -32,21 +33,21 @@ const (
 	// normally takes milliseconds, and nothing is answered meanwhile.
 	resyncTimeout = time.Second
 
-	// claimTimeout, plus grace, is how long a node has to claim an unowned group before the next one does. Its plan may
+	// claimTimeout, stretched, is how long a node has to claim an unowned group before the next one does. Its plan may
 	// not have the Service yet.
 	claimTimeout = 2 * time.Second
 	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
 	// node has to accept an offer.
 	takeoverTimeout = 300 * time.Millisecond
-	// gateTimeout, plus grace, is how long a backup whose readiness gate is closed leaves a failover to the others. It
+	// gateTimeout, stretched, is how long a backup whose readiness gate is closed leaves a failover to the others. It
 	// exceeds every skewTime, and covers one sync of kube-proxy.
 	gateTimeout = 2 * time.Second
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
 	// That takes a round trip, or a round of anti-entropy if a message is lost.
 	staleRecordTimeout = 2 * time.Second
-	// silenceTimeout is how long a node whose speaker is down keeps its groups without evidence that it serves them.
-	// With the dead interval before it and the VIP probe after it, that makes the 5 s after which MetalLB fails over.
-	silenceTimeout = 3700 * time.Millisecond
+	// silenceTimeout is how long after its last heartbeat a node keeps its groups without evidence that it serves them.
+	// With the VIP probe after it, that makes the 5 s after which MetalLB fails over.
+	silenceTimeout = 4 * time.Second
 	// podReplacementTimeout replaces Config.ProxyTimeout for a node without a speaker Pod. A DaemonSet is faster.
 	podReplacementTimeout = 10 * time.Second
 	// unannouncedProxyTimeout replaces Config.ProxyTimeout for a group that was never announced, and so has no
@@ -93,13 +94,23 @@ const (
 	// housekeepingInterval is how often a speaker expires claims, and updates the parts of its status that depend on
 	// time alone.
 	housekeepingInterval = time.Second
+	// probeResultInterval is how often a speaker reads the results of its VIP probes while any are running.
+	probeResultInterval = 100 * time.Millisecond
 	// sweepPause is the time between two batches of a sweep. It is far below the heartbeat interval, and lets the
 	// speaker handle messages in between.
 	sweepPause = 20 * time.Millisecond
 )
 
+// stretched returns a timeout, or the dead interval if that is longer.
+func (v *view) stretched(timeout time.Duration) time.Duration {
+	return max(timeout, v.peers.Timing().DeadInterval)
+}
+
+// grace is liveness.Timing.Grace.
+func (v *view) grace() time.Duration { return v.peers.Timing().Grace() }
+
 // takeoverTimeoutWithGrace is takeoverTimeout plus grace.
-func (v *view) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + v.grace }
+func (v *view) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + v.grace() }
 
 // offerTime is how long a node has to accept an offer.
 func (v *view) offerTime() time.Duration {
@@ -113,7 +124,7 @@ func (v *view) handoverTime() time.Duration { return offersPerHandover * v.offer
 func (v *view) holdDownTime() time.Duration { return 2 * v.takeoverTimeoutWithGrace() }
 
 // skewTime is how much later than the first backup the backup with this index takes over (the Skew_Time of VRRP, RFC
-// 9568 section 6.1): 0, 300, 400 and 500 ms by default. The later backups are needed only when several nodes fail
+// 9568 section 6.1): 0, 300, 400 and 500 ms without grace. The later backups are needed only when several nodes fail
 // together. If two of them then take over at once, the group moves once more within milliseconds.
 func (v *view) skewTime(index int) time.Duration {
 	if index == 0 {

@@ -16,9 +16,7 @@ import (
 // the peers. It refers to none of the parts.
 type view struct {
 	cfg Config
-	// grace is by how much the configured dead interval exceeds the default.
-	grace time.Duration
-	now   time.Time
+	now time.Time
 
 	table *replication.Table // written only through the replicator
 	peers *liveness.Detector

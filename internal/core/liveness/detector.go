@@ -3,7 +3,6 @@
 package liveness
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -37,8 +36,8 @@ type Detector struct {
 
 // New returns a Detector that knows no peers yet.
 func New(cfg Config, directory Directory) *Detector {
-	cfg.DeadInterval = cmp.Or(cfg.DeadInterval, DefaultDeadInterval)
-	d := &Detector{step: &step{cfg: cfg}}
+	timing := Timing{DeadInterval: max(cfg.DeadInterval, MinDeadInterval)}
+	d := &Detector{step: &step{cfg: cfg, timing: timing}}
 	d.peers = &peerSet{byName: map[model.NodeName]*peer{}}
 	d.nics = &nicSet{step: d.step, peers: d.peers, silentARP: pace.TokenBucket{Rate: 3, Size: 4}}
 	d.topology = topology{directory: directory, nics: d.nics}
@@ -52,7 +51,7 @@ func New(cfg Config, directory Directory) *Detector {
 // Tick sets the current time.
 func (d *Detector) Tick(now time.Time) {
 	d.now = now
-	d.overdueSince = now.Add(-overdueAfter)
+	d.overdueSince = now.Add(-d.timing.overdueAfter())
 	if d.heartbeats.start.IsZero() {
 		d.heartbeats.start = now
 	}
@@ -62,18 +61,17 @@ func (d *Detector) Tick(now time.Time) {
 // Ready returns the heartbeats and probes that are due, and whether anything has changed since the last call.
 func (d *Detector) Ready() Ready {
 	heartbeatsDue := !d.now.Before(d.nextHeartbeats)
-	if heartbeatsDue {
-		// All nodes send at multiples of the interval, so the rate does not depend on how late a step is.
-		sinceMultiple := time.Duration(d.now.UnixNano()) % HeartbeatInterval
-		d.nextHeartbeats = d.now.Add(HeartbeatInterval - sinceMultiple)
+	// All nodes send at multiples of the interval, so the rate does not depend on how late a step is.
+	interval := d.StrictestTiming().HeartbeatInterval()
+	sinceMultiple := time.Duration(d.now.UnixNano()) % interval
+	if next := d.now.Add(interval - sinceMultiple); heartbeatsDue || next.Before(d.nextHeartbeats) {
+		d.nextHeartbeats = next
 	}
 	d.next = d.nextHeartbeats
 	for _, p := range d.peers.active {
 		d.heartbeats.updateResting(p)
 		d.heartbeats.updateSpeakerState(p)
-		if p.monitored && p.state == Up {
-			d.wakeAt(p.lastHeartbeat.Add(heartbeatJitter + min(d.cfg.DeadInterval, DefaultDeadInterval)))
-		}
+		d.heartbeats.wakeForNextState(p)
 		d.prober.probePeer(p)
 		d.hangs.checkUserSpace(p)
 	}
@@ -88,7 +86,22 @@ func (d *Detector) Ready() Ready {
 	return ready
 }
 
-// Next returns when Ready must be called again: at most HeartbeatInterval from now. Call it after Ready.
+// Timing returns the timers by which this node judges its peers.
+func (d *Detector) Timing() Timing { return d.timing }
+
+// StrictestTiming returns the timers by which this node is judged: those with the shortest dead interval among itself
+// and the peers that ask for its heartbeats. They differ from Timing while a rollout changes the dead interval.
+func (d *Detector) StrictestTiming() Timing {
+	strictest := d.timing
+	for _, p := range d.peers.active {
+		if p.timing.DeadInterval < strictest.DeadInterval && d.heartbeats.subscribed(p) {
+			strictest = p.timing
+		}
+	}
+	return strictest
+}
+
+// Next returns when Ready must be called again: at most a heartbeat interval from now. Call it after Ready.
 func (d *Detector) Next() time.Time { return d.next }
 
 // HeartbeatPeers lists the live speakers that exchange heartbeats with this one, sorted.

@@ -46,8 +46,6 @@ type localInterface struct {
 	lastRound time.Time
 	// silentRounds is the number of rounds of probes to the reference hosts since the last reply.
 	silentRounds int
-	// limitReachedAt is when silentRounds exceeded maxSilentRounds.
-	limitReachedAt time.Time
 	// silent means that the reference hosts have stopped answering, for longer than a bond needs to recover.
 	silent bool
 }
@@ -173,7 +171,7 @@ func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]t
 
 // answersLinkProbes reports whether a peer is expected to answer the next link probe on one of its paths.
 func (n *nicSet) answersLinkProbes(p *peer, path *path) bool {
-	inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.fastProbeInterval()/2
+	inFlight := path.unanswered == 1 && n.now.Sub(path.lastProbe) < n.timing.fastProbeInterval()/2
 	// While heartbeats arrive on the path, an unanswered link probe was merely lost.
 	provenByHeartbeats := path.carriesHeartbeats && !n.overdue(p)
 	return path.linkProbeAnswered || (path.byLinkProbe && (inFlight || provenByHeartbeats))
@@ -184,15 +182,14 @@ func (n *nicSet) answersLinkProbes(p *peer, path *path) bool {
 func (n *nicSet) probeReferenceHosts(
 	nic *localInterface, tiers [][]target, unanswered *path, recoveryTime time.Duration,
 ) {
-	if n.now.Sub(nic.lastRound) < n.fastProbeInterval()/2 || n.awaitsSpeakers(nic) {
+	if n.now.Sub(nic.lastRound) < n.timing.fastProbeInterval()/2 || n.awaitsSpeakers(nic) {
 		return
 	}
 	nic.lastRound = n.now
 	nic.silentRounds++
-	if nic.silentRounds == maxSilentRounds+1 {
-		nic.limitReachedAt = n.now
-	}
-	tooLong := nic.silentRounds > maxSilentRounds && n.now.Sub(nic.limitReachedAt) >= recoveryTime
+	silence := min(n.now.Sub(unanswered.silentSince), n.now.Sub(nic.lastReply))
+	mayBeRecovering := recoveryTime > 0 && silence < recoveryTime+bondMargin-isolationLead
+	tooLong := nic.silentRounds > maxSilentRounds && !mayBeRecovering
 	if tooLong && !nic.silent {
 		n.markSilent(nic)
 	}

@@ -141,6 +141,7 @@ func (pr *prober) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *pat
 // unanswered and some of these hosts are speakers. If those have stopped, their heartbeats must show it before the
 // interface counts as silent.
 func (n *nicSet) awaitsSpeakers(nic *localInterface) bool {
-	tooSoon := nic.silentRounds > 0 && n.now.Sub(nic.lastRound) < n.retryProbeInterval()
+	interval := max(n.timing.retryProbeInterval(), n.timing.HeartbeatInterval())
+	tooSoon := nic.silentRounds > 0 && n.now.Sub(nic.lastRound) < interval
 	return tooSoon && n.peers.anyPathOn(nic.Name, (*path).dependsOnSpeaker)
 }

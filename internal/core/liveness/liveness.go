@@ -40,8 +40,8 @@ import (
 
 // Config configures a Detector.
 type Config struct {
-	// DeadInterval is how long a peer may send no heartbeat and answer no probe. It counts as failed heartbeatJitter
-	// (75 ms) later, plus the recovery time of a bond. Optional: the default is DefaultDeadInterval.
+	// DeadInterval is how long a peer may send no heartbeat and answer no probe. See Timing. 0 means
+	// MinDeadInterval.
 	DeadInterval time.Duration
 	// Clock is the first value of the clock in this process's heartbeats. Required: a random number from 1 to 2^62, so
 	// that heartbeats recorded during an earlier run are worthless.
@@ -89,6 +89,8 @@ type Heartbeat struct {
 	Echo uint64
 	// Monitoring means that the sender monitors the receiver, and so asks for its heartbeats.
 	Monitoring bool
+	// DeadInterval is that of the sender, and tells how often it needs heartbeats. 0 means MinDeadInterval.
+	DeadInterval time.Duration
 
 	// Routine is set on a heartbeat to send if the receiver is not waiting for it, so that it need not wake up.
 	Routine bool

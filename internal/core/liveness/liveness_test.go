@@ -152,7 +152,7 @@ func TestLowPriorityPeersShareHeartbeats(t *testing.T) {
 	n.Ready()
 	got := map[model.NodeName]int{}
 	for range 3 {
-		n.clock = n.clock.Add(HeartbeatInterval)
+		n.clock = n.clock.Add(MinHeartbeatInterval)
 		n.Tick(n.clock)
 		for _, h := range n.Ready().Heartbeats {
 			got[h.Node]++
@@ -183,7 +183,7 @@ func TestSpeakerStates(t *testing.T) {
 	expect("after the default dead interval", Suspect)
 	n.run(700 * time.Millisecond)
 	expect("after the configured dead interval", Down)
-	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(maxEchoAge)})
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(minEchoAge)})
 	expect("after a replayed heartbeat", Down)
 	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.heartbeats.clock()})
 	expect("after a fresh heartbeat", Up)

@@ -76,9 +76,10 @@ type path struct {
 	unanswered int
 	// misses is the number of unanswered probes that count against the peer, because this end of the path worked.
 	misses int
-	// limitReachedAt is when the misses reached their limit, or zero. The path fails when no bond can be recovering
-	// any more.
-	limitReachedAt time.Time
+	// silentSince is when the first of the unanswered probes was sent, or the first missed heartbeat was due.
+	silentSince time.Time
+	// failsAt is when the path will have been silent for long enough. It is zero until the misses reach their limit.
+	failsAt time.Time
 }
 
 func (p *path) up() bool { return p.state == pathUp }
@@ -101,7 +102,7 @@ func (p *path) onReply(sender target) {
 	p.byLinkProbe = p.linkProbeAnswered
 }
 
-// onTooManyMisses is the transition for misses that have reached the limit, and have outlasted the recovery time.
+// onTooManyMisses is the transition for misses that have reached the limit, in an outage that is long enough.
 func (p *path) onTooManyMisses(now time.Time) {
 	if p.verified() {
 		p.state = pathFailed
@@ -120,7 +121,20 @@ func (p *path) reset() {
 	}
 	p.unanswered = 0
 	p.misses = 0
-	p.limitReachedAt = time.Time{}
+	p.silentSince = time.Time{}
+	p.failsAt = time.Time{}
+}
+
+// onRemoteChange is the transition for a peer that reports its end as down, or as up again. The misses start over, but
+// a report that confirms an outage does not restart the dead interval.
+func (p *path) onRemoteChange(down bool) {
+	silentSince := p.silentSince
+	confirmsOutage := down && p.up()
+	p.reset()
+	if confirmsOutage {
+		p.silentSince = silentSince
+	}
+	p.lastProbe = time.Time{} // long ago, so that the next probe is due immediately
 }
 
 // resetPath resets a path, and reports a change of its state in Ready.
@@ -142,8 +156,7 @@ func (p *peer) setPaths(specs []pathSpec) {
 		}
 		paths[i] = p.paths[old]
 		if paths[i].remoteDown != spec.remoteDown {
-			paths[i].reset()
-			paths[i].lastProbe = time.Time{} // long ago, so that the next probe is due at once
+			paths[i].onRemoteChange(spec.remoteDown)
 		}
 		paths[i].pathSpec = spec
 	}

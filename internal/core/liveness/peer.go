@@ -31,11 +31,13 @@ type peer struct {
 	paths []*path
 	// userSpace has the results of its user space checks.
 	userSpace userSpace
-	// recoveryTime is added to the peer's dead interval; see heartbeatRecoveryTime.
+	// recoveryTime is how long a bond may lose the peer's heartbeats; see heartbeatRecoveryTime.
 	recoveryTime time.Duration
 
 	// subscribedUntil is until when the peer gets heartbeats because it has asked for them.
 	subscribedUntil time.Time
+	// timing is that of the peer's last request for heartbeats.
+	timing Timing
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
 	// inSync means that the peer's last heartbeat was fresh and InSync.

@@ -28,9 +28,11 @@ type prober struct {
 // probePeer sends the probes to a peer that are due (docs/protocol.md, section 4.3).
 func (pr *prober) probePeer(p *peer) {
 	for _, path := range p.paths {
+		pr.failIfDue(path)
 		due := pr.nextProbe(p, path)
 		if !pr.now.Before(due) {
 			pr.probe(p, path)
+			pr.failIfDue(path)
 			due = pr.nextProbe(p, path)
 		}
 		pr.wakeAt(due)
@@ -47,32 +49,32 @@ func (pr *prober) nextProbe(p *peer, path *path) time.Time {
 	case path.failed():
 		return path.lastProbe.Add(routineProbeInterval)
 	case nic.silent && (fast || path.verified()):
-		return path.lastProbe.Add(pr.retryProbeInterval())
+		return path.lastProbe.Add(pr.timing.retryProbeInterval())
 	case fast && path.unanswered == 0: // the node answers, while its speaker does not
-		return path.lastProbe.Add(answeredProbeInterval(p, path))
+		return path.lastProbe.Add(pr.answeredProbeInterval(p, path))
 	case fast && !pr.overdue(p):
-		return path.lastProbe.Add(pr.flapProbeInterval())
+		return path.lastProbe.Add(pr.timing.flapProbeInterval())
 	case fast:
-		return path.lastProbe.Add(pr.fastProbeInterval())
+		return path.lastProbe.Add(pr.timing.fastProbeInterval())
 	case nic.silentRounds > maxSilentRounds && path.verified():
 		// Heartbeats are back, so a bond has recovered. Only a reply resets silentRounds; without one, the next
 		// unanswered round would make the NIC silent at once.
-		return path.lastProbe.Add(pr.retryProbeInterval())
+		return path.lastProbe.Add(pr.timing.retryProbeInterval())
 	}
 	routine := path.lastProbe.Add(pr.idleProbeInterval(path))
-	if overdueAt := p.lastHeartbeat.Add(overdueAfter); overdueAt.Before(routine) {
+	if overdueAt := p.lastHeartbeat.Add(pr.timing.overdueAfter()); overdueAt.Before(routine) {
 		return overdueAt
 	}
 	return routine
 }
 
 // answeredProbeInterval returns the time between two probes on a path that needsFastProbes, while they are answered.
-func answeredProbeInterval(p *peer, path *path) time.Duration {
-	probedWhileOverdue := path.lastProbe.Sub(p.lastHeartbeat) >= overdueAfter
+func (pr *prober) answeredProbeInterval(p *peer, path *path) time.Duration {
+	probedWhileOverdue := path.lastProbe.Sub(p.lastHeartbeat) >= pr.timing.overdueAfter()
 	if probedWhileOverdue && !path.linkProbeAnswered {
 		return routineProbeInterval // the peer's port carries an ARP reply for each node that monitors it
 	}
-	return overdueAfter
+	return watchProbeInterval
 }
 
 // idleProbeInterval returns the time between two probes on a path that does not need fast probes.
@@ -83,7 +85,7 @@ func (pr *prober) idleProbeInterval(path *path) time.Duration {
 	case path.verified() && path.carriesHeartbeats:
 		return slowProbeInterval
 	case path.verified() && path.unanswered > 0:
-		return pr.retryProbeInterval()
+		return pr.timing.retryProbeInterval()
 	}
 	return routineProbeInterval
 }
@@ -96,6 +98,7 @@ func (pr *prober) probe(p *peer, path *path) {
 	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
 	meaningful := pr.needsFastProbes(p, path) || (path.verified() && !path.carriesHeartbeats)
 	missesBefore := path.misses
+	pr.dateOutage(nic, p, path)
 	if path.unanswered > 0 && !path.failed() && meaningful {
 		pr.onUnansweredProbe(nic, p, path)
 	}
@@ -122,7 +125,7 @@ func (pr *prober) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 		path.misses++
 	}
 	if path.misses >= pr.missLimit(p, path) && !pr.awaitsPrimaryPath(p, path) {
-		pr.failAfter(path, pathRecoveryTime(nic, path, hasReferences))
+		path.failsAt = path.silentSince.Add(pr.timing.outage(pathRecoveryTime(nic, path, hasReferences)))
 	}
 	// If there is no reference host, a round without an answer still leads towards isolation.
 	if hasReferences || (!trustLocalEnd && path.verified()) {
@@ -130,12 +133,26 @@ func (pr *prober) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 	}
 }
 
-// failAfter makes a path fail once its misses have been at their limit for the recovery time.
-func (pr *prober) failAfter(path *path, recoveryTime time.Duration) {
-	if path.limitReachedAt.IsZero() {
-		path.limitReachedAt = pr.now
+// dateOutage records when the outage of a path began, in case the probe that is about to be sent gets no reply.
+func (pr *prober) dateOutage(nic *localInterface, p *peer, path *path) {
+	probedBeforeOverdue := !path.lastProbe.IsZero() && path.lastProbe.Sub(p.lastHeartbeat) < pr.timing.overdueAfter()
+	switch {
+	case nic.silent: // the time counts only while this end works
+		path.silentSince = pr.now
+	case pr.overdue(p) && probedBeforeOverdue:
+		path.silentSince = p.lastHeartbeat.Add(pr.timing.HeartbeatInterval())
+	case path.silentSince.IsZero():
+		path.silentSince = pr.now
 	}
-	if pr.now.Sub(path.limitReachedAt) >= recoveryTime {
+}
+
+// failIfDue makes a path fail that has missed too many probes, once it has been silent for long enough.
+func (pr *prober) failIfDue(path *path) {
+	switch {
+	case path.failsAt.IsZero() || path.failed():
+	case pr.now.Before(path.failsAt):
+		pr.wakeAt(path.failsAt)
+	default:
 		path.onTooManyMisses(pr.now)
 		pr.ready.Changed = true
 	}

@@ -12,27 +12,23 @@ import (
 // This file says how much longer than usual a peer may be silent because a bond may be recovering from the failure of a
 // member: the peer's bond, or that of this node (docs/protocol.md, section 4.6).
 
-// FailoverTime returns how long after the failure of a node its first backup takes over, roughly.
-func FailoverTime(deadInterval, recoveryTime time.Duration) time.Duration {
-	return deadInterval + heartbeatJitter + recoveryTime
-}
-
-// deadInterval is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
+// downAfter is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
 // bonds is over.
-func (s *step) deadInterval(p *peer) time.Duration {
+func (s *step) downAfter(p *peer) time.Duration {
 	heartbeatPathFailed := func(path *path) bool { return path.carriesHeartbeats && path.failed() }
 	if p.recoveryTime == 0 || slices.ContainsFunc(p.paths, heartbeatPathFailed) {
-		return s.cfg.DeadInterval
+		return s.timing.FailoverTime(0)
 	}
-	return s.cfg.DeadInterval + p.recoveryTime
+	return s.timing.FailoverTime(p.recoveryTime)
 }
 
-// RecoveryTime returns how long the heartbeats of a monitored node may be lost because a bond recovers.
-func (d *Detector) RecoveryTime(node model.NodeName) time.Duration {
+// SuspectTime returns how long the silent speaker of a monitored node is Suspect at most.
+func (d *Detector) SuspectTime(node model.NodeName) time.Duration {
+	var recoveryTime time.Duration
 	if p := d.peers.byName[node]; p != nil {
-		return p.recoveryTime
+		recoveryTime = p.recoveryTime
 	}
-	return 0
+	return d.timing.FailoverTime(recoveryTime) - d.timing.SuspectAfter()
 }
 
 // heartbeatRecoveryTime returns the longest recovery time of the NICs, at both ends, that may carry the heartbeats of a
@@ -65,7 +61,7 @@ func (d *Detector) awaitRecovery(p *peer) {
 	}
 }
 
-// pathRecoveryTime returns how long a path may go on missing probes after it has missed too many. hasReferences means
+// pathRecoveryTime returns how long a recovering bond may lose the probes on a path. hasReferences means
 // that there are reference hosts on the local NIC, so misses count only while that NIC passes packets.
 func pathRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.Duration {
 	switch {

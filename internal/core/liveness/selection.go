@@ -200,7 +200,7 @@ func (d *Detector) MonitoredSince(node model.NodeName) time.Time {
 // WouldNoticeOutage reports whether this node has monitored another one for long enough to find it unreachable.
 func (d *Detector) WouldNoticeOutage(node model.NodeName) bool {
 	p := d.peers.byName[node]
-	return d.Monitors(node) && d.now.Sub(p.monitoredSince) >= d.deadInterval(p)+heartbeatJitter
+	return d.Monitors(node) && d.now.Sub(p.monitoredSince) >= d.downAfter(p)
 }
 
 // CorrelatedFailure reports whether several monitored nodes have failed, and memberlist has not noticed that yet. Other

@@ -16,15 +16,14 @@ const maxLowPriorityHeartbeats = 2
 // SpeakerState is the state of another node's speaker (docs/protocol.md, section 4.2).
 //
 //	         no heartbeat for               no heartbeat for
-//	         DefaultDeadInterval            the dead interval
+//	         Timing.SuspectAfter            Timing.FailoverTime
 //	Up ----------------------------> Suspect ----------------------> Down
 //	 ^                                  |                              |
 //	 +----------------------------------+------------------------------+
 //	                            a heartbeat
 //
-// The dead interval is Config.DeadInterval, plus the recovery time of a bond. If that is DefaultDeadInterval, Suspect
-// is skipped. A peer that is not monitored is Up while memberlist lists it, and with a bond for one dead interval
-// longer.
+// With MinDeadInterval and no bond, Suspect is skipped. A peer that is not monitored is Up while memberlist lists it,
+// and with a bond for one FailoverTime longer.
 type SpeakerState uint8
 
 const (
@@ -50,16 +49,27 @@ type heartbeats struct {
 
 // updateSpeakerState makes the transitions of SpeakerState.
 func (b *heartbeats) updateSpeakerState(p *peer) {
-	silence := b.now.Sub(p.lastHeartbeat) - heartbeatJitter
+	silence := b.now.Sub(p.lastHeartbeat)
 	switch {
 	case p.member && !p.monitored:
 		b.enter(p, Up)
-	case silence >= b.deadInterval(p):
+	case silence >= b.downAfter(p):
 		b.enter(p, Down)
-	case silence >= DefaultDeadInterval && p.monitored:
+	case silence >= b.timing.SuspectAfter() && p.monitored:
 		b.enter(p, Suspect)
 	default:
 		b.enter(p, Up)
+	}
+}
+
+// wakeForNextState asks for a step when the state of a monitored peer would change without another heartbeat.
+func (b *heartbeats) wakeForNextState(p *peer) {
+	switch {
+	case !p.monitored:
+	case p.state == Up:
+		b.wakeAt(p.lastHeartbeat.Add(b.timing.SuspectAfter()))
+	case p.state == Suspect:
+		b.wakeAt(p.lastHeartbeat.Add(b.downAfter(p)))
 	}
 }
 
@@ -104,23 +114,24 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 // receive takes a heartbeat from a peer; see Detector.ReceiveHeartbeat.
 func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh bool) {
 	// The unsigned differences wrap around, so a value from the future or from another run counts as very old.
-	firstContact := h.Clock-p.lastClock >= uint64(maxEchoAge)
+	firstContact := h.Clock-p.lastClock >= uint64(minEchoAge)
 	echoAge := b.clock() - h.Echo
 	p.lastClock = h.Clock
 	p.inSync = false
 	if h.Monitoring {
-		p.subscribedUntil = b.now.Add(subscriptionTime)
+		p.timing = Timing{DeadInterval: max(h.DeadInterval, MinDeadInterval)}
+		p.subscribedUntil = b.now.Add(p.timing.subscriptionTime())
 		b.peers.activate(p)
 	}
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
 		b.sendHeartbeat(p)
 	}
-	if echoAge >= uint64(maxEchoAge) {
+	if echoAge >= uint64(b.timing.maxEchoAge()) {
 		return time.Time{}, false
 	}
 	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
-	arrival := b.now.Add(-min(max(h.Queued, 0), HeartbeatInterval))
-	wasOverdue := arrival.Sub(p.lastHeartbeat) >= overdueAfter
+	arrival := b.now.Add(-min(max(h.Queued, 0), b.timing.HeartbeatInterval()))
+	wasOverdue := arrival.Sub(p.lastHeartbeat) >= b.timing.overdueAfter()
 	for _, path := range p.paths {
 		// The heartbeat proves its own path. And the misses on all paths were counted by the rules for a silent peer.
 		if wasOverdue || (path.carriesHeartbeats && path.verified()) {
@@ -167,11 +178,12 @@ func (b *heartbeats) sendHeartbeat(p *peer) {
 // later than others, so the peer might take the two in the wrong order.
 func (b *heartbeats) emit(p *peer) {
 	h := Heartbeat{
-		Node:       p.name,
-		Clock:      b.clock(),
-		Echo:       p.lastClock,
-		Monitoring: p.needsHeartbeats(),
-		Routine:    p.inSync && !b.overdue(p),
+		Node:         p.name,
+		Clock:        b.clock(),
+		Echo:         p.lastClock,
+		Monitoring:   p.needsHeartbeats(),
+		DeadInterval: b.timing.DeadInterval,
+		Routine:      p.inSync && !b.overdue(p),
 	}
 	i := slices.IndexFunc(b.ready.Heartbeats, func(earlier Heartbeat) bool { return earlier.Node == p.name })
 	if i < 0 {
@@ -251,8 +263,9 @@ func (d *Detector) UnheardBy(node model.NodeName) bool {
 	if p == nil || !p.monitored || !p.alive() {
 		return false
 	}
+	echoIsOld := d.now.Sub(p.provenAliveAt) >= d.timing.overdueAfter()+d.timing.HeartbeatInterval()/2
 	// The first heartbeat after a partition has an old echo too, but one from before the speaker was alive again.
-	return p.provenAliveAt.After(p.aliveSince) && d.now.Sub(p.provenAliveAt) >= DefaultDeadInterval
+	return p.provenAliveAt.After(p.aliveSince) && echoIsOld
 }
 
 // Late reports whether the heartbeats of a speaker have stopped only a moment ago, while its node answers probes. That
@@ -262,7 +275,7 @@ func (d *Detector) Late(node model.NodeName) bool {
 	if p == nil || p.state == Up || p.userSpace.hung {
 		return false
 	}
-	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+lateTolerance
+	recent := d.now.Sub(p.lastHeartbeat) < d.stallLimit(p)
 	return recent && slices.ContainsFunc(p.paths, func(path *path) bool { return path.carriesHeartbeats && path.up() })
 }
 

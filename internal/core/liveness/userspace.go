@@ -78,8 +78,14 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 	}
 
 	silence := min(c.now.Sub(p.lastHeartbeat), c.now.Sub(p.userSpace.lastResponse))
-	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= c.deadInterval(p)+UserSpaceTimeout
+	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= c.stallLimit(p)
 	c.setHung(p, silent && p.userSpaceVerified())
+}
+
+// stallLimit is how long after the last heartbeat of a peer its processes may merely be stalled: until a check that
+// began when it became Suspect has timed out, and at least until it is Down.
+func (s *step) stallLimit(p *peer) time.Duration {
+	return max(s.timing.SuspectAfter()+UserSpaceTimeout, s.downAfter(p))
 }
 
 // userSpaceVerified reports whether the checks of a peer still passed shortly before its last heartbeat, or have since.

@@ -111,14 +111,15 @@ func (v *validator) require(ok bool, problem string) bool {
 
 func (v *validator) message(w *wireMessage[wireRecord, wireClaim]) *replication.Message {
 	msg := &replication.Message{
-		Routine:    w.Routine,
-		Sender:     v.requiredNode(w.Sender),
-		Clock:      w.Clock,
-		Echo:       w.Echo,
-		Monitoring: w.Monitoring,
-		Digest:     w.Digest,
-		SyncReply:  w.SyncReply,
-		Forward:    w.Forward,
+		Routine:      w.Routine,
+		Sender:       v.requiredNode(w.Sender),
+		Clock:        w.Clock,
+		Echo:         w.Echo,
+		Monitoring:   w.Monitoring,
+		Digest:       w.Digest,
+		SyncReply:    w.SyncReply,
+		Forward:      w.Forward,
+		DeadInterval: time.Duration(w.DeadInterval) * time.Millisecond,
 	}
 	for i := range w.Records {
 		msg.Records = append(msg.Records, v.record(&w.Records[i]))

@@ -36,7 +36,7 @@ type member struct {
 func config(name model.NodeName) gossip.Config {
 	return gossip.Config{
 		NodeName: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), Secret: []byte("secret of the group"),
-		GracePeriod: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		DeadInterval: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 

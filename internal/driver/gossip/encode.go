@@ -29,14 +29,15 @@ type encodedMessage = wireMessage[cbor.RawMessage, cbor.RawMessage]
 // entries, so it is a complete message by itself.
 func EncodeMessage(msg *replication.Message) [][]byte {
 	header := encodedMessage{
-		Routine:    msg.Routine,
-		Sender:     msg.Sender,
-		Clock:      msg.Clock,
-		Echo:       msg.Echo,
-		Monitoring: msg.Monitoring,
-		Digest:     msg.Digest,
-		SyncReply:  msg.SyncReply,
-		Forward:    msg.Forward,
+		Routine:      msg.Routine,
+		Sender:       msg.Sender,
+		Clock:        msg.Clock,
+		Echo:         msg.Echo,
+		Monitoring:   msg.Monitoring,
+		Digest:       msg.Digest,
+		SyncReply:    msg.SyncReply,
+		Forward:      msg.Forward,
+		DeadInterval: uint16(msg.DeadInterval.Milliseconds()),
 	}
 	bare := marshalEnvelope(typeReplication, &header)
 	if msg.Empty() && msg.Checksums == nil { // a heartbeat

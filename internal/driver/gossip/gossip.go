@@ -26,7 +26,7 @@ import (
 // DefaultPort is the port of MetalLB's speakers, kept so that firewalls need no change.
 const DefaultPort = 7946
 
-// Config configures a Driver. All fields but GracePeriod are required.
+// Config configures a Driver. All fields but DeadInterval are required.
 type Config struct {
 	// NodeName is this member's name.
 	NodeName model.NodeName
@@ -34,9 +34,9 @@ type Config struct {
 	Bind netip.AddrPort
 	// Secret encrypts the packets of memberlist, and authenticates the datagrams.
 	Secret []byte
-	// GracePeriod is how much longer than usual memberlist takes an unresponsive member to be alive.
-	GracePeriod time.Duration
-	Logger      *slog.Logger
+	// DeadInterval is that of the heartbeats. Memberlist keeps an unresponsive member for at least this long.
+	DeadInterval time.Duration
+	Logger       *slog.Logger
 }
 
 // Event is a message from another speaker, or a change of membership. Exactly one of Message and Node is set.

@@ -33,7 +33,7 @@ const (
 
 // memberlistConfig returns the settings of memberlist for a group with so many peers. No failover waits for
 // memberlist, unless a node fails together with all 16 that monitor it. With five nodes, the last survivor learns of a
-// failure after 2 to 3 s, and with a hundred after about 15 s.
+// failure after 4 to 6 s (2 to 3 s with the shortest dead interval), and with a hundred after about 15 s.
 func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = string(d.cfg.NodeName)
@@ -47,6 +47,7 @@ func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	c.EnableCompression = false              // it costs more than these small packets do
 
 	unit := time.Duration(min(1+peers/peersPerSlowdown, maxSlowdown)) * time.Second
+	unit = max(unit, min(d.cfg.DeadInterval, maxSlowdown*time.Second))
 	c.ProbeInterval = unit / 2
 	c.ProbeTimeout = unit / 4
 	// Each tick wakes the process, even if there is nothing to gossip. In a small group, it coincides with a probe.
@@ -56,8 +57,8 @@ func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 
 	// A failed probe costs a whole interval. Then a suspect has SuspicionMult x log10(nodes) intervals to refute that,
 	// and twice as long if nobody else suspects it.
-	graceIntervals := (d.cfg.GracePeriod + c.ProbeInterval - 1) / c.ProbeInterval // rounded up
-	c.SuspicionMult = 3 + int(graceIntervals)
+	deadIntervals := (d.cfg.DeadInterval + c.ProbeInterval - 1) / c.ProbeInterval // rounded up
+	c.SuspicionMult = max(3, int(deadIntervals))
 	c.SuspicionMaxTimeoutMult = 2
 	// A node that finds itself slow probes up to four times more slowly.
 	c.AwarenessMaxMultiplier = 4

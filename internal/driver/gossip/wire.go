@@ -34,6 +34,8 @@ type wireMessage[Record, Claim any] struct {
 	Records    []Record       `cbor:"8,keyasint,omitempty"`
 	Claims     []Claim        `cbor:"9,keyasint,omitempty"`
 	Checksums  []uint64       `cbor:"10,keyasint,omitempty"`
+	// DeadInterval is in milliseconds.
+	DeadInterval uint16 `cbor:"11,keyasint,omitempty"`
 }
 
 // wireClaim is a replication.Claim. Key 7 is retired.

@@ -54,12 +54,12 @@ func TestLongDeadInterval(t *testing.T) {
 	cfg := sim.Config{DeadInterval: 3 * time.Second}
 	runScenario(t, cfg, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.SetPort(owner, sim.LAN, sim.Unplugged)
-		w.Run(2400 * ms)
+		w.Run(cfg.DeadInterval - 10*ms)
 		w.SetPort(owner, sim.LAN, sim.Forwarding)
 		w.Run(5 * time.Second)
 		w.wantNoMoves()
 		w.PowerOff(owner)
-		w.wantServedWithin(cfg.DeadInterval+150*ms, w.vip)
+		w.wantServedWithin(cfg.DeadInterval+400*ms, w.vip)
 		return nodeList{owner}
 	})
 }

@@ -54,7 +54,7 @@ func TestHungNode(t *testing.T) {
 func TestShortHang(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
-		for _, d := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
+		for _, d := range []time.Duration{time.Second, 2 * time.Second, 4500 * ms} {
 			w.HangNode(owner, true)
 			w.Run(d)
 			w.HangNode(owner, false)
@@ -95,7 +95,7 @@ func TestNoGapAfterProxying(t *testing.T) {
 // A user who tolerates slow nodes gets that tolerance for a node that hangs, too.
 func TestHangWithLongDeadInterval(t *testing.T) {
 	t.Parallel()
-	cfg := sim.Config{DeadInterval: 3 * time.Second}
+	cfg := sim.Config{DeadInterval: 4500 * ms}
 	runHealthScenario(t, cfg, []int{3}, func(w *world, owner model.NodeName) nodeList {
 		w.HangNode(owner, true)
 		w.Run(5500 * ms)

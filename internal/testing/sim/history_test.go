@@ -230,7 +230,7 @@ func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	tolerated := f.tolerated
 	if h.lossy {
-		tolerated -= liveness.HeartbeatInterval // the last heartbeat before the fault may be lost
+		tolerated -= liveness.MinHeartbeatInterval // the last heartbeat before the fault may be lost
 	}
 	if duration < tolerated {
 		f.effects &^= losesLAN | losesSecond | losesVIP

@@ -98,7 +98,7 @@ func (h *history) guessesSides(duration time.Duration) bool {
 	if len(h.Nodes()) > 1+liveness.RingNeighbours {
 		return duration < h.MemberlistDelay()
 	}
-	return duration < failoverTime+liveness.HeartbeatInterval
+	return duration < failoverTime+liveness.MinHeartbeatInterval
 }
 
 // failedDuringPartition reports whether a node had another fault during a partition.

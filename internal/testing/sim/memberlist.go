@@ -62,8 +62,9 @@ func (c *Cluster) updateMembers(n *node) map[model.NodeName]bool {
 func (c *Cluster) MemberlistDelay() time.Duration { return 2*c.minSuspicionTime() + memberlistInterval }
 
 // minSuspicionTime is the least time that memberlist needs to declare a speaker dead: 2 s, and up to four times as much
-// in a large cluster, as driver/gossip configures it.
+// in a large cluster or with a long dead interval, as driver/gossip configures it.
 func (c *Cluster) minSuspicionTime() time.Duration {
-	factor := min(1+(len(c.nodes)-1)/24, 4)
-	return time.Duration(factor) * 2 * time.Second
+	unit := time.Duration(1+(len(c.nodes)-1)/24) * time.Second
+	unit = max(unit, c.cfg.DeadInterval)
+	return 2 * min(unit, 4*time.Second)
 }

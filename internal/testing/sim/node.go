@@ -243,3 +243,6 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 	}
 	return nics
 }
+
+// SetDeadInterval changes Config.DeadInterval for the speakers that start from now on.
+func (c *Cluster) SetDeadInterval(d time.Duration) { c.cfg.DeadInterval = d }

@@ -72,7 +72,8 @@ type Config struct {
 	Large bool
 	// Loss is the fraction of the packets between nodes that is lost, from 0 to 1.
 	Loss float64
-	// DeadInterval is that of liveness.Config.
+	// DeadInterval is that of liveness.Config; see also Cluster.SetDeadInterval. 0 means
+	// liveness.MinDeadInterval, with which even short faults exercise the rules of the protocol.
 	DeadInterval time.Duration
 	// ProxyTimeout and ConnectionHandoffTimeout are those of election.Config.
 	ProxyTimeout, ConnectionHandoffTimeout time.Duration
