@@ -192,8 +192,15 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	if !c.Announced { // there are no connections to protect
 		timeout = min(timeout, unannouncedProxyTimeout)
 	}
-	timeout = max(timeout, e.peers.SuspectTime(c.Owner))
-	return failover{cause: CauseSpeakerDown, at: downSince.Add(timeout), probeFirst: true}
+	if e.peers.Speaker(c.Owner) == liveness.Suspect { // no timeout shortens the dead interval
+		timeout = max(timeout, e.peers.SuspectTime(c.Owner))
+	}
+	at := downSince.Add(timeout)
+	// While this node was cut off or paused, it could not have heard from the owner.
+	if earliest := e.local.lastOutOfTouch().Add(resyncTimeout); earliest.After(at) {
+		at = earliest
+	}
+	return failover{cause: CauseSpeakerDown, at: at, probeFirst: true}
 }
 
 // needsEvidence reports whether an owner whose speaker is down must keep showing that it serves a group.
@@ -213,7 +220,9 @@ func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 	// A long dead interval, or a slow bond, delays the verdicts that name a cause. Mere silence must not overtake them.
 	verdictTime := takeoverTimeout + max(liveness.UserSpaceTimeout, e.peers.SuspectTime(c.Owner))
-	timeout := max(silenceTimeout-e.peers.Timing().SuspectAfter(), verdictTime)
+	timing := e.peers.Timing()
+	detectionTime := timing.SuspectAfter() - timing.HeartbeatInterval()
+	timeout := max(silenceTimeout-detectionTime, verdictTime)
 	expiry := g.monitor.statusSince.Add(timeout)
 	if onlyOnService := c.Epoch == 0; onlyOnService {
 		// Only the Service names this owner, as after a cold start. Wait just long enough for one check.
@@ -223,10 +232,6 @@ func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 		if until := evidence.Add(timeout); until.After(expiry) {
 			expiry = until
 		}
-	}
-	// While this node was cut off or paused, it could not have seen any evidence.
-	if until := e.local.lastOutOfTouch().Add(resyncTimeout); until.After(expiry) {
-		expiry = until
 	}
 	return expiry
 }

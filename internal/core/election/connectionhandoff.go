@@ -165,7 +165,7 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 		}
 		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
 		// A longer dead interval has already used up part of the timeout.
-		return failed && h.scheduler.elapsed(g, failedAt, PreviousOwnerTimeout-h.grace)
+		return failed && h.scheduler.elapsed(g, failedAt, PreviousOwnerTimeout-h.grace())
 	})
 	return replication.NewPreviousOwners(nodes...)
 }

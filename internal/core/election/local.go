@@ -52,6 +52,14 @@ func (n *localNode) lastOutOfTouch() time.Time {
 	return time.Time{}
 }
 
+// offClusterNetwork reports whether the NIC with the speaker's IP is isolated. The node may still reach clients on
+// other NICs, but no Pods on other nodes.
+func (n *localNode) offClusterNetwork() bool {
+	return slices.ContainsFunc(n.interfaces, func(nic *localInterface) bool {
+		return nic.isolated && slices.ContainsFunc(nic.Addrs, n.isSpeakerIP)
+	})
+}
+
 func (n *localNode) isSpeakerIP(p netip.Prefix) bool { return p.Addr() == n.cfg.Addr }
 
 // hasLostSpeakerIP reports whether a NIC had the speaker's IP, and no NIC has it now, as when a DHCP lease has expired.

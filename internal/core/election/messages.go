@@ -29,8 +29,9 @@ func (m *Machine) Receive(msg *replication.Message) {
 // ReceivePacket takes an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
 func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
+	ip, mac := p.Claim()
+	m.responder.onPeerClaim(ip, mac)
 	if p.IsUnicastReply() {
-		ip, mac := p.Claim()
 		m.responder.onVIPReply(ip, mac, m.now)
 	}
 }

@@ -5,6 +5,7 @@ package election
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -62,7 +63,8 @@ func (r *responderLink) emit(ready *Ready) {
 // updateSettings updates what the responder must know besides the VIPs.
 func (r *responderLink) updateSettings(monitored []model.NodeName) {
 	old := r.settings
-	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored)}
+	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored), Yielding: r.local.offClusterNetwork()}
+	next.ReceiveAll = next.Yielding // see onPeerClaim
 	for _, nic := range r.local.interfaces {
 		next.ProbeInterfaces = append(next.ProbeInterfaces, nic.Index)
 		if nic.Up && r.peers.Isolated(nic.Name) {
@@ -70,6 +72,7 @@ func (r *responderLink) updateSettings(monitored []model.NodeName) {
 		}
 	}
 	unchanged := next.ReceiveAll == old.ReceiveAll &&
+		next.Yielding == old.Yielding &&
 		slices.Equal(next.PeerMACs, old.PeerMACs) &&
 		slices.Equal(next.ProbeInterfaces, old.ProbeInterfaces)
 	if !unchanged {
@@ -164,8 +167,26 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	if node == g.conflicts.rival {
 		g.conflicts.rivalAnsweredAt = r.now
 	}
-	r.claims.write(g, replication.Claim{Owner: node, ServiceID: c.ServiceID}, announcedAll)
-	g.serving = replication.Claim{} // this node has not answered, so there is no conflict to resolve
+	r.cede(g, node)
+}
+
+// onPeerClaim handles an ARP or NDP packet in which a host claims an IP. A node that is off the cluster network gets no
+// messages, so this is how it learns that a backup has taken one of its groups.
+func (r *responderLink) onPeerClaim(ip netip.Addr, mac l2.MAC) {
+	if !r.settings.Yielding {
+		return
+	}
+	g := r.plan.byVIP[ip]
+	node, isPeer := r.peerMACs[mac]
+	if g != nil && isPeer && g.state == Owner && !r.alive(node) {
+		r.cede(g, node)
+	}
+}
+
+// cede leaves a group to a node that answers for it, by writing the claim that its unreachable speaker cannot send.
+func (r *responderLink) cede(g *group, to model.NodeName) {
+	r.claims.write(g, replication.Claim{Owner: to, ServiceID: r.claim(g).ServiceID}, announcedAll)
+	g.serving = replication.Claim{} // there is no conflict left to resolve
 	r.scheduler.schedule(g, r.now)
 }
 

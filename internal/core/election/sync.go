@@ -152,9 +152,9 @@ func (s *synchronizer) expireJoin() {
 func (s *synchronizer) joinTimedOut() bool {
 	timeout := firstContactTimeout
 	if slices.ContainsFunc(s.peers.HeartbeatPeers(), s.isReady) {
-		timeout = joinTimeout
+		timeout = s.stretched(joinTimeout)
 	}
-	return s.now.Sub(s.plan.firstAt) >= s.stretched(timeout)
+	return s.now.Sub(s.plan.firstAt) >= timeout
 }
 
 func (s *synchronizer) isReady(node model.NodeName) bool {

@@ -17,7 +17,7 @@ const (
 // that tolerates pauses must wait for paused nodes everywhere. So some timers are "stretched" to the dead interval if
 // that is longer, and others get liveness.Timing.Grace added.
 const (
-	// firstContactTimeout, stretched, is how long a speaker that starts waits to hear from one that has the table.
+	// firstContactTimeout is how long a speaker that starts waits to hear from one that has the table.
 	// That takes milliseconds if there is one, and after a cold start every client is waiting.
 	firstContactTimeout = 500 * time.Millisecond
 	// joinTimeout, stretched, is how long it waits for the table itself. Their plans may differ for a moment.
@@ -45,9 +45,9 @@ const (
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
 	// That takes a round trip, or a round of anti-entropy if a message is lost.
 	staleRecordTimeout = 2 * time.Second
-	// silenceTimeout is how long after its last heartbeat a node keeps its groups without evidence that it serves them.
-	// With the VIP probe after it, that makes the 5 s after which MetalLB fails over.
-	silenceTimeout = 4 * time.Second
+	// silenceTimeout is how long after its first missed heartbeat a node keeps its groups without evidence that it
+	// serves them. With the VIP probe after it, that makes the 5 s after which MetalLB fails over.
+	silenceTimeout = 3925 * time.Millisecond
 	// podReplacementTimeout replaces Config.ProxyTimeout for a node without a speaker Pod. A DaemonSet is faster.
 	podReplacementTimeout = 10 * time.Second
 	// unannouncedProxyTimeout replaces Config.ProxyTimeout for a group that was never announced, and so has no

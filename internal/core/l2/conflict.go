@@ -78,6 +78,10 @@ func (m *Machine) handleClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	if t.state != announcing && !t.blocksProbing(in, fromPeer) {
 		return
 	}
+	if fromPeer && t.needsConfirmation(mac) {
+		m.confirmWith(now, t, mac)
+		return
+	}
 	if t.rival.onlyProbing {
 		m.dropClaim(t)
 	}

@@ -118,6 +118,8 @@ type Desired struct {
 	// ReceiveAll makes the driver receive and report all ARP and NDP packets on the interfaces in use, not only replies
 	// and packets about VIPs.
 	ReceiveAll bool
+	// Yielding makes the node ignore the address probes of other nodes, so that they can take its VIPs.
+	Yielding bool
 }
 
 // State is the observed state of a Machine.

@@ -13,6 +13,7 @@ type Machine struct {
 	cfg       Config
 	localMACs []MAC // from the last Set
 	peerMACs  []MAC // from the last Set
+	yielding  bool  // from the last Set
 
 	targets    map[targetKey]*target
 	order      []*target // the targets, in the order of Desired.VIPs
@@ -58,6 +59,10 @@ type target struct {
 	defendedAt   time.Time  // when the VIP was last announced because of such a claim
 	// previousOwnerReplaced means that a third node has claimed the VIP, which ends VIP.ProxyWhileProbing.
 	previousOwnerReplaced bool
+	// namedNode is the MAC of a node that a reply to the current probes has named, or zero. namedNodeProbed means that
+	// it has been sent a unicast probe since. See target.needsConfirmation.
+	namedNode       MAC
+	namedNodeProbed bool
 
 	requests, responses, gratuitous uint64 // packet counters for VIPState
 }
@@ -80,6 +85,7 @@ func New(cfg Config) *Machine {
 func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
 	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
+	m.yielding = desired.Yielding
 	m.shims = append(m.shims[:0], desired.Shims...)
 	m.setRouters(desired.Gateways)
 	m.setCount++

@@ -16,6 +16,10 @@ const (
 	// Service, and no longer than a client needs to retransmit its first SYN.
 	defaultProbe = time.Second
 
+	// confirmationDelay is the time from a reply to the first unicast probe. Further replies to the broadcast arrive
+	// meanwhile, and are not mistaken for a confirmation.
+	confirmationDelay = 50 * time.Millisecond
+
 	// probeCount is the number of probes that are spread over Config.Probe (PROBE_NUM of RFC 5227).
 	probeCount = 3
 )
@@ -41,6 +45,8 @@ func (m *Machine) startProbing(now time.Time, t *target) {
 
 	t.state = probing
 	t.step = 0
+	t.namedNode = MAC{}
+	t.namedNodeProbed = false
 	t.due = now
 	if m.probeBatchAt.After(now) {
 		t.due = m.probeBatchAt
@@ -69,7 +75,29 @@ func (m *Machine) continueProbing(now time.Time, t *target, out []Packet) []Pack
 	if t.SolicitFrom.IsValid() {
 		out = append(out, NewRequest(t.Interface, t.SolicitFrom, t.IP, MAC{}))
 	}
-	return append(out, t.addressProbe())
+	probe := t.addressProbe()
+	if !t.namedNode.isZero() {
+		probe.Dst = t.namedNode
+		t.namedNodeProbed = true
+	}
+	return append(out, probe)
+}
+
+// needsConfirmation reports whether a reply that names another node may have come from a cache. Switches with ARP
+// suppression and Wi-Fi access points answer broadcasts with the MAC address that was announced last, even if that node
+// hangs. So only the reply to a unicast probe shows that the node itself still answers.
+func (t *target) needsConfirmation(node MAC) bool {
+	askedDirectly := t.namedNode == node && t.namedNodeProbed
+	return t.state == probing && t.PreviouslyAnnounced && !askedDirectly
+}
+
+// confirmWith restarts the probes of a target, as unicasts to a node.
+func (m *Machine) confirmWith(now time.Time, t *target, node MAC) {
+	t.namedNode = node
+	t.namedNodeProbed = false
+	t.step = 0
+	t.due = now.Add(confirmationDelay)
+	m.wakeBy(t.due)
 }
 
 // finishProbing starts to announce a VIP whose probes got no reply.

@@ -165,7 +165,7 @@ func TestLowPriorityPeersShareHeartbeats(t *testing.T) {
 
 func TestSpeakerStates(t *testing.T) {
 	t.Parallel()
-	n := newTestNode(Config{DeadInterval: time.Second}, nil)
+	n := newTestNode(Config{DeadInterval: DefaultDeadInterval}, nil)
 	expect := func(when string, want SpeakerState) {
 		t.Helper()
 		if got := n.Speaker("b"); got != want {
@@ -177,13 +177,15 @@ func TestSpeakerStates(t *testing.T) {
 	n.run(2 * time.Second)
 	expect("listed by memberlist", Up)
 	n.monitorPaths(map[model.NodeName][]pathSpec{"b": nil})
-	n.run(300 * time.Millisecond)
-	expect("within the default dead interval", Up)
-	n.run(100 * time.Millisecond)
-	expect("after the default dead interval", Suspect)
 	n.run(700 * time.Millisecond)
-	expect("after the configured dead interval", Down)
-	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(minEchoAge)})
+	expect("after one lost heartbeat", Up)
+	n.run(100 * time.Millisecond)
+	expect("after two lost heartbeats", Suspect)
+	n.run(1500 * time.Millisecond)
+	expect("within the dead interval of the first lost heartbeat", Suspect)
+	n.run(100 * time.Millisecond)
+	expect("after the dead interval", Down)
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.heartbeats.clock() - uint64(n.timing.maxEchoAge())})
 	expect("after a replayed heartbeat", Down)
 	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.heartbeats.clock()})
 	expect("after a fresh heartbeat", Up)

@@ -31,6 +31,8 @@ var (
 const (
 	// toleratedFlap is the longest time for which a port may fail without a move.
 	toleratedFlap = 120 * ms
+	// toleratedSilence is the longest time for which a node may be off the LAN and keep the VIPs of other segments.
+	toleratedSilence = 4 * time.Second
 	// claimSpreadTime is for how long after a takeover the previous owner, if it is back, may not know of it.
 	claimSpreadTime = 200 * ms
 	// aftermath is for how long after the end of a fault a VIP may still move because of it: the responder waits for
@@ -43,7 +45,8 @@ const (
 // TestHistories checks in short random histories that no VIP leaves a healthy owner, and that the cluster converges.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	runHistories(t, runHistory, *seedCount, 5+*seedCount/500)
+	history := func(seed uint64) (string, limitation) { return runHistory(seed, deadIntervalFor(seed)) }
+	runHistories(t, history, *seedCount, 5+*seedCount/500)
 }
 
 // A historyFunc runs the history of a seed. It returns the first check that has failed, and the first known limitation
@@ -97,7 +100,7 @@ func TestRegressionHistories(t *testing.T) {
 		// A backup that was cut off from the speakers' network missed evidence that it could not have seen.
 		6987, 8088,
 	} {
-		if failure, met := runHistory(seed); failure != "" || met != "" {
+		if failure, met := runHistory(seed, liveness.MinDeadInterval); failure != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, failure, met)
 		}
 	}
@@ -141,8 +144,9 @@ func (r *historyRun) work() {
 // history is a world in which random faults happen, often at the same time.
 type history struct {
 	*world
-	rng   *rand.Rand
-	lossy bool // the network loses packets, which counts as a fault too
+	rng    *rand.Rand
+	timing liveness.Timing
+	lossy  bool // the network loses packets, which counts as a fault too
 
 	incidents    []incident
 	faulty       map[model.NodeName]bool // the node has a fault, or has just recovered from one
@@ -151,9 +155,9 @@ type history struct {
 	met          limitation // the first known limitation that was met
 }
 
-// runHistory is the historyFunc of the short histories: up to six nodes, and faults of up to five seconds.
-func runHistory(seed uint64) (failure string, met limitation) {
-	h := newHistory(seed, 2, 3, 3, 3, 4, 6)
+// runHistory runs a short history: up to six nodes, and faults of up to five seconds.
+func runHistory(seed uint64, deadInterval time.Duration) (failure string, met limitation) {
+	h := newHistory(seed, deadInterval, 2, 3, 3, 3, 4, 6)
 	h.start()
 	for range 1 + h.rng.IntN(3) {
 		h.injectFault(shortFaults(), toleratedFlap, time.Second, 5*time.Second)
@@ -168,8 +172,17 @@ func runHistory(seed uint64) (failure string, met limitation) {
 	return h.failure, h.met
 }
 
+// deadIntervalFor gives a third of the histories the default dead interval. The others get the shortest one, with
+// which more faults lead to a failover.
+func deadIntervalFor(seed uint64) time.Duration {
+	if seed%3 == 0 {
+		return liveness.DefaultDeadInterval
+	}
+	return liveness.MinDeadInterval
+}
+
 // newHistory returns a history whose number of nodes is one of the sizes.
-func newHistory(seed uint64, sizes ...int) *history {
+func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	cfg := sim.Config{
 		Seed:  seed,
@@ -181,7 +194,9 @@ func newHistory(seed uint64, sizes ...int) *history {
 	if seed%5 == 0 {
 		cfg.ConnectionHandoffTimeout = election.DefaultConnectionHandoffTimeout
 	}
+	cfg.DeadInterval = deadInterval
 	h := &history{rng: rng, lossy: cfg.Loss > 0, faulty: map[model.NodeName]bool{}}
+	h.timing = liveness.Timing{DeadInterval: deadInterval}
 	h.world = newWorld(cfg, func(format string, args ...any) {
 		h.failure = cmp.Or(h.failure, fmt.Sprintf(format, args...))
 	})
@@ -230,10 +245,13 @@ func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	tolerated := f.tolerated
 	if h.lossy {
-		tolerated -= liveness.MinHeartbeatInterval // the last heartbeat before the fault may be lost
+		tolerated -= h.timing.HeartbeatInterval() // the last heartbeat before the fault may be lost
 	}
 	if duration < tolerated {
 		f.effects &^= losesLAN | losesSecond | losesVIP
+	}
+	if f.effects.has(portFault) && f.effects.has(losesLAN) && duration >= toleratedSilence {
+		f.effects |= losesSecond
 	}
 	end := h.Now() + duration
 	h.incidents = append(h.incidents, incident{effects: f.effects, node: node, begin: h.Now(), end: end})

@@ -98,7 +98,7 @@ func (h *history) guessesSides(duration time.Duration) bool {
 	if len(h.Nodes()) > 1+liveness.RingNeighbours {
 		return duration < h.MemberlistDelay()
 	}
-	return duration < failoverTime+liveness.MinHeartbeatInterval
+	return duration < h.timing.FailoverTime(0)+h.timing.HeartbeatInterval()+75*ms
 }
 
 // failedDuringPartition reports whether a node had another fault during a partition.

@@ -38,7 +38,7 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 	if seed%10 == 0 { // one of these takes as long as ten others
 		sizes = []int{12, 18, 30}
 	}
-	h := newHistory(seed, sizes...)
+	h := newHistory(seed, deadIntervalFor(seed), sizes...)
 	h.start()
 	h.Run(pick(h.rng, 0, verificationTime))
 	limits := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, 25 * time.Second}

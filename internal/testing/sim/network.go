@@ -294,6 +294,7 @@ func (c *Cluster) deliverToOtherHosts(from *node, p l2.Packet) {
 	if !c.passes(from, nil, seg) {
 		return
 	}
+	c.replyFromCache(from, p)
 	hasGateway := seg == LAN && !c.cfg.NoGateway && !c.GatewayDown
 	if hasGateway && isAddressedTo(&p, gatewayHost) {
 		c.kernelReply(nil, gatewayHost, p)
@@ -302,6 +303,20 @@ func (c *Cluster) deliverToOtherHosts(from *node, p l2.Packet) {
 		c.kernelReply(nil, clientHost, p)
 		c.updateClientCache(seg, p)
 	}
+}
+
+// replyFromCache models Cluster.ARPSuppression. The switch has learnt the same MAC addresses as the client.
+func (c *Cluster) replyFromCache(asker *node, p l2.Packet) {
+	if !c.ARPSuppression || p.Dst.IsUnicast() || !p.SenderIP.IsUnspecified() {
+		return
+	}
+	mac, cached := c.segments[segmentOf(p.Interface)].clientCache[p.TargetIP]
+	if !cached || mac == p.Src {
+		return
+	}
+	reply := announcement(l2.Interface{Index: p.Interface, MAC: mac}, p.TargetIP)
+	reply.Dst = p.Src
+	c.After(c.upTo(maxLatency), func() { c.receive(asker, reply) })
 }
 
 // hasIPs reports whether the nodes have any IP on a segment.

@@ -25,11 +25,13 @@ const (
 	maxRelearningTime = 6 * time.Second
 )
 
-// TestNeverWorseThanMetalLB runs random histories against Herald and a model of MetalLB. Herald's clients must not be
+// TestComparisonWithMetalLB runs random histories against Herald and a model of MetalLB. Herald's clients must not be
 // without service for noticeably longer, nor lose more connections.
-func TestNeverWorseThanMetalLB(t *testing.T) {
+func TestComparisonWithMetalLB(t *testing.T) {
 	t.Parallel()
-	runHistories(t, runTrial, *seedCount, 5+*seedCount/75)
+	kinds := append(eventKinds(), eventKind{name: "pause", begin: (*trial).pause})
+	history := func(seed uint64) (string, limitation) { return runTrial(seed, kinds) }
+	runHistories(t, history, *seedCount, 5+*seedCount/75)
 }
 
 // TestRegressionTrials runs the histories in which Herald was once worse than MetalLB.
@@ -43,7 +45,7 @@ func TestRegressionTrials(t *testing.T) {
 		// A speaker got SIGTERM while it was joining, and that counted as an announced restart.
 		30886,
 	} {
-		if failure, met := runTrial(seed); failure != "" || met != "" {
+		if failure, met := runTrial(seed, eventKinds()); failure != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, failure, met)
 		}
 	}
@@ -71,6 +73,7 @@ type event struct {
 // newTrial returns a trial in which both load balancers serve both VIPs.
 func newTrial(cfg sim.Config, fail func(format string, args ...any)) *trial {
 	cfg.Gated = true
+	cfg.DeadInterval = liveness.DefaultDeadInterval
 	w := newWorld(cfg, fail)
 	cluster := w.NewGroup(sim.LAN, 128)
 	local := w.NewGroup(sim.LAN, 129)
@@ -84,8 +87,8 @@ func newTrial(cfg sim.Config, fail func(format string, args ...any)) *trial {
 	return t
 }
 
-// runTrial is the historyFunc of TestNeverWorseThanMetalLB: up to three faults, which begin within seconds.
-func runTrial(seed uint64) (failure string, met limitation) {
+// runTrial runs one history of TestComparisonWithMetalLB: up to three faults, which begin within seconds.
+func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cfg := sim.Config{
 		Seed:        seed,
@@ -96,7 +99,7 @@ func runTrial(seed uint64) (failure string, met limitation) {
 	t := newTrial(cfg, func(format string, args ...any) { failure = cmp.Or(failure, fmt.Sprintf(format, args...)) })
 	for range pick(rng, 1, 1, 2, 2, 3) {
 		node := pick(rng, t.cluster.FirstOwner, t.local.FirstOwner, pick(rng, t.Nodes()...))
-		t.begin(pick(rng, eventKinds()...), node, t.upTo(pick(rng, time.Second, 8*time.Second, 20*time.Second)))
+		t.begin(pick(rng, kinds...), node, t.upTo(pick(rng, time.Second, 8*time.Second, 20*time.Second)))
 		t.Run(t.upTo(4 * time.Second))
 	}
 	t.Run(max(0, t.endsAt-t.Now()) + bootTime)
@@ -128,7 +131,7 @@ func (t *trial) judge(comparison *sim.Comparison) limitation {
 	return excuse
 }
 
-// fastFailovers counts the moves of a VIP that are the accepted price of a fast failover: its owner was unreachable or
+// fastFailovers counts the moves of a VIP that are the accepted price of an earlier failover: its owner was unreachable or
 // hung for longer than Herald tolerates. Each such fault pays for one move.
 func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 	unreachable := slices.Clone(t.unreachable)
@@ -215,7 +218,7 @@ type eventKind struct {
 	keepsSpeakerDown bool
 }
 
-// eventKinds returns all that a trial picks from.
+// eventKinds returns the events that a trial picks from. The seeds of TestRegressionTrials depend on this list.
 func eventKinds() []eventKind {
 	kinds := []eventKind{
 		{name: "cut cable", begin: failLink(sim.Unplugged)},
@@ -249,7 +252,7 @@ func stopPart(part sim.Part, how sim.Ending) func(*trial, model.NodeName, time.D
 // failLink returns an event that puts a node's port into a state.
 func failLink(state sim.Port) func(*trial, model.NodeName, time.Duration) {
 	return func(t *trial, node model.NodeName, duration time.Duration) {
-		if duration > toleratedFlap {
+		if duration >= liveness.DefaultDeadInterval {
 			t.unreachable = append(t.unreachable, node)
 		}
 		t.during(duration, func(active bool) {
@@ -273,9 +276,15 @@ func stopRuntime(how sim.Ending) func(*trial, model.NodeName, time.Duration) {
 }
 
 func (t *trial) hang(node model.NodeName, duration time.Duration) {
-	if duration > liveness.UserSpaceTimeout {
+	if duration > toleratedHang {
 		t.unreachable = append(t.unreachable, node)
 	}
+	t.during(duration, func(active bool) { t.HangNode(node, active) })
+}
+
+// pause stops a virtual machine: its port is silent, and its processes stand still.
+func (t *trial) pause(node model.NodeName, duration time.Duration) {
+	failLink(sim.Blocked)(t, node, duration)
 	t.during(duration, func(active bool) { t.HangNode(node, active) })
 }
 
@@ -334,7 +343,7 @@ func TestKnownEvents(t *testing.T) {
 		// metalLB is for how long new connections fail with the real MetalLB, and herald is the most for Herald.
 		metalLB, herald time.Duration
 	}{
-		{name: "cut cable", begin: failLink(sim.Unplugged), metalLB: 5000 * ms, herald: 400 * ms},
+		{name: "cut cable", begin: failLink(sim.Unplugged), metalLB: 5000 * ms, herald: 2400 * ms},
 		{name: "hang", begin: (*trial).hang, metalLB: 5200 * ms, herald: 4000 * ms},
 		{name: "hang, closed ports", begin: (*trial).hang, closedPorts: bothPorts, metalLB: 5200 * ms, herald: 5200 * ms},
 		{name: "shutdown", begin: shutDown, metalLB: 0, herald: 0},
@@ -383,7 +392,7 @@ func TestGainsOverMetalLB(t *testing.T) {
 			if got := trial.local.MetalLB(); got.Resets == 0 {
 				t.Errorf("the cost with the model is %+v, want resets", got)
 			}
-			if got := trial.local.Herald(); got.Resets > 0 || got.KnownClients > 0 || got.NewClients > 400*ms {
+			if got := trial.local.Herald(); got.Resets > 0 || got.KnownClients > 0 || got.NewClients > time.Second {
 				t.Errorf("the cost with Herald is %+v, want none but a delayed ARP reply", got)
 			}
 		})

@@ -107,6 +107,8 @@ type Cluster struct {
 	RulesHang bool
 	// GatewayDown means that the gateway answers nothing.
 	GatewayDown bool
+	// ARPSuppression means that the switches answer the broadcast requests of nodes for a VIP from a cache.
+	ARPSuppression bool
 	// StrictARP means that a kernel answers ARP only for the IP of the interface that gets the request, as for NDP.
 	StrictARP bool
 	// LocalVIPs are the VIPs whose Services have externalTrafficPolicy Local; see RunKubernetes.
