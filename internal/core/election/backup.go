@@ -137,14 +137,14 @@ func (e *elector) nodeFailed(g *group, owner replication.NodeRecord, failedAt ti
 }
 
 // invalidClaim is the failover from an owner whose claim the plan no longer allows. A speaker with the same plan would
-// hand over by itself, so it gets the time for that, unless it has stopped or was never heard from.
+// hand over by itself, so it gets the time for that, unless it is down or was never heard from.
 func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
 	f := failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
 	if e.cluster.hasStopped(c.Owner) && c.OfferedTo == "" {
 		return f
 	}
 	f.probeFirst = !e.alive(c.Owner)
-	if e.cluster.hasRecord(c.Owner) {
+	if e.alive(c.Owner) && e.cluster.hasRecord(c.Owner) {
 		f.at = f.at.Add(e.handoverTime())
 	}
 	return f
