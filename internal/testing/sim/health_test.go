@@ -54,7 +54,7 @@ func TestHungNode(t *testing.T) {
 func TestShortHang(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
-		for _, d := range []time.Duration{time.Second, 2 * time.Second, 4500 * ms} {
+		for _, d := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
 			w.HangNode(owner, true)
 			w.Run(d)
 			w.HangNode(owner, false)

@@ -88,17 +88,16 @@ func TestRackLosesOneSegment(t *testing.T) {
 	})
 }
 
-// A node loses the segment of the heartbeats, and keeps that of its clients. The VIP on the latter stays where it is.
+// A backup loses the segment of the heartbeats, and keeps that of the clients. The VIP on the latter stays where it is.
+// TestOwnerLosesClusterNetwork has the opposite case.
 func TestManagementSegmentLost(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{ProxyTimeout: 5 * time.Second}, usualSizes, func(w *world, _ model.NodeName) nodeList {
-		owner := w.Owner(w.secondVIP)
-		for _, node := range (nodeList{w.other(owner), owner}) {
-			w.SetPort(node, sim.LAN, sim.Blocked)
-			w.wantServedFor(15*time.Second, w.secondVIP)
-			w.SetPort(node, sim.LAN, sim.Forwarding)
-			w.wantServedFor(5*time.Second, w.secondVIP)
-		}
+		backup := w.other(w.Owner(w.secondVIP))
+		w.SetPort(backup, sim.LAN, sim.Blocked)
+		w.wantServedFor(15*time.Second, w.secondVIP)
+		w.SetPort(backup, sim.LAN, sim.Forwarding)
+		w.wantServedFor(5*time.Second, w.secondVIP)
 		if slices.ContainsFunc(w.Moves, func(m sim.Move) bool { return m.VIP == w.secondVIP }) {
 			w.fail("moves: %v; want none of %v", w.Moves, w.secondVIP)
 		}

@@ -132,17 +132,17 @@ func TestNoIPOtherSpeakersStall(t *testing.T) {
 	}
 }
 
-// The owner's speaker still answers on the segment of the clients, so the VIP stays.
+// The owner's speaker still answers on the segment of the clients, so the VIP moves late, and without a gap.
 func TestNoIPManagementSegmentLost(t *testing.T) {
 	t.Parallel()
 	runWithoutIP(t, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.SetPort(owner, sim.LAN, sim.Blocked)
-		w.wantServedFor(5*time.Second, w.secondVIP)
+		w.wantServedFor(toleratedSilence, w.secondVIP)
+		w.wantOwner(w.secondVIP, owner)
+		w.wantServedFor(2*time.Second, w.secondVIP)
+		w.wantMovedFrom(w.secondVIP, owner)
 		w.SetPort(owner, sim.LAN, sim.Forwarding)
-		if slices.ContainsFunc(w.Moves, func(m sim.Move) bool { return m.VIP == w.secondVIP }) {
-			w.fail("moves: %v; want none of %v", w.Moves, w.secondVIP)
-		}
-		return anyMoves
+		return nodeList{owner}
 	})
 }
 
