@@ -23,6 +23,9 @@ inService { show("service", $0, white) }
 
 /\$ heraldctl drain .*--wait$/ { show("drain", $0, white) }
 
+# The summary of each download.
+/^ +[0-9]+ bytes in / { show("download", $0, white) }
+
 # The timeline of the failover follows its legend.
 / s +[.x]+$/ {
 	show("timeline", previous, white)
@@ -37,7 +40,7 @@ inService { show("service", $0, white) }
 { previous = $0 }
 
 END {
-	count = split("service drain timeline result end", parts)
+	count = split("service drain download timeline result end", parts)
 	for (i = 1; i <= count; i++) {
 		if (!(parts[i] in found)) fail("the " parts[i] " line is missing; expected a complete run of make demo")
 	}

@@ -45,6 +45,8 @@ const (
 	// waitLimit is for anything that should take a second or two.
 	waitLimit = 30 * time.Second
 	downLimit = 20 * time.Second
+	// pauseTime is long enough for a failover, and short enough for the paused node to keep its connections.
+	pauseTime = time.Second
 )
 
 // vip is the first address of the sample pool.
@@ -54,7 +56,7 @@ func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{narrator: newNarrator(o.Out), opts: o}
 	title := "Herald: a cluster without a cloud, a Service with a LoadBalancer IP, and a cable that is cut"
-	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.cut, d.after}
+	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.pause, d.cut, d.after}
 	if o.VIP {
 		title = "Herald: one VIP for three API servers, and a node that loses its power"
 		steps = []func(context.Context) error{d.controlPlane}
@@ -84,6 +86,7 @@ type demo struct {
 func (d *demo) start(ctx context.Context) (err error) {
 	d.step("Start a cluster of 3 nodes and a client on 192.168.2.0/24; " +
 		"install Herald with Helm into " + namespace)
+	values := []string{"speaker.failoverAfter=250ms", "speaker.netAdmin=true"}
 	name := fmt.Sprintf("demo-%d", os.Getpid())
 	if d.opts.Keep {
 		name = keptName
@@ -93,10 +96,13 @@ func (d *demo) start(ctx context.Context) (err error) {
 		Root:        d.opts.Root,
 		Progress:    d.lines(),
 		Kubeadm:     d.opts.VIP,
-		ChartValues: []string{"speaker.netAdmin=true"},
+		ChartValues: values,
 	})
 	if err != nil {
 		return err
+	}
+	if !d.opts.VIP {
+		d.highlight("this is the fast setup, not the default: " + strings.Join(values, ", "))
 	}
 	return d.kubectl(ctx, "get", "pods", "-n", namespace, "-o", "wide")
 }
@@ -173,7 +179,36 @@ func (d *demo) reach(ctx context.Context) error {
 }
 
 func (d *demo) move(ctx context.Context) error {
-	d.step("Move the VIP away from " + d.owner + " during a download; speaker.netAdmin is set")
+	d.step("Move the VIP away from " + d.owner + " during a download")
+	err := d.downloadDuring(ctx, func(ctx context.Context) error {
+		return d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--wait")
+	})
+	if err != nil {
+		return err
+	}
+	d.highlight("the download continued through " + d.owner + " and completed")
+	if err := d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--undo"); err != nil {
+		return err
+	}
+	return d.findOwner(ctx, d.owner)
+}
+
+func (d *demo) pause(ctx context.Context) error {
+	paused := d.owner
+	d.step(fmt.Sprintf("Pause %s for %.0f s during a download, as a VM snapshot would", paused, pauseTime.Seconds()))
+	err := d.downloadDuring(ctx, func(ctx context.Context) error { return d.lab.Pause(ctx, paused, pauseTime) })
+	if err != nil {
+		return err
+	}
+	if err := d.findOwner(ctx, paused); err != nil {
+		return err
+	}
+	d.highlight(d.owner + " took over the VIP, and the download survived the pause")
+	return nil
+}
+
+// downloadDuring starts a download from the VIP, runs event once it is connected, and waits for both to finish.
+func (d *demo) downloadDuring(ctx context.Context, event func(context.Context) error) error {
 	curl := []string{
 		"curl", "-sS", "--limit-rate", "4M", "-o", "/dev/null", "-w", "%{size_download} bytes in %{time_total} s\n",
 		"http://" + vip().String() + "/?bytes=40000000",
@@ -189,17 +224,13 @@ func (d *demo) move(ctx context.Context) error {
 		return err
 	})
 	if err == nil {
-		err = d.exec(downloading, "cp", "heraldctl", "drain", d.owner, "--wait")
+		err = event(downloading)
 	}
 	if err := errors.Join(err, download.Wait()); err != nil {
 		return err
 	}
 	d.command(client, "curl --limit-rate 4M -o /dev/null "+curl[len(curl)-1], string(got))
-	d.highlight("the download continued through " + d.owner + " and completed")
-	if err := d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--undo"); err != nil {
-		return err
-	}
-	return d.findOwner(ctx, d.owner)
+	return nil
 }
 
 func (d *demo) cut(ctx context.Context) error {
