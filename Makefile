@@ -104,7 +104,7 @@ test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/helm
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-everyday
-test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 38m | 34m | level 6: everyday events must cost clients nothing, with and without speaker.netAdmin (root); RUN=NAME picks events, VALUES=default or netAdmin one half
+test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 38m | 34m | level 6: everyday events must cost clients nothing, in three setups (root); RUN=NAME picks events, VALUES=default, netAdmin or fast a setup
 	@tools/test.sh everyday
 
 .PHONY: test-all
@@ -187,7 +187,7 @@ SEEDS ?= 600000
 FIRST_SEED ?= 1001
 .PHONY: sim
 sim: ## 190m | 185m | simulate histories of clusters: SEEDS short ones, as many beside MetalLB, and a tenth as many long ones, from FIRST_SEED on; a failure names its seed
-	go test ./internal/testing/sim -run '^Test(Histories|LongHistories|NeverWorseThanMetalLB)$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
+	go test ./internal/testing/sim -run '^Test(Histories|LongHistories|ComparisonWithMetalLB)$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 FUZZTIME ?= 1m
 .PHONY: fuzz

@@ -5,7 +5,7 @@
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios or everyday events with these names
-#   VALUES=NAME   only one half of the everyday events: default or netAdmin
+#   VALUES=NAME   only one setup of the everyday events: default, netAdmin or fast
 #   GUESTS=N      how many guests the level kernels runs at the same time
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -84,7 +84,7 @@ level() {
 		run k3s e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario -k3s
 		;;
 	everyday)
-		[[ ${VALUES:-} =~ ^(default|netAdmin)?$ ]] || { echo "VALUES must be default or netAdmin" >&2; return 1; }
+		[[ ${VALUES:-} =~ ^(default|netAdmin|fast)?$ ]] || { echo "VALUES must be default, netAdmin or fast" >&2; return 1; }
 		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./everyday -lab
 		;;
 	kernels)

@@ -31,6 +31,7 @@ const (
 	outage    Kind = "outage-s"    // seconds in which new connections to an L2 VIP failed
 	lostPaths Kind = "lost-paths"  // next hops that the router lost, even for a moment
 	changedIP Kind = "changed-ips" // Services that lost or changed an IP
+	lostPods  Kind = "lost-pods"   // healthy Pods that were deleted
 	podSYNs   Kind = "pod-syns"    // SYNs that reached Pods while no client connected
 	excessARP Kind = "excess-arp"  // ARP packets above arpLimit, in the busiest second of a switch port
 	alarms    Kind = "alarms"      // working Services that were reported as not announced

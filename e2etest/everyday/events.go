@@ -4,28 +4,31 @@
 
 package everyday
 
+import "time"
+
 // Event is something that happens in production without any fault of the load balancer.
 type Event struct {
 	// Name identifies the event on the command line and in reports.
 	Name string
 	// run prepares the lab, starts the observers, and causes the event. The observation continues for reactionTime.
 	run func(*trial)
-	// inherent is the most that the event may cost with any load balancer. The limit of an outage is MetalLB's, rounded
-	// up to the next second.
+	// inherent is the most that the event may cost. The limit of an outage is at most MetalLB's, rounded up to the next
+	// second.
 	inherent Cost
-	// exception marks the one case in which Herald may be worse than MetalLB: the price of its fast failover.
+	// exception marks an event that is documented to cost more than with MetalLB.
 	exception bool
 }
 
-// Events returns all events, in the order in which they run.
+// Events returns the events for the default dead interval, in the order in which they run.
 func Events() []Event {
 	// Without graceful restart, the router drops a speaker's paths with its session, and rehashes the connections.
 	sessionsEnd := func(speakers int) Cost {
 		return Cost{lostPaths: speakers * len(bgpVIPs()), brokenBGP: unbounded, failedBGP: unbounded}
 	}
-	vipsMove := Cost{brokenL2: unbounded, failedL2: unbounded}
 	// MetalLB needs a little over 5 s to notice a silent node.
 	silentOwner := Cost{outage: 6}
+	// Outages are rounded, so this allows 2.4 s.
+	deadOwner := Cost{outage: 2}
 	return []Event{
 		{Name: "quiet", run: quiet},
 		{Name: "pod-rate-limit", run: podRateLimit},
@@ -36,6 +39,8 @@ func Events() []Event {
 		{Name: "pod-rollout", run: podRollout},
 		// MetalLB stays on the old Pod in one of the two directions.
 		{Name: "ingress-rollout", run: ingressRollout, inherent: Cost{outage: lingerSeconds + 1}},
+		{Name: "slow-termination", run: slowTermination},
+		{Name: "stuck-rollout", run: stuckRollout},
 
 		{Name: "forged-syns", run: forgedSYNs},
 		{Name: "forged-syns-ttl", run: expiringSYNs},
@@ -67,6 +72,7 @@ func Events() []Event {
 
 		{Name: "switch-pause", run: switchPause},
 		{Name: "node-pause", run: nodePause},
+		{Name: "backups-isolated", run: backupsIsolated},
 		{Name: "bystander-cable", run: bystanderCable},
 		{Name: "gateway-down", run: gatewayDown},
 		{Name: "gateway-and-bystander", run: gatewayAndBystanderDown},
@@ -74,7 +80,16 @@ func Events() []Event {
 		{Name: "subnet-ip", run: subnetIP},
 		{Name: "subnet-ip-failover", run: subnetIPFailover, inherent: silentOwner},
 		{Name: "owner-cable", run: ownerCable},
-		{Name: "owner-pause", run: ownerPause, inherent: vipsMove, exception: true},
+		{Name: "cable-cut", run: cableCut, inherent: deadOwner},
+		{Name: "owner-pause-300ms", run: ownerPause(300 * time.Millisecond)},
+		{Name: "owner-pause-1s", run: ownerPause(time.Second)},
+		{Name: "owner-pause-1500ms", run: ownerPause(pauseTime)},
+		{
+			Name:      "owner-pause-3s",
+			run:       pauseWithFailover(3*time.Second, l2Local),
+			inherent:  Cost{brokenL2: heldPerVIP},
+			exception: true,
+		},
 
 		{Name: "speaker-stall", run: speakerStall},
 		{Name: "speaker-kill", run: speakerKill, inherent: sessionsEnd(1)},
@@ -93,5 +108,19 @@ func Events() []Event {
 		{Name: "power-cut", run: powerCut, inherent: Cost{outage: 14}},
 
 		{Name: "port-check", run: portCheck},
+	}
+}
+
+// FastFailoverEvents returns the events for a lab with the lab.FastFailover values.
+func FastFailoverEvents() []Event {
+	return []Event{
+		{Name: "local-pause-300ms", run: pauseWithFailover(300*time.Millisecond, l2Local)},
+		{Name: "local-pause-1s", run: pauseWithFailover(time.Second, l2Local)},
+		{Name: "local-pause-4s", run: pauseWithFailover(4*time.Second, l2Local)},
+		{Name: "cluster-pause-300ms", run: pauseWithFailover(300*time.Millisecond, l2Cluster, l2Cluster6)},
+		{Name: "cluster-pause-1s", run: pauseWithFailover(time.Second, l2Cluster, l2Cluster6)},
+		{Name: "cluster-pause-4s", run: pauseWithFailover(4*time.Second, l2Cluster, l2Cluster6)},
+		// Outages are rounded, so this allows 0.4 s.
+		{Name: "cable-cut", run: cableCut},
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 var inLab = flag.Bool("lab", false, "run the events against Herald, in a lab")
 
-// The events run one at a time: they share a lab, and Herald's default timers need an idle host.
+// The events run one at a time: they share a lab, and their time limits need an idle host.
 func TestEvents(t *testing.T) {
 	if !*inLab {
 		t.Skip("make test-everyday runs this")
@@ -30,21 +30,29 @@ func TestEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var defaultCosts map[string]Cost
+	record := HeraldRecord(root)
+	var defaultCosts, netAdminCosts, fastCosts map[string]Cost
 	t.Run("default", func(t *testing.T) {
-		defaultCosts = runEvents(t, startSuite(t, root, HeraldRecord(root)), nil)
+		defaultCosts = runEvents(t, startSuite(t, root, record), Events(), nil)
 	})
 	t.Run("netAdmin", func(t *testing.T) {
-		record := HeraldRecord(root) + "-netadmin"
-		runEvents(t, startSuite(t, root, record, "speaker.netAdmin=true"), defaultCosts)
+		suite := startSuite(t, root, record+"-netadmin", "speaker.netAdmin=true")
+		netAdminCosts = runEvents(t, suite, Events(), defaultCosts)
 	})
+	t.Run("fast", func(t *testing.T) {
+		suite := startSuite(t, root, record+"-fast", lab.FastFailover()...)
+		fastCosts = runEvents(t, suite, FastFailoverEvents(), nil)
+	})
+	if len(defaultCosts)+len(netAdminCosts)+len(fastCosts) == 0 && !t.Failed() {
+		t.Error("no event has such a name")
+	}
 }
 
 // runEvents returns the costs by event. None may be avoidable, or exceed its entry in defaultCosts.
-func runEvents(t *testing.T, suite *Suite, defaultCosts map[string]Cost) map[string]Cost {
+func runEvents(t *testing.T, suite *Suite, events []Event, defaultCosts map[string]Cost) map[string]Cost {
 	t.Helper()
 	costs := map[string]Cost{}
-	for _, e := range Events() {
+	for _, e := range events {
 		t.Run(e.Name, func(t *testing.T) {
 			cost, err := suite.Measure(t.Context(), e)
 			if err != nil {
@@ -59,9 +67,6 @@ func runEvents(t *testing.T, suite *Suite, defaultCosts map[string]Cost) map[str
 				t.Errorf("the cost with default values is lower: %s", baseline)
 			}
 		})
-	}
-	if len(costs) == 0 && !t.Failed() {
-		t.Error("no event has such a name")
 	}
 	return costs
 }

@@ -7,6 +7,7 @@ package everyday
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,16 +28,51 @@ func switchPause(t *trial) {
 	t.interrupt(lab.Block, lab.Switch, 1200*time.Millisecond)
 }
 
-// nodePause: a node that owns no L2 VIP is silent for a moment. It has Pods, and is a next hop of the router.
+// nodePause: a node that owns no L2 VIP pauses for a moment. It has Pods, and is a next hop of the router.
 func nodePause(t *trial) {
 	t.serve()
-	t.interrupt(lab.Block, t.bystander(), pauseTime)
+	t.pause(t.bystander(), pauseTime)
 }
 
-// ownerPause: the same happens to the owner. Nobody can tell that from its death, so a fast failover moves its VIPs.
-func ownerPause(t *trial) {
+// ownerPause: the owner pauses for less than the dead interval.
+func ownerPause(d time.Duration) func(*trial) {
+	return func(t *trial) {
+		t.serve()
+		t.pause(t.owner(), d)
+	}
+}
+
+// pauseWithFailover: the owner of a Service's VIPs pauses for longer than the dead interval. New connections to the
+// node's Pod can time out with any load balancer, so only established ones count.
+func pauseWithFailover(d time.Duration, vips ...vip) func(*trial) {
+	return func(t *trial) {
+		t.watch()
+		t.hold(requestEvery, vips...)
+		t.pause(t.owners[vips[0]], d)
+	}
+}
+
+// backupsIsolated: both backups are VMs on a host that loses its uplink for a second. They still reach each other, and
+// the owner still reaches its clients.
+func backupsIsolated(t *trial) {
+	backups := slices.DeleteFunc(nodes(), func(node string) bool { return node == t.owner() })
 	t.serve()
-	t.interrupt(lab.Block, t.owner(), pauseTime)
+	t.change("lan", fmt.Sprintf(`nft 'table bridge event {
+		set isolated { type ifname; timeout 1s; elements = { %s }; }
+		chain forward {
+			type filter hook forward priority 0
+			iifname @isolated oifname != @isolated drop
+			iifname != @isolated oifname @isolated drop
+		}
+	}'`, strings.Join(backups, ", ")), "nft delete table bridge event")
+}
+
+// cableCut: the owner loses its cable while clients keep connecting.
+func cableCut(t *trial) {
+	owner := t.owners[l2Local]
+	t.watchOutage(l2Local)
+	t.act(lab.Cut, owner)
+	t.cleanup(func() { t.act(lab.Plug, owner) })
 }
 
 // bystanderCable: somebody replugs the cable of a node that owns no L2 VIP.

@@ -151,6 +151,11 @@ func (t *trial) interrupt(action lab.Action, target string, d time.Duration) {
 	t.act(lab.Unblock, target) // this also plugs a cable in
 }
 
+// pause suspends a node for a while, like a VM during a snapshot.
+func (t *trial) pause(node string, d time.Duration) {
+	t.step(func() error { return t.lab.Pause(t.ctx, node, d) })
+}
+
 // signal sends a signal to a program. A node has its own PID namespace, so the name matches only its processes.
 func (t *trial) signal(node, program, signal string) {
 	t.sh(node, fmt.Sprintf("kill -%s $(pgrep -x %s)", signal, program))

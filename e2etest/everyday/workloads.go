@@ -19,6 +19,8 @@ import (
 
 	"golang.org/x/net/netutil"
 	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/internal/echo"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
@@ -212,26 +214,50 @@ const lingerSeconds = 8
 func ingressRollout(t *trial) {
 	const ingress vip = "192.168.2.142"
 	t.cleanup(func() { t.kubectl("delete pods -l app=ingress --grace-period=1") })
-	t.startIngressPod("first", "node1")
-	t.apply(strings.Replace(service("ingress", localOnly+port80, ingress), "app: web", "app: ingress", 1))
-	t.cleanup(func() { t.kubectl("delete service ingress") })
+	t.startIngressPod("first", "node1", lingerSeconds)
+	t.expose("ingress", localOnly+port80, ingress)
 	t.awaitResponse(ingress)
 	t.watchOutage(ingress)
-	t.startIngressPod("second", "node2")
+	t.startIngressPod("second", "node2", lingerSeconds)
 	t.stopIngressPod("first")
-	t.startIngressPod("third", "node1")
+	t.startIngressPod("third", "node1", lingerSeconds)
 	t.stopIngressPod("second")
 }
 
-func (t *trial) startIngressPod(name, node string) {
+// slowTermination: the owner's Pod of a Local Service keeps serving for 50 s after its deletion, so that downloads can
+// finish. Another node has a ready Pod. The observation ends before the old Pod does.
+func slowTermination(t *trial) {
+	const ingress vip = "192.168.2.142"
+	const preStopSeconds = 50
+	t.cleanup(func() { t.kubectl("delete pods -l app=ingress --grace-period=1") })
+	for _, node := range []string{"node1", "node2"} {
+		t.startIngressPod("ingress-"+node, node, preStopSeconds)
+	}
+	t.expose("ingress", localOnly+port80, ingress)
+	t.awaitResponse(ingress)
+	owner := t.ownerOf(ingress)
+	t.watch()
+	t.hold(requestEvery, ingress)
+	t.kubectl("delete --wait=false pod ingress-" + owner)
+	t.sleep(30 * time.Second)
+}
+
+// expose creates a Service for the Pods with an app label, for the duration of the event.
+func (t *trial) expose(app, spec string, ip vip) {
+	t.apply(strings.Replace(service(app, spec, ip), "app: web", "app: "+app, 1))
+	t.cleanup(func() { t.kubectl("delete service " + app) })
+}
+
+func (t *trial) startIngressPod(name, node string, preStopSeconds int) {
 	t.apply(fmt.Sprintf(`
 apiVersion: v1
 kind: Pod
 metadata: {name: %s, labels: {app: ingress}}
 spec:
   nodeName: %s
+  terminationGracePeriodSeconds: 60
   containers: [{name: web, image: example/web, lifecycle: {preStop: {sleep: {seconds: %d}}}}]
-`, name, node, lingerSeconds))
+`, name, node, preStopSeconds))
 	t.kubectl("wait --for=condition=Ready --timeout=1m pod " + name)
 }
 
@@ -240,4 +266,53 @@ func (t *trial) stopIngressPod(name string) {
 	t.nft(t.netns(name),
 		"table inet event { chain input { type filter hook input priority 0; tcp flags syn reject with tcp reset; }; }")
 	t.kubectl("wait --for=delete --timeout=1m pod " + name)
+}
+
+// stuckDaemonSet is the manifest of stuckRollout. Its Pods become ready only if the probe's port is 80.
+const stuckDaemonSet = `
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: stuck}
+spec:
+  selector: {matchLabels: {app: stuck}}
+  template:
+    metadata: {labels: {app: stuck}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers: [{name: web, image: example/web, readinessProbe: {tcpSocket: {port: %d}, periodSeconds: 2}}]
+`
+
+// stuckRollout: a DaemonSet's rollout has stopped at its first broken Pod, and a node with a healthy Pod pauses for
+// 2 s. If that Pod is marked not ready, the DaemonSet controller replaces it with the broken version.
+func stuckRollout(t *trial) {
+	const openPort, closedPort = 80, 9
+	t.apply(fmt.Sprintf(stuckDaemonSet, openPort))
+	t.cleanup(func() { t.kubectl("delete daemonset stuck --cascade=foreground") })
+	t.expose("stuck", port80, "192.168.2.142")
+	t.kubectl("rollout status --timeout=1m daemonset/stuck")
+	t.apply(fmt.Sprintf(stuckDaemonSet, closedPort))
+	t.kubectl("wait --for=jsonpath={.status.updatedNumberScheduled}=1 --timeout=1m daemonset/stuck")
+
+	healthy := t.readyPods("app=stuck")
+	t.step(func() error {
+		if len(healthy) != len(nodes())-1 {
+			return fmt.Errorf("the rollout has left %d Pods ready", len(healthy))
+		}
+		return t.lab.Pause(t.ctx, healthy[0].Spec.NodeName, 2*time.Second)
+	})
+	t.cleanup(func() { t.charge(lostPods, len(healthy)-len(t.readyPods("app=stuck"))) })
+}
+
+func (t *trial) readyPods(selector string) (pods []corev1.Pod) {
+	t.step(func() error {
+		list, err := t.kube.CoreV1().Pods(metav1.NamespaceDefault).List(t.ctx, metav1.ListOptions{
+			LabelSelector: selector,
+		})
+		if err != nil {
+			return err
+		}
+		pods = slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return !ready(pod) })
+		return nil
+	})
+	return pods
 }

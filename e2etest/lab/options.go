@@ -303,3 +303,8 @@ func (o *Options) ParseImage(arg string) error {
 	o.Images[name] = path
 	return nil
 }
+
+// FastFailover returns the ChartValues of the setup in docs/how-to/fast-failover.md.
+func FastFailover() []string {
+	return []string{"speaker.failoverAfter=250ms", "speaker.netAdmin=true"}
+}
