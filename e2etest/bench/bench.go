@@ -57,10 +57,48 @@ type group struct {
 	metallb bool
 	// heraldOnly marks a group whose results are recorded as Herald's.
 	heraldOnly bool
-	run        func(context.Context, *cluster) ([]Result, error)
+	// fast are the names that are measured again with fast failover, in a lab of their own.
+	fast []string
+	run  func(context.Context, *cluster) ([]Result, error)
 }
 
+// fastPrefix begins the names of the values that are measured with fast failover.
+const fastPrefix = "fast_"
+
 func groups() []group {
+	var all []group
+	for _, g := range baseGroups() {
+		all = append(all, g)
+		if len(g.fast) > 0 {
+			all = append(all, g.withFastFailover())
+		}
+	}
+	return all
+}
+
+// withFastFailover returns the group that measures g.fast.
+func (g group) withFastFailover() group {
+	options := *g.lab
+	options.ChartValues = slices.Concat(options.ChartValues, lab.FastFailover())
+	fast := group{title: g.title + ", with fast failover", lab: &options, heraldOnly: true}
+	for _, name := range g.fast {
+		fast.names = append(fast.names, fastPrefix+name)
+	}
+	fast.run = func(ctx context.Context, c *cluster) ([]Result, error) {
+		// g.run selects its measurements by their names without the prefix.
+		unwanted := func(name string) bool { return !c.wantsAny(fastPrefix + name) }
+		wanted := slices.DeleteFunc(slices.Clone(g.fast), unwanted)
+		c.Run = regexp.MustCompile("^(" + strings.Join(wanted, "|") + ")$")
+		results, err := g.run(ctx, c)
+		for i := range results {
+			results[i].Name = fastPrefix + results[i].Name
+		}
+		return results, err
+	}
+	return fast
+}
+
+func baseGroups() []group {
 	large := netip.MustParsePrefix("10.60.0.0/16") // has room for all addresses
 	fleetLab := &lab.Options{Nodes: 1, Subnet: large, MonitorGrace: "3h"}
 	return []group{
@@ -122,12 +160,14 @@ func groups() []group {
 				"l2_handover_failed_connections",
 				"speaker_cpu_percent_idle", "speaker_cpu_percent_arp_storm", "l2_false_moves_under_load",
 				"l2_load_machine_stall_ms_max"},
-			lab: &lab.Options{Nodes: 3, Subnet: large, Audit: true},
-			run: failovers,
+			fast: []string{"l2_cable_cut_p50_ms", "l2_cable_cut_p99_ms"},
+			lab:  &lab.Options{Nodes: 3, Subnet: large, Audit: true},
+			run:  failovers,
 		},
 		{
 			title: "established connections",
 			names: []string{"l2_broken_connections_hiccups", "l2_broken_connections_upgrade"},
+			fast:  []string{"l2_broken_connections_hiccups", "l2_broken_connections_upgrade"},
 			lab:   &lab.Options{Nodes: 3},
 			run:   establishedL2,
 		},
@@ -166,8 +206,9 @@ func groups() []group {
 			title: "a node dies with one of two Pods",
 			names: []string{"node_death_client_s_p50", "node_death_client_s_max", "node_death_false",
 				"node_death_marked_s", "node_death_marked_silent_api_s", "node_death_marked_made_up_pods_s"},
-			lab: &lab.Options{Nodes: 3},
-			run: deaths,
+			fast: []string{"node_death_client_s_p50", "node_death_client_s_max"},
+			lab:  &lab.Options{Nodes: 3},
+			run:  deaths,
 		},
 		{
 			title: "a node of MetalLB hangs",
@@ -176,10 +217,11 @@ func groups() []group {
 			run: hungMetalLB,
 		},
 		{
-			title: "a node answers ARP, and serves no client",
-			names: []string{"l2_hung_node_s", "l2_hung_node_client_s"},
+			title: "the owner dies or hangs",
+			names: []string{"l2_dead_node_s", "l2_hung_node_s", "l2_hung_node_client_s"},
+			fast:  []string{"l2_dead_node_s", "l2_hung_node_s"},
 			lab:   &lab.Options{Nodes: 3},
-			run:   hungNodes,
+			run:   ownerFailures,
 		},
 		{
 			title: "everyday events with MetalLB",

@@ -80,9 +80,10 @@ func TestWants(t *testing.T) {
 		o    Options
 		want int
 	}{
-		"all":                      {Options{}, 28},
+		"all":                      {Options{}, 32},
 		"by name":                  {Options{Run: regexp.MustCompile("arp_reply")}, 1},
-		"by several names":         {Options{Run: regexp.MustCompile("arp_reply|cable_cut")}, 2},
+		"by several names":         {Options{Run: regexp.MustCompile("arp_reply|^l2_cable_cut")}, 2},
+		"both setups":              {Options{Run: regexp.MustCompile("l2_dead_node")}, 2},
 		"only the comparison":      {Options{Run: regexp.MustCompile("events_worse"), NoLabs: true}, 1},
 		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 18},
 	} {

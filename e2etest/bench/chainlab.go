@@ -47,7 +47,7 @@ func (c *cluster) newChainLab(ctx context.Context) (*chainLab, error) {
 	for i := range longChain {
 		l.fleet.nodes = append(l.fleet.nodes, newFleetNode(i, fmt.Sprintf("10.61.0.%d", 10+i), 24))
 	}
-	if err := l.fleet.addNodes(ctx, "--net-admin"); err != nil {
+	if err := l.fleet.addNodes(ctx, "--net-admin", "--failover-after=250ms"); err != nil {
 		return nil, err
 	}
 	if err := l.configureHosts(ctx); err != nil {

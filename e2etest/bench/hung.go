@@ -24,7 +24,7 @@ const (
 	// responsesInARow is how many requests must get a response one after the other, until none counts as failing.
 	responsesInARow = 100
 	// shortestOutage is less than any failover takes.
-	shortestOutage = 250 * time.Millisecond
+	shortestOutage = 100 * time.Millisecond
 )
 
 // twoPods is a lab with one Service, which has a Pod on each of the two nodes that may announce it.
@@ -36,13 +36,14 @@ type twoPods struct {
 	preferred string
 }
 
-// hungNodes measures for how long clients notice that the owner hangs.
-func hungNodes(ctx context.Context, c *cluster) ([]Result, error) {
+// ownerFailures measures for how long clients notice that the owner dies or hangs.
+func ownerFailures(ctx context.Context, c *cluster) ([]Result, error) {
 	t, err := c.newTwoPods(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return c.measureAll(ctx, []measurement{
+		c.medianSeconds("l2_dead_node_s", t.cutCable),
 		c.medianSeconds("l2_hung_node_s", t.hang("Local", 1)),
 		c.medianSeconds("l2_hung_node_client_s", t.hang("Cluster", responsesInARow)),
 	})
@@ -131,6 +132,23 @@ func outage(fault, recovery time.Time) (time.Duration, error) {
 		return 0, fmt.Errorf("a client got a response %v after the fault, so there is no failover to measure", took)
 	}
 	return took, nil
+}
+
+// cutCable cuts the cable of a Local Service's owner, and returns how long it takes until a request gets a response.
+func (t *twoPods) cutCable(ctx context.Context) (time.Duration, error) {
+	owner, err := t.prepare(ctx, "Local")
+	if err != nil {
+		return 0, err
+	}
+	begun := time.Now()
+	if err := t.Act(ctx, lab.Cut, owner); err != nil {
+		return 0, err
+	}
+	limited, cancel := context.WithTimeout(ctx, failLimit)
+	defer cancel()
+	at, err := t.client.Responds(limited, 1)
+	took, noOutage := outage(begun, at)
+	return took, errors.Join(err, noOutage, t.Act(ctx, lab.Plug, owner))
 }
 
 // hang returns a function that pauses all processes of the owner, and returns how long it takes until so many requests
