@@ -24,7 +24,7 @@
 //
 // A scenario asserts causes and order. Its deadlines only tell Herald's failover from that of Kubernetes. Herald runs
 // with a relaxed dead interval, so that a host that stalls for a second moves no VIP. Only a strict scenario has the
-// default interval, and it runs alone.
+// default interval, or sets a shorter one, and it runs alone.
 //
 // During every scenario, a checker watches the LAN for two owners of one VIP, and the LAN is captured. When a scenario
 // fails, the captures, all logs, the last plans and all objects are kept. Their directory is printed, with the
