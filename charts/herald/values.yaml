@@ -362,7 +362,7 @@ speaker:
     mlBindAddrOverride: ""
     # -- Mount path of the key.
     mlSecretKeyPath: /etc/ml_secret_key
-  # -- Time without heartbeats before failover, 250ms to 10s. Use 1s to 3s for VMs that pause. Empty: 250ms.
+  # -- Time without heartbeats before failover, 250ms to 10s. Lower it only with `speaker.netAdmin`, or short pauses break connections. Empty: 2s.
   failoverAfter: ""
   # -- Duration of conflict detection for a new VIP. `0s` disables it. Empty: 1s.
   l2Probe: ""
