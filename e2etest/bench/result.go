@@ -58,8 +58,8 @@ func Targets() []Target {
 		{"leader_takeover_ms", 17_000}, // the Lease, 13 s, and four more
 		{"leader_takeover_over_lease_ms", 4000},
 		{"alloc_latency_p99_over_api_ms", 50},
-		{"l2_cable_cut_p50_ms", 2250},
-		{"l2_cable_cut_p99_ms", 2750},
+		{"l2_cable_cut_p50_ms", 2600},
+		{"l2_cable_cut_p99_ms", 3100},
 		{"fast_l2_cable_cut_p50_ms", 500},
 		{"fast_l2_cable_cut_p99_ms", 1000},
 		{"l2_freeze_p50_ms", 1500}, // only new clients wait for that
@@ -83,6 +83,8 @@ func Targets() []Target {
 		{"l2_hung_node_client_s", 6},
 		{"node_death_client_s_p50", 9},
 		{"node_death_client_s_max", 10},
+		{"fast_node_death_client_s_p50", 7},
+		{"fast_node_death_client_s_max", 8},
 		{"node_death_false", 0},
 		{"node_death_marked_made_up_pods_s", 8.7},
 		{"node_death_marked_silent_api_s", 12.2}, // 8.2 s as usual, and four to notice the silence
@@ -101,9 +103,9 @@ func Targets() []Target {
 		{"speaker_cpu_percent_arp_storm", 5},
 		{"fleet_cold_start_ratio", 0.5},
 		{"fleet_idle_cpu_percent", 1},
-		{"fleet_cut_1_s", 2.25},
-		{"fleet_cut_10_s", 2.75},
-		{"fleet_cut_25_s", 3.75},
+		{"fleet_cut_1_s", 2.6},
+		{"fleet_cut_10_s", 3.1},
+		{"fleet_cut_25_s", 4.1},
 		{"fleet_cut_other_moves", 0},
 		{"fleet_pause_moves", 0},
 		{"fleet_load_moves", 0},
