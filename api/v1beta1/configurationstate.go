@@ -195,7 +195,7 @@ type BondStatus struct {
 	// +required
 	Settings string `json:"settings"`
 
-	// recoveryTime is added to the dead interval.
+	// recoveryTime overlaps with the dead interval.
 	// +required
 	RecoveryTime metav1.Duration `json:"recoveryTime"`
 

@@ -210,7 +210,7 @@ spec:
                           description: name is the interface name.
                           type: string
                         recoveryTime:
-                          description: recoveryTime is added to the dead interval.
+                          description: recoveryTime overlaps with the dead interval.
                           type: string
                         settings:
                           description: settings summarizes the mode and timers.
