@@ -127,7 +127,9 @@ func TestRoundTrip(t *testing.T) {
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
 	withBond.Records[0].Interfaces[0].MemberMACs = []l2.MAC{{2, 0, 0, 0, 1, 1}}
-	for _, want := range append(samples(), notUTF8, withExtension, withBond) {
+	withDeadInterval := sampleMessage()
+	withDeadInterval.DeadInterval = 2 * time.Second
+	for _, want := range append(samples(), notUTF8, withExtension, withBond, withDeadInterval) {
 		expectDecoded(t, want, encodeAny(want)[0])
 	}
 }
