@@ -37,6 +37,8 @@ type Traffic struct {
 type SYN struct {
 	tcpip.Segment
 	NIC int
+	// At is when it was read.
+	At time.Time
 }
 
 // Port is a TCP port of a Service on one of its VIPs.

@@ -66,7 +66,7 @@ func (f *fixture) connect(target netip.AddrPort, retries []time.Duration) {
 	segment := tcpip.Segment{Source: client, Destination: target, Seq: f.sequence}
 	for _, delay := range append([]time.Duration{0}, retries...) {
 		at := f.now.Add(step + delay)
-		f.pending[at] = append(f.pending[at], health.SYN{Segment: segment, NIC: 1}, health.SYN{Segment: segment, NIC: 2})
+		f.pending[at] = append(f.pending[at], health.SYN{Segment: segment, NIC: 1, At: at}, health.SYN{Segment: segment, NIC: 2, At: at})
 	}
 }
 
@@ -231,7 +231,7 @@ func TestFloodIsSkipped(t *testing.T) {
 	f := newFixture()
 	flood := health.Traffic{Skipped: 7}
 	for i := range uint32(30_000) {
-		flood.SYNs = append(flood.SYNs, health.SYN{Segment: tcpip.Segment{Source: client, Destination: web, Seq: i}})
+		flood.SYNs = append(flood.SYNs, health.SYN{Segment: tcpip.Segment{Source: client, Destination: web, Seq: i}, At: f.now})
 	}
 	f.monitor.Step(f.now, flood)
 	f.run(3 * time.Second)

@@ -86,8 +86,8 @@ func (m *Monitor) SetDirectory(directory Directory) {
 	maps.DeleteFunc(m.attempts, func(_ attemptID, a attempt) bool { return !directory.HasService(a.service) })
 }
 
-// Step takes the traffic since the last call, and reports whether the result of Unanswered has changed. Call it at
-// least every 100 ms, because the time of the call counts as the arrival of the SYNs.
+// Step takes the traffic since the last call, and reports whether the result of Unanswered has changed. Call it
+// several times a second.
 func (m *Monitor) Step(now time.Time, traffic Traffic) (changed bool) {
 	if m.directory == nil {
 		return false
@@ -135,13 +135,13 @@ func (m *Monitor) receive(syn *SYN) {
 	id := attemptID{client: syn.Source, target: syn.Destination, sequence: syn.Seq}
 	a, known := m.attempts[id]
 	if !known {
-		m.addAttempt(id, syn.NIC)
+		m.addAttempt(id, syn)
 		return
 	}
 	if a.nic != syn.NIC {
 		return
 	}
-	if m.now.Sub(a.lastSYN) >= minRetransmitGap {
+	if syn.At.Sub(a.lastSYN) >= minRetransmitGap {
 		port := Port{Service: a.service, Target: id.target}
 		m.extendFailure(port)
 		if !a.retransmitted {
@@ -149,7 +149,7 @@ func (m *Monitor) receive(syn *SYN) {
 			m.countUnanswered(port)
 		}
 	}
-	a.lastSYN = m.now
+	a.lastSYN = syn.At
 	m.attempts[id] = a
 }
 
@@ -163,7 +163,7 @@ func (m *Monitor) extendFailure(port Port) {
 }
 
 // addAttempt records an attempt, if it is for a watched Service that admits the client.
-func (m *Monitor) addAttempt(id attemptID, nic int) {
+func (m *Monitor) addAttempt(id attemptID, syn *SYN) {
 	svc := m.serviceAt(id.target)
 	if svc == nil || svc.NoHealthChecks || !svc.Admits(id.client.Addr()) {
 		return
@@ -172,7 +172,7 @@ func (m *Monitor) addAttempt(id attemptID, nic int) {
 		m.skip(1)
 		return
 	}
-	m.attempts[id] = attempt{service: svc.Key, nic: nic, lastSYN: m.now}
+	m.attempts[id] = attempt{service: svc.Key, nic: syn.NIC, lastSYN: syn.At}
 }
 
 // serviceAt returns the Service that has a TCP port of a VIP, or nil.

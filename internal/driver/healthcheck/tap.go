@@ -176,7 +176,7 @@ func (t *Tap) record(nic int, headers []byte) {
 		t.traffic.Skipped++
 		return
 	}
-	t.traffic.SYNs = append(t.traffic.SYNs, health.SYN{Segment: segment, NIC: nic})
+	t.traffic.SYNs = append(t.traffic.SYNs, health.SYN{Segment: segment, NIC: nic, At: time.Now()})
 }
 
 // recordDrops counts the SYNs that the kernel has dropped at a socket since the last call.
