@@ -146,8 +146,7 @@ func (o *Options) validateGossip(v *validation) {
 		v.errs = append(v.errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
 	}
 	v.require(o.FailoverAfter >= liveness.MinDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
-		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; use 1s to 3s if nodes pause, "+
-			"or omit it)",
+		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; omit it for the default)",
 		o.FailoverAfter, liveness.MinDeadInterval, liveness.MaxDeadInterval)
 }
 

@@ -84,7 +84,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
 	// If the owner does not serve, take over at the deadline even with a closed gate: its clients have nothing to lose.
-	deadline := turn.Add(e.stretched(gateTimeout))
+	deadline := turn.Add(gateTimeout + e.grace())
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
 		// The handoff rules must precede the first announcement. VIP probes leave enough time for that.
@@ -216,7 +216,8 @@ func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 }
 
 // evidenceExpiry returns until when the owner of a group is believed to serve its clients although its speaker does
-// not run: for silenceTimeout after its last heartbeat, or after the last check that found its kube-proxy healthy.
+// not run. That is silenceTimeout after its first missed heartbeat, part of which has passed when the silence is
+// detected. Each later heartbeat, and each check that finds its kube-proxy healthy, grants the remainder again.
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
 	// A long dead interval, or a slow bond, delays the verdicts that name a cause. Mere silence must not overtake them.
 	verdictTime := takeoverTimeout + max(liveness.UserSpaceTimeout, e.peers.SuspectTime(c.Owner))

@@ -30,7 +30,9 @@ func (m *Machine) Receive(msg *replication.Message) {
 func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
 	ip, mac := p.Claim()
-	m.responder.onPeerClaim(ip, mac)
+	if isAnnouncement := ip == p.TargetIP; isAnnouncement || p.IsUnicastReply() {
+		m.responder.onPeerClaim(ip, mac)
+	}
 	if p.IsUnicastReply() {
 		m.responder.onVIPReply(ip, mac, m.now)
 	}

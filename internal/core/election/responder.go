@@ -63,8 +63,8 @@ func (r *responderLink) emit(ready *Ready) {
 // updateSettings updates what the responder must know besides the VIPs.
 func (r *responderLink) updateSettings(monitored []model.NodeName) {
 	old := r.settings
-	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored), Yielding: r.local.offClusterNetwork()}
-	next.ReceiveAll = next.Yielding // see onPeerClaim
+	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored), IgnorePeerProbes: r.local.offClusterNetwork()}
+	next.ReceiveAll = next.IgnorePeerProbes // see onPeerClaim
 	for _, nic := range r.local.interfaces {
 		next.ProbeInterfaces = append(next.ProbeInterfaces, nic.Index)
 		if nic.Up && r.peers.Isolated(nic.Name) {
@@ -72,7 +72,7 @@ func (r *responderLink) updateSettings(monitored []model.NodeName) {
 		}
 	}
 	unchanged := next.ReceiveAll == old.ReceiveAll &&
-		next.Yielding == old.Yielding &&
+		next.IgnorePeerProbes == old.IgnorePeerProbes &&
 		slices.Equal(next.PeerMACs, old.PeerMACs) &&
 		slices.Equal(next.ProbeInterfaces, old.ProbeInterfaces)
 	if !unchanged {
@@ -173,7 +173,7 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 // onPeerClaim handles an ARP or NDP packet in which a host claims an IP. A node that is off the cluster network gets no
 // messages, so this is how it learns that a backup has taken one of its groups.
 func (r *responderLink) onPeerClaim(ip netip.Addr, mac l2.MAC) {
-	if !r.settings.Yielding {
+	if !r.settings.IgnorePeerProbes {
 		return
 	}
 	g := r.plan.byVIP[ip]

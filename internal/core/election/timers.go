@@ -23,7 +23,7 @@ const (
 	// joinTimeout, stretched, is how long it waits for the table itself. Their plans may differ for a moment.
 	joinTimeout = 3 * time.Second
 	// arrivalTimeout is how long a speaker that starts waits for the next of its missing peers before it takes part in
-	// first elections, and maxElectionDelay is how long it waits for all of them.
+	// first elections. The first such wait is stretched. maxElectionDelay is how long it waits for all of them.
 	arrivalTimeout   = 3 * time.Second
 	maxElectionDelay = 30 * time.Second
 	// pauseThreshold, plus grace, is the gap between two ticks after which a backup may have taken over. It is shorter
@@ -39,7 +39,7 @@ const (
 	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
 	// node has to accept an offer.
 	takeoverTimeout = 300 * time.Millisecond
-	// gateTimeout, stretched, is how long a backup whose readiness gate is closed leaves a failover to the others. It
+	// gateTimeout, plus grace, is how long a backup whose readiness gate is closed leaves a failover to the others. It
 	// exceeds every skewTime, and covers one sync of kube-proxy.
 	gateTimeout = 2 * time.Second
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.

@@ -31,7 +31,7 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 		}
 		return Packet{}, false
 	}
-	if m.yielding && in.isAddressProbe() && m.isPeer(senderMAC) {
+	if m.ignorePeerProbes && in.isAddressProbe() && m.isPeer(senderMAC) {
 		return Packet{}, false
 	}
 	return m.answer(now, t, t.Interface, &in)

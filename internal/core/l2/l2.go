@@ -74,7 +74,7 @@ type VIP struct {
 	// VIP that it announces already; other changes have no effect on such a VIP.
 	Probe ProbeMode
 	// PreviouslyAnnounced means that a node of the cluster has announced the VIP before. Such a VIP is probed even if
-	// Config.Probe is 0.
+	// Config.Probe is 0, and a node must answer a unicast probe to keep it.
 	PreviouslyAnnounced bool
 	// Held keeps a VIP with Probe from being announced, even after its probes have ended or if Config.Probe is 0. It
 	// has no effect on a VIP that is announced already.
@@ -118,8 +118,8 @@ type Desired struct {
 	// ReceiveAll makes the driver receive and report all ARP and NDP packets on the interfaces in use, not only replies
 	// and packets about VIPs.
 	ReceiveAll bool
-	// Yielding makes the node ignore the address probes of other nodes, so that they can take its VIPs.
-	Yielding bool
+	// IgnorePeerProbes makes the node ignore the address probes of other nodes, so that they can take its VIPs.
+	IgnorePeerProbes bool
 }
 
 // State is the observed state of a Machine.

@@ -10,10 +10,10 @@ import (
 
 // Machine is the ARP and NDP state machine of a node. It is not safe for concurrent use.
 type Machine struct {
-	cfg       Config
-	localMACs []MAC // from the last Set
-	peerMACs  []MAC // from the last Set
-	yielding  bool  // from the last Set
+	cfg              Config
+	localMACs        []MAC // from the last Set
+	peerMACs         []MAC // from the last Set
+	ignorePeerProbes bool  // from the last Set
 
 	targets    map[targetKey]*target
 	order      []*target // the targets, in the order of Desired.VIPs
@@ -85,7 +85,7 @@ func New(cfg Config) *Machine {
 func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
 	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
-	m.yielding = desired.Yielding
+	m.ignorePeerProbes = desired.IgnorePeerProbes
 	m.shims = append(m.shims[:0], desired.Shims...)
 	m.setRouters(desired.Gateways)
 	m.setCount++

@@ -88,7 +88,8 @@ func (m *Machine) continueProbing(now time.Time, t *target, out []Packet) []Pack
 // hangs. So only the reply to a unicast probe shows that the node itself still answers.
 func (t *target) needsConfirmation(node MAC) bool {
 	askedDirectly := t.namedNode == node && t.namedNodeProbed
-	return t.state == probing && t.PreviouslyAnnounced && !askedDirectly
+	mayBeCached := t.PreviouslyAnnounced || !t.ProxyWhileProbing.isZero()
+	return t.state == probing && mayBeCached && !askedDirectly
 }
 
 // confirmWith restarts the probes of a target, as unicasts to a node.

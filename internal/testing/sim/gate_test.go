@@ -48,3 +48,24 @@ func TestFailoverToGatedBackups(t *testing.T) {
 		return nodeList{owner}
 	})
 }
+
+// Even the last backup takes over before one whose gate is closed.
+func TestFailoverToOnlyReadyBackup(t *testing.T) {
+	t.Parallel()
+	cfg := defaults
+	cfg.Gated = true
+	cfg.AnnounceDelay = time.Minute
+	for index := range 4 {
+		runWithSeeds(t, cfg, []int{5}, 1, func(w *world, owner model.NodeName) nodeList {
+			ready := w.allExcept(owner)[index]
+			w.keepCandidates(w.vip, owner, ready)
+			w.Run(time.Second)
+			w.editGroup(w.vip, func(g *announce.Group) { g.Candidates = w.allCandidates() })
+			w.Run(time.Second)
+			w.PowerOff(owner)
+			w.Run(7 * time.Second)
+			w.wantOwner(w.vip, ready)
+			return nodeList{owner}
+		})
+	}
+}
