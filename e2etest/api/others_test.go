@@ -17,7 +17,7 @@ func ingressPatch(ip string) string {
 	return fmt.Sprintf(`{"status":{"loadBalancer":{"ingress":[{"ip":%q}]}}}`, ip)
 }
 
-// No Service gets an IP that another one has in its status or externalIPs, and no Service loses its IP that way.
+// Another load balancer's IP is never assigned, and one in externalIPs is avoided. No Service loses its IP to either.
 func TestIPsOfOtherServices(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -32,14 +32,16 @@ func TestIPsOfOtherServices(t *testing.T) {
 	c.service(t, "web")
 	c.has(t, "web", "192.168.2.132")
 	c.asks(t, "default", "asks", "metallb.io/loadBalancerIPs: 192.168.2.131")
-	c.prints(t, services, "default", "asks", allocatedCondition, `^False AddressOccupied .*default/legacy`)
+	c.has(t, "asks", "192.168.2.131")
+	c.asks(t, "default", "waits", "metallb.io/loadBalancerIPs: 192.168.2.130")
+	c.prints(t, services, "default", "waits", allocatedCondition, `^False AddressOccupied .*default/edge`)
 	c.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: itself},
  spec: {type: LoadBalancer, externalIPs: [192.168.2.135], ports: [{port: 80}]}}`)
 	c.has(t, "itself", "192.168.2.135")
 
 	c.patch(t, services, "default", "legacy", `{"spec":{"externalIPs":["192.168.2.132"]}}`)
 	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.135"), "status")
-	c.has(t, "asks", "192.168.2.131")
+	c.has(t, "waits", "192.168.2.130")
 	c.caughtUp(t)
 	c.has(t, "web", "192.168.2.132")
 	c.has(t, "itself", "192.168.2.135")

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api"
@@ -48,6 +49,9 @@ func (v *View) unannouncedIPsOfServices() map[netip.Addr]bool {
 			ips[occupied.IP] = true
 		}
 	}
+	for _, listing := range v.snap.Listings {
+		ips[listing.IP] = true
+	}
 	for i := range v.snap.Services {
 		for _, ip := range v.snap.Services[i].Assigned {
 			delete(ips, ip)
@@ -59,8 +63,10 @@ func (v *View) unannouncedIPsOfServices() map[netip.Addr]bool {
 // shownIPs returns the IPs that kubectl shows as the EXTERNAL-IP of a Service, without duplicates.
 func shownIPs(svc *corev1.Service) []netip.Addr {
 	ips := snapshot.Assigned(svc)
+	seen := sets.New(ips...)
 	for _, text := range svc.Spec.ExternalIPs {
-		if ip, err := netip.ParseAddr(text); err == nil && !slices.Contains(ips, ip.Unmap()) {
+		if ip, err := netip.ParseAddr(text); err == nil && !seen.Has(ip.Unmap()) {
+			seen.Insert(ip.Unmap())
 			ips = append(ips, ip.Unmap())
 		}
 	}

@@ -287,6 +287,7 @@ func (s *Status) checkKubeProxy(v *View) {
 func (s *Status) checkObjects(v *View) {
 	warnings := []reason.Code{
 		reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet, reason.OverlapsPodCIDR,
+		reason.AddressListed,
 	}
 	for _, p := range v.problems {
 		if !p.Reason.Good() {

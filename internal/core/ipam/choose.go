@@ -133,7 +133,7 @@ func (p *planner) findReserved(svc *service, f model.Family) allocation {
 
 // holdAvailable reports whether svc can get an IP of a reservation that admits it.
 func (p *planner) holdAvailable(svc *service, h *hold) bool {
-	if h.pool == nil || h.pool.excludesFor(svc, h.ip) || !h.pool.eligible(svc) {
+	if h.pool == nil || h.pool.excludes(h.ip) || !h.pool.eligible(svc) {
 		return false
 	}
 	requestsOtherPool := svc.request.pool != nil && svc.request.pool != h.pool
@@ -245,7 +245,7 @@ func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 		return resource{lease: lease}
 	}
 	s := &p.space[f]
-	if ip, ok := s.lowest(&s.fresh, l.claimed); ok {
+	if ip, ok := l.lowestUnclaimed(s); ok {
 		return resource{ip: ip}
 	}
 	ip, _ := s.lowest(&s.spare, l.taken)

@@ -101,3 +101,11 @@ func (w *world) editOccupied() {
 	options := w.maybe(1, "", "api", "api node ports=80,82", "node ports=81")
 	must(w.cluster.edit("occupied " + a + " it" + options))
 }
+
+// editListed replaces the IPs that other Services have in spec.externalIPs.
+func (w *world) editListed() {
+	w.listed = nil
+	for range w.IntN(30) {
+		w.listed = append(w.listed, netip.MustParseAddr(w.four()), netip.MustParseAddr(w.six()))
+	}
+}

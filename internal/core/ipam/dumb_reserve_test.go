@@ -257,9 +257,18 @@ func (d *dumb) isRemembered(a netip.Addr) bool {
 }
 
 func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
-	for _, remembered := range []bool{false, true} {
+	rank := func(a netip.Addr) int {
+		switch {
+		case d.isRemembered(a):
+			return 2
+		case slices.Contains(d.snap.Listings, model.Listing{IP: a}):
+			return 1
+		}
+		return 0
+	}
+	for want := range 3 {
 		for _, a := range d.addresses(p, f) {
-			if !d.had(a) && d.holder(a) == nil && d.isRemembered(a) == remembered {
+			if !d.had(a) && d.holder(a) == nil && rank(a) == want {
 				return a
 			}
 		}

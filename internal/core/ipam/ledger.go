@@ -21,6 +21,8 @@ type ledger struct {
 	deletedUsers map[netip.Addr][]model.ServiceKey
 	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs.
 	lastChoice map[netip.Addr]bool
+	// listed has the IPs of model.Snapshot.Listings.
+	listed map[netip.Addr]bool
 }
 
 // slot is an IP or a pending lease, with the Services that have it.
@@ -60,6 +62,7 @@ func newLedger(pools *poolIndex, services int) *ledger {
 		holds:        map[netip.Addr]*hold{},
 		deletedUsers: map[netip.Addr][]model.ServiceKey{},
 		lastChoice:   map[netip.Addr]bool{},
+		listed:       map[netip.Addr]bool{},
 	}
 }
 
@@ -77,6 +80,15 @@ func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.hold
 // claimed reports whether ip is taken, or is to be allocated last.
 func (l *ledger) claimed(ip netip.Addr) bool {
 	return l.taken(ip) || l.deletedUsers[ip] != nil || l.lastChoice[ip]
+}
+
+// lowestUnclaimed returns the lowest IP that is not claimed, preferably one that is not listed. Listed IPs go before
+// claimed ones, or a tenant could list a whole pool to have the IPs of deleted Services handed out.
+func (l *ledger) lowestUnclaimed(s *space) (netip.Addr, bool) {
+	if ip, ok := s.lowest(&s.unlisted, func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }); ok {
+		return ip, true
+	}
+	return s.lowest(&s.fresh, l.claimed)
 }
 
 // reservedForOthers reports whether ip is held by a reservation that does not admit svc.

@@ -48,22 +48,11 @@ func (p *pool) occupant(ip netip.Addr) *model.Occupied {
 	return &p.occupied[i]
 }
 
-// occupiedFor reports whether an occupant keeps svc from getting an IP of the pool.
-func (p *pool) occupiedFor(svc *service, ip netip.Addr) bool {
-	o := p.occupant(ip)
-	return o != nil && !slices.Contains(o.Exempt, svc.spec.Key)
-}
-
 // avoids reports whether avoidBuggyIPs rules out ip.
 func (p *pool) avoids(ip netip.Addr) bool { return p.AvoidBuggyIPs && buggy(ip) }
 
 // excludes reports whether the pool does not allocate ip, although its ranges contain it.
 func (p *pool) excludes(ip netip.Addr) bool { return p.avoids(ip) || p.occupant(ip) != nil }
-
-// excludesFor is excludes for one Service, which its own spec.externalIPs do not block.
-func (p *pool) excludesFor(svc *service, ip netip.Addr) bool {
-	return p.avoids(ip) || p.occupiedFor(svc, ip)
-}
 
 // reservable reports whether an IP in the pool's ranges is meant for Services, so that an IPReservation may hold it.
 // See model.ServiceAddress.

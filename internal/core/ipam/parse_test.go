@@ -38,7 +38,8 @@ import (
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
 //	    invalid=TEXT_WITH_UNDERSCORES
 //	occupied ADDRESS BY_WITH_UNDERSCORES OPTION... | free ADDRESS
-//	    api  control-plane  node  ports=80,udp/53  service  exempt=NS/NAME
+//	    api  control-plane  node  ports=80,udp/53  service
+//	listed ADDRESS,ADDRESS                             (all that other Services have in spec.externalIPs)
 //	remember NS/NAME ADDRESS,ADDRESS | forget NS/NAME
 //	delete advertisement NAME | delete pool NAME | delete service NS/NAME | delete pools | delete reservation NS/NAME
 //
@@ -57,6 +58,7 @@ type cluster struct {
 	reservations []model.Reservation
 	remembered   []model.Remembered
 	occupied     []model.Occupied
+	listed       []netip.Addr
 }
 
 func (c *cluster) edit(section string) error {
@@ -109,6 +111,10 @@ func (c *cluster) line(words []string) error {
 		return c.reservation(words[1], words[2:])
 	case "occupied", "free":
 		return c.occupy(words[0] == "occupied", words[1], words[2:])
+	case "listed":
+		var err error
+		c.listed, err = parseAddrs(words[1])
+		return err
 	case "remember":
 		return c.remember(words[1], words[2])
 	case "forget":
@@ -297,9 +303,6 @@ func (c *cluster) occupy(add bool, address string, options []string) error {
 			o.Kind = model.ControlPlaneAddress
 		case "service":
 			o.Kind = model.ServiceAddress
-		case "exempt":
-			namespace, name, _ := strings.Cut(value, "/")
-			o.Exempt = append(o.Exempt, model.ServiceKey{Namespace: namespace, Name: name})
 		case "node":
 			o.Node = true
 		case "ports":
@@ -475,6 +478,9 @@ func (c *cluster) snapshot() model.Snapshot {
 	}
 	slices.SortFunc(s.Namespaces, func(a, b model.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	c.addReservations(&s)
+	for _, ip := range sortedIPs(c.listed) {
+		s.Listings = append(s.Listings, model.Listing{IP: ip})
+	}
 	s.Occupied = slices.SortedFunc(
 		slices.Values(c.occupied),
 		func(a, b model.Occupied) int { return a.IP.Compare(b.IP) },

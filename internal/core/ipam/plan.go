@@ -99,6 +99,9 @@ func newPlanner(s model.Snapshot) *planner {
 		services:    make([]service, 0, len(s.Services)),
 		previousIPs: map[model.ServiceKey][]netip.Addr{},
 	}
+	for _, l := range s.Listings {
+		p.ledger.listed[l.IP] = true
+	}
 	for _, ns := range s.Namespaces {
 		p.namespaces[ns.Name] = &namespace{Namespace: ns, known: true}
 	}

@@ -378,6 +378,8 @@ func (w *world) edit() {
 			w.editMemory()
 		case n < 13:
 			w.editOccupied()
+		case n < 14:
+			w.editListed()
 		default:
 			w.editService()
 		}

@@ -113,7 +113,7 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
 			"%s is not in any pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
-	case p.occupiedFor(svc, ip):
+	case p.occupant(ip) != nil:
 		return because(reason.AddressOccupied, p.whyExcluded(ip))
 	case p.avoids(ip):
 		return because(reason.AddressNotInPool, p.whyExcluded(ip))

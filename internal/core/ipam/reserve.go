@@ -197,7 +197,7 @@ func (p *planner) holdFreeIPs(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]
 		for {
-			ip, ok := s.lowest(&s.fresh, p.ledger.claimed)
+			ip, ok := p.ledger.lowestUnclaimed(s)
 			if !ok || !p.tryHoldFromPool(r, ip) {
 				break
 			}

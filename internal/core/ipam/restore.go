@@ -59,7 +59,7 @@ func (p *planner) restoreAll() {
 func (p *planner) findRestored(svc *service, f model.Family) allocation {
 	for _, ip := range svc.spec.RestoredIPs {
 		from := p.pools.poolOf(ip)
-		if model.FamilyOf(ip) != f || from == nil || from.excludesFor(svc, ip) || p.ledger.reservedForOthers(ip, svc) {
+		if model.FamilyOf(ip) != f || from == nil || from.excludes(ip) || p.ledger.reservedForOthers(ip, svc) {
 			continue
 		}
 		requestsOtherPool := svc.request.pool != nil && svc.request.pool != from

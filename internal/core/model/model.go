@@ -50,6 +50,7 @@ type Snapshot struct {
 	Reservations      []Reservation      // by creation time, then key: older first
 	Remembered        []Remembered       // by key
 	Occupied          []Occupied         // by IP; only IPs in pools
+	Listings          []Listing          // by IP, then key; only IPs in pools that are not Occupied
 	Nodes             []Node             // by name
 	L2Advertisements  []L2Advertisement  // by name; only valid ones
 	BGPAdvertisements []BGPAdvertisement // by name; only valid ones

@@ -15,8 +15,6 @@ type Occupied struct {
 	Node bool
 	// Ports are those on which the node serves the cluster. A Service on the node's IP cannot use them.
 	Ports []Port
-	// Exempt are the Services that may still be assigned the IP, because they request it in spec.externalIPs.
-	Exempt []ServiceKey `json:",omitempty"`
 }
 
 // OccupiedKind says what uses an occupied IP, and so what happens to a Service that has the IP already.
@@ -31,7 +29,14 @@ const (
 	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
 	// Service loses it only if the IP is tentative.
 	ControlPlaneAddress
-	// ServiceAddress is in the spec.externalIPs of a Service, or in the status of one that Herald does
-	// not serve. Any tenant can cause that, so Services and IPReservations that have the IP keep it.
+	// ServiceAddress is in the status of a Service that another load balancer serves. Services and
+	// IPReservations that have the IP keep it.
 	ServiceAddress
 )
+
+// Listing is an IP that a Service has in spec.externalIPs, but not in its status. Any tenant can write that field, so
+// a listing blocks nothing: it only makes a pool prefer its other free IPs.
+type Listing struct {
+	IP netip.Addr
+	By ServiceKey
+}

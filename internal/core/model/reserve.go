@@ -114,4 +114,7 @@ func (r *Reservation) Admits(name string, labels map[string]string) bool {
 type Remembered struct {
 	Key       ServiceKey
 	Addresses []netip.Addr
+	// Displaced means that the Service was not deleted, but lost an IP because no pool allowed it anymore. Addresses
+	// are all the IPs of that family that it had then. A Service can have several such entries, oldest first.
+	Displaced bool `json:",omitempty"`
 }

@@ -129,6 +129,7 @@ const (
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
 	BGPOnlyInSubnet    Code = "BGPOnlyInNodeSubnet"
 	OverlapsPodCIDR    Code = "OverlapsPodCIDR"
+	AddressListed      Code = "ListedInExternalIPs"
 	AddressLeased      Code = "AddressLeased"
 	NoPrefix           Code = "NoPrefix"
 	GatewayUnused      Code = "GatewayUnused"
@@ -275,8 +276,8 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressOccupied, Subject: Allocated,
-			Meaning: "The cluster itself uses the requested IP or port, or another Service has the IP in its " +
-				"externalIPs or from another load balancer.",
+			Meaning: "The cluster itself uses the requested IP or port, or another Service has the IP " +
+				"from another load balancer.",
 			Fix: "Request another IP, or change the reported port.",
 		},
 		{
@@ -624,6 +625,12 @@ func objectReasons() []Info {
 			Code: OverlapsPodCIDR, Subject: Object, Good: true,
 			Meaning: "The pool overlaps a Node's podCIDR. Herald still assigns these IPs.",
 			Fix:     "If your CNI assigns Pod IPs from podCIDRs, use other addresses.",
+		},
+		{
+			Code: AddressListed, Subject: Object, Good: true,
+			Meaning: "A Service that Herald does not serve lists an IP of the pool in spec.externalIPs, and " +
+				"receives the traffic to its ports. Herald prefers other IPs, but still assigns this one.",
+			Fix: "Remove the entry, or make that Service a LoadBalancer that requests or shares the IP.",
 		},
 		{
 			Code: BGPOnlyInSubnet, Subject: Object, Good: true,

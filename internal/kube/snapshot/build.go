@@ -70,7 +70,7 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
-	s.Occupied = occupied(o, s.Pools, opt)
+	s.Occupied, s.Listings = occupied(o, s.Pools, opt)
 	s.Reservations = reservations(o.Reservations)
 	s.BFDProfiles = bfdProfiles(profiles)
 	s.Peers = b.peers(inNamespace(o.Peers, opt.Namespace), names(profiles))
@@ -78,6 +78,7 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	s.L2Advertisements = b.l2Advertisements(inNamespace(o.L2Advertisements, opt.Namespace), pools)
 	s.BGPAdvertisements = b.bgpAdvertisements(inNamespace(o.BGPAdvertisements, opt.Namespace), pools, aliases, &s)
 	b.noteIneffective(o, &s)
+	b.noteListings(&s)
 
 	slices.SortFunc(b.problems, Problem.compare)
 	return s, b.problems

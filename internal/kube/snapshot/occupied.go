@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -10,14 +11,16 @@ import (
 	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// occupied returns the IPs in pools that are in use although Herald has not assigned them, sorted. Each is an IP that
-// an object lists as its own. A podCIDR is no such evidence, because the CNI may ignore it: see checkPodCIDRs.
-func occupied(o Objects, pools []model.Pool, opt Options) []model.Occupied {
+// occupied returns the IPs in pools that are in use although Herald has not assigned them, and those that Services
+// merely list. A podCIDR is neither, because the CNI may ignore it: see checkPodCIDRs.
+func occupied(o Objects, pools []model.Pool, opt Options) ([]model.Occupied, []model.Listing) {
 	var ranges netipx.IPSetBuilder
 	for i := range pools {
 		for _, r := range pools[i].Ranges {
@@ -26,21 +29,21 @@ func occupied(o Objects, pools []model.Pool, opt Options) []model.Occupied {
 	}
 	pooled, err := ranges.IPSet()
 	if err != nil || len(pooled.Ranges()) == 0 {
-		return nil
+		return nil, nil
 	}
 	x := occupants{pooled: pooled, byIP: map[netip.Addr]*model.Occupied{}}
 	x.addNodes(o.Nodes)
 	x.addAPIServers(o.APIServers)
 	x.addClusterIPs(o.Services)
 	x.addControlPlaneVIPs(o.ConfigurationStates)
-	x.addIPsOfServices(o.Services, opt)
+	x.addOtherLoadBalancers(o.Services, opt)
 
 	var out []model.Occupied
 	for _, one := range x.byIP { // sorted below
 		out = append(out, *one)
 	}
 	slices.SortFunc(out, func(a, b model.Occupied) int { return a.IP.Compare(b.IP) })
-	return out
+	return out, x.listings(o.Services)
 }
 
 // occupants collects who uses IPs of pools.
@@ -148,34 +151,58 @@ func (x *occupants) addControlPlaneVIPs(states []*v1beta1.ConfigurationState) {
 	}
 }
 
-// addIPsOfServices records the IPs that Services use without having them from Herald: those in spec.externalIPs, and
-// those in the status of a Service that Herald does not serve.
-func (x *occupants) addIPsOfServices(services []*corev1.Service, opt Options) {
-	users := map[netip.Addr][]*corev1.Service{}
+// addOtherLoadBalancers records the IPs in the status of Services that Herald does not serve.
+func (x *occupants) addOtherLoadBalancers(services []*corev1.Service, opt Options) {
 	for _, s := range services {
-		for _, ip := range unmanagedIPs(s, opt) {
-			if x.pooled.Contains(ip) && x.byIP[ip] == nil {
-				users[ip] = append(users[ip], s)
+		if opt.Serves(s) {
+			continue
+		}
+		for _, ingress := range s.Status.LoadBalancer.Ingress {
+			if _, ok := x.inPool(ingress.IP); ok {
+				by := fmt.Sprintf("Service %s/%s, from another load balancer", s.Namespace, s.Name)
+				x.add(ingress.IP, model.Occupied{By: by, Kind: model.ServiceAddress})
 			}
 		}
 	}
-	for ip, list := range users { // the entries are independent, so the order does not matter
-		slices.SortFunc(list, oldestFirst)
-		first := list[0]
-		by := fmt.Sprintf("Service %s/%s, from another load balancer", first.Namespace, first.Name)
-		if slices.Contains(externalIPs(first), ip) {
-			by = fmt.Sprintf("Service %s/%s in its externalIPs", first.Namespace, first.Name)
-		}
-		x.byIP[ip] = &model.Occupied{IP: ip, By: by, Kind: model.ServiceAddress, Exempt: exempt(list, opt)}
-	}
 }
 
-// unmanagedIPs returns the IPs that a Service uses, except those that the allocator sees in its status.
-func unmanagedIPs(s *corev1.Service, opt Options) []netip.Addr {
-	if !opt.Serves(s) {
-		return append(externalIPs(s), Assigned(s)...)
+// listings returns model.Snapshot.Listings. It must be called after all occupants have been added.
+func (x *occupants) listings(services []*corev1.Service) (out []model.Listing) {
+	for _, s := range services {
+		if len(s.Spec.ExternalIPs) == 0 {
+			continue
+		}
+		assigned := sets.New(Assigned(s)...)
+		key := model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
+		for _, text := range s.Spec.ExternalIPs {
+			if ip, ok := x.inPool(text); ok && x.byIP[ip] == nil && !assigned.Has(ip) {
+				out = append(out, model.Listing{IP: ip, By: key})
+			}
+		}
 	}
-	return slices.DeleteFunc(externalIPs(s), func(ip netip.Addr) bool { return slices.Contains(Assigned(s), ip) })
+	slices.SortFunc(out, func(a, b model.Listing) int { return cmp.Or(a.IP.Compare(b.IP), a.By.Compare(b.By)) })
+	return slices.Compact(out)
+}
+
+// noteListings warns about the first listed IP of each pool. It skips the Services that Herald serves: their listings
+// are requests, and their own conditions report the outcome.
+func (b *builder) noteListings(s *model.Snapshot) {
+	if len(s.Listings) == 0 {
+		return
+	}
+	served := make(sets.Set[model.ServiceKey], len(s.Services))
+	for i := range s.Services {
+		served.Insert(s.Services[i].Key)
+	}
+	listings := slices.DeleteFunc(slices.Clone(s.Listings), func(l model.Listing) bool { return served.Has(l.By) })
+	for i := range s.Pools {
+		p := &s.Pools[i]
+		if n := slices.IndexFunc(listings, func(l model.Listing) bool { return p.Contains(l.IP) }); n >= 0 {
+			b.validatorFor(KindPool, p.Name).note(reason.AddressListed, "spec.addresses", "",
+				"Service %s lists %s in spec.externalIPs, which does not reserve it: "+
+					"remove the entry, or request the IP from Herald", listings[n].By, listings[n].IP)
+		}
+	}
 }
 
 // externalIPs parses spec.externalIPs.
@@ -186,16 +213,4 @@ func externalIPs(s *corev1.Service) (ips []netip.Addr) {
 		}
 	}
 	return ips
-}
-
-// exempt returns the users of an IP if Herald serves them all, so that they compete for it like Services that request
-// it with an annotation. Otherwise it returns nil.
-func exempt(users []*corev1.Service, opt Options) (keys []model.ServiceKey) {
-	for _, s := range users {
-		if !opt.Serves(s) {
-			return nil
-		}
-		keys = append(keys, model.ServiceKey{Namespace: s.Namespace, Name: s.Name})
-	}
-	return keys
 }

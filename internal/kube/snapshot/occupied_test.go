@@ -122,17 +122,22 @@ func TestOccupiedByServices(t *testing.T) {
 	})
 	var got []string
 	for _, o := range s.Occupied {
-		got = append(got, fmt.Sprint(o.IP, " ", o.By, " ", o.Exempt))
+		got = append(got, fmt.Sprint(o.IP, " ", o.By))
 		if o.Kind != model.ServiceAddress {
 			t.Errorf("%s is of kind %d", o.IP, o.Kind)
 		}
 	}
+	for _, l := range s.Listings {
+		got = append(got, fmt.Sprint(l.IP, " listed by ", l.By))
+	}
 	want := []string{
-		"192.0.2.1 Service shop/edge, from another load balancer []",
-		"192.0.2.2 Service shop/legacy in its externalIPs []",
-		"192.0.2.3 Service shop/alone in its externalIPs [shop/alone]",
-		"192.0.2.4 Service shop/rival-a in its externalIPs [shop/rival-a shop/rival-b]",
-		"192.0.2.5 Service shop/sharer-a in its externalIPs [shop/sharer-a shop/sharer-b]",
+		"192.0.2.1 Service shop/edge, from another load balancer",
+		"192.0.2.2 listed by shop/legacy",
+		"192.0.2.3 listed by shop/alone",
+		"192.0.2.4 listed by shop/rival-a",
+		"192.0.2.4 listed by shop/rival-b",
+		"192.0.2.5 listed by shop/sharer-a",
+		"192.0.2.5 listed by shop/sharer-b",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -52,8 +52,8 @@ func mayAssign(s *model.Snapshot, p *model.Pool, ip netip.Addr, svc *model.Servi
 	if svc == nil || svc.Deleting {
 		return false
 	}
-	user, occupied := occupant(s, ip)
-	return p.Contains(ip) && (!occupied || slices.Contains(user.Exempt, svc.Key))
+	_, occupied := occupant(s, ip)
+	return p.Contains(ip) && !occupied
 }
 
 // rejectReservations marks the reservations of a DHCP pool as invalid.
