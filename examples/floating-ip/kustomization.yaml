@@ -1,4 +1,4 @@
-namespace: metallb-system
+namespace: floating-ip
 resources:
   - daemonset.yaml
 configMapGenerator:
