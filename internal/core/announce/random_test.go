@@ -212,17 +212,18 @@ func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) 
 	if !selected {
 		return ""
 	}
-	best := 0
+	score := 0
 	all := false
 	var interfaces []string
-	for _, ad := range ads {
-		score := 0
+	for i, ad := range ads {
+		if slices.Contains(ads[:i], ad) {
+			continue // it covers several IPs of the group
+		}
 		for _, p := range ad.Preferred {
 			if p.Selector.Matches(node.Labels) {
 				score += p.Weight
 			}
 		}
-		best = max(best, score)
 		all = all || ad.Interfaces == nil
 		interfaces = append(interfaces, ad.Interfaces...)
 	}
@@ -231,7 +232,7 @@ func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) 
 	if all {
 		interfaces = nil
 	}
-	return fmt.Sprintf("%s/%d%v ", node.Name, best, interfaces)
+	return fmt.Sprintf("%s/%d%v ", node.Name, score, interfaces)
 }
 
 // randomCluster makes a small cluster in which everything collides with

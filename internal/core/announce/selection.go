@@ -34,13 +34,20 @@ type selection struct {
 	snapshot *model.Snapshot
 	// pools are the snapshot's pools by name.
 	pools map[string]*model.Pool
+	// ads has the indexes of the advertisements in each set.
+	ads map[adSet][]int
 	// nodes caches the nodes that a set selects. Under the concatenation of several sets, it has the nodes that all of
 	// them select.
 	nodes map[adSet][]Candidate
 }
 
 func newSelection(snapshot *model.Snapshot) *selection {
-	s := &selection{snapshot: snapshot, pools: map[string]*model.Pool{}, nodes: map[adSet][]Candidate{}}
+	s := &selection{
+		snapshot: snapshot,
+		pools:    map[string]*model.Pool{},
+		ads:      map[adSet][]int{},
+		nodes:    map[adSet][]Candidate{},
+	}
 	for i := range snapshot.Pools {
 		s.pools[snapshot.Pools[i].Name] = &snapshot.Pools[i]
 	}
@@ -70,6 +77,7 @@ func (s *selection) setFor(svc *model.Service, pools []string) adSet {
 	}
 	set := adSet(appendIndexes(nil, ads))
 	if _, cached := s.nodes[set]; !cached {
+		s.ads[set] = ads
 		s.nodes[set] = s.selectedByAny(ads)
 	}
 	return set
@@ -100,7 +108,7 @@ func (s *selection) selectedByAny(ads []int) []Candidate {
 	return candidates
 }
 
-// candidate returns a node with the best score and all the interfaces that the advertisements give it. It reports
+// candidate returns a node with the total score and all the interfaces that the advertisements give it. It reports
 // false if none of them selects the node.
 func (s *selection) candidate(ads []int, node *model.Node) (Candidate, bool) {
 	var merged Candidate
@@ -131,9 +139,9 @@ func score(ad *model.L2Advertisement, node *model.Node) int {
 	return sum
 }
 
-// mergeCandidates combines two entries for the same node: the better score, and the interfaces of both.
+// mergeCandidates combines two entries for the same node: the sum of the scores, and the interfaces of both.
 func mergeCandidates(a, b Candidate) Candidate {
-	merged := Candidate{Node: a.Node, Score: max(a.Score, b.Score)}
+	merged := Candidate{Node: a.Node, Score: a.Score + b.Score}
 	if a.Interfaces != nil && b.Interfaces != nil { // nil means all
 		merged.Interfaces = sorted.Set(slices.Concat(a.Interfaces, b.Interfaces))
 	}
@@ -141,7 +149,8 @@ func mergeCandidates(a, b Candidate) Candidate {
 }
 
 // selectedByAll returns the nodes that each of the sets selects; there must be at least one set. A group has several
-// if its VIPs come from several pools, or if different advertisements select its Services.
+// if its VIPs come from several pools, or if different advertisements select its Services. An advertisement that
+// is in several sets contributes its weights once.
 func (s *selection) selectedByAll(sets []adSet) []Candidate {
 	sets = sorted.Set(sets)
 	var key adSet
@@ -151,23 +160,19 @@ func (s *selection) selectedByAll(sets []adSet) []Candidate {
 	if candidates, cached := s.nodes[key]; cached {
 		return candidates
 	}
-	candidates := s.nodes[sets[0]]
-	for _, set := range sets[1:] {
-		candidates = intersect(candidates, s.nodes[set])
+	var ads []int
+	for _, set := range sets {
+		ads = append(ads, s.ads[set]...)
+	}
+	candidates := s.selectedByAny(sorted.Set(ads))
+	for _, set := range sets {
+		candidates = slices.DeleteFunc(candidates, func(c Candidate) bool {
+			_, selected := findCandidate(s.nodes[set], c.Node)
+			return !selected
+		})
 	}
 	s.nodes[key] = candidates
 	return candidates
-}
-
-// intersect returns the nodes that are in both sorted lists.
-func intersect(a, b []Candidate) []Candidate {
-	var both []Candidate
-	for _, inA := range a {
-		if inB, ok := findCandidate(b, inA.Node); ok {
-			both = append(both, mergeCandidates(inA, inB))
-		}
-	}
-	return both
 }
 
 // poolsOf returns the name of the pool of a Service's IP. An IP from a pool that is frozen now still belongs to that
