@@ -154,6 +154,8 @@ const (
 	ConditionPrefixIP = "ip." + GroupHerald + "/"
 	// ConditionPrefixExternal is followed by an IP that the Service has because it listed it in spec.externalIPs.
 	ConditionPrefixExternal = "external." + GroupHerald + "/"
+	// ConditionPrefixHost is preceded by a LoadBalancer IP, and followed by the node whose own IP it is.
+	ConditionPrefixHost = "host." + GroupHerald + "/"
 	// ConditionPrefixSharing is followed by a hash of the sharing properties with which the Service got its IPs.
 	ConditionPrefixSharing = "sharing." + GroupHerald + "/"
 	// ConditionPrefixL2 is followed by the node that answers ARP and NDP for the Service, or that last did. If the

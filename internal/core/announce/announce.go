@@ -44,7 +44,7 @@ type Result struct {
 	selection *selection
 	// users lists the parts that have each IP. The first one decides how the IP is announced.
 	users map[netip.Addr][]int
-	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it in their status.
+	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it, or that listed it last.
 	hosts map[netip.Addr][]model.NodeName
 }
 

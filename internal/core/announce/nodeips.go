@@ -13,7 +13,7 @@ import (
 // A Service may have a node's own IP as its VIP. Only that node may answer ARP and NDP for it: any other node would
 // attract all of its traffic, including that from the API server.
 
-// findNodeIPs fills in r.hosts.
+// findNodeIPs fills in r.hosts. The records of the Services cover machines whose Node objects have been deleted.
 func (r *Result) findNodeIPs() {
 	r.hosts = map[netip.Addr][]model.NodeName{}
 	for i := range r.snapshot.Nodes {
@@ -21,6 +21,13 @@ func (r *Result) findNodeIPs() {
 		for _, ip := range slices.Concat(node.Addresses, node.ExternalAddresses) {
 			if r.users[ip] != nil {
 				r.hosts[ip] = append(r.hosts[ip], node.Name)
+			}
+		}
+	}
+	for i := range r.snapshot.Services {
+		for _, record := range r.snapshot.Services[i].Records {
+			if record.Host != "" && !r.isNodeIP(record.IP) {
+				r.hosts[record.IP] = []model.NodeName{record.Host}
 			}
 		}
 	}

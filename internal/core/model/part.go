@@ -29,6 +29,8 @@ type IPRecord struct {
 	Since time.Time `json:",omitzero"`
 	// Owner is the last node that answered ARP or NDP for the IP, or empty.
 	Owner NodeName `json:",omitempty"`
+	// Host is the node whose own IP this is, or empty. Its Node object may have been deleted.
+	Host NodeName `json:",omitempty"`
 	// External means that the Service has the IP because it listed it in spec.externalIPs.
 	External bool `json:",omitempty"`
 }

@@ -40,6 +40,7 @@ const (
 	NeverAnnounced Code = "NeverAnnounced"
 	IPEstablished  Code = "IPEstablished"
 	ExternalIP     Code = "ExternalIP"
+	NodeIP         Code = "NodeIP"
 	SharingEnabled Code = "SharingEnabled"
 	CurrentNode    Code = "CurrentNode"
 	LastNode       Code = "LastNode"
@@ -300,6 +301,10 @@ func allocationReasons() []Info {
 		{
 			Code: ExternalIP, Subject: Record, Good: true,
 			Meaning: "The Service has the IP because of spec.externalIPs. A change of that field replaces it.",
+		},
+		{
+			Code: NodeIP, Subject: Record, Good: true,
+			Meaning: "The IP is the node's own. No other node answers for it, even if the Node object is deleted.",
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,

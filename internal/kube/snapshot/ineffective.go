@@ -130,7 +130,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		return
 	}
 	for _, r := range p.Ranges {
-		if !facts.overlapsSubnet(r) {
+		if !facts.overlapsSubnet(r) && !s.IsNodeIP(r) {
 			v.note(reason.OutsideNodeSubnets, "spec.addresses", r.String(),
 				"no node has an interface in this subnet, "+
 					"so only clients with a route to a node reach these addresses")

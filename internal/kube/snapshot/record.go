@@ -37,6 +37,8 @@ type Record struct {
 	AnnouncerByIP map[netip.Addr]announce.Announcer
 	// ExternalIPs are the IPs that the Service has because it listed them in spec.externalIPs.
 	ExternalIPs []netip.Addr
+	// Hosts has the node of each IP that is a node's own. See HostIndex.Hosts.
+	Hosts map[netip.Addr]model.NodeName
 }
 
 // AnnouncerOf returns who announced one IP of a Service last. Right after the IPs were separated, the Record still has
@@ -77,6 +79,7 @@ func RecordOf(svc *corev1.Service) Record {
 				r.ExternalIPs = append(r.ExternalIPs, ip)
 			}
 		default:
+			r.addHost(prefix, model.NodeName(name))
 			r.addAnnouncer(prefix, model.NodeName(name), reason.Code(c.Reason))
 		}
 	}
@@ -169,7 +172,9 @@ func SpeakerConditions(svc *corev1.Service) []metav1.Condition {
 			if shares || c.Reason != string(reason.IPEstablished) {
 				out = append(out, metav1.Condition{Type: c.Type, Reason: c.Reason})
 			}
-		case prefix == api.ConditionPrefixSharing, strings.HasSuffix(prefix, api.ConditionPrefixL2):
+		case prefix == api.ConditionPrefixSharing,
+			strings.HasSuffix(prefix, api.ConditionPrefixL2),
+			strings.HasSuffix(prefix, api.ConditionPrefixHost):
 			out = append(out, metav1.Condition{Type: c.Type})
 		}
 	}
@@ -199,6 +204,7 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 		record := model.IPRecord{
 			IP:       ip,
 			Owner:    r.AnnouncerOf(ip).LastOwner,
+			Host:     r.Hosts[ip],
 			External: slices.Contains(r.ExternalIPs, ip),
 		}
 		if c := meta.FindStatusCondition(obj.Status.Conditions, IPConditionType(ip)); c != nil {

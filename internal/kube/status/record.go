@@ -21,7 +21,7 @@ import (
 )
 
 // allocationRecord returns the Record that a Service has once the decision is written, except for the sharing
-// properties: see setSharing.
+// properties and the hosts: see setSharing and setHosts.
 func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	old := snapshot.RecordOf(svc)
 	assigned := snapshot.Assigned(svc)
@@ -111,6 +111,17 @@ func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.T
 		why := reason.Reason{Code: reason.SharingEnabled, Text: sharing.Description}
 		setFacts(svc, api.ConditionPrefixSharing, facts{api.ConditionPrefixSharing + sharing.Digest: why}, now)
 	}
+}
+
+// setHosts records which of the IPs in the status of svc belong to nodes.
+func setHosts(svc *corev1.Service, hosts map[netip.Addr]model.NodeName, now time.Time) {
+	desired := facts{}
+	for _, ip := range snapshot.Assigned(svc) {
+		if host := hosts[ip]; host != "" {
+			desired[snapshot.HostConditionType(ip, host)] = reason.New(reason.NodeIP, "%s belongs to node %q", ip, host)
+		}
+	}
+	setFacts(svc, api.ConditionPrefixHost, desired, now)
 }
 
 // setFacts replaces the conditions whose types have a prefix, with or without an IP before it. They carry no

@@ -5,6 +5,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -26,6 +27,8 @@ import (
 type change struct {
 	svc *corev1.Service
 	*ipam.Decision
+	// hosts is the desired snapshot.Record.Hosts.
+	hosts map[netip.Addr]model.NodeName
 }
 
 // serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest
@@ -38,7 +41,7 @@ func serviceWrites(o snapshot.Objects, plan []ipam.Decision, opt ControllerOptio
 		force := slices.ContainsFunc(opt.InFlight, func(f InFlight) bool {
 			return f.UID == c.svc.UID && f.Version == c.svc.ResourceVersion
 		})
-		w, needed := serviceWrite(c.svc, c.Decision, opt.Now, force)
+		w, needed := serviceWrite(c, opt.Now, force)
 		if !needed {
 			continue
 		}
@@ -60,12 +63,18 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 	for _, svc := range o.Services {
 		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
+	index := snapshot.NewHostIndex(o.Nodes)
 	var changes []change
 	for i := range plan {
 		d := &plan[i]
 		svc := byKey[d.Key]
-		if svc != nil && (all || !upToDate(svc, d)) {
-			changes = append(changes, change{svc: svc, Decision: d})
+		if svc == nil {
+			continue
+		}
+		record := snapshot.RecordOf(svc)
+		hosts := index.Hosts(d.Addresses, record)
+		if all || !upToDate(svc, record, d) || !maps.Equal(hosts, record.Hosts) {
+			changes = append(changes, change{svc: svc, Decision: d, hosts: hosts})
 		}
 	}
 	return changes
@@ -73,7 +82,7 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 
 // upToDate reports whether a Service already shows the decision. That is true for almost all Services in every
 // reconcile, and to compute an empty patch for each would take half as long as the plan itself.
-func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
+func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	if c == nil || c.ObservedGeneration != svc.Generation {
 		return false
@@ -85,13 +94,15 @@ func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
 	if !sameReason || !samePools || !sameIngress {
 		return false
 	}
-	return recordsDecision(snapshot.RecordOf(svc), d)
+	return recordsDecision(record, d)
 }
 
 // serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
 // always needed: another write to this resource version is in flight, and a new version keeps it from being applied
 // later.
-func serviceWrite(svc *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
+func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
+	svc := pending.svc
+	d := pending.Decision
 	revocation, revokes := revoke(svc, d)
 	if revokes || len(d.Added) > 0 {
 		// Users may remove annotations. That must not slow down a change of their IPs.
@@ -104,6 +115,7 @@ func serviceWrite(svc *corev1.Service, d *ipam.Decision, now time.Time, force bo
 	}
 
 	next := withDecision(svc, d, now)
+	setHosts(next, pending.hosts, now)
 	w, needed := servicePatch(svc, next)
 	if !needed && force {
 		c := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAllocated)

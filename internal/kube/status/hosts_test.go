@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package status_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// A node's IP becomes an ordinary VIP when the node is renumbered, but not when its Node object is deleted.
+func TestNodeIPOutlivesNodeObject(t *testing.T) {
+	t.Parallel()
+	for ip, clusterIP := range map[string]string{"192.0.2.1": "10.96.0.1", "2001:db8::1": "fd00::1"} {
+		o := cluster(service("web", func(s *corev1.Service) {
+			s.Annotations = map[string]string{api.AnnotationWithoutEndpoints: "true"}
+			s.Spec.ClusterIP = clusterIP
+			s.Spec.ClusterIPs = []string{clusterIP}
+		}))
+		addr := netip.MustParseAddr(ip)
+		o.Pools[0].Spec.Addresses = []string{netip.PrefixFrom(addr, addr.BitLen()).String()}
+		other := nodeWithIPs("other", "198.51.100.2")
+		for _, step := range []struct {
+			name  string
+			nodes []*corev1.Node
+			want  []string
+		}{
+			{"registered", []*corev1.Node{other, nodeWithIPs("host", ip)}, []string{"host"}},
+			{"deleted", []*corev1.Node{other}, nil},
+			{"registering again", []*corev1.Node{other, nodeWithIPs("host")}, []string{"host"}},
+			{"renamed", []*corev1.Node{other, nodeWithIPs("new", ip)}, []string{"new"}},
+			{"renumbered", []*corev1.Node{other, nodeWithIPs("new", "198.51.100.1")}, []string{"new", "other"}},
+		} {
+			o.Nodes = step.nodes
+			o = apply(t, o, reconcile(o, opt))
+			if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
+				t.Errorf("%s, %s: the candidates are %v, want %v", ip, step.name, got, step.want)
+			}
+		}
+	}
+}
+
+func nodeWithIPs(name string, ips ...string) *corev1.Node {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	for _, ip := range ips {
+		n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: ip})
+	}
+	return n
+}
+
+// candidatesOnNewSpeaker returns the nodes that may answer for the only Service, based on what a speaker caches.
+func candidatesOnNewSpeaker(o snapshot.Objects) (nodes []string) {
+	svc := o.Services[0].DeepCopy()
+	svc.Status.Conditions = snapshot.SpeakerConditions(svc)
+	o.Services = []*corev1.Service{svc}
+	s, _ := snapshot.Build(o, snapshot.Options{Namespace: "herald"})
+	for _, c := range announce.Plan(&s, "").Groups[0].Candidates {
+		nodes = append(nodes, string(c.Node))
+	}
+	return nodes
+}
