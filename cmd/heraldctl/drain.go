@@ -71,7 +71,9 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 	if err := drain.Check(wait); err != nil {
 		return err
 	}
-	printWarning(cmd, drain.Warning())
+	for _, warning := range drain.Warnings() {
+		printWarning(cmd, warning)
+	}
 	if err := ctl.SetDrained(cmd.Context(), api, node, true); err != nil {
 		return err
 	}

@@ -168,7 +168,11 @@ func (m *migration) preflight(sh shell, found migrate.Found, o migrate.Options) 
 	if err != nil {
 		return err
 	}
-	problems := errors.Join(ctl.NewView(cluster).CheckTakeover(), checks.Check(manifest))
+	view := ctl.NewView(cluster)
+	for _, warning := range view.TakeoverWarnings() {
+		printWarning(sh.Command, warning)
+	}
+	problems := errors.Join(view.CheckTakeover(), checks.Check(manifest))
 	if m.dryRun || (problems != nil && !m.force) {
 		return problems
 	}

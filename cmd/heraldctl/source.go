@@ -41,7 +41,7 @@ func (s *source) addGlobalFlags(root *cobra.Command) {
 	f.StringVar(&s.context, "context", "", "kubeconfig context (default: current)")
 	f.StringVarP(&s.namespace, "namespace", "n", "", "Service namespace")
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
-		"Herald's namespace (default: the pools' namespace, or metallb-system)")
+		"Herald's namespace (default: detected; metallb-system for install, upgrade, uninstall and migrate from)")
 	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
 	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
 		"Herald's --ignore-exclude-lb (default: detected)")

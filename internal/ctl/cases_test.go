@@ -179,6 +179,10 @@ func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
 		err = runBGP(&b, ctl.NewView(c), args[1:])
 	case "drain":
 		err = runDrain(&b, ctl.NewView(c), args[1], len(args) > 2)
+	case "migrate":
+		for _, warning := range ctl.NewView(c).TakeoverWarnings() {
+			printWarning(&b, warning)
+		}
 	case "l2":
 		err = runL2(&b, ctl.NewView(c), args[1:])
 	default:
@@ -196,7 +200,9 @@ func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
 		return err
 	}
 	if !v.Drain(node).Started() {
-		printWarning(w, v.Drain(node).Warning())
+		for _, warning := range v.Drain(node).Warnings() {
+			printWarning(w, warning)
+		}
 		_, err := fmt.Fprintln(w, "may begin")
 		return err
 	}

@@ -33,6 +33,8 @@ type Cluster struct {
 	// LBClass and IgnoreExcludeLB are the flags that Herald's Pods run with.
 	LBClass         string `json:"lbClass,omitempty"`
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
+	// StrayPools are the pools, as namespace/name, in namespaces where no load balancer is installed.
+	StrayPools []string `json:"strayPools,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
 	// Pods are Herald's Pods. The list is empty if there are none, or if the user may not list Pods.

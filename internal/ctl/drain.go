@@ -114,7 +114,7 @@ func checkSuccessors(node model.NodeName, handovers []handover) error {
 func (d Drain) l2Handovers() (out []handover) {
 	for i := range d.view.announce.Groups {
 		g := &d.view.announce.Groups[i]
-		if !slices.Contains(d.view.ownership(g).Nodes, string(d.node)) {
+		if !slices.Contains(d.view.ownership(g).Nodes, string(d.node)) || !d.needsSuccessor(g.Addresses) {
 			continue
 		}
 		// The speakers choose one of these, so each of them must be able to forward the connections.
@@ -146,7 +146,7 @@ func (d Drain) bgpHandovers() (out []handover) {
 		for _, p := range d.view.parts(d.view.snap.Services[i].Key) {
 			paths := d.view.bgpPaths[p.id]
 			own := announce.PathOf(paths, d.node)
-			if own == nil || !own.Announces() {
+			if own == nil || !own.Announces() || !d.needsSuccessor(p.Assigned) {
 				continue
 			}
 			h := handover{service: p.Key, orphaned: isOnlyPath(own, paths)}
@@ -232,10 +232,14 @@ func (s *Status) checkDrainedNodes(v *View) {
 	}
 }
 
-// Warning warns that draining the node resets connections for lack of connection handoff, or returns "".
-func (d Drain) Warning() string {
-	if len(d.l2Handovers()) == 0 && len(d.bgpHandovers()) == 0 {
-		return ""
+// Warnings returns the caveats of the drain: IPs that cannot move, and connections that will be reset.
+func (d Drain) Warnings() (warnings []string) {
+	if warning := d.ownIPWarning(); warning != "" {
+		warnings = append(warnings, warning)
 	}
-	return d.view.resetWarning(string(d.node))
+	movesTraffic := len(d.l2Handovers()) > 0 || len(d.bgpHandovers()) > 0
+	if warning := d.view.resetWarning(string(d.node)); movesTraffic && warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings
 }

@@ -117,6 +117,7 @@ func (e *explanation) explainNotServed() {
 		e.explainOtherClass(class)
 	default:
 		e.headline = fmt.Sprintf("Service %s is being deleted and has no address.", e.key)
+		e.adviseFor(reason.ServiceDeleting)
 	}
 }
 
@@ -136,29 +137,35 @@ func (e *explanation) explainServed() {
 	e.addSection("The Service", requestLines(e.svc, e.obj))
 	e.addSection("Its address", e.allocationLines())
 	e.explainAllocationFailure()
+	e.adviseOnStrayPools()
 	e.explainPendingChanges()
 	if e.decision.Reason.Code == reason.OtherLoadBalancer || e.svc.Contested {
 		e.headline = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.",
 			e.key, enumerate(e.svc.Assigned, 2))
+		if !e.svc.Contested {
+			e.advise("To have Herald serve it, disable the other load balancer, and create a pool for the Service.")
+		}
 		return
 	}
 	e.addSection("Reservations", e.reservationLines())
 	e.explainAnnouncement()
+	e.explainPoolWarnings()
 	e.addSection("Clients", e.clientLines())
 	e.addSection("Failover time", e.failoverLines())
 	e.addSection("Kernel rules", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
 	e.addSection("Pods on dead nodes", e.deadNodeLines())
-	e.adviseOnSubnets()
 	e.adviseOnAnnotations()
 	e.adviseOnExternalIPs()
 }
 
-// adviseOnSubnets adds a fix if a pool of the Service is unreachable from the nodes' subnet.
-func (e *explanation) adviseOnSubnets() {
+// explainPoolWarnings adds a cause and a fix for each warning about a pool of the Service.
+func (e *explanation) explainPoolWarnings() {
 	for _, p := range e.view.problems {
-		if p.Reason.Code == reason.BGPOnlyInSubnet && slices.Contains(e.decision.Pools, p.Name) {
-			e.advise(fmt.Sprintf("%s %s: %s.", p.Kind, p.Name, p.Reason.Text))
+		usesPool := p.Kind == snapshot.KindPool && slices.Contains(e.decision.Pools, p.Name)
+		if usesPool && p.Reason.Good() && needsAttention(p.Reason) {
+			e.causes = append(e.causes, fmt.Sprintf("%s %s reports %s", p.Kind, p.Name, p.Reason))
+			e.adviseFor(p.Reason.Code)
 		}
 	}
 }
@@ -253,14 +260,6 @@ func (e *explanation) explainAnnouncement() {
 	a := partExplanation{explanation: e, part: parts[0]}.announcement()
 	e.headline = fmt.Sprintf("Service %s %s.", e.key, e.describeState(a))
 	e.causes = append(e.causes, a.causes...)
-
-	c := condition(e.obj, api.ConditionAnnounced)
-	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(e.obj).Announcer.Active()
-	if a.code == reason.Announcing && partly {
-		e.causes = append(e.causes, c.Message) // it says which IP clients do not reach
-		e.adviseFor(reason.Code(c.Reason))
-	}
-
 	e.explainUnansweredClients()
 
 	if a.summary == "" { // no node announces it, and the lines of the nodes say why
@@ -275,11 +274,6 @@ func (e *explanation) explainSeparateIPs(parts []part) {
 	announced := 0
 	for _, p := range parts {
 		a := partExplanation{explanation: e, part: p}.announcement()
-		if failure := e.view.announcementFailure(p.id); a.code == reason.Announcing && failure.Code != "" {
-			a.code = failure.Code
-			a.causes = append(a.causes, failure.Text)
-			e.adviseFor(failure.Code)
-		}
 		state := cmp.Or(a.summary, "No node announces it")
 		if a.code == reason.Announcing {
 			announced++
@@ -331,6 +325,8 @@ func (e *explanation) describeState(a announcement) string {
 		return fmt.Sprintf("has %s. %s, but drops the requests: %s", ips, a.summary, a.code)
 	case a.code == reason.NodeHung && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but is hung: %s", ips, a.summary, a.code)
+	case a.summary != "":
+		return fmt.Sprintf("has %s. %s, but clients may not reach it: %s", ips, a.summary, a.code)
 	case a.code == "":
 		return fmt.Sprintf("has %s, but no node reports announcing it", ips)
 	}

@@ -28,11 +28,30 @@ type announcement struct {
 	nodes   []string    // lines that describe the nodes
 }
 
-// announcement explains how the part is announced, over both protocols.
+// announcement explains how the part is announced. Unless all is well, it gives at least one cause and one fix.
 func (e partExplanation) announcement() announcement {
 	if len(e.svc.Assigned) == 0 {
 		return announcement{code: reason.NoAddress}
 	}
+	earlierFixes := len(e.fixes)
+	a := e.reportedAnnouncement()
+	// A node can announce a Service that clients do not reach. The controller knows why.
+	if failure := e.view.announcementFailure(e.part.id); a.code == reason.Announcing && failure.Code != "" {
+		a.code = failure.Code
+		a.causes = []string{failure.Text}
+		e.adviseFor(a.code)
+	}
+	if len(e.fixes) == earlierFixes {
+		e.adviseFor(a.code)
+	}
+	if a.code == reason.NoAdvertisement {
+		e.adviseOnNamespace()
+	}
+	return a
+}
+
+// reportedAnnouncement combines what the speakers report for both protocols.
+func (e partExplanation) reportedAnnouncement() announcement {
 	if !e.view.announce.PartCoveredByBGP(e.part.id) {
 		return e.l2Announcement()
 	}
@@ -47,7 +66,7 @@ func (e partExplanation) announcement() announcement {
 	}
 	if a.code == reason.Announcing {
 		a.summary += ". " + routed.summary
-	} else if !despiteOwner(a.code) {
+	} else {
 		a.code = routed.code
 		a.summary = routed.summary
 	}
@@ -66,11 +85,11 @@ func (e partExplanation) l2Announcement() announcement {
 	if a.code == reason.NoAdvertisement || a.code == reason.NoCandidate {
 		e.adviseOnInvalid(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
 	}
-	if len(a.causes) == 0 || len(owners) > 0 {
+	if len(a.causes) == 0 || a.code == reason.NoCandidate {
 		var shown []nodeGroup
 		a.nodes, shown = summarizeNodes(e.l2NodeLines())
-		if a.code == reason.NoCandidate {
-			e.adviseOnNodes(shown)
+		if len(owners) == 0 && a.code != reason.NoSpeaker {
+			e.adviseOnNodes(a.code, shown)
 		}
 	}
 	if a.code != reason.NoCandidate {
@@ -91,16 +110,7 @@ func (e partExplanation) l2WithOwners(owners []owner) announcement {
 		e.advise("Wait a few seconds: one node may be taking over from another. " +
 			"If several nodes still report the Service, check their speaker logs.")
 	}
-	if failure := e.view.announcementFailure(e.part.id); despiteOwner(failure.Code) {
-		a.code = failure.Code
-		a.causes = []string{failure.Text}
-	}
 	return a
-}
-
-// despiteOwner reports whether a reason says that clients do not reach a Service although its owner answers.
-func despiteOwner(code reason.Code) bool {
-	return code == reason.AddressConflict || code == reason.ReversePathFilter || code == reason.NodeHung
 }
 
 // l2WithoutOwner finds out why no node answers for the Service.
@@ -112,11 +122,13 @@ func (e partExplanation) l2WithoutOwner() announcement {
 		}
 		why = e.view.announcementFailure(e.part.id)
 	}
-	switch why.Code {
-	case "":
+	group, hasGroup := e.view.announce.Group(e.part.id)
+	hasNodeIP := hasGroup && group.HasNodeIP
+	switch {
+	case why.Code == "":
 		e.advise("If this persists for more than a few seconds, check the speaker logs.")
 		return announcement{}
-	case reason.NoCandidate: // the lines of the nodes give the causes
+	case why.Code == reason.NoCandidate && !hasNodeIP: // the lines of the nodes give the causes
 		return announcement{code: why.Code}
 	}
 	return announcement{code: why.Code, causes: []string{why.Text}}

@@ -132,8 +132,10 @@ func (e *explanation) clientLines() (lines []string) {
 		lines = append(lines, counts)
 	case len(asked) > 0:
 		lines = append(lines,
-			fmt.Sprintf("no client packets have arrived on %s since the speaker started", enumerate(asked, 5)),
-			"if a client has tried to connect, the fault is in the network upstream of the node")
+			fmt.Sprintf("no client packets have arrived on %s since the speaker started", enumerate(asked, 5)))
+		if len(e.causes) == 0 {
+			lines = append(lines, "if a client has tried to connect, the fault is in the network upstream of the node")
+		}
 		if len(e.svc.SourceRanges) > 0 {
 			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
 		}

@@ -92,14 +92,14 @@ func trimNodeName(text, node string) string {
 // localPolicyFix is the advice for a Service with externalTrafficPolicy Local that no node may announce.
 const localPolicyFix = "Run a Pod of the Service on an eligible node, or set externalTrafficPolicy to Cluster."
 
-// adviseOnNodes adds advice for a Service that no node may announce: how to remove each group's obstacle.
-func (e *explanation) adviseOnNodes(groups []nodeGroup) {
+// adviseOnNodes adds advice for a Service that no node announces: how to remove each group's obstacle.
+func (e *explanation) adviseOnNodes(code reason.Code, groups []nodeGroup) {
 	for _, g := range groups {
 		if slices.ContainsFunc(g.names, e.couldServe) {
 			e.adviseFor(g.reason.Code)
 		}
 	}
-	if !e.svc.Local {
+	if !e.svc.Local || code != reason.NoCandidate {
 		return
 	}
 	e.advise(localPolicyFix)

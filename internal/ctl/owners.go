@@ -118,11 +118,16 @@ func (v *View) ownershipProblem(o *Ownership) reason.Code {
 	}
 	for _, id := range o.group.Parts {
 		code := v.announcementFailure(id).Code
-		if despiteOwner(code) || (unowned && code != "") {
+		if affectsWholeGroup(code) || (unowned && code != "") {
 			return code
 		}
 	}
 	return ""
+}
+
+// affectsWholeGroup reports whether a reason is about a VIP or its owner, rather than about one of its Services.
+func affectsWholeGroup(code reason.Code) bool {
+	return code == reason.AddressConflict || code == reason.ReversePathFilter || code == reason.NodeHung
 }
 
 // Shares counts the VIPs of each node, sorted by node. It includes nodes that own nothing.

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -35,7 +34,7 @@ const BestEffortTimeout = 2 * time.Second
 
 // ReadOptions configure Read. Only Now is required.
 type ReadOptions struct {
-	// Namespace is Herald's. If it is empty, it is the namespace of the IPAddressPools.
+	// Namespace is Herald's. If it is empty, it is the namespace of the speaker DaemonSet.
 	Namespace string
 	// LBClass and IgnoreExcludeLB override the flags that Herald's Pods run with.
 	LBClass         *string
@@ -62,7 +61,7 @@ const (
 func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, error) {
 	c := &Cluster{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
 	r := &reader{ctx: ctx, from: from, cluster: c}
-	r.readPools()
+	r.readNamespaceAndPools()
 	r.readLists()
 	r.readServices(opt.Also)
 	r.readJournal()
@@ -97,38 +96,6 @@ type reader struct {
 
 func (r *reader) note(format string, args ...any) {
 	r.cluster.Notes = append(r.cluster.Notes, fmt.Sprintf(format, args...))
-}
-
-// readPools reads the pools and, if the options do not name Herald's namespace, infers it from them.
-func (r *reader) readPools() {
-	c := r.cluster
-	pools := &v1beta1.IPAddressPoolList{}
-	r.store(pools, r.from.List(r.ctx, pools, client.InNamespace(c.Namespace)))
-	c.Pools = byName(r.objs.Pools)
-	if c.Namespace != "" || r.err != nil {
-		return
-	}
-	c.Namespace = r.inferNamespace()
-	c.Pools = slices.DeleteFunc(c.Pools, func(p *v1beta1.IPAddressPool) bool { return p.Namespace != c.Namespace })
-}
-
-// inferNamespace returns the one namespace that has pools. Otherwise it adds a note, and returns the default.
-func (r *reader) inferNamespace() string {
-	seen := map[string]bool{}
-	for _, p := range r.cluster.Pools {
-		seen[p.Namespace] = true
-	}
-	namespaces := slices.Sorted(maps.Keys(seen))
-	if len(namespaces) == 1 {
-		return namespaces[0]
-	}
-	found := "There is no IPAddressPool in any namespace"
-	if len(namespaces) > 1 {
-		found = "There are IPAddressPools in the namespaces " + strings.Join(namespaces, ", ")
-	}
-	r.note("%s. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.",
-		found, defaultNamespace)
-	return defaultNamespace
 }
 
 // readLists lists all kinds other than pools, concurrently.

@@ -138,15 +138,24 @@ func TestReadFindsNamespace(t *testing.T) {
 			"metadata: {name: " + name + ", namespace: " + ns +
 			"}\nspec: {addresses: [192.0.2.0/28]}\n"
 	}
+	speaker := func(ns, label string) string {
+		return "---\napiVersion: apps/v1\nkind: DaemonSet\n" +
+			"metadata: {name: s, namespace: " + ns +
+			", labels: {app.kubernetes.io/component: speaker, " + label + "}}\n"
+	}
+	herald := func(ns string) string { return speaker(ns, "app.kubernetes.io/name: herald") }
 	for _, tc := range []struct {
 		name, objects, ask string
 		want, note         string
 		pools              int
 	}{
-		{"the only one", pool("lb", "a") + pool("lb", "b") + pool("lb", "c"), "", "lb", "", 3},
-		{"none", "", "", "metallb-system", "no IPAddressPool in any namespace", 0},
+		{"the only one", herald("lb") + pool("lb", "a") + pool("lb", "b") + pool("lb", "c"), "", "lb", "", 3},
+		{"pool elsewhere", herald("lb") + pool("metallb-system", "a"), "", "lb", "", 0},
+		{"renamed", speaker("lb", "helm.sh/chart: herald-0.1.0"), "", "lb", "", 0},
+		{"beside MetalLB", herald("lb") + speaker("a", "app.kubernetes.io/name: metallb"), "", "lb", "", 0},
+		{"none", pool("a", "p1"), "", "metallb-system", "", 0},
 		{
-			"two", pool("a", "p1") + pool("metallb-system", "p2"), "", "metallb-system",
+			"two", herald("a") + herald("metallb-system") + pool("metallb-system", "p2"), "", "metallb-system",
 			"in the namespaces a, metallb-system", 1,
 		},
 		{"named", pool("a", "p1") + pool("b", "p2"), "b", "b", "", 1},
@@ -187,6 +196,10 @@ func TestReadErrors(t *testing.T) {
 			`Get "http://api/apis/discovery.k8s.io/v1/endpointslices?limit=500": connection refused`, ""},
 		{"core kind missing", "nodes", apierrors.NewNotFound(resource("nodes"), ""), "read nodes: ", ""},
 		{"too slow", "services", apierrors.NewResourceExpired("gone"), "try again", ""},
+		{
+			"DaemonSets forbidden", "daemonsets", apierrors.NewForbidden(resource("daemonsets"), "", nil), "",
+			"uses metallb-system as Herald's namespace",
+		},
 		{
 			"Pods forbidden", "pods", apierrors.NewForbidden(resource("pods"), "", nil), "",
 			"does not know where speakers run",

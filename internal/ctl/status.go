@@ -157,6 +157,7 @@ func (v *View) Status() Status {
 	s.checkControlPlane(v)
 	s.checkKubeProxy(v)
 	s.checkObjects(v)
+	s.checkStrayPools(v)
 	s.checkInterference(v)
 	s.checkSessions(v)
 	s.checkServices(v)
@@ -283,16 +284,15 @@ func (s *Status) checkKubeProxy(v *View) {
 	}
 }
 
+// needsAttention reports whether the list of reasons has advice for a reason. That includes some good ones.
+func needsAttention(why reason.Reason) bool { return fixOf(why.Code) != "" }
+
 // checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
 func (s *Status) checkObjects(v *View) {
-	warnings := []reason.Code{
-		reason.GatewayUnused, reason.AddressLeased, reason.BGPOnlyInSubnet, reason.OverlapsPodCIDR,
-		reason.AddressListed,
-	}
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
-		} else if slices.Contains(warnings, p.Reason.Code) {
+		} else if needsAttention(p.Reason) {
 			s.warning(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}
@@ -373,7 +373,7 @@ func (s *Status) checkServices(v *View) {
 		}
 		if why := v.decision(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem(about, why.Code, "%s", why.Text)
-		} else if !why.Good() && len(svc.Assigned) > 0 && !svc.Contested { // it keeps an IP, but requests another
+		} else if needsAttention(why) && len(svc.Assigned) > 0 && !svc.Contested { // checkParts reports the others
 			s.warning(about, why.Code, "%s", why.Text)
 		}
 		if s.checkParts(v, svc.Key, announced) {
@@ -478,6 +478,9 @@ func (s *Status) checkPools(v *View) {
 		s.Pools = append(s.Pools, fill)
 		if slices.ContainsFunc(v.snap.Pools, func(x model.Pool) bool { return x.Name == p.Name && x.Frozen }) {
 			continue // it assigns no IPs, and has a finding of its own
+		}
+		if v.listsOnlyNodeIPs(p.Name) {
+			continue // it is meant to be full
 		}
 		s.checkFill(p.Name, model.IPv4, fill.IPv4)
 		s.checkFill(p.Name, model.IPv6, fill.IPv6)

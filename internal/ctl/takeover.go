@@ -6,6 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // CheckTakeover predicts what would break if Herald took over a cluster that MetalLB serves. It returns an error for
@@ -27,4 +31,37 @@ func (v *View) CheckTakeover() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// TakeoverWarnings names the Services that would gain an IP if Herald took over from MetalLB, and says what a rollback
+// would do to each.
+func (v *View) TakeoverWarnings() (warnings []string) {
+	for i := range v.snap.Services {
+		svc := &v.snap.Services[i]
+		d := v.decision(svc.Key)
+		gainsIP := len(svc.Assigned) > 0 && len(d.Addresses) > len(svc.Assigned)
+		switch {
+		case gainsIP:
+			warnings = append(warnings, fmt.Sprintf("Service %s will get %s in addition to %s. %s",
+				svc.Key, enumerate(d.Added, 3), enumerate(svc.Assigned, 2), describeRollback(svc, d)))
+		case len(svc.Assigned) == 0 && model.SeveralOfOneFamily(d.Addresses):
+			warnings = append(warnings, fmt.Sprintf("Service %s will get %s. %s",
+				svc.Key, enumerate(d.Addresses, 3), describeRollback(svc, d)))
+		}
+	}
+	return warnings
+}
+
+// describeRollback says what MetalLB would do to a Service that has the IPs of a decision.
+func describeRollback(svc *model.Service, d *ipam.Decision) string {
+	switch {
+	case model.SeveralOfOneFamily(d.Addresses):
+		return "After a rollback, MetalLB would clear all of its IPs, because it supports only one per family. " +
+			"To prevent that, first request a single IP in the " + api.AnnotationLoadBalancerIPs +
+			" annotation, and remove spec.externalIPs"
+	case len(d.Pools) > 1 || len(svc.Request.Addresses) == 1:
+		return "After a rollback, MetalLB may reassign its IPs, because it expects both to be from one pool, " +
+			"and both or neither to be requested. To prevent that, first make the Service single-stack"
+	}
+	return "It would keep both after a rollback"
 }

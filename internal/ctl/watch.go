@@ -52,8 +52,8 @@ func (w *Watcher) Read(ctx context.Context, opt ReadOptions) (*Cluster, error) {
 }
 
 // startCache replaces the cache. See kube.ViewSelection for the namespaces.
-func (w *Watcher) startCache(ctx context.Context, namespace, poolNamespace string) error {
-	objects, err := kube.NewViewCache(ctx, w.config, kube.ViewSelection(namespace, poolNamespace))
+func (w *Watcher) startCache(ctx context.Context, namespace, searched string) error {
+	objects, err := kube.NewViewCache(ctx, w.config, kube.ViewSelection(namespace, searched))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@
 package kube
 
 import (
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -91,12 +92,12 @@ func NodePodSelection(node string) Selection {
 	}
 }
 
-// ViewSelection is what heraldctl reads. namespace is Herald's own. poolNamespace is the same, or empty while heraldctl
-// infers the namespace from the pools.
-func ViewSelection(namespace, poolNamespace string) Selection {
+// ViewSelection is what heraldctl reads. namespace is Herald's own. searched is where heraldctl looks for
+// installations and their pools: the same namespace if the user has named it, and otherwise empty.
+func ViewSelection(namespace, searched string) Selection {
 	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
 	pools := own
-	pools.Field = in(poolNamespace)
+	pools.Field = in(searched)
 	components := []string{api.ComponentController, api.ComponentSpeaker}
 	isComponent, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
 	return Selection{
@@ -110,6 +111,11 @@ func ViewSelection(namespace, poolNamespace string) Selection {
 			Field:     in(namespace),
 			Label:     labels.NewSelector().Add(*isComponent),
 			Transform: transform(stripComponentPod),
+		},
+		&appsv1.DaemonSet{}: {
+			Field:     in(searched),
+			Label:     labels.SelectorFromSet(labels.Set{LabelComponent: api.ComponentSpeaker}),
+			Transform: transform(stripDaemonSet),
 		},
 
 		&v1beta1.IPAddressPool{}:    pools,

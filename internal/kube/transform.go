@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -44,6 +45,12 @@ func stripCustomResource(obj client.Object) {
 }
 
 func stripNamespace(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) }
+
+func stripDaemonSet(d *appsv1.DaemonSet) {
+	stripMeta(&d.ObjectMeta)
+	d.Spec = appsv1.DaemonSetSpec{}
+	d.Status = appsv1.DaemonSetStatus{}
+}
 
 func stripQuota(q *corev1.ResourceQuota) {
 	stripMeta(&q.ObjectMeta)

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/sorted"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// readNamespaceAndPools reads the pools. Unless the options name Herald's namespace, it also searches the cluster for
+// Herald, and for pools that were created in the wrong namespace.
+func (r *reader) readNamespaceAndPools() {
+	c := r.cluster
+	pools := &v1beta1.IPAddressPoolList{}
+	r.store(pools, r.from.List(r.ctx, pools, client.InNamespace(c.Namespace)))
+	var speakers []appsv1.DaemonSet
+	if c.Namespace == "" && r.err == nil {
+		speakers = r.listSpeakerDaemonSets()
+		c.Namespace = r.chooseNamespace(speakers)
+	}
+	for _, p := range byName(r.objs.Pools) {
+		servesPool := func(d appsv1.DaemonSet) bool { return d.Namespace == p.Namespace }
+		if p.Namespace == c.Namespace {
+			c.Pools = append(c.Pools, p)
+		} else if len(speakers) > 0 && !slices.ContainsFunc(speakers, servesPool) {
+			c.StrayPools = append(c.StrayPools, p.Namespace+"/"+p.Name)
+		}
+	}
+}
+
+// listSpeakerDaemonSets returns the speaker DaemonSets of all namespaces, including those of MetalLB's chart.
+func (r *reader) listSpeakerDaemonSets() []appsv1.DaemonSet {
+	var list appsv1.DaemonSetList
+	err := r.from.List(r.ctx, &list)
+	if apierrors.IsForbidden(err) {
+		r.noteAssumedNamespace("You are not allowed to list daemonsets", defaultNamespace)
+		return nil
+	}
+	r.fail("daemonsets", err)
+	return list.Items
+}
+
+// chooseNamespace returns the namespace in which Herald is installed. If there are several, it prefers the default.
+func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
+	var namespaces []string
+	for i := range speakers {
+		if hasHeraldLabels(speakers[i].Labels) {
+			namespaces = append(namespaces, speakers[i].Namespace)
+		}
+	}
+	namespaces = sorted.Set(namespaces)
+	chosen := defaultNamespace
+	if len(namespaces) > 0 && !slices.Contains(namespaces, defaultNamespace) {
+		chosen = namespaces[0]
+	}
+	if len(namespaces) > 1 {
+		r.noteAssumedNamespace("Herald is installed in the namespaces "+strings.Join(namespaces, ", "), chosen)
+	}
+	return chosen
+}
+
+// hasHeraldLabels reports whether an object is from Herald's manifests or chart. The chart's nameOverride value changes
+// the name label.
+func hasHeraldLabels(labels map[string]string) bool {
+	return labels["app.kubernetes.io/name"] == "herald" || strings.HasPrefix(labels["helm.sh/chart"], "herald-")
+}
+
+func (r *reader) noteAssumedNamespace(why, namespace string) {
+	r.note("%s. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.", why, namespace)
+}
+
+// checkStrayPools warns about pools that are in the wrong namespace.
+func (s *Status) checkStrayPools(v *View) {
+	for _, pool := range v.cluster.StrayPools {
+		s.warning(named(snapshot.KindPool, pool), "",
+			"it has no effect: recreate it and its advertisements in Herald's namespace, %s", v.cluster.Namespace)
+	}
+}
+
+// adviseOnStrayPools points out the pools in the wrong namespace, if the Service lacks an IP that it requests.
+func (e *explanation) adviseOnStrayPools() {
+	if c := e.view.cluster; len(c.StrayPools) > 0 && !e.decision.Reason.Good() {
+		e.advise(fmt.Sprintf("Herald ignores IPAddressPool %s. Recreate pools and advertisements in the %s namespace.",
+			enumerate(c.StrayPools, 3), c.Namespace))
+	}
+}
+
+// adviseOnNamespace names Herald's namespace if it is not the one that most examples use.
+func (e *explanation) adviseOnNamespace() {
+	if namespace := e.view.cluster.Namespace; namespace != defaultNamespace {
+		e.advise(fmt.Sprintf("Check that your advertisements are in Herald's namespace, %s.", namespace))
+	}
+}
