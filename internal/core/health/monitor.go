@@ -178,7 +178,7 @@ func (m *Monitor) addAttempt(id attemptID, syn *SYN) {
 // serviceAt returns the Service that has a TCP port of a VIP, or nil.
 func (m *Monitor) serviceAt(target netip.AddrPort) *model.Service {
 	for _, svc := range m.directory.ServicesAt(target.Addr()) {
-		if slices.Contains(svc.Ports, model.Port{Protocol: "TCP", Number: target.Port()}) {
+		if svc.HasPort(model.Port{Protocol: "TCP", Number: target.Port()}) {
 			return svc
 		}
 	}

@@ -219,6 +219,11 @@ type Port struct {
 	Number   uint16
 }
 
+// Compare orders ports by protocol, then number.
+func (p Port) Compare(o Port) int {
+	return cmp.Or(strings.Compare(p.Protocol, o.Protocol), cmp.Compare(p.Number, o.Number))
+}
+
 // Service is a Service of type LoadBalancer that Herald is responsible for.
 type Service struct {
 	Key ServiceKey
@@ -233,7 +238,7 @@ type Service struct {
 	Families     []Family // of its ClusterIPs, in their order; empty when headless
 	FamilyPolicy FamilyPolicy
 	Headless     bool
-	Ports        []Port
+	Ports        []Port // sorted
 
 	// Everywhere means that every node may announce the Service, even without endpoints
 	// (annotation announce-without-endpoints).
@@ -257,7 +262,7 @@ type Service struct {
 	// NoHealthChecks means that the Service's clients are not watched, and that its VIPs stay on a hung node
 	// (annotation health-checks).
 	NoHealthChecks bool `json:",omitempty"`
-	// SourceRanges are spec.loadBalancerSourceRanges. If there are none, all clients are admitted.
+	// SourceRanges are the Outermost of spec.loadBalancerSourceRanges. If there are none, all clients are admitted.
 	SourceRanges []netip.Prefix `json:",omitempty"`
 
 	Request Request
@@ -300,10 +305,16 @@ type Service struct {
 	Portless bool
 }
 
-// Admits reports whether SourceRanges let a client use the Service.
+// Admits reports whether SourceRanges let a client use the Service. Like HasPort, it runs for each SYN, and so must not
+// scan a list whose length a tenant chooses.
 func (s *Service) Admits(client netip.Addr) bool {
-	inRange := func(p netip.Prefix) bool { return p.Contains(client) }
-	return len(s.SourceRanges) == 0 || slices.ContainsFunc(s.SourceRanges, inRange)
+	return len(s.SourceRanges) == 0 || AnyContains(s.SourceRanges, client)
+}
+
+// HasPort reports whether a port is one of the Service's.
+func (s *Service) HasPort(port Port) bool {
+	_, found := slices.BinarySearchFunc(s.Ports, port, Port.Compare)
+	return found
 }
 
 // EndpointsOn returns the number of the Service's serving endpoints on a node.

@@ -61,7 +61,7 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 	for _, ip := range in.Nodes {
 		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
 	}
-	in.Inside = outermost(inside)
+	in.Inside = model.Outermost(inside)
 
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -108,27 +108,7 @@ func (in *Inputs) addEgress(svc *model.Service) {
 	}
 }
 
-// outermost returns the prefixes that lie within no other one, masked and sorted. It changes its argument.
-func outermost(all []netip.Prefix) (out []netip.Prefix) {
-	for i := range all {
-		all[i] = all[i].Masked()
-	}
-	slices.SortFunc(all, netip.Prefix.Compare)
-	for _, p := range all {
-		if len(out) == 0 || !out[len(out)-1].Overlaps(p) {
-			out = append(out, p)
-		}
-	}
-	return out
-}
-
 // IsInside reports whether an IP is that of a node or a Pod.
 func (in *Inputs) IsInside(ip netip.Addr) bool {
-	i, found := slices.BinarySearchFunc(in.Inside, ip, func(p netip.Prefix, ip netip.Addr) int {
-		return p.Addr().Compare(ip)
-	})
-	if found {
-		return true
-	}
-	return i > 0 && in.Inside[i-1].Contains(ip)
+	return model.AnyContains(in.Inside, ip)
 }

@@ -71,6 +71,7 @@ func service(obj *corev1.Service) model.Service {
 		protocol := cmp.Or(p.Protocol, corev1.ProtocolTCP)
 		s.Ports = append(s.Ports, model.Port{Protocol: string(protocol), Number: uint16(p.Port)})
 	}
+	slices.SortFunc(s.Ports, model.Port.Compare)
 	if obj.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal && !s.Everywhere {
 		s.Local = true
 		s.HealthPort = uint16(obj.Spec.HealthCheckNodePort)
@@ -90,7 +91,7 @@ func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
 			ranges = append(ranges, prefix)
 		}
 	}
-	return ranges
+	return model.Outermost(ranges)
 }
 
 // setEndpoints fills in where the endpoints of a Service are, and which of its IPs and ports they cannot serve.

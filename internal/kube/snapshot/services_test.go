@@ -56,7 +56,7 @@ func TestService(t *testing.T) {
 		{"ports", func(s *corev1.Service) {
 			s.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}, {Port: 443}}
 		}, func(s *model.Service) {
-			s.Ports = []model.Port{{Protocol: "UDP", Number: 53}, {Protocol: "TCP", Number: 443}}
+			s.Ports = []model.Port{{Protocol: "TCP", Number: 443}, {Protocol: "UDP", Number: 53}}
 		}},
 		{"traffic policy Cluster: any backends may share", func(s *corev1.Service) {
 			s.Spec.Selector = map[string]string{"app": "web"}
