@@ -67,17 +67,8 @@ func (o *oracle) starved(s svc, missing []model.Family) netip.Addr {
 		return found[0][0]
 	case len(found) < len(missing):
 		return netip.Addr{}
-	case len(missing) == 1:
-		return found[0][0]
 	}
-	for _, a := range found[0] {
-		for _, b := range found[1] {
-			if !o.ties(s, a, b, before) {
-				return a
-			}
-		}
-	}
-	return netip.Addr{}
+	return found[0][0]
 }
 
 // checkWrite judges a write that has just been carried out, decided on r.

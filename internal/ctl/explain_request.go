@@ -27,7 +27,7 @@ func requestLines(svc *model.Service, obj *corev1.Service) []string {
 		add("requests pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)
 	}
 	if key, annotation := snapshot.SharingKey(obj); key != "" {
-		add("shares addresses with Services that use key %q (annotation %s)", key, annotation)
+		add("shares addresses with Services that have the same key (annotation %s)", annotation)
 	}
 	if svc.Everywhere {
 		add("is announced regardless of its endpoints and externalTrafficPolicy (annotation %s)",

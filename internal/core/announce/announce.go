@@ -138,7 +138,7 @@ type Group struct {
 	// Move is the latest request to move the group to a certain node. It is zero if there is none, or if not all
 	// namespaces with Services in the group ask for the same node.
 	Move model.Move
-	// NoHealthChecks means that a Service asks that the group stays on a hung node.
+	// NoHealthChecks means that each namespace with Services in the group asks that it stays on a hung node.
 	NoHealthChecks bool `json:",omitempty"`
 }
 

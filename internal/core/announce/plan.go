@@ -135,6 +135,7 @@ func (r *Result) addGroup(component []int) {
 		}
 	}
 	g.Move = r.requestedMove(&g)
+	g.NoHealthChecks = r.healthChecksDisabled(&g)
 
 	placing, served := r.placingService(r.unchangedFirst(members))
 	switch {
@@ -160,7 +161,6 @@ func (r *Result) addGroup(component []int) {
 func (g *Group) addPart(p *part) {
 	g.Parts = append(g.Parts, p.id())
 	g.Owner = cmp.Or(g.Owner, p.Owner)
-	g.NoHealthChecks = g.NoHealthChecks || p.NoHealthChecks
 	if last := len(g.Services) - 1; last < 0 || g.Services[last] != p.Key {
 		g.Services = append(g.Services, p.Key)
 		g.IDs = append(g.IDs, p.ID)
@@ -245,6 +245,18 @@ func (r *Result) nodesPerVIP(covered []coverage) [][]Candidate {
 		nodes[i] = r.selection.nodes[c.set]
 	}
 	return nodes
+}
+
+// healthChecksDisabled reports whether each namespace of a group has a Service that disables health checks. One
+// namespace cannot keep the Services of another on a hung node.
+func (r *Result) healthChecksDisabled(g *Group) bool {
+	disabledIn := map[string]bool{}
+	for _, key := range g.Services {
+		if r.service(key).NoHealthChecks {
+			disabledIn[key.Namespace] = true
+		}
+	}
+	return !slices.ContainsFunc(g.Services, func(key model.ServiceKey) bool { return !disabledIn[key.Namespace] })
 }
 
 // requestedMove returns the latest request to move the VIPs of a group. One namespace cannot move the Services of

@@ -83,13 +83,3 @@ func (p *pool) announcesAlike(a, b *service) bool {
 	var bufA, bufB [usualClasses]int
 	return slices.Equal(p.announcementOf(a, &bufA), p.announcementOf(b, &bufB))
 }
-
-// announcedLike reports whether an IP of pool x is announced for svc like one of pool y, or not at all.
-func (svc *service) announcedLike(x, y *pool) bool {
-	if x == y {
-		return true
-	}
-	var bufX, bufY [usualClasses]int
-	withX := x.announcementOf(svc, &bufX)
-	return len(withX) == 0 || slices.Equal(withX, y.announcementOf(svc, &bufY))
-}

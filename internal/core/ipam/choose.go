@@ -29,8 +29,8 @@ func (svc *service) finders(families ...model.Family) []finder {
 
 // choose is the second pass for one Service: it allocates the IPs that svc lacks.
 //
-// If svc lacks both families, the two IPs must be compatible. With RequireDualStack, a Service
-// without any IP gets both or none. One that has an IP keeps it while it waits for the other.
+// With RequireDualStack, a Service without any IP gets both or none. One that has an IP keeps it
+// while it waits for the other.
 func (p *planner) choose(svc *service) {
 	missing := svc.missing()
 	getsNothingNew := svc.request.refused() || svc.untouched || svc.spec.Deleting
@@ -48,10 +48,8 @@ func (p *planner) choose(svc *service) {
 	}
 }
 
-// findBest returns the best allocation for each missing family. If two families are missing and
-// there is no compatible pair, it returns only the best single allocation.
+// findBest returns the best allocation for each missing family. If only one family has any, second is zero.
 func (p *planner) findBest(svc *service, missing []model.Family) (first, second allocation) {
-	var single allocation
 	for _, find := range svc.finders(missing...) {
 		for _, f := range missing {
 			found := find(p, svc, f)
@@ -61,15 +59,10 @@ func (p *planner) findBest(svc *service, missing []model.Family) (first, second 
 			if len(missing) == 1 {
 				return found, allocation{}
 			}
-			if partner := p.findPartner(svc, found); partner.valid() {
-				return found, partner
-			}
-			if !single.valid() {
-				single = found
-			}
+			return found, p.findPartner(svc, found)
 		}
 	}
-	return single, allocation{}
+	return allocation{}, allocation{}
 }
 
 // give records that svc has an allocation.
@@ -81,15 +74,8 @@ func (p *planner) give(svc *service, a allocation) {
 // findPartner finds an allocation in the other family, as if svc had a already.
 func (p *planner) findPartner(svc *service, a allocation) allocation {
 	f := a.family()
-	previousGroup := svc.group
-	defer func() {
-		svc.has[f] = allocation{}
-		svc.group = previousGroup
-	}()
 	svc.has[f] = a
-	if s := p.ledger.slotOf(a.resource); s != nil {
-		svc.group = s.group
-	}
+	defer func() { svc.has[f] = allocation{} }()
 	other := otherFamily(f)
 	for _, find := range svc.finders(other) {
 		if partner := find(p, svc, other); partner.valid() {
@@ -178,24 +164,14 @@ func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	return allocation{}
 }
 
-// findShared finds an IP or pending lease of other Services with the same sharing key. If svc lacks
-// both families, it prefers one that has a partner in the other family.
+// findShared finds an IP or pending lease of other Services with the same sharing key.
 func (p *planner) findShared(svc *service, f model.Family) allocation {
-	var first allocation
-	needsPartner := len(svc.missing()) == 2
 	for _, s := range p.ledger.shareable(svc, f) {
-		if s.family() != f || !p.mayJoin(svc, s) {
-			continue
-		}
-		found := allocation{resource: s.resource, pool: s.pool, added: true}
-		if !needsPartner || p.findPartner(svc, found).valid() {
-			return found
-		}
-		if !first.valid() {
-			first = found
+		if p.mayJoin(svc, s) {
+			return allocation{resource: s.resource, pool: s.pool, added: true}
 		}
 	}
-	return first
+	return allocation{}
 }
 
 // mayJoin reports whether svc may join a slot that it has not requested. The slot's users may have
@@ -238,7 +214,7 @@ func (p *planner) findFree(svc *service, f model.Family) allocation {
 // a new lease, the lowest unclaimed IP, the lowest IP that is to be allocated last. It never returns a
 // reserved IP.
 func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
-	if p.quotaExhausted(svc.ns, f) || !svc.groupAllows(p, f) {
+	if p.quotaExhausted(svc.ns, f) {
 		return resource{}
 	}
 	if lease := p.freeLease(f); lease != nil {
@@ -262,7 +238,7 @@ func (p *planner) available(svc *service, r resource) bool {
 	if s := p.ledger.slotOf(r); s != nil {
 		return !s.conflict(svc, joining).exists() && from.quotaAllows(svc.ns, r)
 	}
-	return svc.groupAllows(from, r.family()) && from.quotaAllows(svc.ns, r)
+	return from.quotaAllows(svc.ns, r)
 }
 
 // candidates returns the pools that svc may get an IP from, the preferred one first.

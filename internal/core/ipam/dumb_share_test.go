@@ -3,36 +3,13 @@
 package ipam_test
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Who may share an address, in the dumb implementation. It knows no advertisements.
-
-// dumbSharing says the same as the sharing properties of a Service that nobody advertises.
-func dumbSharing(s *model.Service) string {
-	if s.SharingKey == "" {
-		return ""
-	}
-	text := `sharing key "` + s.SharingKey + `"`
-	if s.Local {
-		text += ", externalTrafficPolicy Local"
-	}
-	if s.BackendKey != "" {
-		text += ", selector " + s.BackendKey
-	}
-	var ports []string
-	for _, p := range s.Ports {
-		ports = append(ports, p.Protocol+"/"+strconv.Itoa(int(p.Number)))
-	}
-	slices.Sort(ports)
-	return text + ", ports " + strings.Join(ports, " ")
-}
 
 func (d *dumb) note(list ...netip.Addr) {
 	for _, a := range list {
@@ -43,7 +20,7 @@ func (d *dumb) note(list ...netip.Addr) {
 }
 
 // mayJoin: a is free, or all who have it share it with s. Who is new to it, or has
-// changed, must also be compatible with all who are connected with them by common addresses.
+// changed, must also have Pods that are compatible with theirs.
 func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 	found := false
 	for _, o := range d.svcs {
@@ -62,7 +39,7 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 		}
 	}
 	staysUnchanged := !fresh && !s.changed
-	return !found || staysUnchanged || d.podsCompatible(s, a, fresh)
+	return !found || staysUnchanged || d.podsCompatible(s, a)
 }
 
 func compatible(s, o *dumbService) bool {
@@ -70,10 +47,11 @@ func compatible(s, o *dumbService) bool {
 		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 }
 
-// podsCompatible: s has the same Pods as all who are connected with a, if one of them is Local,
-// and its other address does not connect these with others.
-func (d *dumb) podsCompatible(s *dumbService, a netip.Addr, fresh bool) bool {
-	there := d.connected(s, a)
+// podsCompatible: s has the same Pods as all who have a, if one of them is Local.
+func (d *dumb) podsCompatible(s *dumbService, a netip.Addr) bool {
+	there := slices.DeleteFunc(slices.Clone(d.svcs), func(o *dumbService) bool {
+		return o == s || o.has[model.FamilyOf(a)].addr != a
+	})
 	local := s.Local
 	for _, o := range there {
 		local = local || o.Local
@@ -84,46 +62,10 @@ func (d *dumb) podsCompatible(s *dumbService, a netip.Addr, fresh bool) bool {
 			return false
 		}
 	}
-	other := s.expects.addr
-	if h := s.has[1-model.FamilyOf(a)]; h.addr.IsValid() {
-		other = h.addr
-	}
-	if !other.IsValid() || model.FamilyOf(other) == model.FamilyOf(a) {
-		return true
-	}
-	here := d.connected(s, other)
-	if len(here) == 0 {
-		return other == s.expects.addr || !fresh || s.SharingKey == ""
-	}
-	return slices.Contains(there, here[0])
+	return true
 }
 
-// connected lists those who have an address, those who have another one of theirs,
-// and so on; without s.
-func (d *dumb) connected(s *dumbService, a netip.Addr) []*dumbService {
-	var out []*dumbService
-	addrs := []netip.Addr{a}
-	for grown := true; grown; {
-		grown = false
-		for _, o := range d.svcs {
-			var has []netip.Addr
-			for _, h := range o.has {
-				has = append(has, h.addr)
-			}
-			if o == s || slices.Contains(out, o) ||
-				!slices.ContainsFunc(has, func(b netip.Addr) bool { return slices.Contains(addrs, b) }) {
-				continue
-			}
-			out = append(out, o)
-			addrs = append(addrs, has...)
-			grown = true
-		}
-	}
-	return out
-}
-
-// join finds an address that others have and s can share: the lowest of those that belong to
-// its other address, else the one that was given first.
+// join finds an address that others have and s can share: the one that was given first.
 func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
 	var sharers []netip.Addr
 	for _, a := range d.given {
@@ -140,9 +82,6 @@ func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
 	}
 	if len(sharers) == 0 {
 		return dumbAddress{}
-	}
-	if other := cmp.Or(s.expects, s.has[1-f]).addr; other.IsValid() && len(d.connected(s, other)) > 0 {
-		slices.SortFunc(sharers, netip.Addr.Compare)
 	}
 	return dumbAddress{sharers[0], d.home(sharers[0]).Name, false}
 }

@@ -56,7 +56,7 @@ func dumbPlan(snap model.Snapshot) *dumb {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, s := range d.svcs {
-		s.changed = s.SharingProperties.Description != "" && s.SharingProperties.Description != dumbSharing(s.Service)
+		s.changed = s.SharingProperties.ChangedTo(snap.SharingProperties(s.Service))
 	}
 	d.turn = slices.Clone(d.svcs)
 	slices.SortStableFunc(d.turn, func(a, b *dumbService) int {

@@ -162,9 +162,7 @@ func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (rea
 			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be assigned: %s", ip, from.whyOverQuota(svc.ns, f))
 		}
 	}
-	return reason.SharingRefused, fmt.Sprintf(
-		"%s are not announced together: request two addresses that the same Services share, or free ones",
-		list(svc.spec.Request.Addresses))
+	return p.explainPools(svc, missing) // the requested IP is available, but none of the other family is
 }
 
 func (s *slot) describeConflict(c conflict) string {
@@ -196,7 +194,7 @@ func (p *planner) explainSharing(
 		}
 	}
 	if !keyInUse {
-		why += fmt.Sprintf("; no Service with an address has the sharing key %q", svc.spec.SharingKey)
+		why += "; no Service with an address has the same sharing key"
 	}
 	return code, why
 }
@@ -277,7 +275,7 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 		}
 	}
 	if len(parts) == 0 {
-		parts = append(parts, "no address that is announced together with the Service's other address")
+		parts = append(parts, "no address for this Service")
 	}
 	return fmt.Sprintf("pool %q has %s", p.Name, strings.Join(parts, " and "))
 }

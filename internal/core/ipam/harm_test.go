@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,8 @@ import (
 )
 
 // TestOthersUnharmed changes one Service after the other, in any way that its owner can.
-// Nobody else may lose an address by that, or come to be announced from other nodes.
+// Nobody else may lose an address by that, or come to be announced from other nodes, and no message may show
+// a sharing key.
 func TestOthersUnharmed(t *testing.T) {
 	t.Parallel()
 	first := uint64(time.Now().UnixNano())
@@ -40,6 +42,9 @@ func TestOthersUnharmed(t *testing.T) {
 			plan := ipam.Plan(h.snapshot())
 			h.assign(plan)
 			h.check(t, changed, before, h.now())
+			if strings.Contains(fmt.Sprint(plan), secret) {
+				t.Error("the plan shows a sharing key")
+			}
 			if t.Failed() {
 				t.Fatalf("repeat with: go test -run TestOthersUnharmed -seed %d\n%s\n%s", first+uint64(i),
 					strings.Join(h.done, "\n"), format(plan))
@@ -47,6 +52,9 @@ func TestOthersUnharmed(t *testing.T) {
 		}
 	}
 }
+
+// secret is a part of every sharing key.
+const secret = "s3cr3t"
 
 // harm is a cluster in which Services share addresses, and advertisements differ.
 type harm struct {
@@ -90,7 +98,11 @@ func (h *harm) attack() model.ServiceKey {
 		h.do("delete service " + key.String())
 		return key
 	}
-	line := "service " + key.String() + " key=" + []string{"k", "k", "k", "l", ""}[h.IntN(5)]
+	if i >= 0 && h.IntN(2) == 0 {
+		h.editLists(&h.services[i])
+		return key
+	}
+	line := "service " + key.String() + " key=" + []string{secret, secret, secret, secret + "2", ""}[h.IntN(5)]
 	line += fmt.Sprintf(" ports=%d", 80+h.IntN(6))
 	line += h.some("labels=tier=a", "labels=tier=b")
 	line += h.some("pods=x", "pods=y", "local=x", "local=y", "local=")
@@ -106,10 +118,31 @@ func (h *harm) attack() model.ServiceKey {
 	}
 	h.do(line)
 	i = slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key })
+	h.services[i].NoHealthChecks = key.Namespace == "red"
 	if h.IntN(3) == 0 {
 		h.services[i].Move = model.Move{To: "n1", At: time.Unix(int64(len(h.done)), 0)}
 	}
 	return key
+}
+
+// editLists changes only the IPs that a Service requests, so that its sharing properties stay as they were recorded.
+// It drops one of its IPs, or requests some that others may have.
+func (h *harm) editLists(svc *model.Service) {
+	ips := slices.Clone(svc.Assigned)
+	if len(ips) > 2 {
+		drop := h.IntN(len(ips))
+		ips = slices.Delete(ips, drop, drop+1)
+	} else {
+		for range h.IntN(4) {
+			prefix := []string{"10.0.0.", "10.0.1.", "2001:db8::", "2001:db8:1::"}[h.IntN(4)]
+			ips = append(ips, netip.MustParseAddr(fmt.Sprint(prefix, h.IntN(2))))
+		}
+	}
+	svc.Request = model.Request{Addresses: sortedIPs(ips)}
+	if h.IntN(4) == 0 {
+		svc.Request = model.Request{ExternalIPs: ips}
+	}
+	h.done = append(h.done, fmt.Sprintf("%s requests %+v", svc.Key, svc.Request))
 }
 
 // moment is who has what, and who may answer for it.
@@ -151,42 +184,52 @@ func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after momen
 	t.Helper()
 	for i := range before.services {
 		svc := &before.services[i]
-		was, ok := before.plan.Group(svc.Key.Whole())
-		if svc.Key == changed || !ok {
-			continue
+		for _, ip := range svc.Assigned {
+			if svc.Key != changed {
+				unchangedService{Service: svc, before: &before, after: &after}.checkIP(t, ip)
+			}
 		}
-		is, ok := after.plan.Group(svc.Key.Whole())
-		if !ok {
-			t.Errorf("%s was announced, and is not any more", svc.Key)
-			continue
-		}
-		other := unchangedService{Service: svc, before: &before, after: &after, was: was, is: is}
-		other.check(t)
 	}
 }
 
-// unchangedService is an announced Service, before and after another Service has changed.
+// unchangedService is a Service, before and after another Service has changed.
 type unchangedService struct {
 	*model.Service
 	before, after *moment
-	was, is       *announce.Group
+	was, is       *announce.Group // of the IP that is being checked
 }
 
-func (s unchangedService) check(t *testing.T) {
+func (s unchangedService) checkIP(t *testing.T, ip netip.Addr) {
 	t.Helper()
 	assigned := s.after.service(s.Key).Assigned
-	for _, a := range s.Assigned {
-		if s.was.Has(a) && (!s.is.Has(a) || !slices.Contains(assigned, a)) {
-			t.Errorf("%s had %s, which was announced", s.Key, a)
-		}
+	if !slices.Contains(assigned, ip) {
+		t.Errorf("%s has lost %s", s.Key, ip)
+		return
 	}
-	if len(assigned) > len(s.Assigned) {
+	var ok bool
+	if s.was, ok = s.before.plan.Group(s.before.plan.PartWith(s.Key, ip)); !ok || !s.was.Has(ip) {
+		return
+	}
+	if s.is, ok = s.after.plan.Group(s.after.plan.PartWith(s.Key, ip)); !ok || !s.is.Has(ip) {
+		t.Errorf("%s of %s is no longer announced", ip, s.Key)
+		return
+	}
+	if len(assigned) > len(s.Assigned) && s.SharingKey == "" {
 		return // it has waited for an IP of the other family, which may be announced differently
 	}
+	s.checkGroup(t)
+}
+
+// checkGroup fails if the IP has to move, or has lost a node that could announce it.
+func (s unchangedService) checkGroup(t *testing.T) {
+	t.Helper()
 	for _, other := range s.before.plan.Groups { // core/election: the owner of the key owns the group
 		if other.Key != s.was.Key && other.Has(s.is.Key) {
 			t.Errorf("%s goes to the node that answered for %s only", s.Key, s.is.Key)
 		}
+	}
+	if s.is.NoHealthChecks && !s.NoHealthChecks {
+		t.Errorf("another namespace keeps %s on a hung node", s.Key)
 	}
 	lostLocal := s.was.Local && !s.is.Local && s.samePods(s.before, s.was)
 	gainedLocal := s.is.Local && !s.was.Local && s.samePods(s.after, s.is)

@@ -46,9 +46,10 @@
 // # Sharing
 //
 // Services with the same sharing key can share an IP. A Service that joins must
-// not use a port of the others, or change which nodes announce them (group.go).
+// not use a port of the others, or change which nodes announce them (share.go).
 // A Service that is edited while it shares an IP must still be compatible with
-// the others, even if it is the oldest (keep.go).
+// the others, even if it is the oldest (keep.go). These rules apply to each IP
+// on its own, because the IPs of a sharing Service are announced separately.
 //
 // # DHCP pools
 //

@@ -115,10 +115,6 @@ func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
 	if s := p.ledger.slots[ip]; s != nil {
 		return s.whyEvicted(svc)
 	}
-	if f := model.FamilyOf(ip); svc.edited && !svc.groupAllows(from, f) {
-		return fmt.Sprintf("the sharing properties have changed, and %s, which it shares, is announced differently",
-			svc.has[otherFamily(f)].resource)
-	}
 	return ""
 }
 

@@ -4,7 +4,6 @@ package ipam
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -33,7 +32,9 @@ type slot struct {
 	users  []*service              // in the order in which they kept or got it
 	oldest *service                // the oldest of the users
 	ports  map[model.Port]*service // the user of each port; nil if key is empty
-	group  *group                  // nil if key is empty
+
+	local     bool // a user has externalTrafficPolicy Local
+	mixedPods bool // the users do not all have the same Pods
 }
 
 func compareSlots(a, b *slot) int { return a.compare(b.resource) }
@@ -127,7 +128,8 @@ func (l *ledger) take(svc *service, r resource, from *pool) {
 	for _, port := range svc.spec.Ports {
 		s.ports[port] = svc
 	}
-	svc.group = s.group.root().add(svc)
+	s.local = s.local || svc.spec.Local
+	s.mixedPods = s.mixedPods || !samePods(svc, s.users[0])
 }
 
 // newSlot creates the slot for the first user of r, and counts r as used.
@@ -143,7 +145,6 @@ func (l *ledger) newSlot(svc *service, r resource, from *pool) *slot {
 	}
 	if s.key != "" {
 		s.ports = make(map[model.Port]*service, len(svc.spec.Ports))
-		s.group = &group{slots: []*slot{s}}
 		l.indexShared(s)
 	}
 	return s
@@ -181,15 +182,11 @@ func (l *ledger) indexShared(s *slot) {
 	shared.slots = append(shared.slots, s)
 }
 
-// shareable returns the slots that svc may be able to join in a family. If svc is in a group
-// already, these are the slots of that group, of both families.
+// shareable returns the slots that svc may be able to join in a family.
 func (l *ledger) shareable(svc *service, f model.Family) []*slot {
 	shared := l.shared[sharingKey{key: svc.spec.SharingKey, family: f}]
-	switch {
-	case shared == nil:
+	if shared == nil {
 		return nil
-	case svc.group != nil:
-		return slices.SortedFunc(slices.Values(svc.group.root().slots), compareSlots)
 	}
 	first := 0
 	for _, port := range svc.spec.Ports {

@@ -64,8 +64,6 @@ type service struct {
 	// superseded says that Herald has recorded one of the Service's IPs more recently on another Service. If the
 	// two cannot share the IP, this Service had lost it, and another controller has written it back.
 	superseded bool
-	// group is nil until the Service has an IP with a sharing key.
-	group *group
 
 	// untouched says that the plan leaves the Service as it is. Either its IPs are from another
 	// load balancer, or there is no pool. The latter more likely means that the CRDs are being

@@ -32,15 +32,16 @@ const (
 )
 
 // keyOrPortConflict checks that svc has the slot's sharing key, and none of its ports.
-// These rules apply to all Services, no matter which had the IP first.
+// These rules apply to all Services, no matter which had the IP first. A key grants access to the IP, so no
+// message shows one.
 func (s *slot) keyOrPortConflict(svc *service) conflict {
 	switch {
 	case s.key == "":
 		return conflict{code: reason.AddressInUse, with: s.oldest, why: "does not share it"}
 	case svc.spec.SharingKey == "":
-		return sharingRefused(s.oldest, "shares it only with key %q", s.key)
+		return sharingRefused(s.oldest, "shares it only with Services that have its sharing key")
 	case svc.spec.SharingKey != s.key:
-		return sharingRefused(s.oldest, "shares it with key %q, not %q", s.key, svc.spec.SharingKey)
+		return sharingRefused(s.oldest, "has a different sharing key")
 	}
 	for _, port := range svc.spec.Ports {
 		if user := s.ports[port]; user != nil && user != svc {
@@ -58,7 +59,7 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 	}
 	inOtherNamespace := func(user *service) bool { return user.ns != svc.ns }
 	switch {
-	case !s.group.root().podsCompatible(svc):
+	case !s.podsCompatible(svc):
 		return sharingRefused(s.oldest, "shares it, but with externalTrafficPolicy Local both need the same Pods: "+
 			"the same namespace and the same selector")
 	case !s.pool.announcesAlike(svc, s.oldest):
@@ -66,12 +67,21 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 			"shares it, but is announced differently: the same advertisements must select both")
 	case m == joining && s.pool.frozen():
 		return conflict{code: reason.AddressInUse, with: s.oldest, why: "holds it from an invalid pool"}
-	case svc.boundElsewhere(s, m):
-		return sharingRefused(s.oldest, "shares it, but is not announced together with %s, which this Service has",
-			svc.has[otherFamily(s.family())].resource)
 	case m == joining && s.pool.NamespaceSharing && slices.ContainsFunc(s.users, inOtherNamespace):
 		return sharingRefused(s.oldest,
 			"shares it, but pool %q allows that within one namespace only (sharing: Namespace)", s.pool.Name)
 	}
 	return conflict{}
+}
+
+// podsCompatible reports whether the Pods of svc allow it to share the slot. If any of the Services has
+// externalTrafficPolicy Local, all need the same Pods.
+func (s *slot) podsCompatible(svc *service) bool {
+	anyLocal := s.local || svc.spec.Local
+	return !anyLocal || (!s.mixedPods && samePods(svc, s.users[0]))
+}
+
+// samePods reports whether two Services have the same Pods. Only equal selectors in one namespace prove that.
+func samePods(a, b *service) bool {
+	return a == b || (a.ns == b.ns && a.spec.BackendKey != "" && a.spec.BackendKey == b.spec.BackendKey)
 }

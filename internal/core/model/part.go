@@ -48,12 +48,26 @@ func (s *Service) RecordOf(ip netip.Addr) IPRecord {
 // HasSeparateIPs reports whether each IP of a Service is announced on its own. That is so if the Service has or
 // requests several IPs of one family. When it is down to one IP per family, the two stay separate for as long as they
 // have different owners, because moving one of them would break its connections.
+//
+// The two IPs of a dual-stack Service that may share them are separate too. Otherwise, the nodes that can announce one
+// would limit those of the other, and so of all Services that share it.
 func (s *Snapshot) HasSeparateIPs(svc *Service) bool {
 	if len(svc.Assigned) < 2 {
 		return false
 	}
+	if svc.sharesBothFamilies() {
+		return true
+	}
 	current := slices.DeleteFunc(slices.Clone(svc.Assigned), s.inOldPrefix)
 	return SeveralOfOneFamily(current) || SeveralOfOneFamily(svc.Request.Addresses) || svc.hasSeveralOwners()
+}
+
+// sharesBothFamilies reports whether a Service has IPs of both families, and may share them. After its sharing key is
+// removed, it does so until the controller has updated its status.
+func (s *Service) sharesBothFamilies() bool {
+	mayShare := s.SharingKey != "" || s.SharingProperties.Digest != ""
+	dualStack := slices.ContainsFunc(s.Assigned, netip.Addr.Is4) && slices.ContainsFunc(s.Assigned, netip.Addr.Is6)
+	return mayShare && dualStack
 }
 
 // inOldPrefix reports whether an IP is in the previous prefix of a pool. A Service has such an IP only while it is

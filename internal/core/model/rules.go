@@ -57,6 +57,9 @@ func (s *Snapshot) EgressRefusal(svc *Service) string {
 		return "it requires spec.externalTrafficPolicy: Local, so that the address is on the Pod's node"
 	case svc.BackendKey == "":
 		return "it requires spec.selector to identify the Pods"
+	case svc.sharesBothFamilies():
+		return "a dual-stack Service with a sharing key has an owner for each IP: " +
+			"remove the key, and list all ports in one Service"
 	case s.HasSeparateIPs(svc):
 		return "its IPs have separate owners: request only one IP per family, and move both to the same node"
 	case len(svc.Assigned) == 0 && !slices.ContainsFunc(s.Pools, func(p Pool) bool { return p.AllowEgress }):

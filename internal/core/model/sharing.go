@@ -3,7 +3,6 @@
 package model
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -22,7 +21,7 @@ const maxSharingDescription = 1000
 type SharingProperties struct {
 	// Digest is a hash of all the properties. ChangedTo compares nothing else.
 	Digest string
-	// Description lists the properties for people. It is not recorded, so it is empty after reading a record.
+	// Description lists all but the key for people. It is not recorded, so it is empty after reading a record.
 	Description string `json:"-"`
 }
 
@@ -37,9 +36,7 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 		return SharingProperties{}
 	}
 	p := sharingInputs{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey}
-	p.ports = slices.SortedFunc(slices.Values(svc.Ports), func(a, b Port) int {
-		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Number, b.Number))
-	})
+	p.ports = slices.SortedFunc(slices.Values(svc.Ports), Port.Compare)
 	for i := range s.L2Advertisements {
 		if ad := &s.L2Advertisements[i]; ad.singlesOut(svc) {
 			p.l2Advertisements = append(p.l2Advertisements, ad.Name)
@@ -93,9 +90,9 @@ func (p *sharingInputs) digest() string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// describe lists the properties for people.
+// describe lists the properties for people. It leaves out the key, which grants access to the IP.
 func (p *sharingInputs) describe() string {
-	parts := []string{fmt.Sprintf("sharing key %q", p.key)}
+	var parts []string
 	if p.local {
 		parts = append(parts, "externalTrafficPolicy Local")
 	}

@@ -29,7 +29,7 @@ func TestSharingPropertiesDigestIsStable(t *testing.T) {
 	sum := sha256.Sum256([]byte("key=6b\nlocal=true\nselector=613d62\nport=TCP/80\nport=UDP/53\nl2=some\nbgp=tor\n"))
 	want := model.SharingProperties{
 		Digest: hex.EncodeToString(sum[:16]),
-		Description: `sharing key "k", externalTrafficPolicy Local, selector a=b, ports TCP/80 UDP/53, ` +
+		Description: `externalTrafficPolicy Local, selector a=b, ports TCP/80 UDP/53, ` +
 			"selected by BGPAdvertisement tor, selected by L2Advertisement some",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

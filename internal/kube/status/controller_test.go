@@ -240,13 +240,17 @@ func TestSharingProperties(t *testing.T) {
 		key  string
 		want string
 	}{
-		{"edge", string("True " + reason.SharingEnabled + `: sharing key "edge", ports TCP/80`)},
-		{"other", string("True " + reason.SharingEnabled + `: sharing key "other", ports TCP/80`)},
+		{"edge", string("True " + reason.SharingEnabled + `: ports TCP/80`)},
+		{"other", string("True " + reason.SharingEnabled + `: ports TCP/80`)},
 		{"", ""},
 	} {
 		o.Services[0].Annotations[api.AnnotationAllowSharedIP] = step.key
 		writes := reconcile(o, opt)
+		before := snapshot.RecordOf(o.Services[0]).SharingDigest
 		o = apply(t, o, writes)
+		if snapshot.RecordOf(o.Services[0]).SharingDigest == before {
+			t.Errorf("key %q: the recorded digest is still %q", step.key, before)
+		}
 		if got := recorded(o.Services[0]); got != step.want || len(o.Services[0].Status.LoadBalancer.Ingress) != 1 {
 			t.Errorf("key %q: sharing %q, want %q", step.key, got, step.want)
 		}
