@@ -228,7 +228,7 @@ func (r *replica) decide(w *world, most int, d dice) {
 	w.checkReserving(b.oracle)
 	w.checkQuotas(b.oracle)
 	w.checkComeback(b.oracle)
-	opt := status.ControllerOptions{Namespace: home, Now: w.now, InFlight: open}
+	opt := status.ControllerOptions{Namespace: home, Now: w.now, InFlight: open, Pools: snap.Pools}
 	writes := status.Controller(objs, b.plan, problems, opt)
 	for _, write := range writes {
 		id := objectID(&write)

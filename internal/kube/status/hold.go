@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -24,6 +25,11 @@ type InFlight struct {
 	Addresses []netip.Addr // the IPs that the Service has if the write is applied
 }
 
+// targets reports whether the write is to this version of a Service.
+func (f InFlight) targets(svc *corev1.Service) bool {
+	return f.UID == svc.UID && f.Version == svc.ResourceVersion
+}
+
 // hold removes from the decisions the IPs that cannot be assigned yet. The writes of a plan are applied in any order,
 // so an IP that moves from one Service to another would be on both for a moment, or for long if the first write
 // fails. So it is assigned only when a snapshot shows that it has been revoked.
@@ -33,14 +39,15 @@ type InFlight struct {
 //	snapshot 2   a has nothing          plan: b gets .1
 //	             written: b has .1
 //
-// The same goes for an IP that a write in flight may assign to another Service.
-func hold(changes []change, inFlight []InFlight) {
+// The same goes for an IP that a write in flight may assign to another Service, and for one that a quota has no room
+// for yet.
+func hold(changes []change, inFlight []InFlight, limits *quotas) {
 	if !slices.ContainsFunc(changes, func(c change) bool { return len(c.Added) > 0 }) {
 		return
 	}
 	busy := findBusyIPs(changes, inFlight)
 	for i := range changes {
-		busy.holdBack(&changes[i])
+		busy.holdBack(&changes[i], limits)
 	}
 }
 
@@ -73,17 +80,19 @@ func (busy busyIPs) add(d *ipam.Decision, ips []netip.Addr) {
 	}
 }
 
-// holdBack replaces the decision of c by one that adds no IP that is busy with another Service.
-func (busy busyIPs) holdBack(c *change) {
+// holdBack replaces the decision of c by one that adds no IP that is busy with another Service, or blocked by a quota.
+func (busy busyIPs) holdBack(c *change, limits *quotas) {
 	var held []netip.Addr
 	why := ""
 	for _, ip := range c.Added {
 		other := slices.IndexFunc(busy[ip], func(key model.ServiceKey) bool { return key != c.Key })
-		if other < 0 {
+		switch {
+		case other >= 0:
+			why = cmp.Or(why, fmt.Sprintf("waiting for %s to be released by %s", ip, describeService(busy[ip][other])))
+		case limits.blocks(c.svc, ip):
+			why = cmp.Or(why, awaitsQuota)
+		default:
 			continue
-		}
-		if why == "" {
-			why = fmt.Sprintf("waiting for %s to be released by %s", ip, describeService(busy[ip][other]))
 		}
 		held = append(held, ip)
 	}

@@ -31,20 +31,24 @@ type ControllerOptions struct {
 	Now time.Time
 	// InFlight are the writes to Services whose outcome is unknown.
 	InFlight []InFlight
-	// Pools have the IPv6 prefixes and DHCP leases that the status of each pool should show (see dynamic.Next).
+	// Pools have the IPv6 prefixes and DHCP leases that the status of each pool should show (see dynamic.Next),
+	// and the quotas.
 	Pools []model.Pool
 }
 
 // Controller returns the writes that make the cluster show the plan and the problems: Services first, then
 // IPReservations, then configuration objects, then the controller's ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
-	out := serviceWrites(o, plan.Services, opt)
+	changes := pendingChanges(o, plan.Services, len(opt.InFlight) > 0)
+	limits := newQuotas(o, plan, changes, opt)
+	hold(changes, opt.InFlight, limits)
+	out := serviceWrites(changes, opt)
 	for _, svc := range o.Services {
 		if w, needed := release(svc); needed {
 			out = append(out, w)
 		}
 	}
-	out = append(out, reservationWrites(o.Reservations, plan.Reservations, opt.Now)...)
+	out = append(out, reservationWrites(o.Reservations, plan.Reservations, limits, opt.Now)...)
 	out = append(out, configurationWrites(o, plan.Pools, problems, opt)...)
 	if w, needed := ControllerState(o.ConfigurationStates, problems, nil, opt); needed {
 		out = append(out, w)

@@ -17,7 +17,7 @@ import (
 
 // reservationWrites returns the writes that make IPReservations show which IPs they hold. The allocator reads that
 // back, so that a reservation of a number of IPs keeps the same ones.
-func reservationWrites(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.Time) []Write {
+func reservationWrites(objs []*v1alpha1.IPReservation, plan []ipam.Holding, limits *quotas, now time.Time) []Write {
 	byKey := make(map[model.ReservationKey]*v1alpha1.IPReservation, len(objs))
 	for _, o := range objs {
 		byKey[model.ReservationKey{Namespace: o.Namespace, Name: o.Name}] = o
@@ -28,7 +28,7 @@ func reservationWrites(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now 
 		if obj == nil || obj.DeletionTimestamp != nil {
 			continue
 		}
-		if w, needed := reservationWrite(obj, &plan[i], now); needed {
+		if w, needed := reservationWrite(obj, limits.limitHolding(obj, &plan[i]), now); needed {
 			out = append(out, w)
 		}
 	}

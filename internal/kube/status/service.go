@@ -33,14 +33,10 @@ type change struct {
 
 // serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest
 // Service first.
-func serviceWrites(o snapshot.Objects, plan []ipam.Decision, opt ControllerOptions) []Write {
-	changes := pendingChanges(o, plan, len(opt.InFlight) > 0)
-	hold(changes, opt.InFlight)
+func serviceWrites(changes []change, opt ControllerOptions) []Write {
 	var revoking, others []Write
 	for _, c := range changes {
-		force := slices.ContainsFunc(opt.InFlight, func(f InFlight) bool {
-			return f.UID == c.svc.UID && f.Version == c.svc.ResourceVersion
-		})
+		force := slices.ContainsFunc(opt.InFlight, func(f InFlight) bool { return f.targets(c.svc) })
 		w, needed := serviceWrite(c, opt.Now, force)
 		if !needed {
 			continue
