@@ -44,6 +44,8 @@ type Result struct {
 	selection *selection
 	// users lists the parts that have each IP. The first one decides how the IP is announced.
 	users map[netip.Addr][]int
+	// placing caches the result of placingService for each shared IP.
+	placing map[netip.Addr]*model.Service
 	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it, or that listed it last.
 	hosts map[netip.Addr][]model.NodeName
 }

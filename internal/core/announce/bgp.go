@@ -84,7 +84,10 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 // sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of
 // them to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
-	svc, _ := r.placingService(r.users[ip])
+	svc, cached := r.placing[ip]
+	if !cached {
+		svc, _ = r.placingService(r.users[ip])
+	}
 	return svc == nil || servesOn(svc, node)
 }
 

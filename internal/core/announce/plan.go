@@ -39,7 +39,7 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 	return r
 }
 
-// findSharers fills in r.users and part.changed.
+// findSharers fills in r.users, r.placing and part.changed.
 func (r *Result) findSharers() {
 	r.users = make(map[netip.Addr][]int, len(r.parts))
 	for i := range r.parts {
@@ -47,15 +47,21 @@ func (r *Result) findSharers() {
 			r.users[ip] = append(r.users[ip], i)
 		}
 	}
+	changed := map[*model.Service]bool{} // hashing the properties is costly, so do it once for all IPs of a Service
+	r.placing = map[netip.Addr]*model.Service{}
 	for ip, sharers := range r.users { // the entries are independent, so the order does not matter
 		if len(sharers) == 1 {
 			continue
 		}
 		for _, i := range sharers {
-			svc := r.parts[i].Service
-			r.parts[i].changed = svc.SharingProperties.ChangedTo(r.snapshot.SharingProperties(svc))
+			svc := r.parts[i].whole
+			if _, known := changed[svc]; !known {
+				changed[svc] = svc.SharingProperties.ChangedTo(r.snapshot.SharingProperties(svc))
+			}
+			r.parts[i].changed = changed[svc]
 		}
 		r.users[ip] = r.unchangedFirst(sharers)
+		r.placing[ip], _ = r.placingService(r.users[ip])
 	}
 }
 
@@ -174,6 +180,9 @@ func (r *Result) groupKey(component []int) netip.Addr {
 	best := r.parts[component[0]].Assigned[0]
 	for _, i := range component {
 		for _, ip := range r.parts[i].Assigned {
+			if ip == best {
+				continue
+			}
 			more := len(r.users[ip]) - len(r.users[best])
 			if more > 0 || (more == 0 && r.isTentative(best) && !r.isTentative(ip)) {
 				best = ip

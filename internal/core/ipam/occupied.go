@@ -111,8 +111,11 @@ func (p *pool) eligible(svc *service) bool {
 // It returns "" if there is none.
 func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
 	for _, o := range p.nodeIPs {
+		if o.IP != ip {
+			continue
+		}
 		for _, port := range svc.spec.Ports {
-			if o.IP == ip && slices.Contains(o.Ports, port) {
+			if slices.Contains(o.Ports, port) {
 				return fmt.Sprintf("pool %q contains the address %s of %s, which uses port %d/%s itself",
 					p.Name, o.IP, o.By, port.Number, port.Protocol)
 			}

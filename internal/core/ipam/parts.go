@@ -47,7 +47,14 @@ func (x *poolIndex) mayBeInFrozenPool(spec *model.Service, ip netip.Addr) bool {
 func withExternalIPs(spec *model.Service, external []netip.Addr) *model.Service {
 	extended := *spec
 	request := &extended.Request
-	request.Addresses = appendMissing(slices.Clone(request.Addresses), external...)
+	request.Addresses = slices.Clone(request.Addresses)
+	requested := make(map[netip.Addr]bool, len(external)) // spec.externalIPs may be very long
+	for _, ip := range external {
+		if !requested[ip] && !slices.Contains(spec.Request.Addresses, ip) {
+			request.Addresses = append(request.Addresses, ip)
+		}
+		requested[ip] = true
+	}
 	if len(request.Addresses) > model.MaxRequestedIPs {
 		request.Invalid = fmt.Sprintf("requests %d IPs, including those in spec.externalIPs: request at most %d",
 			len(request.Addresses), model.MaxRequestedIPs)

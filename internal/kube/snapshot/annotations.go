@@ -156,7 +156,8 @@ func AssignedAt(obj *corev1.Service) map[netip.Addr]time.Time {
 // AllocatedPools returns the pools in the annotation ip-allocated-from-pool, which the controller writes.
 func AllocatedPools(obj *corev1.Service) []string {
 	text, _ := firstAnnotation(obj, api.AnnotationAllocatedFromPool, api.AnnotationAllocatedFromPoolLegacy)
-	return splitList(text)
+	names := splitList(text)
+	return names[:min(len(names), maxRestoredIPs)] // one for each IP at most, but a tenant can write any number
 }
 
 // firstAnnotation returns the value and the name of the first of these annotations that a Service has. An annotation
