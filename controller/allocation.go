@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -86,6 +87,9 @@ type allocationReconciler struct {
 	missingReports dynamic.MissingReports
 	// resign ends the leadership, and with it the process.
 	resign context.CancelCauseFunc
+
+	// reading is held while a snapshot is read. The chartObjectReconciler holds it to make its writes appear atomic.
+	reading sync.Mutex
 
 	// leading means that this replica has become the leader. Other goroutines read it.
 	leading atomic.Bool
@@ -188,6 +192,8 @@ func (r *allocationReconciler) read(ctx context.Context) (snapshot.Objects, erro
 	if err := r.writer.ResolveInFlight(ctx); err != nil {
 		return snapshot.Objects{}, err
 	}
+	r.reading.Lock()
+	defer r.reading.Unlock()
 	return readSnapshot(ctx, r.client, allocationKinds())
 }
 
@@ -244,6 +250,7 @@ func (r *allocationReconciler) plan(
 
 	result := dynamic.Plan(snap)
 	plan := result.Result
+	r.memory.follow(snap.Services, &plan, started)
 	now := time.Now()
 	pools := snap.Pools
 	if dynamic.InUse(&snap) {

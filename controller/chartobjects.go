@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -29,6 +30,9 @@ import (
 
 // chartConfigMap holds the hash of the release's current values. Only the chart writes it.
 const chartConfigMap = "herald-chart-values"
+
+// chartApplyTimeout limits how long applying the chart values can hold up the allocator.
+const chartApplyTimeout = time.Minute
 
 // The chart values that list configuration objects.
 const (
@@ -120,11 +124,13 @@ func (w chartWrite) String() string {
 // docs/decisions/0043-configuration-in-values.md explains why Helm does not.
 type chartObjectReconciler struct {
 	client     client.Client
-	cache      *kube.Cache
+	cache      laggingCache
 	namespace  string
 	wanted     chartObjects
 	valuesHash string // see Options.ChartValuesHash
 	log        *slog.Logger
+	// allocator keeps the allocationReconciler from reading the cache while it is locked.
+	allocator sync.Locker
 
 	mu sync.Mutex // guards the state of checkAccepted, below
 	// accepted holds the writes that passed a dry run, so that a probe that times out still makes progress.
@@ -148,7 +154,7 @@ func (r *chartObjectReconciler) SetupWithManager(mgr ctrl.Manager) error {
 // all writes pass a dry run, and it stops at the first error.
 func (r *chartObjectReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	writes, err := r.plan(ctx)
-	if err != nil {
+	if err != nil || len(writes) == 0 {
 		return kube.Result(0, err)
 	}
 	for _, w := range writes {
@@ -156,9 +162,19 @@ func (r *chartObjectReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (
 			return kube.Result(0, fmt.Errorf("check the chart values: %s: %w", w, err))
 		}
 	}
+	return kube.Result(0, r.apply(ctx, writes))
+}
+
+// apply sends the writes, and pauses the allocator until the cache shows the resulting pools. In between, a range that
+// moves from one pool to another can be in neither.
+func (r *chartObjectReconciler) apply(ctx context.Context, writes []chartWrite) error {
+	r.allocator.Lock()
+	defer r.allocator.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, chartApplyTimeout)
+	defer cancel()
 	for _, w := range writes {
 		if err := r.send(ctx, r.client, w); err != nil {
-			return kube.Result(0, fmt.Errorf("apply the chart values: %s: %w", w, err))
+			return fmt.Errorf("apply the chart values: %s: %w", w, err)
 		}
 		key := r.namespace + "/" + w.object.GetName()
 		log := r.log.With(telemetry.KeyKind, w.object.GetKind(), telemetry.KeyObject, key)
@@ -168,7 +184,7 @@ func (r *chartObjectReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (
 			log.Info("applied an object from the chart values")
 		}
 	}
-	return ctrl.Result{}, nil
+	return r.cache.CatchUp(ctx, []client.Object{&v1beta1.IPAddressPool{}})
 }
 
 // checkAccepted is a readiness check that fails until the API server has accepted each write in a dry run. An invalid

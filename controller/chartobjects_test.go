@@ -22,12 +22,22 @@ import (
 // chartServer records the names of the objects that are written, and injects a fault at a named object.
 type chartServer struct {
 	client.Client
+	laggingCache
 	rejects       string // even in a dry run
 	failsAt       string // only in a real write
 	upgradesAfter string
 
 	hash    string
 	written []string
+}
+
+// The allocator's pause appears in brackets among the writes.
+func (s *chartServer) Lock()   { s.written = append(s.written, "[") }
+func (s *chartServer) Unlock() { s.written = append(s.written, "]") }
+
+func (s *chartServer) CatchUp(context.Context, []client.Object) error {
+	s.written = append(s.written, "cached")
+	return nil
 }
 
 func (s *chartServer) Get(_ context.Context, _ client.ObjectKey, object client.Object, _ ...client.GetOption) error {
@@ -58,7 +68,7 @@ func (s *chartServer) write(name string, dryRun []string) error {
 	return nil
 }
 
-// TestChartWrites checks the order of writes, and that none follows a fault.
+// TestChartWrites checks the order of writes, that none follows a fault, and that the allocator sees only their result.
 func TestChartWrites(t *testing.T) {
 	t.Parallel()
 	applied := func(value, name string) metav1.ObjectMeta {
@@ -82,7 +92,7 @@ func TestChartWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const all = "new repointed shrunk removed"
+	const all = "[ new repointed shrunk removed cached ]"
 	for name, tc := range map[string]struct {
 		server *chartServer
 		want   string
@@ -90,12 +100,14 @@ func TestChartWrites(t *testing.T) {
 		"no fault":          {&chartServer{}, all},
 		"rejected update":   {&chartServer{rejects: "shrunk"}, ""},
 		"rejected deletion": {&chartServer{rejects: "removed"}, ""},
-		"failed write":      {&chartServer{failsAt: "repointed"}, "new"},
-		"another upgrade":   {&chartServer{upgradesAfter: "new"}, "new"},
+		"failed write":      {&chartServer{failsAt: "repointed"}, "[ new ]"},
+		"another upgrade":   {&chartServer{upgradesAfter: "new"}, "[ new ]"},
 	} {
 		tc.server.hash = "current"
 		_, err := reconcileOnce(t, &chartObjectReconciler{
 			client:     &fakeCache{Client: tc.server, objs: stored},
+			cache:      tc.server,
+			allocator:  tc.server,
 			wanted:     wanted,
 			valuesHash: "current",
 			log:        slog.New(slog.DiscardHandler),

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -22,4 +23,9 @@ func NewMemory(window time.Duration, s store) Memory {
 // Update notes deleted Services, and returns what is remembered.
 func (m Memory) Update(services []*corev1.Service, now time.Time) []model.Remembered {
 	return m.m.update(services, now)
+}
+
+// Follow notes the Services that a plan displaces.
+func (m Memory) Follow(services []model.Service, plan *ipam.Result, now time.Time) {
+	m.m.follow(services, plan, now)
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
@@ -87,6 +88,37 @@ func TestMemory(t *testing.T) {
 	if s.sets != 2 || len(s.list) != 1 {
 		t.Errorf("stored %d times, want 2: %v", s.sets, s.list)
 	}
+}
+
+func TestMemoryOfDisplaced(t *testing.T) {
+	t.Parallel()
+	const original, mistyped = "192.0.2.1", "198.51.100.1"
+	now := time.Now()
+	s := &fakeStore{}
+	m := &memory{window: time.Minute, store: s}
+	has := func(ip string) []model.Remembered { return m.update([]*corev1.Service{having("web", 1, ip)}, now) }
+	displace := func(text string) {
+		key := model.ServiceKey{Namespace: "shop", Name: "web"}
+		ip := netip.MustParseAddr(text)
+		svc := model.Service{Key: key, Families: []model.Family{model.IPv4}, Assigned: []netip.Addr{ip}}
+		d := ipam.Decision{Key: key, Cleared: []ipam.Cleared{{Address: ip, ByPool: true}}}
+		m.follow([]model.Service{svc}, &ipam.Result{Services: []ipam.Decision{d}}, now)
+	}
+	remembered(t, has(original))
+	displace(original)
+	m = &memory{window: time.Minute, store: s} // another leader
+	remembered(t, has(mistyped), "shop/web [192.0.2.1]")
+
+	// After the undo, the Service must not move again if the mistyped range is added on purpose.
+	displace(mistyped)
+	remembered(t, has(original))
+	if len(s.list) > 0 {
+		t.Errorf("the store still has %v", s.list)
+	}
+
+	displace(original)
+	now = now.Add(time.Minute)
+	remembered(t, has(mistyped))
 }
 
 func TestMemoryLimits(t *testing.T) {

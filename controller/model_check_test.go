@@ -49,7 +49,7 @@ func (w *world) checkPlan(r *view) {
 // Services got nothing new; with RequireDualStack only if it could have both.
 func (o *oracle) starved(s svc, missing []model.Family) netip.Addr {
 	before := func(t svc, a netip.Addr) bool {
-		return slices.Contains(assigned(t), a) || older(t, s) < 0
+		return slices.Contains(assigned(t), a) || older(t, s) < 0 || o.mayReturn(t.in)
 	}
 	if asked := s.in.askAddrs; len(asked) == 1 && len(missing) == 2 && s.in.policy == model.PreferDualStack {
 		missing = []model.Family{model.FamilyOf(asked[0])} // it gets the other one only with this one
@@ -88,7 +88,7 @@ func (w *world) checkWrite(r *view, before, after svc) {
 		}
 		w.gifts[after.in.key()+" "+a.String()] = r
 		w.checkPromises(o, seen, a)
-		if !o.offered(seen.in, a) {
+		if !o.offered(seen.in, a) && !o.mayReturnTo(seen.in, a) {
 			w.fail("%s gets %s, which the configuration does not offer it", after.in.key(), a)
 		}
 		for _, t := range w.services.sorted() {

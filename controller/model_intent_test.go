@@ -40,6 +40,8 @@ type svcIntent struct {
 	legacy   bool // by annotations with the old prefix
 	viaSpec  bool // by spec.loadBalancerIP where that is possible
 
+	listed []string // in spec.externalIPs, of a Service that Herald never serves
+
 	balancer bool // type LoadBalancer
 	foreign  bool // of another class
 	deleting bool // only a finalizer holds it
@@ -124,6 +126,7 @@ func (in *svcIntent) object() *corev1.Service {
 		Selector:              map[string]string{"app": in.selector},
 		ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
 	}
+	s.Spec.ExternalIPs = in.listed
 	if in.balancer {
 		s.Spec.Type = corev1.ServiceTypeLoadBalancer
 	}

@@ -77,7 +77,7 @@ func (w *world) checkComeback(o *oracle) {
 	for _, s := range o.ages {
 		d, was := o.known[s.in.key()]
 		needsIP := o.decisions[s.in.key()] != nil && !s.in.deleting && len(assigned(s)) == 0
-		if !was || !d.fresh(w.now) || !needsIP {
+		if !was || !d.fresh(w.now) || !needsIP || o.mayReturn(s.in) {
 			continue
 		}
 		got := o.decisions[s.in.key()].Addresses

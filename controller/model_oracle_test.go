@@ -246,7 +246,7 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 	switch {
 	case len(o.pools) == 0:
 		return false
-	case !slices.Contains(s.in.wants(), model.FamilyOf(a)) || twin:
+	case !slices.Contains(s.in.wants(), model.FamilyOf(a)) || twin || o.exchanges(s, a):
 		return true
 	case !o.allows(s.in, a) && !o.shields(s, a):
 		return true

@@ -220,6 +220,9 @@ func (r *replica) decide(w *world, most int, d dice) {
 	snap.Remembered = b.remembered
 	w.spoil(&snap)
 	b.plan = ipam.Plan(snap)
+	if !w.undo {
+		r.memory.Follow(snap.Services, &b.plan, w.now)
+	}
 	for i := range b.plan.Services {
 		d := &b.plan.Services[i]
 		b.decisions[d.Key.String()] = d

@@ -70,6 +70,7 @@ type occurrences map[string]int
 func mustOccur() []string {
 	out := []string{
 		"came back",
+		"returned after an undo",
 		"came back although others were lower",
 		"needed by another",
 		"reserved and in use",

@@ -37,6 +37,7 @@ type without struct {
 	record  bool // and not what they have recorded
 	memory  bool // nothing is remembered
 	store   bool // nor stored for the next leader
+	undo    bool // displaced Services are not remembered
 }
 
 // weights are how often an operation occurs.
@@ -50,6 +51,7 @@ func weights() []weight {
 		{"edit", 150}, {"delete", 25}, {"recreate", 15}, {"retype", 20}, {"announce", 20},
 		{"pool", 50}, {"drop pool", 10}, {"wipe", 1}, {"namespace", 10}, {"drop namespace", 3},
 		{"reserve", 25}, {"drop reservation", 8}, {"quota", 12}, {"return", 15}, {"leap", 4},
+		{"mistake", 4}, {"list", 10},
 		{"see", 170}, {"decide", 170}, {"write", 330}, {"late", 20}, {"restart", 8}, {"lead", 10}, {"converge", 30},
 	}
 }
@@ -169,6 +171,10 @@ func (w *world) do(o op) {
 		w.lead(r)
 	case "converge":
 		w.converge(r)
+	case "mistake":
+		w.mistakeAndUndo(r)
+	case "list":
+		w.listExternalIPs(r)
 	case "leap":
 		w.now = w.now.Add(time.Duration(5+r.IntN(80)) * time.Second)
 		w.tell("it is %s", w.now.Format(time.TimeOnly))

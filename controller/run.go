@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -66,7 +67,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		metrics: telemetry.NewControllerMetrics(objects.Stale),
 	}
 	allocation := r.newAllocationReconciler(resign)
-	chart := r.newChartObjectReconciler(fromChart)
+	chart := r.newChartObjectReconciler(fromChart, &allocation.reading)
 	for _, reconciler := range append(r.newOtherReconcilers(), chart, allocation) {
 		if err := reconciler.SetupWithManager(mgr); err != nil {
 			return fmt.Errorf("set up %T: %w", reconciler, err)
@@ -149,13 +150,14 @@ func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *alloc
 	}
 }
 
-func (r *replica) newChartObjectReconciler(wanted chartObjects) *chartObjectReconciler {
+func (r *replica) newChartObjectReconciler(wanted chartObjects, allocator sync.Locker) *chartObjectReconciler {
 	return &chartObjectReconciler{
 		client:     r.mgr.GetClient(),
 		cache:      r.cache,
 		namespace:  r.opts.Namespace,
 		valuesHash: r.opts.ChartValuesHash,
 		wanted:     wanted,
+		allocator:  allocator,
 		log:        r.log.With(telemetry.KeyComponent, "chartobjects"),
 		accepted:   map[string]bool{},
 	}

@@ -242,7 +242,7 @@ controller:
   replicas: 2
   # -- all, debug, info, warn, error or none.
   logLevel: info
-  # -- How long a re-created Service can get its old IPs back. `0s` disables this.
+  # -- How long a Service can get its old IPs back after a deletion or a pool edit. `0s` disables this.
   rememberAddresses: 10m
   # -- Mark backend Pods on dead nodes not ready (docs/reference/dead-nodes.md).
   deadNodes: true

@@ -45,7 +45,7 @@ func command() *cobra.Command {
 	f.StringVar(&o.SpeakerSecretsRole, "speaker-secrets-role", "",
 		"Role to maintain so that speakers can read BGP passwords (default: none)")
 	f.DurationVar(&o.RememberAddresses, "remember-addresses", 10*time.Minute,
-		"how long to hold a deleted Service's IPs in case it is recreated; 0 disables")
+		"how long a Service can get its IPs back after a deletion or a pool edit; 0 disables")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
 		"mark a dead node's LoadBalancer Pods not ready; requires patch on pods/status")
 	f.StringVar(&o.ChartObjects, "chart-objects", "",

@@ -42,7 +42,15 @@ bfdProfiles: []`
 	splitValues = `
 ipAddressPools: [{name: lan, spec: {addresses: [192.0.2.8/31]}}, {name: split, spec: {addresses: [192.0.2.0/29]}}]`
 
-	// invalidValues is a similar split with a mistake in the last write.
+	// swappedValues exchanges those ranges, and lists the pool that gives up the assigned IP first.
+	swappedValues = `
+ipAddressPools: [{name: split, spec: {addresses: [192.0.2.8/31]}}, {name: lan, spec: {addresses: [192.0.2.0/29]}}]`
+
+	// movedValues moves the assigned IP back. After the first write, no pool contains it.
+	movedValues = `
+ipAddressPools: [{name: lan, spec: {addresses: [192.0.2.16/31]}}, {name: split, spec: {addresses: [192.0.2.0/28]}}]`
+
+	// invalidValues is a split with a mistake in the last write.
 	invalidValues = `
 ipAddressPools: [{name: valid, spec: {addresses: [192.0.2.8/31]}}, {name: lan, spec: {addresses: [192.0.2.0/33]}}]`
 
@@ -69,6 +77,7 @@ func TestHelmValues(t *testing.T) {
 			r.oldLeaderWaitsForRollback(t, firstArgs)
 			r.stallsOnInvalidObjects(t)
 			r.splitsPoolAndKeepsCopy(t)
+			r.movesRanges(t)
 			r.do(t, "uninstall")
 			r.lists(t, pools, "lan manual split")
 		})
@@ -198,6 +207,18 @@ func (r *release) splitsPoolAndKeepsCopy(t *testing.T) {
 	r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^split$")
 	r.lists(t, l2Advertisements, "") // the last write
 	r.lists(t, pools, "lan manual split")
+}
+
+// movesRanges moves the Service's range between existing pools. keepAddresses checks that it never loses its IP.
+func (r *release) movesRanges(t *testing.T) {
+	t.Helper()
+	const allocatedFrom = `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`
+	for _, step := range []struct{ values, pool string }{{swappedValues, "^lan$"}, {movedValues, "^split$"}} {
+		r.applyTemplate(t, step.values)
+		controller := r.rollOut(t)
+		r.prints(t, services, "default", "web", allocatedFrom, step.pool)
+		controller.stop(t)
+	}
 }
 
 // serverDefaults are the only fields that the API server may add to a rendered object. None is part of an atomic

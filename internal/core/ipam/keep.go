@@ -96,15 +96,22 @@ func (p *planner) keep(svc *service) {
 			continue // listed twice
 		}
 		from, why := p.poolOfAssigned(svc, i)
+		byPool := why != "" || svc.leftRequestedPool(from)
 		if why == "" {
 			why = p.whyCleared(svc, ip, from)
 		}
 		if why != "" {
-			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why)})
+			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why), ByPool: byPool})
 			continue
 		}
 		p.give(svc, allocation{resource: resource{ip: ip}, pool: from})
 	}
+}
+
+// leftRequestedPool reports whether svc got an IP from the pool that it requests, and the IP is now in another one.
+func (svc *service) leftRequestedPool(now *pool) bool {
+	requested := svc.request.pool
+	return requested != nil && requested != now && slices.Contains(svc.spec.AssignedPools, requested.Name)
 }
 
 // whyCleared says why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.

@@ -106,7 +106,7 @@ func (c *cluster) addReservations(s *model.Snapshot) {
 	slices.SortFunc(s.Reservations, func(a, b model.Reservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
-	slices.SortFunc(s.Remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
+	slices.SortStableFunc(s.Remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
 }
 
 // recorded returns the reservations with what they hold.

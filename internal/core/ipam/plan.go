@@ -13,6 +13,14 @@ import (
 // Plan decides the allocation of every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not modify s.
 func Plan(s model.Snapshot) Result {
+	if undos := findUndos(&s); len(undos) > 0 {
+		return planWithUndos(s, undos)
+	}
+	return allocate(s)
+}
+
+// allocate makes the passes that the package comment describes.
+func allocate(s model.Snapshot) Result {
 	p := newPlanner(s)
 	p.rememberDeleted(s.Remembered)
 	p.rememberRestored()
@@ -33,7 +41,7 @@ type planner struct {
 	services     []service      // oldest first
 	reservations []*reservation // oldest first
 
-	// previousIPs are the IPs that a Service had before it was deleted.
+	// previousIPs are the IPs that a Service had before it was deleted or displaced.
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 
@@ -181,7 +189,7 @@ func (p *planner) servedByOtherLB(svc *service) bool {
 		!slices.ContainsFunc(spec.Assigned, inPool)
 }
 
-// rememberDeleted records the IPs of deleted Services, which they get back if they are created again.
+// rememberDeleted records the IPs of deleted and displaced Services, which may come back for them.
 func (p *planner) rememberDeleted(deleted []model.Remembered) {
 	for _, r := range deleted {
 		ns := p.namespaceOf(r.Key.Namespace)

@@ -169,7 +169,7 @@ func (p *planner) fill(r *reservation) {
 	p.holdFreeIPs(r)
 }
 
-// holdUsedIPs reserves IPs that the reservation's Services have.
+// holdUsedIPs reserves IPs that the reservation's Services have, or are about to get back.
 func (p *planner) holdUsedIPs(r *reservation) {
 	for _, svc := range r.ns.services {
 		ip4 := svc.has[model.IPv4].ip
@@ -177,6 +177,11 @@ func (p *planner) holdUsedIPs(r *reservation) {
 		if (ip4.IsValid() || ip6.IsValid()) && r.admits(svc) {
 			p.tryHoldFromPool(r, ip4)
 			p.tryHoldFromPool(r, ip6)
+		}
+		for _, ip := range svc.spec.RestoredIPs {
+			if slices.Contains(p.previousIPs[svc.spec.Key], ip) && p.ledger.slots[ip] == nil && r.admits(svc) {
+				p.tryHoldFromPool(r, ip, svc.spec.Key.Name)
+			}
 		}
 	}
 }

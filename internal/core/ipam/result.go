@@ -166,3 +166,10 @@ func (p *pool) count(f model.Family) Count {
 	}
 	return c
 }
+
+// DecisionOf returns the decision for a Service of the planned snapshot.
+func (r *Result) DecisionOf(key model.ServiceKey) *Decision {
+	byKey := func(d Decision, key model.ServiceKey) int { return d.Key.Compare(key) }
+	i, _ := slices.BinarySearchFunc(r.Services, key, byKey)
+	return &r.Services[i]
+}

@@ -83,7 +83,7 @@ func merge(old, added []Entry) []Entry {
 	return merged
 }
 
-// Memo records the IPs of a deleted Service, so that it gets them back if it is created again before Until.
+// Memo records the IPs of a deleted or displaced Service, which can get them back before Until.
 type Memo struct {
 	model.Remembered
 	Until time.Time

@@ -51,7 +51,7 @@ func Plan(s model.Snapshot) Result {
 	r := Result{Result: ipam.Plan(prepared), Waiting: map[string][]model.ServiceKey{}}
 	for i := range s.Services {
 		svc := &s.Services[i]
-		d := r.decisionOf(svc.Key)
+		d := r.DecisionOf(svc.Key)
 		if lease := d.PendingLease; lease != nil && lease.Holder == svc.Key {
 			r.Waiting[lease.Pool] = append(r.Waiting[lease.Pool], svc.Key)
 		}
@@ -60,13 +60,6 @@ func Plan(s model.Snapshot) Result {
 		restateChanges(d, svc, prefixes)
 	}
 	return r
-}
-
-// decisionOf returns the decision for a Service of the planned snapshot.
-func (r *Result) decisionOf(key model.ServiceKey) *ipam.Decision {
-	byKey := func(d ipam.Decision, key model.ServiceKey) int { return d.Key.Compare(key) }
-	i, _ := slices.BinarySearchFunc(r.Services, key, byKey)
-	return &r.Services[i]
 }
 
 // restateChanges computes d.Added and d.Cleared anew, against the IPs that the Service really has.
@@ -80,12 +73,13 @@ func restateChanges(d *ipam.Decision, svc *model.Service, prefixes renumbering) 
 		if slices.Contains(d.Addresses, ip) {
 			continue
 		}
-		why := "its prefix is no longer in use"
+		cleared := ipam.Cleared{Why: "its prefix is no longer in use"}
 		renumbered := prefixes.current(ip, svc)
 		if c, ok := find(planned, func(c ipam.Cleared) bool { return c.Address == renumbered }); ok {
-			why = c.Why
+			cleared = c
 		}
-		d.Cleared = append(d.Cleared, ipam.Cleared{Address: ip, Why: why})
+		cleared.Address = ip
+		d.Cleared = append(d.Cleared, cleared)
 	}
 }
 
