@@ -68,16 +68,18 @@ type Cluster struct {
 	// DecodeErrors say which of these objects lack their spec or status, by "Kind namespace/name".
 	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`
 
-	// Remembered are the deleted Services that get their IPs back if they are created again.
+	// Remembered are the deleted or displaced Services that can get their IPs back.
 	Remembered []RememberedService `json:"remembered,omitempty"`
 }
 
-// RememberedService is a deleted Service, with the IPs that the controller keeps for it until a deadline.
+// RememberedService is a deleted or displaced Service, with the IPs that the controller keeps for it until a deadline.
 type RememberedService struct {
 	Namespace string       `json:"namespace"`
 	Name      string       `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Until     metav1.Time  `json:"until"`
+	// Displaced means that a pool edit took the IPs away.
+	Displaced bool `json:"displaced,omitempty"`
 }
 
 // ComponentPod is a Pod of Herald.
@@ -105,9 +107,10 @@ func (c *Cluster) snapshot(services map[model.ServiceKey]*corev1.Service) (model
 	s, problems := snapshot.Build(c.objects(), options)
 	for _, m := range c.Remembered {
 		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		// The controller drops the entry as soon as the Service has an IP again.
-		if svc := services[key]; svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
-			s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses})
+		// The controller drops the entry of a deleted Service as soon as it has an IP again.
+		if svc := services[key]; m.Displaced || svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
+			s.Remembered = append(s.Remembered,
+				model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
 		}
 	}
 	return s, problems

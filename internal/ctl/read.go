@@ -195,16 +195,17 @@ func (r *reader) readJournal() {
 		hasIP[keyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
 	}
 	for _, m := range journal.Memos(&stored) {
-		if m.Until.After(c.Taken.Time) && !hasIP[m.Key] {
+		if m.Until.After(c.Taken.Time) && (m.Displaced || !hasIP[m.Key]) {
 			c.Remembered = append(c.Remembered, RememberedService{
 				Namespace: m.Key.Namespace,
 				Name:      m.Key.Name,
 				Addresses: m.Addresses,
 				Until:     metav1.NewTime(m.Until),
+				Displaced: m.Displaced,
 			})
 		}
 	}
-	slices.SortFunc(c.Remembered, func(a, b RememberedService) int {
+	slices.SortStableFunc(c.Remembered, func(a, b RememberedService) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -21,22 +22,23 @@ type Renumbering struct {
 	Dropped []string
 	// Adopted are the Services that get an IP from a pool in place of one that another load balancer has left.
 	Adopted []string
+	// Restored are the Services that exchange their IPs for those that a recent pool edit took from them.
+	Restored []string
 }
 
-// Renumbering runs the allocator as if these pools replaced the cluster's. It leaves out the Services that Herald would
-// not touch.
-func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
+// Renumbering runs the allocator on next, which is the cluster with another configuration. It leaves out the Services
+// that Herald would not touch.
+func (c *Cluster) Renumbering(next *Cluster) Renumbering {
+	pools := next.Pools
 	var r Renumbering
 	if len(pools) == 0 && len(c.Pools) == 0 {
 		return r
 	}
 	poolIPs := c.PoolIPs()
-	next := *c
-	next.Pools = pools
-	v := NewView(&next)
+	v := NewView(next)
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
-		d := v.decision(svc.Key)
+		d := v.ipam.DecisionOf(svc.Key)
 		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || d.Reason.Code == reason.OtherLoadBalancer {
 			continue
 		}
@@ -50,6 +52,8 @@ func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
 			r.Dropped = append(r.Dropped, svc.Key.String())
 		case !slices.ContainsFunc(svc.Assigned, isLost):
 			r.Kept = append(r.Kept, svc.Key.String())
+		case onlyReturns(d):
+			r.Restored = append(r.Restored, svc.Key.String())
 		case isLeftover && getsIP:
 			r.Adopted = append(r.Adopted, svc.Key.String())
 		default:
@@ -57,6 +61,49 @@ func (c *Cluster) Renumbering(pools []*v1beta1.IPAddressPool) Renumbering {
 		}
 	}
 	return r
+}
+
+// onlyReturns reports whether a Service loses IPs, and gets a former one back for each.
+func onlyReturns(d *ipam.Decision) bool {
+	return len(d.Cleared) > 0 && !slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return !c.Exchanged })
+}
+
+// LosingAdvertisement names the Services that have more IPs without an advertisement in next than they have now.
+func (c *Cluster) LosingAdvertisement(next *Cluster) (names []string) {
+	before, after := NewView(c), NewView(next)
+	for i := range after.snap.Services {
+		svc := &after.snap.Services[i]
+		if len(svc.Assigned) > 0 && !svc.Deleting && after.countUnadvertised(svc) > before.countUnadvertised(svc) {
+			names = append(names, svc.Key.String())
+		}
+	}
+	return names
+}
+
+// countUnadvertised counts the IPs that the allocator plans for a Service, and that no advertisement selects.
+func (v *View) countUnadvertised(svc *model.Service) (count int) {
+	d := v.ipam.DecisionOf(svc.Key)
+	for _, ip := range d.Addresses {
+		advertises := func(p model.Pool) bool {
+			return p.Contains(ip) && slices.Contains(d.Pools, p.Name) && v.hasAdvertisement(p.Name, svc)
+		}
+		if !slices.ContainsFunc(v.snap.Pools, advertises) {
+			count++
+		}
+	}
+	return count
+}
+
+// hasAdvertisement reports whether an advertisement selects the pool, the Service and at least one node.
+func (v *View) hasAdvertisement(pool string, svc *model.Service) bool {
+	selects := func(s model.Scope) bool {
+		return s.SelectsPool(pool) && s.SelectsService(svc.Labels) &&
+			slices.ContainsFunc(v.snap.Nodes, func(n model.Node) bool { return s.SelectsNode(n.Labels) })
+	}
+	withL2 := func(ad model.L2Advertisement) bool { return selects(ad.Scope) }
+	withBGP := func(ad model.BGPAdvertisement) bool { return selects(ad.Scope) }
+	return slices.ContainsFunc(v.snap.L2Advertisements, withL2) ||
+		slices.ContainsFunc(v.snap.BGPAdvertisements, withBGP)
 }
 
 // IPSet is a set of IPs.

@@ -4,12 +4,12 @@ package install
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
@@ -31,37 +31,58 @@ func (l chartLists) deletes(value string, object metav1.Object) bool {
 	return isSet && chartobject.CreatedFor(value, object) && !l.has(value, object.GetName())
 }
 
-// poolsAfter returns the pools that will exist once the controller has applied the lists.
-func (l chartLists) poolsAfter(live *ctl.Cluster) ([]*v1beta1.IPAddressPool, error) {
-	isDeleted := func(pool *v1beta1.IPAddressPool) bool { return l.deletes(valuePools, pool) }
-	pools := slices.DeleteFunc(slices.Clone(live.Pools), isDeleted)
-	for _, entry := range l[valuePools] {
-		want, err := poolOf(entry)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", valuePools, entry.Name, err)
-		}
-		want.Namespace = live.Namespace
-		i := slices.IndexFunc(pools, func(pool *v1beta1.IPAddressPool) bool { return pool.Name == entry.Name })
-		switch {
-		case i < 0:
-			want.CreationTimestamp = live.Taken
-			pools = append(pools, want)
-		case !chartobject.IsCurrent(pools[i], want):
-			want.CreationTimestamp = pools[i].CreationTimestamp
-			want.Status = pools[i].Status // it has the DHCP leases and IPv6 prefixes
-			pools[i] = want
+// appliedTo returns the cluster as it will be once the controller has applied the lists.
+func (l chartLists) appliedTo(live *ctl.Cluster) (*ctl.Cluster, error) {
+	next := *live
+	err := errors.Join(
+		applyList(l, valuePools, &next.Pools, live),
+		applyList(l, "l2Advertisements", &next.L2Advertisements, live),
+		applyList(l, "bgpAdvertisements", &next.BGPAdvertisements, live),
+		applyList(l, "bgpPeers", &next.Peers, live),
+		applyList(l, "bfdProfiles", &next.BFDProfiles, live),
+		applyList(l, "communities", &next.Communities, live),
+	)
+	for _, pool := range next.Pools {
+		if i := indexOfName(live.Pools, pool.Name); i >= 0 {
+			pool.Status = live.Pools[i].Status // it has the DHCP leases and IPv6 prefixes
 		}
 	}
-	return pools, nil
+	return &next, err
 }
 
-func poolOf(entry chartobject.Entry) (*v1beta1.IPAddressPool, error) {
-	encoded, err := json.Marshal(entry.Object(valuePools).Object)
-	if err != nil {
-		return nil, err
+// applyList replaces a list of objects with a copy that reflects the named value. Changed objects have no status.
+func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *ctl.Cluster) error {
+	objects := slices.DeleteFunc(slices.Clone(*list), func(object T) bool { return l.deletes(value, object) })
+	for _, entry := range l[value] {
+		want, err := objectOf[T](entry, value)
+		if err != nil {
+			return fmt.Errorf("%s: %s: %w", value, entry.Name, err)
+		}
+		want.SetNamespace(live.Namespace)
+		switch i := indexOfName(objects, entry.Name); {
+		case i < 0:
+			want.SetCreationTimestamp(live.Taken)
+			objects = append(objects, want)
+		case !chartobject.IsCurrent(objects[i], want):
+			want.SetCreationTimestamp(objects[i].GetCreationTimestamp())
+			objects[i] = want
+		}
 	}
-	pool := &v1beta1.IPAddressPool{}
-	return pool, json.Unmarshal(encoded, pool)
+	*list = objects
+	return nil
+}
+
+func indexOfName[T metav1.Object](objects []T, name string) int {
+	return slices.IndexFunc(objects, func(object T) bool { return object.GetName() == name })
+}
+
+func objectOf[T metav1.Object](entry chartobject.Entry, value string) (object T, err error) {
+	encoded, err := json.Marshal(entry.Object(value).Object)
+	if err != nil {
+		return object, err
+	}
+	err = json.Unmarshal(encoded, &object)
+	return object, err
 }
 
 // unlistedRanges returns the ranges of the pools that the values neither define nor delete.
@@ -118,8 +139,26 @@ func checkRenumbering(r ctl.Renumbering) preflight.Result {
 			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(r.Adopted),
 			Fix:      "To keep these IPs, see: heraldctl migrate from --help",
 		}
+	case len(r.Restored) > 0:
+		return preflight.Result{
+			Severity: preflight.Warning,
+			Message:  "Herald will restore the IPs that a recent pool edit took from " + preflight.List(r.Restored),
+			Fix:      "To keep a current IP, leave it in a pool and request it with metallb.io/loadBalancerIPs.",
+		}
 	case len(r.Kept) == 0:
 		return preflight.Pass("no Service has an IP from a pool")
 	}
 	return preflight.Pass("unchanged for %s", preflight.List(r.Kept))
+}
+
+// checkAdvertisements fails if there are Services that would lose their advertisement.
+func checkAdvertisements(losing []string) preflight.Result {
+	if len(losing) == 0 {
+		return preflight.Pass("no Service loses its advertisement")
+	}
+	return preflight.Result{
+		Severity: preflight.Failure,
+		Message:  "no valid advertisement in the new configuration covers " + preflight.List(losing),
+		Fix:      "Check the pool names and selectors in l2Advertisements and bgpAdvertisements.",
+	}
 }

@@ -17,6 +17,7 @@ const clusterWithService = `
 namespace: lb
 taken: "2026-03-01T12:00:00Z"
 namespaces: [{metadata: {name: a}}]
+nodes: [{metadata: {name: node1}}]
 services:
 - metadata: {name: web, namespace: a, annotations: {metallb.io/ip-allocated-from-pool: default}}
   spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ipFamilies: [IPv4]}
@@ -69,14 +70,14 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 	} {
 		live := decode[*ctl.Cluster](t, clusterWithService)
 		var err error
-		if live.Pools, err = decode[chartLists](t, pools(tt.before)).poolsAfter(live); err != nil {
+		if live, err = decode[chartLists](t, pools(tt.before)).appliedTo(live); err != nil {
 			t.Fatal(err)
 		}
 		if tt.since != nil {
 			tt.since(live.Pools[0])
 		}
 		lists := decode[chartLists](t, tt.after)
-		after, err := lists.poolsAfter(live)
+		after, err := lists.appliedTo(live)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,15 +114,70 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 		live := decode[*ctl.Cluster](t, clusterWithService)
 		live.Services[0].Annotations = nil
 		var err error
-		if live.Pools, err = decode[chartLists](t, tt.before).poolsAfter(live); err != nil {
+		if live, err = decode[chartLists](t, tt.before).appliedTo(live); err != nil {
 			t.Fatal(err)
 		}
-		after, err := decode[chartLists](t, tt.after).poolsAfter(live)
+		after, err := decode[chartLists](t, tt.after).appliedTo(live)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := checkRenumbering(live.Renumbering(after)); got.Severity != tt.want {
 			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func applied(t *testing.T, live *ctl.Cluster, values string) *ctl.Cluster {
+	t.Helper()
+	next, err := decode[chartLists](t, values).appliedTo(live)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+func TestLosingAdvertisement(t *testing.T) {
+	t.Parallel()
+	const (
+		pool    = "ipAddressPools: [{name: default, spec: {addresses: [192.0.2.0/28]}}]\n"
+		renamed = "ipAddressPools: [{name: lan, spec: {addresses: [192.0.2.0/28]}}]\n"
+		none    = "l2Advertisements: []\n"
+	)
+	l2 := func(spec string) string { return "l2Advertisements: [{name: all, spec: {" + spec + "}}]" }
+	for name, tt := range map[string]struct {
+		before, after string
+		loses         bool
+	}{
+		"value unset":        {l2(""), pool, false},
+		"never advertised":   {none, none, false},
+		"switched to BGP":    {l2(""), none + "bgpAdvertisements: [{name: all}]", false},
+		"renamed everywhere": {l2("ipAddressPools: [default]"), renamed + l2("ipAddressPools: [lan]"), false},
+		"only pool renamed":  {l2("ipAddressPools: [default]"), renamed, true},
+		"deleted":            {l2(""), none, true},
+		"mistyped pool":      {l2(""), l2("ipAddressPools: [other]"), true},
+		"other Services":     {l2(""), l2("serviceSelectors: [{matchLabels: {a: b}}]"), true},
+		"no node":            {l2(""), l2("nodeSelectors: [{matchLabels: {a: b}}]"), true},
+	} {
+		live := applied(t, decode[*ctl.Cluster](t, clusterWithService), pool+tt.before)
+		got := checkAdvertisements(live.LosingAdvertisement(applied(t, live, tt.after)))
+		if (got.Severity == preflight.Failure) != tt.loses {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+// An upgrade that undoes a pool edit changes IPs, but must not be refused.
+func TestUndoIsReported(t *testing.T) {
+	t.Parallel()
+	const displaced = "remembered: [{namespace: a, name: web, addresses: [198.51.100.7], displaced: true}]"
+	pool := func(ranges string) string {
+		return "ipAddressPools: [{name: default, spec: {addresses: [" + ranges + "]}}]"
+	}
+	live := applied(t, decode[*ctl.Cluster](t, clusterWithService+displaced), pool("192.0.2.0/28"))
+	for _, ranges := range []string{"198.51.100.0/28", "198.51.100.0/28, 192.0.2.0/28"} {
+		got := checkRenumbering(live.Renumbering(applied(t, live, pool(ranges))))
+		if got.Severity != preflight.Warning || !strings.Contains(got.Message, "restore") {
+			t.Errorf("%s: got %+v", ranges, got)
 		}
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -54,9 +53,9 @@ type Plan struct {
 	release   *release
 	workloads *workloads
 	inventory *inventory
-	// live has the objects that the allocator reads, and pools those that will replace its pools.
-	live  *ctl.Cluster
-	pools []*v1beta1.IPAddressPool
+	// live has the objects that the allocator reads, and next is the same cluster with the new values applied.
+	live *ctl.Cluster
+	next *ctl.Cluster
 	// ranges are those in the values.
 	ranges      []poolRange
 	createsPool bool
@@ -101,7 +100,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 		return nil, err
 	}
 	p.inventory.poolIPs = p.live.PoolIPs()
-	if p.pools, err = p.workloads.lists.poolsAfter(p.live); err != nil {
+	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
 		return nil, err
 	}
 	if upgrade {
@@ -151,6 +150,9 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 		in.report(deletionsCheck, deletions)
 	}
 	in.checkAssignedIPs(p)
+	if losing := p.live.LosingAdvertisement(p.next); p.upgrade || len(losing) > 0 {
+		in.report(advertisementsCheck, checkAdvertisements(losing))
+	}
 	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
 	if firstPool || p.changesClass() || !p.upgrade {
 		in.report(othersCheck, p.inventory.checkOthers(p.workloads.class(), p.createsPool))
@@ -165,7 +167,7 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	if wrongClass {
 		in.report(assignedIPsCheck, class)
 	}
-	r := p.live.Renumbering(p.pools)
+	r := p.live.Renumbering(p.next)
 	renumbering := checkRenumbering(r)
 	showsPass := !wrongClass && (p.upgrade || len(r.Kept) > 0)
 	if renumbering.Severity != preflight.Passed || showsPass {

@@ -12,22 +12,23 @@ import (
 type check string
 
 const (
-	announcementCheck check = "announcement"
-	assignedIPsCheck  check = "assigned-ips"
-	bgpCheck          check = "bgp"
-	dataPlaneCheck    check = "data-plane"
-	deletionsCheck    check = "deletions"
-	freeIPsCheck      check = "free-ips"
-	imagesCheck       check = "images"
-	nodesCheck        check = "nodes"
-	othersCheck       check = "other-load-balancers"
-	portsCheck        check = "ports"
-	rangesCheck       check = "ranges"
-	strictARPCheck    check = "strict-arp"
-	subnetCheck       check = "subnet"
-	testServiceCheck  check = "test-service"
-	valuesCheck       check = "values"
-	versionCheck      check = "version"
+	advertisementsCheck check = "advertisements"
+	announcementCheck   check = "announcement"
+	assignedIPsCheck    check = "assigned-ips"
+	bgpCheck            check = "bgp"
+	dataPlaneCheck      check = "data-plane"
+	deletionsCheck      check = "deletions"
+	freeIPsCheck        check = "free-ips"
+	imagesCheck         check = "images"
+	nodesCheck          check = "nodes"
+	othersCheck         check = "other-load-balancers"
+	portsCheck          check = "ports"
+	rangesCheck         check = "ranges"
+	strictARPCheck      check = "strict-arp"
+	subnetCheck         check = "subnet"
+	testServiceCheck    check = "test-service"
+	valuesCheck         check = "values"
+	versionCheck        check = "version"
 
 	// kubernetesCheck cannot be ignored, because the chart requires the same version.
 	kubernetesCheck check = "kubernetes"
@@ -36,9 +37,9 @@ const (
 // IgnorableChecks returns the sorted names that --ignore-checks accepts.
 func IgnorableChecks() (names []string) {
 	for _, name := range []check{
-		announcementCheck, assignedIPsCheck, bgpCheck, dataPlaneCheck, deletionsCheck, freeIPsCheck, imagesCheck,
-		nodesCheck, othersCheck, portsCheck, rangesCheck, strictARPCheck, subnetCheck, testServiceCheck, valuesCheck,
-		versionCheck,
+		advertisementsCheck, announcementCheck, assignedIPsCheck, bgpCheck, dataPlaneCheck, deletionsCheck,
+		freeIPsCheck, imagesCheck, nodesCheck, othersCheck, portsCheck, rangesCheck, strictARPCheck, subnetCheck,
+		testServiceCheck, valuesCheck, versionCheck,
 	} {
 		names = append(names, string(name))
 	}
