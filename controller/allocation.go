@@ -237,7 +237,7 @@ func (r *allocationReconciler) plan(
 	frozenPools []string,
 ) (writes []status.Write, expiry time.Duration) {
 	started := time.Now()
-	snap, problems := snapshot.Build(objs, r.opts.Options)
+	snap, problems, accepted := snapshot.BuildAndAccept(objs, r.opts.Options)
 	for _, name := range frozenPools {
 		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true})
 	}
@@ -274,6 +274,7 @@ func (r *allocationReconciler) plan(
 		Now:       now,
 		InFlight:  r.writer.InFlight(),
 		Pools:     pools,
+		Accepted:  accepted,
 	})
 	r.audit.observe(objs.Services, r.opts.Options)
 	r.audit.follow(plan.Services, writes)

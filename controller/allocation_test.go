@@ -245,7 +245,7 @@ func TestGuard(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			// It has not just gone: see TestGuardWaitsForMore.
-			g := &guard{definitions: &tt.answer, missing: map[string]bool{"gone": true}}
+			g := &guard{definitions: &tt.answer, existing: map[string]bool{"main": true}}
 			frozen, again, err := g.check(t.Context(), snapshot.Objects{
 				Pools:    tt.pools,
 				Services: []*corev1.Service{tt.service},
@@ -270,6 +270,23 @@ func TestGuardIgnoresInventedPools(t *testing.T) {
 	if diff := cmp.Diff(map[string]bool{"a": true, "b": true},
 		missingPools(services, map[string]bool{"main": true})); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
+	}
+}
+
+// A user who keeps writing new pool names into the annotation does not extend the grace period.
+func TestGuardIgnoresChangingAnnotation(t *testing.T) {
+	t.Parallel()
+	g := &guard{definitions: &fakeDefinitions{}}
+	now := time.Now()
+	for _, name := range []string{"main", "forged-1", "forged-2"} {
+		frozen, _, err := g.check(t.Context(), snapshot.Objects{
+			Pools:    []*v1beta1.IPAddressPool{pool("main")},
+			Services: []*corev1.Service{service("web", name)},
+		}, now)
+		if err != nil || len(frozen) > 0 {
+			t.Errorf("annotation %q: frozen pools %v, error %v; want none", name, frozen, err)
+		}
+		now = now.Add(deletionGrace)
 	}
 }
 

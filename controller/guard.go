@@ -96,8 +96,10 @@ func (g *guard) observe(objs snapshot.Objects, now time.Time) {
 		created[name] = g.created[name]
 	}
 	poolDeleted := !isSubset(g.existing, existing)
-	newlyMissing := !isSubset(missing, g.missing) // a new leader has not seen the deletion
-	if poolDeleted || newlyMissing {
+	// A new leader has not seen the deletion, and after all pools were gone, they return one by one. A new name in an
+	// annotation must not restart the grace period, because any user can write one.
+	firstPools := len(g.existing) == 0
+	if poolDeleted || firstPools {
 		g.graceUntil = now.Add(deletionGrace)
 	}
 	g.created = created

@@ -22,7 +22,6 @@ type oracle struct {
 	frozen map[string]bool // pools that hand out nothing
 	ages   []svc           // oldest first
 	list   []pool          // oldest first
-	anyBad bool            // one of them is frozen
 	owners [2][last + 1]*pool
 
 	holders map[netip.Addr]*resvIntent // who keeps an address after the plan
@@ -47,12 +46,11 @@ func newOracle(r *view) *oracle {
 		clash := slices.ContainsFunc(p.in.segments, func(s segment) bool {
 			return slices.ContainsFunc(claimed, s.overlaps)
 		})
-		if !clash {
+		if !clash && !p.in.typo {
 			claimed = append(claimed, p.in.segments...)
 		}
 		o.frozen[p.in.name] = clash || p.in.typo || p.in.deleting
 		if o.frozen[p.in.name] {
-			o.anyBad = true
 			continue
 		}
 		for _, s := range p.in.segments {
@@ -110,10 +108,12 @@ func (o *oracle) shields(s svc, a netip.Addr) bool {
 	if o.unsure(s.in, a) {
 		return true
 	}
+	if _, ok := o.valid(a); ok {
+		return false
+	}
 	named := from(s, a)
 	fromFrozen := slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
-	mayBeFromFrozen := len(named) == 0 && o.anyBad
-	return o.frozenAt(a) || fromFrozen || mayBeFromFrozen
+	return o.frozenAt(a) || fromFrozen
 }
 
 // from returns the pools that a came from, by the annotation of s.
@@ -297,15 +297,5 @@ func (o *oracle) excluded(s svc, a netip.Addr, counts func(t svc, a netip.Addr) 
 
 // onlyKept reports whether t has a because of a frozen pool: nobody may join.
 func (o *oracle) onlyKept(t svc, a netip.Addr) bool {
-	if !o.allows(t.in, a) && !o.unsure(t.in, a) {
-		return true
-	}
-	p, ok := o.valid(a)
-	asksForPool := ok && p.name == t.in.askPool && !t.in.invalid
-	if asksForPool && (len(t.in.askAddrs) > 0 || o.feasible(t.in)) {
-		return false // it has what it asks for
-	}
-	return slices.Contains(assigned(t), a) && slices.ContainsFunc(from(t, a), func(name string) bool {
-		return o.frozen[name] && o.pools[name].in.contains(a)
-	})
+	return !o.allows(t.in, a) && !o.unsure(t.in, a)
 }

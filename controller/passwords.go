@@ -16,8 +16,10 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // passwordReconciler lets the speakers read the Secrets that BGPPeers refer to, and no others. RBAC can select Secrets
@@ -82,6 +84,10 @@ func passwordSecrets(peers []v1beta2.BGPPeer) []string {
 	for i := range peers {
 		if name := peers[i].Spec.PasswordSecret.Name; name != "" {
 			names = append(names, name)
+		}
+		accepted := snapshot.AcceptedSpec[v1beta1.BGPPeerSpec](peers[i].Status.Accepted)
+		if accepted != nil && accepted.PasswordSecret.Name != "" {
+			names = append(names, accepted.PasswordSecret.Name) // it stays in use after an invalid edit
 		}
 	}
 	slices.Sort(names)

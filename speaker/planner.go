@@ -180,7 +180,9 @@ func (r *planReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 // planFromCluster builds a snapshot from the cached objects, and applies the plan for it.
 func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	self := model.NodeName(r.opts.NodeName)
-	snap, problems := snapshot.Build(objs, r.opts.Options)
+	options := r.opts.Options
+	options.FollowController = true
+	snap, problems := snapshot.Build(objs, options)
 	input := planInput{
 		Node:     self,
 		Peers:    findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),

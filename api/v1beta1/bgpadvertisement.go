@@ -41,22 +41,21 @@ type BGPAdvertisement struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLength) || self.aggregationLength == 32",fieldPath=".aggregationLength",messageExpression="'aggregationLength ' + '0123456789'.substring(self.aggregationLength / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLength % 10, self.aggregationLength % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 32, or remove serviceSelectors'"
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128",fieldPath=".aggregationLengthV6",messageExpression="'aggregationLengthV6 ' + '0123456789'.substring(self.aggregationLengthV6 / 100 % 10, self.aggregationLengthV6 / 100 % 10 + (self.aggregationLengthV6 < 100 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6 < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 % 10, self.aggregationLengthV6 % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 128, or remove serviceSelectors'"
 type BGPAdvertisementSpec struct {
-	// aggregationLength is the advertised IPv4 prefix length.
+	// aggregationLength is the advertised IPv4 prefix length. The prefix must not be wider than a pool's range.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	AggregationLength *int32 `json:"aggregationLength,omitempty"`
 
-	// aggregationLengthV6 is the advertised IPv6 prefix length.
+	// aggregationLengthV6 is the advertised IPv6 prefix length. The prefix must not be wider than a pool's range.
 	// +optional
 	// +kubebuilder:default=128
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=128
 	AggregationLengthV6 *int32 `json:"aggregationLengthV6,omitempty"`
 
-	// localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements with serviceSelectors, the
-	// highest wins.
+	// localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements, the highest wins.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
@@ -76,7 +75,7 @@ type BGPAdvertisementSpec struct {
 	// +kubebuilder:validation:Maximum=4294967295
 	MED uint32 `json:"med,omitempty"`
 
-	// communities are standard (64512:100), large (large:64512:1:2) or Community aliases.
+	// communities are standard (64512:100), large (large:64512:1:2), well-known (no-export) or Community aliases.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=250

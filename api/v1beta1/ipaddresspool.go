@@ -208,6 +208,10 @@ type IPAddressPoolStatus struct {
 	// +optional
 	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
+	// accepted is the version in effect. It stays in effect after an invalid edit.
+	// +optional
+	Accepted AcceptedVersion `json:"accepted,omitzero"`
+
 	// conditions contains Valid.
 	// +optional
 	// +listType=map

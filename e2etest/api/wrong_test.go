@@ -77,7 +77,7 @@ func TestWrongObjects(t *testing.T) {
 	for _, u := range documents(t, wrongObjects) {
 		c.prints(t, resourceOf(u), u.GetNamespace(), u.GetName(), validCondition+allocatedCondition, want[u.GetName()])
 	}
-	c.event(t, herald, "overlap", `^Warning Invalid .*older pool`)
+	c.event(t, herald, "overlap", `^Warning Invalid .*another pool`)
 	c.event(t, herald, "no-pool", `^Warning Invalid .*no-such-pool`)
 	c.event(t, "default", "asks-nonsense", `^Warning LoadBalancerFailed `)
 	c.says(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`,
@@ -94,9 +94,11 @@ func TestWrongObjects(t *testing.T) {
 		}
 	}
 
-	// A mistake in a pool freezes the pool, and takes nothing away. Repaired, the pool works again.
+	// After an invalid edit, the last valid version of a pool still assigns IPs.
 	c.changePool(t, "good-pool", `{"spec":{"addresses":["192.168.2.160/28","192.168.2.128/28"]}}`)
-	c.prints(t, pools, herald, "good-pool", validCondition, `^False PoolOverlap `)
+	c.prints(t, pools, herald, "good-pool", validCondition, `^False PoolOverlap .*generation 1, stays in effect`)
+	c.asks(t, "default", "after-edit", "metallb.io/address-pool: good-pool")
+	c.shows(t, "default", "after-edit", "192.168.2.160")
 	c.caughtUp(t)
 	c.shows(t, "default", "my-lb", "192.168.2.128")
 	c.shows(t, "default", "right", "192.168.2.129")

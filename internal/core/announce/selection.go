@@ -175,11 +175,11 @@ func (s *selection) selectedByAll(sets []adSet) []Candidate {
 	return candidates
 }
 
-// poolsOf returns the name of the pool of a Service's IP. An IP from a pool that is frozen now still belongs to that
-// pool, even if another pool contains it. If no pool contains the IP, it belongs to the pools that the Service names.
+// poolsOf returns the name of the pool of a Service's IP. If no valid pool contains the IP, it belongs to the pools
+// that the Service names, or else to a frozen pool that contains it.
 func (s *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
-	for _, name := range svc.AssignedPools {
-		if pool := s.pools[name]; pool != nil && pool.Contains(ip) {
+	for _, name := range svc.AssignedPools { // a shortcut: valid pools are disjoint
+		if pool := s.pools[name]; pool != nil && !pool.Frozen && pool.Contains(ip) {
 			return []string{name}
 		}
 	}

@@ -228,6 +228,9 @@ func (p *planner) controlPlanePrefixes(s *Session) []netip.Prefix {
 
 // aggregate returns the prefix that an advertisement announces for an IP.
 func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
+	if slices.ContainsFunc(ad.Unaggregated, func(r model.Range) bool { return r.Contains(ip) }) {
+		return netip.PrefixFrom(ip, ip.BitLen())
+	}
 	bits := ad.AggregationLengthV6
 	if ip.Is4() {
 		bits = ad.AggregationLength
@@ -244,7 +247,6 @@ func (p *planner) attributes(sources []announce.Announcement, shuttingDown bool)
 		ad := p.advertisement(a)
 		if !merged[a.Advertisement] {
 			merged[a.Advertisement] = true
-			// Advertisements that select all Services cannot differ here: package snapshot rejects that as a conflict.
 			out.LocalPref = max(out.LocalPref, ad.LocalPref)
 			out.Prepend = max(out.Prepend, ad.Prepend)
 			out.MED = max(out.MED, ad.MED)

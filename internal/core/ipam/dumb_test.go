@@ -231,10 +231,11 @@ func (d *dumb) keep(s *dumbService) {
 
 func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 	a := s.Assigned[i]
-	if p := d.container(a); p != nil && slices.Contains(addresses(p, model.FamilyOf(a)), a) {
-		if d.admits(p, s) && !d.loses(p, s, a) {
+	if p := d.container(a); p != nil {
+		if slices.Contains(addresses(p, model.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
 			return dumbAddress{a, p.Name, false}
 		}
+		return dumbAddress{}
 	}
 	names := s.AssignedPools
 	if len(names) == len(s.Assigned) {
@@ -247,15 +248,10 @@ func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 			}
 		}
 	}
-	frozen := false
 	for _, p := range d.snap.Pools {
 		if p.Frozen && p.Contains(a) {
 			return dumbAddress{a, p.Name, true}
 		}
-		frozen = frozen || p.Frozen
-	}
-	if frozen && len(s.AssignedPools) == 0 {
-		return dumbAddress{a, "", true}
 	}
 	return dumbAddress{}
 }

@@ -122,8 +122,6 @@ func (svc *service) describe() string {
 		a := &svc.has[f]
 		switch {
 		case !a.ip.IsValid():
-		case a.pool == nil:
-			parts = append(parts, a.ip.String()+" from a pool that is currently unreadable")
 		case a.pool.Frozen:
 			parts = append(parts, fmt.Sprintf("%s from pool %q, which is currently invalid", a.ip, a.pool.Name))
 		default:

@@ -3,6 +3,7 @@
 package ipam
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -145,46 +146,26 @@ func (s *slot) whyEvicted(svc *service) string {
 }
 
 // poolOfAssigned returns the pool of the i-th assigned IP of svc. If no pool lets svc keep the IP,
-// why says so. A nil pool with an empty why means a frozen pool that cannot be identified.
+// why says so.
 //
-// The first rule that applies decides:
-//
-//  1. the pool that svc requests, if it contains the IP;
-//  2. the frozen pool that the annotation names, if it contains the IP;
-//  3. a valid pool that contains the IP and admits svc;
-//  4. the frozen pool that the annotation names (its ranges may be unreadable);
-//  5. a frozen pool that contains the IP;
-//  6. without the annotation: any frozen pool.
+// Any user can write the ip-allocated-from-pool annotation, so it counts only if no valid pool contains the IP.
 func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	ip := svc.spec.Assigned[i]
-	valid := p.pools.poolOf(ip)
-	revoked := "no pool contains it"
-	if valid != nil {
-		revoked = valid.whyRevoked(svc, ip)
+	if valid := p.pools.poolOf(ip); valid != nil {
+		why = valid.whyRevoked(svc, ip)
+		if why == "" && valid != svc.request.pool && !valid.stillAdmits(svc) {
+			why = valid.whyNotAdmitted(svc.ns)
+		}
+		return valid, why
 	}
-	annotated := p.annotatedFrozenPool(svc, i)
-	switch {
-	case revoked == "" && valid == svc.request.pool:
-		return valid, ""
-	case annotated != nil && annotated.Contains(ip):
-		// Not even a pool that has grown over the frozen one takes the IP: the
-		// mistake may be in either of them.
-		return annotated, ""
-	case revoked == "" && valid.stillAdmits(svc):
-		return valid, ""
-	case annotated != nil:
-		return annotated, ""
+	containing := p.pools.frozenPoolOf(ip)
+	if containing != nil {
+		why = containing.whyNodePortTaken(svc, ip)
 	}
-	frozen := p.pools.frozenPoolOf(ip)
-	switch {
-	case frozen != nil:
-		return frozen, ""
-	case len(svc.spec.AssignedPools) == 0 && slices.ContainsFunc(p.pools.all, (*pool).frozen):
-		return nil, ""
-	case revoked == "":
-		return nil, valid.whyNotAdmitted(svc.ns)
+	if frozen := cmp.Or(p.annotatedFrozenPool(svc, i), containing); frozen != nil {
+		return frozen, why
 	}
-	return nil, revoked
+	return nil, "no pool contains it"
 }
 
 // annotatedFrozenPool returns the frozen pool that the annotation ip-allocated-from-pool names for

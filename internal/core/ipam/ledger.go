@@ -27,7 +27,7 @@ type ledger struct {
 // slot is an IP or a pending lease, with the Services that have it.
 type slot struct {
 	resource
-	pool   *pool                   // nil means a frozen pool that cannot be identified
+	pool   *pool                   // nil if only untouched Services have it
 	key    string                  // the sharing key of the users
 	users  []*service              // in the order in which they kept or got it
 	oldest *service                // the oldest of the users

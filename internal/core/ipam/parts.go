@@ -222,9 +222,6 @@ func (p *planner) mergedDecision(parts []service) Decision {
 		merged.PendingLease = cmp.Or(merged.PendingLease, d.PendingLease)
 		merged.SharingProperties = cmp.Or(merged.SharingProperties, d.SharingProperties)
 	}
-	if slices.ContainsFunc(parts, func(part service) bool { return part.hasIPOfUnknownPool() }) {
-		merged.Pools = slices.Clone(parts[0].spec.AssignedPools)
-	}
 	merged.Reason = mergedReason(parts, reasons)
 	return merged
 }

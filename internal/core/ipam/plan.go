@@ -86,7 +86,7 @@ type service struct {
 // allocation is a resource that a Service keeps or gets. The zero value means none.
 type allocation struct {
 	resource
-	pool  *pool // nil means a frozen pool that cannot be identified
+	pool  *pool // nil for an untouched Service
 	added bool  // allocated in this plan, as opposed to kept
 }
 

@@ -39,8 +39,7 @@ type pool struct {
 // empty reports whether the pool has neither an IP nor room for a lease.
 func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
-// frozen reports whether the pool allocates nothing new. A nil pool stands for a frozen
-// pool that cannot be identified.
+// frozen reports whether the pool allocates nothing new. That includes a missing pool, which is nil.
 func (p *pool) frozen() bool { return p == nil || p.Frozen }
 
 // admits reports whether the pool's serviceAllocation selects svc.

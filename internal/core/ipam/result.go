@@ -113,19 +113,8 @@ func (d *Decision) addIPs(svc *service) {
 		case a.added:
 			d.Added = append(d.Added, a.ip)
 		}
-		if a.pool != nil {
-			d.Pools = appendMissing(d.Pools, a.pool.Name)
-		}
+		d.Pools = appendMissing(d.Pools, a.pool.Name)
 	}
-	if svc.hasIPOfUnknownPool() {
-		// Whatever the annotation says, it is better than a guess.
-		d.Pools = slices.Clone(svc.spec.AssignedPools)
-	}
-}
-
-// hasIPOfUnknownPool reports whether svc keeps an IP from a frozen pool that cannot be identified.
-func (svc *service) hasIPOfUnknownPool() bool {
-	return slices.ContainsFunc(svc.has[:], func(a allocation) bool { return a.ip.IsValid() && a.pool == nil })
 }
 
 // waitFor records that svc waits for a lease. With RequireDualStack, a new IPv6 address waits with it.

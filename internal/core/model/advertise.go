@@ -54,6 +54,8 @@ type BGPAdvertisement struct {
 	// WeightByEndpoints adds a link-bandwidth community in proportion to the
 	// node's serving endpoints.
 	WeightByEndpoints bool
+	// Unaggregated are ranges that are too small for the aggregation length. Their IPs get host routes.
+	Unaggregated []Range `json:",omitempty"`
 }
 
 // LargeCommunity is a BGP large community (RFC 8092).

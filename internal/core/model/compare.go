@@ -22,7 +22,8 @@ func (a *L2Advertisement) CompareAnnouncement(b *L2Advertisement) int {
 	)
 }
 
-// CompareAnnouncement is L2Advertisement.CompareAnnouncement for BGP.
+// CompareAnnouncement is L2Advertisement.CompareAnnouncement for BGP. It ignores Unaggregated, which follows from the
+// selected pools.
 func (a *BGPAdvertisement) CompareAnnouncement(b *BGPAdvertisement) int {
 	return cmp.Or(
 		slices.CompareFunc(a.NodeSelectors, b.NodeSelectors, compareSelectors),

@@ -29,7 +29,7 @@ func checkAllFieldsCompared[T any](t *testing.T, compare func(a, b *T) int) {
 		forward := compare(&base, &changed)
 		backward := compare(&changed, &base)
 		want := -1
-		if onlySelects(f.path) {
+		if onlySelects(f.path) || strings.HasPrefix(f.path, ".Unaggregated") {
 			want = 0
 		}
 		if forward != want || backward != -want {

@@ -111,8 +111,8 @@ type Pool struct {
 	// LeasedElsewhere are the entries of spec.addresses that contain an IP which a DHCP pool has leased.
 	// Ranges has these entries without the leased IPs.
 	LeasedElsewhere []Range `json:",omitempty"`
-	// Frozen means that the object is invalid, or being deleted. Services keep the IPs that they
-	// have from it, but it allocates no new ones. Ranges may be incomplete or empty then.
+	// Frozen means that the pool has no valid version, is waiting for its ranges, or is being deleted. It allocates no
+	// IPs, but Services keep theirs unless another pool contains them. Ranges may be incomplete or empty then.
 	Frozen bool
 }
 

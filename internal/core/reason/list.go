@@ -121,6 +121,7 @@ const (
 	UnknownCommunity   Code = "UnknownCommunity"
 	DuplicateCommunity Code = "DuplicateCommunity"
 	ConflictingLocal   Code = "ConflictingLocalPref"
+	AggregateTooWide   Code = "AggregateTooWide"
 	BadField           Code = "BadField"
 	AddressOutsidePool Code = "AddressOutsidePools"
 	ReservedByOther    Code = "ReservedByOther"
@@ -563,7 +564,7 @@ func objectReasons() []Info {
 		},
 		{
 			Code: PoolOverlap, Subject: Object,
-			Meaning: "The pool overlaps an older one and allocates no new IPs.",
+			Meaning: "The pool overlaps another one.",
 			Fix:     "Remove the overlap from either pool.",
 		},
 		{
@@ -573,22 +574,27 @@ func objectReasons() []Info {
 		},
 		{
 			Code: UnknownReference, Subject: Object,
-			Meaning: "A referenced object does not exist. An advertisement's other references still apply.",
+			Meaning: "A referenced object does not exist.",
 			Fix:     "Create the object, or fix the name.",
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,
 			Meaning: "A community is invalid.",
-			Fix:     "Use n:n, large:n:n:n or an alias from a Community object.",
+			Fix:     "Use n:n, large:n:n:n, a well-known name or an alias from a Community object.",
 		},
 		{
 			Code: DuplicateCommunity, Subject: Object,
-			Meaning: "An older Community object defines the same name.",
+			Meaning: "Another Community object defines the same name.",
 			Fix:     "Rename one of them.",
 		},
 		{
-			Code: ConflictingLocal, Subject: Object,
-			Meaning: "An older BGPAdvertisement sets a different localPref for the same route.",
+			Code: AggregateTooWide, Subject: Object,
+			Meaning: "An aggregate is wider than the smallest prefix that covers a pool's range.",
+			Fix:     "Increase the aggregation length, or select other pools.",
+		},
+		{
+			Code: ConflictingLocal, Subject: Object, Good: true,
+			Meaning: "Another BGPAdvertisement sets a different localPref for the same route. The highest applies.",
 			Fix:     "Use the same localPref, or separate their nodes or peers.",
 		},
 		{

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -61,13 +62,21 @@ func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) 
 
 // l2Advertisements returns the valid L2Advertisements, sorted by name.
 func (b *builder) l2Advertisements(
-	objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool,
+	objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool, nodes []model.Node,
 ) []model.L2Advertisement {
 	var out []model.L2Advertisement
 	for _, obj := range objs {
-		v := b.validate(KindL2Advertisement, obj)
-		ad := v.l2Advertisement(obj, pools)
-		if !v.invalid {
+		x := versionsOf(KindL2Advertisement, obj, &obj.Spec, obj.Status.Accepted)
+		// A new node or a restarting speaker has not reported its interfaces. That must not admit a rejected edit.
+		strict := x.accepted != nil && !b.opt.FollowController && !equality.Semantic.DeepEqual(x.accepted, x.current)
+		convert := func(v *validator, spec *v1beta1.L2AdvertisementSpec) model.L2Advertisement {
+			ad := v.l2Advertisement(spec, pools)
+			if !v.invalid {
+				v.checkL2Nodes(&ad, nodes, &b.facts, strict)
+			}
+			return ad
+		}
+		if ad, usable := inEffect(b, x, convert); usable {
 			out = append(out, ad)
 		}
 	}
@@ -76,10 +85,9 @@ func (b *builder) l2Advertisements(
 }
 
 func (v *validator) l2Advertisement(
-	obj *v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool,
+	spec *v1beta1.L2AdvertisementSpec, pools []*v1beta1.IPAddressPool,
 ) model.L2Advertisement {
-	spec := &obj.Spec
-	ad := model.L2Advertisement{Name: obj.Name}
+	ad := model.L2Advertisement{Name: v.name}
 	ad.Scope = v.scope(scopeSpec{
 		poolNames:        spec.IPAddressPools,
 		poolSelectors:    spec.IPAddressPoolSelectors,
@@ -118,7 +126,7 @@ func (v *validator) gateway(field, text string, family model.Family) netip.Addr 
 // bgpAdvertisements returns the valid BGPAdvertisements, sorted by name. objs are sorted oldest first, and s must
 // already have its nodes, pools and peers.
 func (b *builder) bgpAdvertisements(
-	objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, s *model.Snapshot,
+	objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases aliasTable, s *model.Snapshot,
 ) []model.BGPAdvertisement {
 	peerNames := make([]string, len(s.Peers))
 	for i, p := range s.Peers {
@@ -126,21 +134,28 @@ func (b *builder) bgpAdvertisements(
 	}
 	var out []model.BGPAdvertisement
 	for _, obj := range objs {
-		v := b.validate(KindBGPAdvertisement, obj)
-		ad := v.bgpAdvertisement(obj, pools, aliases, peerNames)
-		// An empty list means all peers, so it must not result from naming only unknown ones.
-		onlyUnknownPeers := len(obj.Spec.Peers) > 0 && len(ad.Peers) == 0
-		if v.invalid || onlyUnknownPeers {
+		convert := func(v *validator, spec *v1beta1.BGPAdvertisementSpec) *model.BGPAdvertisement {
+			ad := v.bgpAdvertisement(spec, pools, aliases, peerNames)
+			if !v.invalid {
+				v.selectedNodes(s.Nodes, &ad.Scope)
+				v.checkAggregates(&ad, s.Pools, parsePrefixes(obj.Status.Accepted.Aggregates))
+			}
+			if len(spec.Peers) > 0 && len(ad.Peers) == 0 {
+				return nil // it names only unknown peers, and an empty list would mean all
+			}
+			return &ad
+		}
+		ad, usable := inEffect(b, versionsOf(KindBGPAdvertisement, obj, &obj.Spec, obj.Status.Accepted), convert)
+		if !usable || ad == nil {
 			continue
 		}
-		if other := conflictingLocalPref(s, out, &ad); other != nil {
-			v.fail(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
-				"the older advertisement %q sets localPref %d for the same prefix, node and peer: "+
-					"use the same value, or narrow the nodeSelectors or peers of one of them",
+		if other := conflictingLocalPref(s, out, ad); other != nil {
+			v := b.validatorFor(KindBGPAdvertisement, ad.Name)
+			v.note(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
+				"advertisement %q sets localPref %d for the same prefix, node and peer, so the higher value applies",
 				other.Name, other.LocalPref)
-			continue
 		}
-		out = append(out, ad)
+		out = append(out, *ad)
 	}
 	slices.SortFunc(out, func(a, b model.BGPAdvertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
@@ -149,11 +164,10 @@ func (b *builder) bgpAdvertisements(
 // defaultLocalPref is the LOCAL_PREF that a router assumes if the attribute is missing.
 const defaultLocalPref = 100
 
-// bgpAdvertisement converts one object. peers are the names of the valid BGPPeers; it leaves out any others.
+// bgpAdvertisement converts one version. peers are the names of the valid BGPPeers; it leaves out any others.
 func (v *validator) bgpAdvertisement(
-	obj *v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, peers []string,
+	spec *v1beta1.BGPAdvertisementSpec, pools []*v1beta1.IPAddressPool, aliases aliasTable, peers []string,
 ) model.BGPAdvertisement {
-	spec := &obj.Spec
 	scope := scopeSpec{
 		poolNames:        spec.IPAddressPools,
 		poolSelectors:    spec.IPAddressPoolSelectors,
@@ -161,7 +175,7 @@ func (v *validator) bgpAdvertisement(
 		serviceSelectors: spec.ServiceSelectors,
 	}
 	ad := model.BGPAdvertisement{
-		Name:                obj.Name,
+		Name:                v.name,
 		Scope:               v.scope(scope, pools),
 		AggregationLength:   int(ptr.Deref(spec.AggregationLength, 32)),
 		AggregationLengthV6: int(ptr.Deref(spec.AggregationLengthV6, 128)),
@@ -170,7 +184,8 @@ func (v *validator) bgpAdvertisement(
 		MED:                 spec.MED,
 		WeightByEndpoints:   spec.Weighted == v1beta1.BGPWeightedEndpoints,
 	}
-	v.resolveCommunities(&ad, spec.Communities, aliases)
+	// Literal values are recorded, so that the accepted version outlives its aliases.
+	spec.Communities = v.resolveCommunities(&ad, spec.Communities, aliases)
 	for i, name := range spec.Peers {
 		if slices.Contains(peers, name) {
 			ad.Peers = append(ad.Peers, name)

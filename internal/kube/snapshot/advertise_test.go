@@ -120,10 +120,10 @@ func TestBGPAdvertisement(t *testing.T) {
 		problems   []string
 	}{
 		{"defaults", `{}`, []model.BGPAdvertisement{base}, nil},
-		{"all fields", `{aggregationLength: 24, aggregationLengthV6: 64, localPref: 0, asPathPrepend: 3, med: 50, ` +
+		{"all fields", `{aggregationLength: 28, aggregationLengthV6: 64, localPref: 0, asPathPrepend: 3, med: 50, ` +
 			`peers: [r2, r1], weighted: endpoints, communities: ["65535:1", blackhole, far, "large:1:2:3", "65535:1"]}`,
 			with(func(a *model.BGPAdvertisement) {
-				a.AggregationLength = 24
+				a.AggregationLength = 28
 				a.AggregationLengthV6 = 64
 				a.LocalPref = 0
 				a.WeightByEndpoints = true
@@ -146,11 +146,20 @@ func TestBGPAdvertisement(t *testing.T) {
 				`BGPAdvertisement x: UnknownReference: spec.peers[0] "gone": no valid BGPPeer has this name: ` +
 					`create it, or use one of r1, r2`,
 			}},
+		{"well-known communities", `{communities: [no-export, no-advertise, local-AS, no-peer, graceful-shutdown]}`,
+			with(func(a *model.BGPAdvertisement) {
+				a.Communities = []uint32{0xFFFF0000, 0xFFFFFF01, 0xFFFFFF02, 0xFFFFFF03, 0xFFFFFF04}
+			}), nil},
+		{"an aggregate that is wider than its range", `{ipAddressPools: [db], aggregationLength: 27}`, nil,
+			[]string{
+				`BGPAdvertisement x: AggregateTooWide: spec.aggregationLength "27": 192.0.2.32/27 is wider than ` +
+					`the range 192.0.2.32-192.0.2.47 of pool "db": use at least 28`,
+			}},
 		{"an unknown community", `{communities: [nothing]}`, nil,
 			[]string{
 				`BGPAdvertisement x: UnknownCommunity: spec.communities[0] "nothing": must be n:n, ` +
-					`large:n:n:n or a valid alias from a Community object: fix it, or define the ` +
-					`alias`,
+					`large:n:n:n, a well-known name or a valid alias from a Community object: ` +
+					`fix it, or define the alias`,
 			}},
 	}
 	for _, tt := range tests {
@@ -181,9 +190,7 @@ func TestConflictingLocalPref(t *testing.T) {
 			false},
 		{"a pool in common", `{localPref: 200, ipAddressPools: [db]}`, `{localPref: 300, ipAddressPools: [db, web-1]}`,
 			true},
-		{"different pools, one aggregate", `{localPref: 200, ipAddressPools: [db], aggregationLength: 24}`,
-			`{localPref: 300, ipAddressPools: [web-1], aggregationLength: 24}`, true},
-		{"same pool, different aggregates", `{localPref: 200, aggregationLength: 24, aggregationLengthV6: 64}`,
+		{"same pool, different aggregates", `{localPref: 200, aggregationLength: 28, aggregationLengthV6: 64}`,
 			`{localPref: 300}`, false},
 		{"different nodes", `{localPref: 200, nodeSelectors: [{matchLabels: {zone: a}}]}`,
 			`{localPref: 300, nodeSelectors: [{matchLabels: {zone: b}}]}`, false},
@@ -205,9 +212,6 @@ func TestConflictingLocalPref(t *testing.T) {
 				names = append(names, a.Name)
 			}
 			want := []string{"a-young", "z-old"}
-			if tt.conflict {
-				want = []string{"z-old"}
-			}
 			if diff := cmp.Diff(want, names); diff != "" {
 				t.Errorf("used (-want +got):\n%s\nproblems: %v", diff, lines(got.problems))
 			}
@@ -220,16 +224,18 @@ func TestConflictingLocalPref(t *testing.T) {
 
 func TestCommunities(t *testing.T) {
 	t.Parallel()
-	o := bgpObjects(t, bgp(t, "x", 1, `communities: [one, two, blackhole]`))
+	o := bgpObjects(t, bgp(t, "x", 1, `communities: [blackhole]`), bgp(t, "y", 1, `communities: [one]`))
 	o.Communities = append(o.Communities,
 		communities(t, "younger", 0, `communities: [{name: blackhole, value: "1:1"}, {name: one, value: "64512:1"}]`),
 		communities(t, "typo", 0, `communities: [{name: bad, value: "65536:1"}, {name: two, value: "64512:2"}]`))
 	got := build(o)
-	want := []uint32{64512<<16 | 1, 64512<<16 | 2, 65535<<16 | 666}
+	want := []uint32{65535<<16 | 666}
 	if diff := cmp.Diff(want, got.BGPAdvertisements[0].Communities); diff != "" {
 		t.Errorf("communities (-want +got):\n%s", diff)
 	}
 	problems := []string{
+		`BGPAdvertisement y: UnknownCommunity: spec.communities[0] "one": must be n:n, large:n:n:n, ` +
+			`a well-known name or a valid alias from a Community object: fix it, or define the alias`,
 		`Community typo: BadField: spec.communities[0].value "65536:1": not a valid ` +
 			`community: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295`,
 		`Community younger: DuplicateCommunity: spec.communities[0].name "blackhole": ` +

@@ -27,6 +27,9 @@ type Options struct {
 	// IgnoreExcludeLB lets nodes announce although they have the label
 	// node.kubernetes.io/exclude-from-external-load-balancers.
 	IgnoreExcludeLB bool
+	// FollowController defers an edit until the controller has accepted it. Speakers set it: they cannot see the
+	// interfaces of other nodes, and must not apply a version that the next, invalid edit would take away again.
+	FollowController bool
 }
 
 // The kinds of configuration objects, as Problem.Kind names them.
@@ -56,9 +59,19 @@ func (p Problem) compare(other Problem) int {
 }
 
 // Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never
-// fails: an invalid pool is frozen, any other invalid object is left out, and all others work.
+// fails: the last valid version of an invalid object stays in effect. If there is none, a pool is frozen, and any other
+// object is left out.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
-	b := &builder{opt: opt}
+	s, problems, _ := BuildAndAccept(o, opt)
+	return s, problems
+}
+
+// Accepted contains the status.accepted field of each object whose current spec is in effect.
+type Accepted map[ObjectID]v1beta1.AcceptedVersion
+
+// BuildAndAccept is Build for the controller, which also records the versions that it accepts.
+func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted) {
+	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, incumbents: map[ObjectID]bool{}}
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
 
@@ -66,22 +79,23 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
 	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
-	s.Pools = b.pools(pools)
+	s.Pools = untilSettled(b, func() []model.Pool { return b.pools(pools) })
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
 	s.Occupied, s.Listings = occupied(o, s.Pools, opt)
 	s.Reservations = reservations(o.Reservations)
-	s.BFDProfiles = bfdProfiles(profiles)
+	s.BFDProfiles = b.bfdProfiles(profiles)
 	s.Peers = b.peers(inNamespace(o.Peers, opt.Namespace), names(profiles))
-	aliases := b.communities(inNamespace(o.Communities, opt.Namespace))
-	s.L2Advertisements = b.l2Advertisements(inNamespace(o.L2Advertisements, opt.Namespace), pools)
+	communities := inNamespace(o.Communities, opt.Namespace)
+	aliases := untilSettled(b, func() aliasTable { return b.communities(communities) })
+	s.L2Advertisements = b.l2Advertisements(inNamespace(o.L2Advertisements, opt.Namespace), pools, s.Nodes)
 	s.BGPAdvertisements = b.bgpAdvertisements(inNamespace(o.BGPAdvertisements, opt.Namespace), pools, aliases, &s)
-	b.noteIneffective(o, &s)
+	b.noteIneffective(&s)
 	b.noteListings(&s)
 
 	slices.SortFunc(b.problems, Problem.compare)
-	return s, b.problems
+	return s, b.problems, b.accepted
 }
 
 // Concerning returns the problems that concern a node: it leaves out those of peers and advertisements that do not
@@ -92,13 +106,12 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 		return problems
 	}
 	nodeLabels := o.Nodes[i].Labels
-	type objectID struct{ kind, name string }
-	unrelated := map[objectID]bool{}
+	unrelated := map[ObjectID]bool{}
 	check := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
 		var scratch builder
 		v := scratch.validate(kind, obj)
 		scope := model.Scope{NodeSelectors: v.selectors("", selectors)}
-		unrelated[objectID{kind: kind, name: obj.GetName()}] = !v.invalid && !scope.SelectsNode(nodeLabels)
+		unrelated[ObjectID{Kind: kind, Name: obj.GetName()}] = !v.invalid && !scope.SelectsNode(nodeLabels)
 	}
 	for _, x := range o.Peers {
 		check(KindPeer, x, x.Spec.NodeSelectors)
@@ -110,14 +123,18 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 		check(KindBGPAdvertisement, x, x.Spec.NodeSelectors)
 	}
 	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool {
-		return unrelated[objectID{kind: p.Kind, name: p.Name}]
+		return unrelated[ObjectID{Kind: p.Kind, Name: p.Name}]
 	})
 }
 
 // builder is the state of one call of Build.
 type builder struct {
 	opt      Options
+	facts    nodeFacts
 	problems []Problem
+	accepted Accepted
+	// incumbents are the objects that have fallen back on their accepted version. See untilSettled.
+	incumbents map[ObjectID]bool
 }
 
 // validator converts the fields of one object, and adds its problems to the builder.
@@ -127,6 +144,16 @@ type validator struct {
 	name string
 	// invalid is set once fail has been called: the object cannot be used.
 	invalid bool
+	// errors are the problems that make the Valid condition false, including those that leave the object usable.
+	errors []errorID
+	// aggregates is the value for status.accepted.aggregates.
+	aggregates []string
+}
+
+// errorID identifies an error across versions of an object.
+type errorID struct {
+	code  reason.Code
+	value string
 }
 
 // validate returns the validator for an object. It is already invalid if the spec could not be decoded.
@@ -150,8 +177,16 @@ func (v *validator) fail(code reason.Code, field, value, format string, args ...
 	v.note(code, field, value, format, args...)
 }
 
-// note is like fail, but the object stays in use as far as possible.
+// note is like fail, but the object remains usable. Unless the code is good, an edit that causes it is still rejected.
 func (v *validator) note(code reason.Code, field, value, format string, args ...any) {
+	if info, _ := reason.Lookup(code); !info.Good {
+		v.errors = append(v.errors, errorID{code: code, value: value})
+	}
+	v.report(code, field, value, format, args...)
+}
+
+// report records a problem without affecting which version of the object is used.
+func (v *validator) report(code reason.Code, field, value, format string, args ...any) {
 	if value != "" {
 		field = fmt.Sprintf("%s %q", field, value)
 	}
@@ -159,7 +194,7 @@ func (v *validator) note(code reason.Code, field, value, format string, args ...
 	v.b.problems = append(v.b.problems, Problem{Kind: v.kind, Name: v.name, Reason: why})
 }
 
-// inNamespace returns the objects of a namespace, oldest first: of two that conflict, the younger one is invalid.
+// inNamespace returns the objects of a namespace, oldest first: of two new ones that conflict, the older one wins.
 func inNamespace[T Object](objs []T, namespace string) []T {
 	out := make([]T, 0, len(objs))
 	for _, o := range objs {

@@ -5,6 +5,7 @@ package snapshot
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -21,28 +22,64 @@ type community struct {
 	large    model.LargeCommunity
 }
 
-// communities returns the aliases that Community objects define, by name. If one alias of an object is invalid, the
-// others stay in use.
-func (b *builder) communities(objs []*v1beta1.Community) map[string]community {
-	aliases := map[string]community{}
-	definedIn := map[string]string{}
+// String returns the form that parseCommunity reads.
+func (c community) String() string {
+	if c.isLarge {
+		return fmt.Sprintf("large:%d:%d:%d", c.large.Global, c.large.Local1, c.large.Local2)
+	}
+	return fmt.Sprintf("%d:%d", c.standard>>16, c.standard&0xffff)
+}
+
+// alias is a community that a Community object has named.
+type alias struct {
+	value     community
+	definedIn string
+}
+
+// aliasTable contains aliases by name.
+type aliasTable map[string]alias
+
+// release removes the aliases of a Community object.
+func (t aliasTable) release(object string) {
+	maps.DeleteFunc(t, func(_ string, a alias) bool { return a.definedIn == object })
+}
+
+// communities returns the aliases that Community objects define.
+func (b *builder) communities(objs []*v1beta1.Community) aliasTable {
+	aliases := aliasTable{}
 	for _, obj := range objs {
-		v := b.validate(KindCommunity, obj)
-		for i, c := range obj.Spec.Communities {
-			field := fmt.Sprintf("spec.communities[%d]", i)
-			if other, defined := definedIn[c.Name]; defined {
-				v.fail(reason.DuplicateCommunity, field+".name", c.Name,
-					"the name is already defined in Community %q, which takes precedence: rename one of them", other)
-				continue
-			}
-			definedIn[c.Name] = obj.Name
-			value, err := parseCommunity(c.Value)
-			if err != nil {
-				v.fail(reason.BadField, field+".value", c.Value, "%v", err)
-				continue
-			}
-			aliases[c.Name] = value
+		if id := (ObjectID{Kind: KindCommunity, Name: obj.Name}); b.incumbents[id] {
+			aliases = silentValidator(id).withAliases(aliases, AcceptedSpec[v1beta1.CommunitySpec](obj.Status.Accepted))
 		}
+	}
+	convert := func(v *validator, spec *v1beta1.CommunitySpec) aliasTable { return v.withAliases(aliases, spec) }
+	for _, obj := range objs {
+		extended, usable := inEffect(b, versionsOf(KindCommunity, obj, &obj.Spec, obj.Status.Accepted), convert)
+		if usable {
+			aliases = extended
+		}
+	}
+	return aliases
+}
+
+// withAliases returns a copy of a table in which one version of a Community replaces that object's aliases.
+func (v *validator) withAliases(aliases aliasTable, spec *v1beta1.CommunitySpec) aliasTable {
+	aliases = maps.Clone(aliases)
+	aliases.release(v.name)
+	for i, c := range spec.Communities {
+		field := fmt.Sprintf("spec.communities[%d]", i)
+		if other, defined := aliases[c.Name]; defined {
+			v.fail(reason.DuplicateCommunity, field+".name", c.Name,
+				"the name is already defined in Community %q, which takes precedence: rename one of them",
+				other.definedIn)
+			continue
+		}
+		value, err := parseCommunity(c.Value)
+		if err != nil {
+			v.fail(reason.BadField, field+".value", c.Value, "%v", err)
+			continue
+		}
+		aliases[c.Name] = alias{value: value, definedIn: v.name}
 	}
 	return aliases
 }
@@ -70,14 +107,18 @@ func parseCommunity(text string) (community, error) {
 		"not a valid community: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295")
 }
 
-// resolveCommunities sets the sorted communities of an advertisement. Each text is an alias or a literal value.
-func (v *validator) resolveCommunities(ad *model.BGPAdvertisement, texts []string, aliases map[string]community) {
+// resolveCommunities sets the sorted communities of an advertisement, and returns their literal values. Each text is an
+// alias, a well-known name or a literal value.
+func (v *validator) resolveCommunities(ad *model.BGPAdvertisement, texts []string, aliases aliasTable) []string {
+	var literals []string
 	for i, text := range texts {
 		c, err := resolveCommunity(text, aliases)
+		literals = append(literals, c.String())
 		switch {
 		case err != nil:
 			v.fail(reason.UnknownCommunity, fmt.Sprintf("spec.communities[%d]", i), text,
-				"must be n:n, large:n:n:n or a valid alias from a Community object: fix it, or define the alias")
+				"must be n:n, large:n:n:n, a well-known name or a valid alias from a Community object: "+
+					"fix it, or define the alias")
 		case c.isLarge:
 			ad.LargeCommunities = append(ad.LargeCommunities, c.large)
 		default:
@@ -86,11 +127,31 @@ func (v *validator) resolveCommunities(ad *model.BGPAdvertisement, texts []strin
 	}
 	ad.Communities = sorted.Set(ad.Communities)
 	ad.LargeCommunities = sorted.SetFunc(ad.LargeCommunities, model.LargeCommunity.Compare)
+	return literals
 }
 
-func resolveCommunity(text string, aliases map[string]community) (community, error) {
-	if c, isAlias := aliases[text]; isAlias {
-		return c, nil
+func resolveCommunity(text string, aliases aliasTable) (community, error) {
+	if a, isAlias := aliases[text]; isAlias {
+		return a.value, nil
 	}
-	return parseCommunity(text)
+	return parseCommunity(expandWellKnown(text))
+}
+
+// expandWellKnown returns the value of a well-known community name. It returns any other text unchanged.
+func expandWellKnown(text string) string {
+	switch strings.ToLower(text) {
+	case "graceful-shutdown": // RFC 8326
+		return "65535:0"
+	case "blackhole": // RFC 7999
+		return "65535:666"
+	case "no-export": // RFC 1997
+		return "65535:65281"
+	case "no-advertise": // RFC 1997
+		return "65535:65282"
+	case "no-export-subconfed", "local-as": // RFC 1997
+		return "65535:65283"
+	case "no-peer": // RFC 3765
+		return "65535:65284"
+	}
+	return text
 }

@@ -12,8 +12,7 @@ import (
 // conflictingLocalPref returns the first accepted advertisement that has another localPref than ad, although one node
 // would send the same prefix to the same peer for both. It returns nil if there is none.
 //
-// Advertisements with serviceSelectors never conflict, or a tenant could make one invalid with a label on a Service.
-// If two of them select the same Service, it gets the higher localPref.
+// Advertisements with serviceSelectors are ignored, because they are the usual way to prefer some Services.
 func conflictingLocalPref(
 	s *model.Snapshot, accepted []model.BGPAdvertisement, ad *model.BGPAdvertisement,
 ) *model.BGPAdvertisement {

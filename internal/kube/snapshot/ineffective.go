@@ -44,12 +44,17 @@ func nodeFactsOf(o Objects) nodeFacts {
 	return facts
 }
 
-// mayHaveInterface reports whether one of the nodes has one of the interfaces, or its interfaces are unknown.
-func (f *nodeFacts) mayHaveInterface(nodes []model.NodeName, interfaces []string) bool {
+// hasInterface reports whether one of the nodes is known to have one of the interfaces.
+func (f *nodeFacts) hasInterface(nodes []model.NodeName, interfaces []string) bool {
 	return slices.ContainsFunc(nodes, func(node model.NodeName) bool {
 		up := f.interfaces[node]
-		return up == nil || slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(up, name) })
+		return slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(up, name) })
 	})
+}
+
+// knowsInterfaces reports whether all the nodes have reported their interfaces.
+func (f *nodeFacts) knowsInterfaces(nodes []model.NodeName) bool {
+	return !slices.ContainsFunc(nodes, func(node model.NodeName) bool { return f.interfaces[node] == nil })
 }
 
 // overlapsSubnet reports whether a range has an IP in the subnet of any node.
@@ -62,32 +67,25 @@ func overlaps(r model.Range, p netip.Prefix) bool {
 	return p.Contains(r.From) || p.Contains(r.To) || r.Contains(p.Addr())
 }
 
-// noteIneffective adds hints about valid objects that have no effect, because no node is as they expect.
-func (b *builder) noteIneffective(o Objects, s *model.Snapshot) {
+// noteIneffective adds hints about pools that do not fit the networks of the nodes.
+func (b *builder) noteIneffective(s *model.Snapshot) {
 	if len(s.Nodes) == 0 {
 		return
 	}
-	facts := nodeFactsOf(o)
-	for i := range s.L2Advertisements {
-		ad := &s.L2Advertisements[i]
-		b.validatorFor(KindL2Advertisement, ad.Name).checkL2Nodes(ad, s.Nodes, &facts)
-	}
-	for i := range s.BGPAdvertisements {
-		ad := &s.BGPAdvertisements[i]
-		b.validatorFor(KindBGPAdvertisement, ad.Name).selectedNodes(s.Nodes, &ad.Scope)
-	}
 	for i := range s.Pools {
 		p := &s.Pools[i]
-		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &facts)
-		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &facts)
+		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &b.facts)
+		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &b.facts)
 		b.validatorFor(KindPool, p.Name).checkPodCIDRs(p, s.Nodes)
 	}
 }
 
-// checkL2Nodes adds hints if no node has the labels, the interfaces or the privileges that an L2Advertisement needs.
-func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts) {
+// checkL2Nodes reports if no node has the labels, the interfaces or the privileges that an L2Advertisement needs.
+// Unless strict is set, it assumes that a node without a report has any interface.
+func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts, strict bool) {
 	selected := v.selectedNodes(nodes, &ad.Scope)
-	if len(selected) > 0 && ad.Interfaces != nil && !facts.mayHaveInterface(selected, ad.Interfaces) {
+	notFound := len(selected) > 0 && ad.Interfaces != nil && !facts.hasInterface(selected, ad.Interfaces)
+	if notFound && (strict || facts.knowsInterfaces(selected)) {
 		v.note(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
 			"no selected node has one of these interfaces up: fix the names, or omit them to use all interfaces")
 	}
@@ -98,7 +96,7 @@ func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, 
 	}
 }
 
-// selectedNodes returns the nodes that an advertisement selects, and adds a hint if there are none.
+// selectedNodes returns the nodes that an advertisement selects, and reports an error if there are none.
 func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []model.NodeName {
 	var out []model.NodeName
 	for i := range nodes {
@@ -106,7 +104,7 @@ func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []mode
 			out = append(out, nodes[i].Name)
 		}
 	}
-	if len(out) == 0 {
+	if len(out) == 0 && len(nodes) > 0 {
 		v.note(reason.NoNodeSelected, "spec.nodeSelectors", "", "no node matches: fix the selectors, or label a node")
 	}
 	return out

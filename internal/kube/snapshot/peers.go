@@ -28,21 +28,27 @@ const (
 )
 
 // bfdProfiles converts the BFDProfiles, sorted by name. The CRD has validated them.
-func bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
+func (b *builder) bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
 	var out []model.BFDProfile
 	for _, obj := range objs {
-		spec := &obj.Spec
-		out = append(out, model.BFDProfile{
-			Name:             obj.Name,
-			ReceiveInterval:  bfdInterval(spec.ReceiveInterval),
-			TransmitInterval: bfdInterval(spec.TransmitInterval),
-			DetectMultiplier: uint8(ptr.Deref(spec.DetectMultiplier, defaultDetectMultiplier)),
-			Passive:          ptr.Deref(spec.PassiveMode, false),
-			MinimumTTL:       uint8(ptr.Deref(spec.MinimumTTL, defaultMinimumTTL)),
-		})
+		x := versionsOf(KindBFDProfile, obj, &obj.Spec, obj.Status.Accepted)
+		if profile, usable := inEffect(b, x, (*validator).bfdProfile); usable {
+			out = append(out, profile)
+		}
 	}
 	slices.SortFunc(out, func(a, b model.BFDProfile) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+func (v *validator) bfdProfile(spec *v1beta1.BFDProfileSpec) model.BFDProfile {
+	return model.BFDProfile{
+		Name:             v.name,
+		ReceiveInterval:  bfdInterval(spec.ReceiveInterval),
+		TransmitInterval: bfdInterval(spec.TransmitInterval),
+		DetectMultiplier: uint8(ptr.Deref(spec.DetectMultiplier, defaultDetectMultiplier)),
+		Passive:          ptr.Deref(spec.PassiveMode, false),
+		MinimumTTL:       uint8(ptr.Deref(spec.MinimumTTL, defaultMinimumTTL)),
+	}
 }
 
 func bfdInterval(millis *int32) time.Duration {
@@ -53,14 +59,19 @@ func bfdInterval(millis *int32) time.Duration {
 func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer {
 	var out []model.Peer
 	for _, obj := range objs {
-		v := b.validate(KindPeer, obj)
-		p := v.peer(obj)
-		if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
-			// The peer stays in use, because deleting a profile must not end sessions. See bgp.Plan.
-			v.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
-				"%s. Until then, BFD uses 10 x 300 ms", unknownName(KindBFDProfile, profiles))
+		convert := func(v *validator, spec *v1beta1.BGPPeerSpec) model.Peer {
+			p := v.peer(obj, spec)
+			if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
+				// The peer stays in use, because deleting a profile must not end sessions. See bgp.Plan.
+				v.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
+					"%s", unknownName(KindBFDProfile, profiles))
+			}
+			if spec.Password != "" {
+				spec.Password = omittedPassword
+			}
+			return p
 		}
-		if !v.invalid {
+		if p, usable := inEffect(b, peerVersions(obj), convert); usable {
 			out = append(out, p)
 		}
 	}
@@ -68,9 +79,26 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 	return out
 }
 
-// peer converts one BGPPeer. The CRD has validated most of its fields.
-func (v *validator) peer(obj *v1beta2.BGPPeer) model.Peer {
-	spec := &obj.Spec
+// omittedPassword replaces spec.password in status.accepted.
+const omittedPassword = "(omitted)"
+
+// peerVersions returns the versions of a BGPPeer. An inline password is never recorded, so an accepted version that had
+// one uses the current credentials.
+func peerVersions(obj *v1beta2.BGPPeer) versions[v1beta1.BGPPeerSpec] {
+	x := versionsOf(KindPeer, obj, &obj.Spec, obj.Status.Accepted)
+	if x.accepted == nil || x.accepted.Password == "" {
+		return x
+	}
+	x.accepted.Password = obj.Spec.Password
+	x.accepted.PasswordSecret = obj.Spec.PasswordSecret
+	if obj.SpecError != "" {
+		x.accepted = nil // the credentials are unknown, and the session must not continue without them
+	}
+	return x
+}
+
+// peer converts one version of a BGPPeer. The CRD has validated most of its fields.
+func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.Peer {
 	holdTime := durationOr(spec.HoldTime, defaultHoldTime)
 	p := model.Peer{
 		Name:            obj.Name,
@@ -107,16 +135,16 @@ func (v *validator) peer(obj *v1beta2.BGPPeer) model.Peer {
 			PeerASN:       nodeASN(from.PeerASN),
 		}
 	}
-	v.checkPeerAddresses(obj, &p)
+	v.checkPeerAddresses(spec, &p)
 	return p
 }
 
 // checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family.
-func (v *validator) checkPeerAddresses(obj *v1beta2.BGPPeer, p *model.Peer) {
+func (v *validator) checkPeerAddresses(spec *v1beta1.BGPPeerSpec, p *model.Peer) {
 	router := model.FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
 	source := model.FamilyExample(p.SourceAddress, p.FromNode.SourceAddress.Within)
 	if !router.IsValid() && p.Interface == "" { // a connection without a destination would reach the node itself
-		v.fail(reason.BadField, "spec.peerAddress", obj.Spec.PeerAddress,
+		v.fail(reason.BadField, "spec.peerAddress", spec.PeerAddress,
 			"set peerAddress to an IP address, or set interface")
 	}
 	if router.IsValid() && source.IsValid() && router.BitLen() != source.BitLen() {
@@ -124,7 +152,7 @@ func (v *validator) checkPeerAddresses(obj *v1beta2.BGPPeer, p *model.Peer) {
 		if !p.SourceAddress.IsValid() {
 			field = "spec.fromNode.sourceAddress"
 		}
-		v.fail(reason.BadField, field, obj.Spec.SourceAddress,
+		v.fail(reason.BadField, field, spec.SourceAddress,
 			"it is %s but the router's address is %s: use the same family",
 			model.FamilyOf(source), model.FamilyOf(router))
 	}

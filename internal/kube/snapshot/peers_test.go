@@ -96,8 +96,7 @@ func TestPeer(t *testing.T) {
 				`the same family`},
 		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *model.Peer) { p.BFDProfile = "slow" },
 			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, ` +
-				`or use one of fast. ` +
-				`Until then, BFD uses 10 x 300 ms`},
+				`or use one of fast`},
 		{name: "selector", spec: least + `, nodeSelectors: [{matchLabels: {"a b": c}}]`,
 			problem: `BadSelector: spec.nodeSelectors[0]: key: Invalid value: "a b": ` +
 				`name part must consist of alphanumeric characters, '-', '_' or '.', ` +

@@ -20,22 +20,29 @@ import (
 
 // pools converts the IPAddressPools, which are sorted oldest first, and returns them sorted by name.
 func (b *builder) pools(objs []*v1beta1.IPAddressPool) []model.Pool {
-	out := make([]model.Pool, 0, len(objs))
-	var claimed, leased rangeClaims
 	// Static pools claim their ranges first, so that a prefix or a lease from the network cannot freeze them.
+	static := slices.DeleteFunc(slices.Clone(objs), isDynamic)
+	dynamic := slices.DeleteFunc(slices.Clone(objs), func(obj *v1beta1.IPAddressPool) bool { return !isDynamic(obj) })
+	objs = slices.Concat(static, dynamic)
+
+	claims := &poolClaims{claimants: map[string]bool{}}
 	for _, obj := range objs {
-		if !isDynamic(obj) {
-			out = append(out, b.pool(obj, &claimed, &leased))
+		if id := (ObjectID{Kind: KindPool, Name: obj.Name}); b.incumbents[id] {
+			silentValidator(id).pool(obj, AcceptedSpec[v1beta1.IPAddressPoolSpec](obj.Status.Accepted), claims)
 		}
 	}
+	out := make([]model.Pool, 0, len(objs))
 	for _, obj := range objs {
-		if isDynamic(obj) {
-			out = append(out, b.pool(obj, &claimed, &leased))
+		convert := func(v *validator, spec *v1beta1.IPAddressPoolSpec) model.Pool { return v.pool(obj, spec, claims) }
+		p, usable := inEffect(b, versionsOf(KindPool, obj, &obj.Spec, obj.Status.Accepted), convert)
+		if !usable {
+			claims.reset(obj.Name)
 		}
+		out = append(out, p)
 	}
 	for i := range out {
 		if p := &out[i]; p.DHCP == nil {
-			b.validatorFor(KindPool, p.Name).excludeLeased(p, leased)
+			b.validatorFor(KindPool, p.Name).excludeLeased(p, claims.leased)
 		}
 	}
 	slices.SortFunc(out, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
@@ -47,27 +54,44 @@ func isDynamic(obj *v1beta1.IPAddressPool) bool {
 	return obj.Spec.IPv6Prefix != nil || obj.Spec.DHCP != nil
 }
 
-// pool converts one IPAddressPool. It adds the pool's DHCP leases to leased, and its other ranges to claimed.
-func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims) model.Pool {
-	v := b.validate(KindPool, obj)
+// poolClaims records which pool owns each range.
+type poolClaims struct {
+	leased rangeClaims // by DHCP
+	ranges rangeClaims // all others
+	// claimants are the pools that may have claims. It saves a search for all others.
+	claimants map[string]bool
+}
+
+// reset releases the claims of a pool, so that another version of it can make its own.
+func (c *poolClaims) reset(pool string) {
+	if c.claimants[pool] {
+		c.leased.release(pool)
+		c.ranges.release(pool)
+	}
+	c.claimants[pool] = true
+}
+
+// pool converts one version of an IPAddressPool, and replaces the pool's claims with its ranges.
+func (v *validator) pool(obj *v1beta1.IPAddressPool, spec *v1beta1.IPAddressPoolSpec, claims *poolClaims) model.Pool {
+	claims.reset(obj.Name)
 	p := model.Pool{
 		Name:             obj.Name,
-		AutoAssign:       ptr.Deref(obj.Spec.AutoAssign, true),
-		AvoidBuggyIPs:    obj.Spec.AvoidBuggyIPs,
-		AllowEgress:      obj.Spec.AllowEgress,
-		NamespaceSharing: obj.Spec.Sharing == v1beta1.SharingNamespace,
+		AutoAssign:       ptr.Deref(spec.AutoAssign, true),
+		AvoidBuggyIPs:    spec.AvoidBuggyIPs,
+		AllowEgress:      spec.AllowEgress,
+		NamespaceSharing: spec.Sharing == v1beta1.SharingNamespace,
 	}
 	switch {
-	case obj.Spec.IPv6Prefix != nil:
-		p.Prefix, p.Ranges = v.prefixSource(obj, claimed)
-	case obj.Spec.DHCP != nil:
-		p.DHCP, p.Ranges = v.dhcpSource(obj, leased)
+	case spec.IPv6Prefix != nil:
+		p.Prefix, p.Ranges = v.prefixSource(spec.IPv6Prefix, obj.Status.IPv6Prefix, &claims.ranges)
+	case spec.DHCP != nil:
+		p.DHCP, p.Ranges = v.dhcpSource(spec.DHCP, obj.Status.DHCP, &claims.leased)
 		p.AvoidBuggyIPs = false
 	default:
-		p.Ranges = v.staticRanges(obj.Spec.Addresses, claimed)
+		p.Ranges = v.staticRanges(spec.Addresses, &claims.ranges)
 	}
 	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
-	if to := obj.Spec.AllocateTo; to != nil {
+	if to := spec.AllocateTo; to != nil {
 		p.Pin = &model.Pin{
 			Priority:           to.Priority,
 			Namespaces:         sorted.Set(to.Namespaces),
@@ -75,9 +99,9 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 			ServiceSelectors:   v.selectors("spec.serviceAllocation.serviceSelectors", to.ServiceSelectors),
 		}
 	}
-	p.Quotas = v.quotas(obj.Spec.Quotas)
-	// A pool that is being deleted allocates no new IPs either.
-	p.Frozen = v.invalid || obj.DeletionTimestamp != nil
+	p.Quotas = v.quotas(spec.Quotas)
+	awaitsPrefix := p.Prefix != nil && !p.Prefix.Current.IsValid()
+	p.Frozen = v.invalid || awaitsPrefix || obj.DeletionTimestamp != nil
 	return p
 }
 
@@ -85,16 +109,12 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 const rangeExamples = "a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20"
 
 // staticRanges parses spec.addresses, and claims the ranges. It reports entries that are malformed, or that overlap an
-// earlier entry or an older pool.
-//
-// A pool with a malformed entry still claims its other ranges. Otherwise a mistake in one pool could make a younger,
-// overlapping pool valid. A pool that overlaps an older one claims nothing.
+// earlier entry or another pool.
 func (v *validator) staticRanges(addresses []string, claimed *rangeClaims) []model.Range {
 	if len(addresses) == 0 {
 		v.fail(reason.BadAddress, "spec.addresses", "", "the list is empty: add %s", rangeExamples)
 	}
 	var out []model.Range
-	overlapsOlderPool := false
 	for i, text := range addresses {
 		field := fmt.Sprintf("spec.addresses[%d]", i)
 		r, err := ParseRange(text)
@@ -105,18 +125,13 @@ func (v *validator) staticRanges(addresses []string, claimed *rangeClaims) []mod
 		other, overlaps := claimed.claim(r, v.name)
 		if overlaps {
 			v.fail(reason.PoolOverlap, field, text,
-				"it overlaps an earlier entry or an older pool: %q has %s-%s; this pool is frozen, "+
-					"but Services keep their addresses: remove the overlap",
+				"it overlaps an earlier entry or another pool: %q has %s-%s; remove the overlap",
 				other.pool, other.From, other.To)
 			if other.pool == v.name {
 				continue
 			}
-			overlapsOlderPool = true
 		}
 		out = append(out, r)
-	}
-	if overlapsOlderPool {
-		claimed.release(v.name)
 	}
 	return out
 }

@@ -128,9 +128,8 @@ func TestPools(t *testing.T) {
 		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool a: PoolOverlap: spec.addresses[1] "192.0.2.15-192.0.2.20": ` +
-					`it overlaps an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is ` +
-					`frozen, but Services keep their addresses: remove the ` +
-					`overlap`,
+					`it overlaps an earlier entry or another pool: "a" has 192.0.2.0-192.0.2.15; ` +
+					`remove the overlap`,
 			}},
 
 		{"overlap: the younger pool is at fault, whatever the names", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -141,9 +140,8 @@ func TestPools(t *testing.T) {
 		}, []string{"a-young 192.0.2.10-192.0.2.30 FROZEN", "z-old 192.0.2.0-192.0.2.15"},
 			[]string{
 				`IPAddressPool a-young: PoolOverlap: spec.addresses[0] "192.0.2.10-192.0.2.30": ` +
-					`it overlaps an earlier entry or an older pool: "z-old" has 192.0.2.0-192.0.2.15; this pool is ` +
-					`frozen, but Services keep their addresses: remove the ` +
-					`overlap`,
+					`it overlaps an earlier entry or another pool: "z-old" has 192.0.2.0-192.0.2.15; ` +
+					`remove the overlap`,
 			}},
 
 		{"overlap at the same age: the name decides", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -154,9 +152,8 @@ func TestPools(t *testing.T) {
 		}, []string{"a 192.0.2.0-192.0.2.15", "b 192.0.2.0-192.0.2.15 FROZEN"},
 			[]string{
 				`IPAddressPool b: PoolOverlap: spec.addresses[0] "192.0.2.0/28": ` +
-					`it overlaps an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is ` +
-					`frozen, but Services keep their addresses: remove the ` +
-					`overlap`,
+					`it overlaps an earlier entry or another pool: "a" has 192.0.2.0-192.0.2.15; ` +
+					`remove the overlap`,
 			}},
 
 		{"a pool that overlaps claims nothing from a third", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -168,24 +165,19 @@ func TestPools(t *testing.T) {
 		}, []string{"first 192.0.2.0-192.0.2.15", "second 192.0.2.0-192.0.2.31 FROZEN", "third 192.0.2.16-192.0.2.31"},
 			[]string{
 				`IPAddressPool second: PoolOverlap: spec.addresses[0] "192.0.2.0/27": ` +
-					`it overlaps an earlier entry or an older pool: "first" has 192.0.2.0-192.0.2.15; this pool is ` +
-					`frozen, but Services keep their addresses: remove the ` +
-					`overlap`,
+					`it overlaps an earlier entry or another pool: "first" has 192.0.2.0-192.0.2.15; ` +
+					`remove the overlap`,
 			}},
 
-		{"a typo in the older pool does not make the younger one valid", func(t *testing.T) []*v1beta1.IPAddressPool {
+		{"a pool that was never valid claims nothing", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{
 				pool(t, "old", 2, `addresses: [192.0.2.0/28, typo]`),
 				pool(t, "young", 1, `addresses: [192.0.2.8/29]`),
 			}
-		}, []string{"old 192.0.2.0-192.0.2.15 FROZEN", "young 192.0.2.8-192.0.2.15 FROZEN"},
+		}, []string{"old 192.0.2.0-192.0.2.15 FROZEN", "young 192.0.2.8-192.0.2.15"},
 			[]string{
 				`IPAddressPool old: BadAddress: spec.addresses[1] "typo": it is neither a CIDR nor a range: ` +
 					`use a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
-				`IPAddressPool young: PoolOverlap: spec.addresses[0] "192.0.2.8/29": ` +
-					`it overlaps an earlier entry or an older pool: "old" has 192.0.2.0-192.0.2.15; this pool is ` +
-					`frozen, but Services keep their addresses: remove the ` +
-					`overlap`,
 			}},
 
 		{"a bad selector freezes the pool", func(t *testing.T) []*v1beta1.IPAddressPool {

@@ -28,12 +28,11 @@ const (
 )
 
 // prefixSource converts a pool that follows an IPv6 prefix, and returns and claims its ranges in the current and the
-// old prefix. The pool is invalid, and so frozen, until its status has a prefix.
+// old prefix. The pool is frozen until its status has a prefix.
 func (v *validator) prefixSource(
-	obj *v1beta1.IPAddressPool, claimed *rangeClaims,
+	spec *v1beta1.IPv6Prefix, observed *v1beta1.IPv6PrefixStatus, claimed *rangeClaims,
 ) (*model.PrefixSource, []model.Range) {
-	spec := obj.Spec.IPv6Prefix
-	status := ptr.Deref(obj.Status.IPv6Prefix, v1beta1.IPv6PrefixStatus{})
+	status := ptr.Deref(observed, v1beta1.IPv6PrefixStatus{})
 	source := &model.PrefixSource{
 		Within:  prefixOrZero(cmp.Or(spec.Within, globalUnicast)),
 		KeepOld: durationOr(spec.KeepOldFor, defaultKeepOld),
@@ -56,7 +55,8 @@ func (v *validator) prefixSource(
 	}
 	source.Suffixes = suffixes
 	if !source.Current.IsValid() {
-		v.fail(reason.NoPrefix, "spec.ipv6Prefix", "",
+		// The controller looks for a prefix only once it has accepted the spec.
+		v.report(reason.NoPrefix, "spec.ipv6Prefix", "",
 			"waiting for most nodes to have an address in the same /64 prefix within %s", source.Within)
 		return source, nil
 	}
@@ -83,9 +83,10 @@ func rangeInPrefix(prefix netip.Prefix, suffixes model.Range) model.Range {
 
 // dhcpSource converts a pool that leases its IPs by DHCP, and returns and claims one range for each lease. It leaves
 // out the IPs that older pools have leased.
-func (v *validator) dhcpSource(obj *v1beta1.IPAddressPool, leased *rangeClaims) (*model.DHCPSource, []model.Range) {
-	spec := obj.Spec.DHCP
-	status := ptr.Deref(obj.Status.DHCP, v1beta1.DHCPStatus{})
+func (v *validator) dhcpSource(
+	spec *v1beta1.DHCP, observed *v1beta1.DHCPStatus, leased *rangeClaims,
+) (*model.DHCPSource, []model.Range) {
+	status := ptr.Deref(observed, v1beta1.DHCPStatus{})
 	source := &model.DHCPSource{
 		Subnet:    prefixOrZero(spec.Subnet),
 		MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultMaxLeases)), highestMaxLeases),

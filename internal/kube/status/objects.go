@@ -34,6 +34,8 @@ type ControllerOptions struct {
 	// Pools have the IPv6 prefixes and DHCP leases that the status of each pool should show (see dynamic.Next),
 	// and the quotas.
 	Pools []model.Pool
+	// Accepted are the versions to record. All other objects keep their status.accepted.
+	Accepted snapshot.Accepted
 }
 
 // Controller returns the writes that make the cluster show the plan and the problems: Services first, then
@@ -56,36 +58,37 @@ func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Proble
 	return out
 }
 
-// configObject is a configuration object of any kind, with its current conditions.
+// configObject is a configuration object of any kind, with the part of its status that all kinds share.
 type configObject struct {
 	snapshot.Object
-	kind       string
-	conditions []metav1.Condition
+	kind   string
+	status v1beta1.ConfigurationStatus
 }
 
 // configObjects lists the configuration objects of all kinds.
 func configObjects(o snapshot.Objects) []configObject {
 	var out []configObject
-	add := func(obj snapshot.Object, kind string, conditions []metav1.Condition) {
-		out = append(out, configObject{Object: obj, kind: kind, conditions: conditions})
+	add := func(obj snapshot.Object, kind string, status v1beta1.ConfigurationStatus) {
+		out = append(out, configObject{Object: obj, kind: kind, status: status})
 	}
 	for _, x := range o.Pools {
-		add(x, snapshot.KindPool, x.Status.Conditions)
+		shared := v1beta1.ConfigurationStatus{Accepted: x.Status.Accepted, Conditions: x.Status.Conditions}
+		add(x, snapshot.KindPool, shared)
 	}
 	for _, x := range o.L2Advertisements {
-		add(x, snapshot.KindL2Advertisement, x.Status.Conditions)
+		add(x, snapshot.KindL2Advertisement, x.Status)
 	}
 	for _, x := range o.BGPAdvertisements {
-		add(x, snapshot.KindBGPAdvertisement, x.Status.Conditions)
+		add(x, snapshot.KindBGPAdvertisement, x.Status)
 	}
 	for _, x := range o.Peers {
-		add(x, snapshot.KindPeer, x.Status.Conditions)
+		add(x, snapshot.KindPeer, x.Status)
 	}
 	for _, x := range o.BFDProfiles {
-		add(x, snapshot.KindBFDProfile, x.Status.Conditions)
+		add(x, snapshot.KindBFDProfile, x.Status)
 	}
 	for _, x := range o.Communities {
-		add(x, snapshot.KindCommunity, x.Status.Conditions)
+		add(x, snapshot.KindCommunity, x.Status)
 	}
 	return out
 }
@@ -94,10 +97,9 @@ func configObjects(o snapshot.Objects) []configObject {
 func configurationWrites(
 	o snapshot.Objects, usage []ipam.Usage, problems []snapshot.Problem, opt ControllerOptions,
 ) []Write {
-	type objectID struct{ kind, name string }
-	byObject := map[objectID][]snapshot.Problem{}
+	byObject := map[snapshot.ObjectID][]snapshot.Problem{}
 	for _, p := range problems {
-		id := objectID{kind: p.Kind, name: p.Name}
+		id := snapshot.ObjectID{Kind: p.Kind, Name: p.Name}
 		byObject[id] = append(byObject[id], p)
 	}
 	byPool := make(map[string]ipam.Usage, len(usage))
@@ -109,13 +111,17 @@ func configurationWrites(
 		if obj.GetNamespace() != opt.Namespace || obj.GetDeletionTimestamp() != nil {
 			continue
 		}
-		own := byObject[objectID{kind: obj.kind, name: obj.GetName()}]
+		id := snapshot.ObjectID{Kind: obj.kind, Name: obj.GetName()}
+		accepted, isCurrent := opt.Accepted[id]
+		if !isCurrent {
+			accepted = obj.status.Accepted
+		}
 		var w Write
 		var needed bool
 		if pool, isPool := obj.Object.(*v1beta1.IPAddressPool); isPool {
-			w, needed = poolWrite(pool, own, byPool[pool.Name], opt)
+			w, needed = poolWrite(pool, accepted, byObject[id], byPool[pool.Name], opt)
 		} else {
-			w, needed = validityWrite(obj, own, opt.Now)
+			w, needed = validityWrite(obj, accepted, byObject[id], opt.Now)
 		}
 		if needed {
 			out = append(out, w)
@@ -124,10 +130,12 @@ func configurationWrites(
 	return out
 }
 
-// validityWrite returns the write for an object whose status has only conditions, and whether it is needed.
-func validityWrite(obj configObject, problems []snapshot.Problem, now time.Time) (Write, bool) {
-	current := v1beta1.ConfigurationStatus{Conditions: obj.conditions}
-	desired := v1beta1.ConfigurationStatus{Conditions: slices.Clone(obj.conditions)}
+// validityWrite returns the write for the status of any kind but a pool, and whether it is needed.
+func validityWrite(
+	obj configObject, accepted v1beta1.AcceptedVersion, problems []snapshot.Problem, now time.Time,
+) (Write, bool) {
+	current := obj.status
+	desired := v1beta1.ConfigurationStatus{Accepted: accepted, Conditions: slices.Clone(current.Conditions)}
 	setReason(&desired.Conditions, api.ConditionValid, validity(problems, ineffectiveFields(obj.Object)), obj, now)
 	w, needed := statusPatch(obj.Object, current, desired)
 	w.Events = invalidEvents(current.Conditions, desired.Conditions)
@@ -136,9 +144,14 @@ func validityWrite(obj configObject, problems []snapshot.Problem, now time.Time)
 
 // poolWrite returns the write for the status of a pool, and whether it is needed.
 func poolWrite(
-	pool *v1beta1.IPAddressPool, problems []snapshot.Problem, usage ipam.Usage, opt ControllerOptions,
+	pool *v1beta1.IPAddressPool,
+	accepted v1beta1.AcceptedVersion,
+	problems []snapshot.Problem,
+	usage ipam.Usage,
+	opt ControllerOptions,
 ) (Write, bool) {
 	desired := pool.Status
+	desired.Accepted = accepted
 	if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
 		desired = withSources(desired, &opt.Pools[i])
 	}

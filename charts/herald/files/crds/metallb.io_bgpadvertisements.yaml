@@ -68,6 +68,7 @@ spec:
               aggregationLength:
                 default: 32
                 description: aggregationLength is the advertised IPv4 prefix length.
+                  The prefix must not be wider than a pool's range.
                 format: int32
                 maximum: 32
                 minimum: 1
@@ -75,6 +76,7 @@ spec:
               aggregationLengthV6:
                 default: 128
                 description: aggregationLengthV6 is the advertised IPv6 prefix length.
+                  The prefix must not be wider than a pool's range.
                 format: int32
                 maximum: 128
                 minimum: 1
@@ -87,8 +89,8 @@ spec:
                 minimum: 0
                 type: integer
               communities:
-                description: communities are standard (64512:100), large (large:64512:1:2)
-                  or Community aliases.
+                description: communities are standard (64512:100), large (large:64512:1:2),
+                  well-known (no-export) or Community aliases.
                 items:
                   maxLength: 253
                   minLength: 1
@@ -183,9 +185,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               localPref:
-                description: |-
-                  localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements with serviceSelectors, the
-                  highest wins.
+                description: localPref is LOCAL_PREF for iBGP peers. Defaults to 100.
+                  Among advertisements, the highest wins.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
@@ -386,6 +387,26 @@ spec:
           status:
             description: status is the observed state.
             properties:
+              accepted:
+                description: accepted is the version in effect. It stays in effect
+                  after an invalid edit.
+                properties:
+                  aggregates:
+                    description: aggregates lists the prefixes within which a BGPAdvertisement
+                      aggregates routes.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  generation:
+                    description: generation is the metadata.generation of this version.
+                    format: int64
+                    type: integer
+                  spec:
+                    description: spec is the spec as JSON, with community aliases
+                      resolved and without any password.
+                    type: string
+                type: object
               conditions:
                 description: conditions contains Valid.
                 items:

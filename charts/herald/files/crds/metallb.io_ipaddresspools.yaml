@@ -459,6 +459,26 @@ spec:
           status:
             description: status is the observed state.
             properties:
+              accepted:
+                description: accepted is the version in effect. It stays in effect
+                  after an invalid edit.
+                properties:
+                  aggregates:
+                    description: aggregates lists the prefixes within which a BGPAdvertisement
+                      aggregates routes.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  generation:
+                    description: generation is the metadata.generation of this version.
+                    format: int64
+                    type: integer
+                  spec:
+                    description: spec is the spec as JSON, with community aliases
+                      resolved and without any password.
+                    type: string
+                type: object
               assignedIPv4:
                 description: assignedIPv4 counts used IPv4 addresses.
                 format: int64

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+)
+
+// The controller records the spec that it has accepted in the status of each configuration object. While the current
+// spec is rejected, the accepted one stays in effect. See docs/decisions/0049-last-valid-version.md.
+
+// ObjectID identifies a configuration object in Herald's namespace.
+type ObjectID struct{ Kind, Name string }
+
+// versions are the current and the accepted spec of one object.
+type versions[Spec any] struct {
+	id      ObjectID
+	obj     Object
+	current *Spec
+	// accepted is nil if the controller has never accepted the object.
+	accepted           *Spec
+	acceptedGeneration int64
+}
+
+func versionsOf[Spec any](kind string, obj Object, current *Spec, record v1beta1.AcceptedVersion) versions[Spec] {
+	return versions[Spec]{
+		id:                 ObjectID{Kind: kind, Name: obj.GetName()},
+		obj:                obj,
+		current:            current,
+		accepted:           AcceptedSpec[Spec](record),
+		acceptedGeneration: record.Generation,
+	}
+}
+
+// AcceptedSpec decodes the spec in status.accepted. It returns nil if that is missing or malformed.
+func AcceptedSpec[Spec any](record v1beta1.AcceptedVersion) *Spec {
+	spec := new(Spec)
+	if json.Unmarshal([]byte(record.Spec), spec) != nil {
+		return nil
+	}
+	return spec
+}
+
+// inEffect converts the version of an object that is in effect, and reports the problems of the current one. If neither
+// can be used, it returns what could be converted of the current spec, and false.
+//
+// convert gets a shallow copy of a spec. It may replace fields that must not be recorded as they are.
+func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*validator, *Spec) Model) (Model, bool) {
+	delete(b.accepted, x.id) // from an earlier round of untilSettled
+	firstProblem := len(b.problems)
+	v := b.validate(x.id.Kind, x.obj)
+	spec := *x.current
+	current := convert(v, &spec)
+
+	// The controller assigns the IPs of an edited pool before it records the edit, so speakers cannot wait for that.
+	awaitsController := b.opt.FollowController && x.id.Kind != KindPool
+	if x.accepted != nil && (len(v.errors) > 0 || awaitsController) {
+		previous := silentValidator(x.id)
+		fallback := convert(previous, new(*x.accepted))
+		if v.invalid || v.hasErrorsBeyond(previous) {
+			b.incumbents[x.id] = true
+			mentionFallback(b.problems[firstProblem:], x.acceptedGeneration)
+			return fallback, true
+		}
+		if awaitsController {
+			return fallback, true
+		}
+	}
+	if v.invalid {
+		return current, false
+	}
+	if encoded, err := json.Marshal(spec); err == nil {
+		b.accepted[x.id] = v1beta1.AcceptedVersion{
+			Generation: x.obj.GetGeneration(),
+			Spec:       string(encoded),
+			Aggregates: v.aggregates,
+		}
+	}
+	return current, true
+}
+
+// silentValidator returns a validator whose problems are not reported.
+func silentValidator(id ObjectID) *validator { return new(builder).validatorFor(id.Kind, id.Name) }
+
+// hasErrorsBeyond reports whether v has found an error that other has not. An error in both versions, such as a
+// reference to a deleted pool, is no reason to reject an edit.
+func (v *validator) hasErrorsBeyond(other *validator) bool {
+	return slices.ContainsFunc(v.errors, func(e errorID) bool { return !slices.Contains(other.errors, e) })
+}
+
+// mentionFallback adds to each error which version stays in effect.
+func mentionFallback(problems []Problem, generation int64) {
+	for i := range problems {
+		if why := &problems[i].Reason; !why.Good() {
+			why.Text += fmt.Sprintf(" (the last valid version, generation %d, stays in effect)", generation)
+		}
+	}
+}
+
+// untilSettled converts objects that compete for something: pools for ranges, and Communities for names.
+//
+// The first round considers only their current specs, so that two of them can swap what they have. An accepted object
+// that is rejected becomes an incumbent: in the next round, it claims what it had before any other object does. So a
+// conflict invalidates the object that was edited, regardless of its age.
+func untilSettled[Model any](b *builder, round func() Model) Model {
+	firstProblem := len(b.problems)
+	for {
+		incumbents := len(b.incumbents)
+		out := round()
+		if len(b.incumbents) == incumbents {
+			return out
+		}
+		b.problems = b.problems[:firstProblem]
+	}
+}
