@@ -196,8 +196,8 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 		timeout = max(timeout, e.peers.SuspectTime(c.Owner))
 	}
 	at := downSince.Add(timeout)
-	// While this node was cut off or paused, it could not have heard from the owner.
-	if earliest := e.local.lastOutOfTouch().Add(resyncTimeout); earliest.After(at) {
+	// While this node was cut off or paused, it could not have heard from the owner, which may recover later.
+	if earliest := e.local.lastOutOfTouch().Add(resyncTimeout + e.grace()); earliest.After(at) {
 		at = earliest
 	}
 	return failover{cause: CauseSpeakerDown, at: at, probeFirst: true}

@@ -98,7 +98,7 @@ func (pr *prober) probe(p *peer, path *path) {
 	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
 	meaningful := pr.needsFastProbes(p, path) || (path.verified() && !path.carriesHeartbeats)
 	missesBefore := path.misses
-	pr.dateOutage(nic, p, path)
+	pr.dateOutage(p, path)
 	if path.unanswered > 0 && !path.failed() && meaningful {
 		pr.onUnansweredProbe(nic, p, path)
 	}
@@ -133,12 +133,11 @@ func (pr *prober) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 	}
 }
 
-// dateOutage records when the outage of a path began, in case the probe that is about to be sent gets no reply.
-func (pr *prober) dateOutage(nic *localInterface, p *peer, path *path) {
+// dateOutage records when the outage of a path began, in case the probe that is about to be sent gets no reply. That is
+// when the first missed heartbeat was due or, if no heartbeat has just been missed, when the first probe is sent.
+func (pr *prober) dateOutage(p *peer, path *path) {
 	probedBeforeOverdue := !path.lastProbe.IsZero() && path.lastProbe.Sub(p.lastHeartbeat) < pr.timing.overdueAfter()
 	switch {
-	case nic.silent: // the time counts only while this end works
-		path.silentSince = pr.now
 	case pr.overdue(p) && probedBeforeOverdue:
 		path.silentSince = p.lastHeartbeat.Add(pr.timing.HeartbeatInterval())
 	case path.silentSince.IsZero():
@@ -196,6 +195,7 @@ func (d *Detector) ReceivePacket(packet l2.Packet) {
 func (pr *prober) onReply(nic *localInterface, sender target) {
 	if nic.silent {
 		pr.ready.Changed = true
+		pr.restartOutages(nic)
 	}
 	nic.onReply(pr.now, sender)
 	for _, p := range pr.peers.active {
@@ -209,6 +209,17 @@ func (pr *prober) onReply(nic *localInterface, sender target) {
 			}
 			path.onReply(sender)
 			nic.onPeerReply()
+		}
+	}
+}
+
+// restartOutages gives the peers a whole dead interval to answer on a local interface that works again.
+func (pr *prober) restartOutages(nic *localInterface) {
+	for _, p := range pr.peers.active {
+		for _, path := range p.paths {
+			if path.nic == nic.Name {
+				path.silentSince = time.Time{}
+			}
 		}
 	}
 }

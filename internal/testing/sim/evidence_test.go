@@ -57,13 +57,16 @@ func TestOwnerLosesClusterNetwork(t *testing.T) {
 	}
 }
 
-// If all nodes lose the cluster network, no backup is better off than the owner.
+// If all nodes lose the cluster network, no backup is better off than the owner. Its port may be the last to
+// recover.
 func TestAllNodesLoseClusterNetwork(t *testing.T) {
 	t.Parallel()
 	runScenario(t, defaults, smallSizes, func(w *world, _ model.NodeName) nodeList {
 		w.SetSwitch(sim.LAN, false)
 		w.wantServedFor(election.DefaultProxyTimeout+5*time.Second, w.secondVIP)
+		owner := w.Owner(w.secondVIP)
 		w.SetSwitch(sim.LAN, true)
+		w.interrupt(owner, portOutage(sim.LAN, sim.Blocked), 1900*ms)
 		return nil
 	})
 }
