@@ -288,7 +288,8 @@ func (e *explanation) explainSeparateIPs(parts []part) {
 	}
 	e.headline = fmt.Sprintf("Service %s has %d IPs, which are announced separately.", e.key, len(parts))
 	if announced < len(parts) {
-		e.headline = fmt.Sprintf("Service %s has %d IPs, but clients reach only %d.", e.key, len(parts), announced)
+		e.headline = fmt.Sprintf("Service %s has %d IPs, but there is a problem with %d of them.",
+			e.key, len(parts), len(parts)-announced)
 	}
 	e.explainUnansweredClients()
 }
