@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestSIGTERM: a speaker leaves its VIP on the node only if it knows that another speaker will follow.
+// TestSIGTERM: a speaker leaves its VIP and routes in place only if it knows that another speaker will follow.
 func TestSIGTERM(t *testing.T) {
 	t.Parallel()
 	podOf := func(node model.NodeName) string { return "pods/" + worldNamespace + "/speaker-" + string(node) }
@@ -60,6 +60,9 @@ func TestSIGTERM(t *testing.T) {
 				stopped := w.alive[owner]
 				delete(w.alive, owner)
 				stopped.end(t)
+				if got := stopped.routers.left; got != tt.wantHandover {
+					t.Errorf("the routes were withdrawn: %v, want %v", got, tt.wantHandover)
+				}
 				if got := len(w.answering()) > 0; got != tt.wantHandover {
 					t.Errorf("when the speaker has ended, another node answers: %v, want %v", got, tt.wantHandover)
 				}

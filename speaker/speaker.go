@@ -72,6 +72,8 @@ type router interface {
 	Set(*model.Snapshot, []announce.Announcement)
 	// SetControlPlane replaces the routes for the control-plane VIP. It does not block.
 	SetControlPlane(bgp.ControlPlane)
+	// SetLeaving makes Run withdraw all routes when it ends, even on sessions with graceful restart.
+	SetLeaving()
 	// State returns the desired routes and the state of the sessions.
 	State() routes.State
 }
@@ -141,7 +143,7 @@ type speaker struct {
 }
 
 // Run runs a speaker until ctx ends. Unless a new speaker will follow, it then hands its VIPs over to the other
-// speakers. It returns an error if the options are invalid, or if a driver or a port fails.
+// speakers and withdraws its routes. It returns an error if the options are invalid, or if a driver or a port fails.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -472,11 +474,12 @@ func (s *speaker) runEngine(ctx context.Context) error {
 		// After an error, the kubelet restarts the container, as it does after a crash.
 		if terminated.Err() != nil && !s.willRestart(engineCtx) {
 			s.engine.SetLeaving()
+			s.drivers.router.SetLeaving()
 		}
 		return nil
 	})
 	g.Go(func() error { return s.gate.run(ctx) })
-	g.Go(func() error { return s.drivers.router.Run(ctx) })
+	g.Go(func() error { return s.drivers.router.Run(engineCtx) })
 	g.Go(func() error { return s.runAudit(ctx) })
 	defer s.stopAudit()
 	return g.Wait()

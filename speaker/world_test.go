@@ -90,11 +90,22 @@ type worldRoutes struct {
 	up      bool
 	since   time.Time
 	desired bgp.Desired
+	// left is the value of leaving when Run ended.
+	leaving, left bool
 }
 
 func (f *worldRoutes) Run(ctx context.Context) error {
 	<-ctx.Done()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.left = f.leaving
 	return nil
+}
+
+func (f *worldRoutes) SetLeaving() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.leaving = true
 }
 
 func (f *worldRoutes) Set(s *model.Snapshot, announcements []announce.Announcement) {

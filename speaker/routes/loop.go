@@ -151,6 +151,16 @@ func (r *Routes) syncBFD() {
 	r.cfg.Changed()
 }
 
+// cancelGracefulRestart shuts down the sessions that use graceful restart. It does not wait for the shutdown delay: if
+// the node lost its network in the meantime, the routers would keep its routes for the whole restart time.
+func (r *Routes) cancelGracefulRestart() {
+	for i := range r.desired.Sessions {
+		if s := &r.desired.Sessions[i]; s.Key.GracefulRestart {
+			r.sessions.Shutdown(s.Peer)
+		}
+	}
+}
+
 // shutDownGracefully asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so
 // before the sessions close. So no new connection fails.
 //

@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -49,6 +50,8 @@ type bgpSessions interface {
 	AddressesChanged()
 	// BFDDown closes the connection with a peer whose BFD session has failed.
 	BFDDown(peer string)
+	// Shutdown ends the session with a peer, and makes the router delete its routes.
+	Shutdown(peer string)
 	// Changed is signalled when the state of a session has changed.
 	Changed() <-chan struct{}
 }
@@ -92,6 +95,7 @@ type Routes struct {
 	plans         latest.Value[plan]                // from Set to loop
 	controlPlanes latest.Value[bgp.ControlPlane]    // from SetControlPlane to loop
 	announceables latest.Value[map[netip.Addr]bool] // from SetAnnounceable to loop
+	leaving       atomic.Bool                       // see SetLeaving
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
@@ -166,6 +170,9 @@ func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 // SetAnnounceable takes the VIPs for which connection handoff is ready on this node. It does not block.
 func (r *Routes) SetAnnounceable(vips map[netip.Addr]bool) { r.announceables.Put(vips) }
 
+// SetLeaving declares that no speaker will follow this one, so routers must not keep its routes after Run.
+func (r *Routes) SetLeaving() { r.leaving.Store(true) }
+
 // State returns the current desired and observed state.
 func (r *Routes) State() State {
 	r.mu.Lock()
@@ -189,6 +196,9 @@ func (r *Routes) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer stopDrivers()
 		r.loop(ctx)
+		if r.leaving.Load() {
+			r.cancelGracefulRestart()
+		}
 		r.shutDownGracefully()
 		return nil
 	})

@@ -51,6 +51,12 @@ func (f *fakeSessions) Set(w bgp.Desired) {
 	f.sets = append(f.sets, text)
 }
 
+func (f *fakeSessions) Shutdown(peer string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sets = append(f.sets, fmt.Sprintf("%v shut down %s", time.Since(f.begun), peer))
+}
+
 func (f *fakeSessions) State() []bgp.SessionState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -183,6 +189,31 @@ func TestRouter(t *testing.T) {
 		}
 		if diff := cmp.Diff(want, held.sets); diff != "" {
 			t.Errorf("desired, over time (-want +got):\n%s", diff)
+		}
+	})
+}
+
+// A leaving speaker immediately ends the sessions with graceful restart. The others get the usual notice.
+func TestLeaving(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sessions := &fakeSessions{begun: time.Now()}
+		r := assemble(testConfig(), sessions, &fakeBFD{})
+		s := bgpSnapshot()
+		r.Set(s, announce.Plan(s, "n1").BGP)
+		r.SetLeaving()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := r.Run(ctx); err != nil {
+			t.Error(err)
+		}
+		want := []string{
+			"0s keeps 198.51.100.1/32[] plain 198.51.100.1/32[]",
+			"1s shut down keeps",
+			"1s keeps 198.51.100.1/32[] plain 198.51.100.1/32[4294901760]",
+		}
+		if diff := cmp.Diff(want, sessions.sets); diff != "" {
+			t.Errorf("calls (-want +got):\n%s", diff)
 		}
 	})
 }

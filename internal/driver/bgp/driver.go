@@ -75,6 +75,16 @@ func (d *Driver) BFDDown(peer string) {
 	}
 }
 
+// Shutdown ends the session with a peer for good. It sends a NOTIFICATION, so the router deletes the routes even if the
+// session uses graceful restart.
+func (d *Driver) Shutdown(peer string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s := d.sessions[peer]; s != nil {
+		s.stop(bgp.End{Send: bgp.Shutdown("the node is shutting down")})
+	}
+}
+
 // AddressesChanged makes all sessions read the addresses of their interfaces again, and update their next hops.
 func (d *Driver) AddressesChanged() {
 	d.mu.Lock()
