@@ -7,6 +7,7 @@ package speaker
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/readiness"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/failover"
 )
@@ -24,8 +27,8 @@ const unreportedDelay = 500 * time.Millisecond
 
 // nodePorts polls kube-proxy's health check node ports (internal/driver/healthcheck).
 type nodePorts interface {
-	// Set takes the node's addresses and the ports to poll. It does not block.
-	Set(hosts []netip.Addr, ports []uint16)
+	// Set takes the ports to poll, each with the nodes to ask. It does not block.
+	Set(ports map[uint16][]healthcheck.NodeIPs)
 	// Health returns the last answer at a port.
 	Health(port uint16) readiness.PortState
 	// Changed is signalled when an answer has changed.
@@ -42,8 +45,11 @@ type gate struct {
 	inputs  latest.Value[gateInput]
 	// status is what the reportReconciler reads. It never holds nil.
 	status atomic.Pointer[gateStatus]
-	// core belongs to the goroutine of run.
-	core readiness.Gate
+
+	// Only the goroutine of run uses these.
+	core       readiness.Gate
+	handover   readiness.Handover
+	advertised map[netip.Addr]bool // the VIPs that were last passed to BGP
 }
 
 // gateInput is a plan with its announce.Result.LocalVIPs.
@@ -66,12 +72,13 @@ type gateStatus struct {
 
 func newGate(delay time.Duration, d drivers, engine *failover.Engine, report latest.Signal, log *slog.Logger) *gate {
 	g := &gate{
-		drivers: d,
-		engine:  engine,
-		report:  report,
-		log:     log,
-		inputs:  latest.New[gateInput](),
-		core:    readiness.Gate{Delay: delay, Booted: d.booted, Port: d.nodePorts.Health},
+		drivers:  d,
+		engine:   engine,
+		report:   report,
+		log:      log,
+		inputs:   latest.New[gateInput](),
+		core:     readiness.Gate{Delay: delay, Booted: d.booted, Port: d.nodePorts.Health},
+		handover: readiness.Handover{Port: d.successorPorts.Health},
 	}
 	g.status.Store(&gateStatus{})
 	return g
@@ -96,18 +103,57 @@ func (g *gate) run(ctx context.Context) error {
 			g.setNode(state)
 			node = &state
 		case <-g.drivers.nodePorts.Changed():
+		case <-g.drivers.successorPorts.Changed():
 		case <-due:
 		}
 		if input.planned == nil || node == nil {
 			continue
 		}
-		state, next := g.core.Step(time.Now(), input.vips, *node)
-		g.apply(input.planned, &state)
+		next := g.step(time.Now(), input, *node)
 		due = nil
 		if !next.IsZero() {
 			due = time.After(time.Until(next))
 		}
 	}
+}
+
+// step decides what the node may announce, and applies that. It returns when the next step is due, or the zero time.
+func (g *gate) step(now time.Time, input gateInput, node readiness.Node) time.Time {
+	plan := &input.planned.plan
+	kept, handoverDue := g.stepHandover(now, plan)
+	// The gate stays open for a kept route, in case the node becomes eligible again.
+	vips := maps.Clone(input.vips)
+	for _, a := range kept {
+		vips[a.Address] = a.HealthPort
+	}
+	g.core.ServedElsewhere = plan.ServedElsewhere
+	state, gateDue := g.core.Step(now, vips, node)
+	g.apply(input.planned, &state, kept)
+	return pace.Earlier(gateDue, handoverDue)
+}
+
+// stepHandover returns the routes to terminating endpoints that must stay for now, and when the first one times out.
+func (g *gate) stepHandover(now time.Time, plan *announce.Result) (kept []announce.Announcement, next time.Time) {
+	vips := map[netip.Addr]uint16{}
+	for _, a := range plan.TerminatingBGP {
+		if g.advertised[a.Address] {
+			vips[a.Address] = a.HealthPort
+		}
+	}
+	keep, next := g.handover.Step(now, vips)
+	kept, _ = announce.Partition(plan.TerminatingBGP, func(vip netip.Addr) bool { return keep[vip] })
+
+	ports := map[uint16][]healthcheck.NodeIPs{}
+	for _, a := range kept {
+		if ports[a.HealthPort] != nil {
+			continue // another route of the same Service
+		}
+		for _, node := range plan.Successors(a.Address) {
+			ports[a.HealthPort] = append(ports[a.HealthPort], node.Addresses)
+		}
+	}
+	g.drivers.successorPorts.Set(ports)
+	return kept, next
 }
 
 // setNode passes the state of the data plane on without waiting for a plan, so that the first rules and the first
@@ -123,12 +169,23 @@ func (g *gate) setNode(node readiness.Node) {
 	g.status.Store(&status)
 }
 
-// apply passes the state of the gate on.
-func (g *gate) apply(p *planned, state *readiness.State) {
-	g.drivers.nodePorts.Set(healthCheckHosts(p.snapshot, p.plan.Self), state.Ports)
+// apply passes the state of the gate on. kept are the routes to advertise in addition to those that have passed it.
+func (g *gate) apply(p *planned, state *readiness.State, kept []announce.Announcement) {
+	self := []healthcheck.NodeIPs{healthCheckHosts(p.snapshot, p.plan.Self)}
+	ports := map[uint16][]healthcheck.NodeIPs{}
+	for _, port := range state.Ports {
+		ports[port] = self
+	}
+	g.drivers.nodePorts.Set(ports)
 	g.engine.SetGate(*state)
+
 	open, _ := announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return state.Open[vip] })
+	open = append(open, kept...)
 	g.drivers.router.Set(p.snapshot, open)
+	g.advertised = make(map[netip.Addr]bool, len(open))
+	for _, a := range open {
+		g.advertised[a.Address] = true
+	}
 
 	status := &gateStatus{node: g.status.Load().node, kubeProxyFault: state.Fault, overdue: state.Overdue}
 	if len(state.Waiting) > 0 {

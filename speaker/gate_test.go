@@ -11,14 +11,15 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 )
 
 // servingPorts are the health check node ports of a kube-proxy that is never late.
 type servingPorts struct{}
 
-func (servingPorts) Set([]netip.Addr, []uint16)        {}
-func (servingPorts) Health(uint16) readiness.PortState { return readiness.Serving }
-func (servingPorts) Changed() <-chan struct{}          { return nil }
+func (servingPorts) Set(map[uint16][]healthcheck.NodeIPs) {}
+func (servingPorts) Health(uint16) readiness.PortState    { return readiness.Serving }
+func (servingPorts) Changed() <-chan struct{}             { return nil }
 
 // withRules returns the state of a node that has Service rules, and no kube-proxy.
 func withRules() <-chan readiness.Node {

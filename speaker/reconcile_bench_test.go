@@ -107,8 +107,9 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 		b.Fatal(err)
 	}
 	s, err := newSpeaker(o, mgr, objects, drivers{
-		readSysctls: netlink.ReadSysctls,
-		nodePorts:   servingPorts{},
+		readSysctls:    netlink.ReadSysctls,
+		nodePorts:      servingPorts{},
+		successorPorts: servingPorts{},
 		Drivers: failover.Drivers{
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"),
 			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "10.60.0.11/16")),

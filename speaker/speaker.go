@@ -115,6 +115,8 @@ type drivers struct {
 	booted    bool
 	dataPlane <-chan readiness.Node
 	nodePorts nodePorts
+	// successorPorts polls other nodes. It is separate from nodePorts, so that they cannot delay this node's gate.
+	successorPorts nodePorts
 	// features are the optional features that are built in and enabled.
 	features features
 	// ping answers ICMP echo requests for VIPs. It may be nil.
@@ -260,6 +262,8 @@ func newDrivers(
 		controlPlane: &atomic.Pointer[controlplane.Status]{},
 		readSysctls:  netlink.ReadSysctls,
 	}
+	successorPorts := healthcheck.NewNodePorts()
+	d.successorPorts = successorPorts
 	d.ping = arpndp.NewPing(responder)
 	podPorts := healthcheck.NewPodPorts()
 	d.PodPorts = podPorts
@@ -281,7 +285,7 @@ func newDrivers(
 	}
 	d.tasks = append(d.tasks,
 		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run, podPorts.Run, d.ping.Run,
-		forward(responder.Changed(), host.responderChanged...),
+		successorPorts.Run, forward(responder.Changed(), host.responderChanged...),
 	)
 	if o.HealthChecks {
 		userSpace := healthcheck.NewUserSpace(healthcheck.NodeDaemons())

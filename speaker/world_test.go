@@ -309,7 +309,7 @@ func (w *world) start(name model.NodeName) {
 		mgr,
 		objects,
 		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
-			dataPlane: withRules(), nodePorts: servingPorts{},
+			dataPlane: withRules(), nodePorts: servingPorts{}, successorPorts: servingPorts{},
 			readSysctls: n.readSysctls},
 		notify,
 		log,

@@ -180,10 +180,21 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 		return why.Code
 	}
 	if a.protocol == announce.ProtocolBGP {
-		return reason.NoSession
+		return s.whyNotAdvertised(a)
 	}
 	if !slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(s.Interfaces, name) }) {
 		return reason.NodeNoInterface
 	}
 	return reason.NodeNotElected
+}
+
+// whyNotAdvertised explains why a route is missing although the plan allows it.
+func (s *State) whyNotAdvertised(a announcement) reason.Code {
+	passedGate := slices.ContainsFunc(s.Routes.Services, func(svc bgp.ServicePeers) bool {
+		return svc.Service == a.service
+	})
+	if passedGate {
+		return reason.NoSession
+	}
+	return reason.ProxyNotReady
 }

@@ -109,6 +109,10 @@ func TestWithdrawals(t *testing.T) {
 			node: func(s *audit.State) { s.Sessions[0].State = bgp.Idle },
 			want: line("withdrew", "bgp", "NoSession"),
 		},
+		"eligible again, but held by the readiness gate": {
+			node: func(s *audit.State) { s.Routes.Services = nil },
+			want: line("withdrew", "bgp", "ProxyNotReady"),
+		},
 		"family not sent": {
 			node: func(s *audit.State) { s.Sessions[0].Unsent[model.IPv6] = true },
 			want: line("withdrew", "bgp", "NoSession"),

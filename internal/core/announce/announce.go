@@ -34,6 +34,9 @@ type Result struct {
 
 	// BGP are the routes that Self announces, in the order of the snapshot's Services.
 	BGP []Announcement
+	// TerminatingBGP are the routes for which Self has only terminating endpoints, while other nodes have ready ones.
+	// Self does not begin to advertise these, but may keep them until another node has taken over.
+	TerminatingBGP []Announcement `json:",omitempty"`
 
 	snapshot *model.Snapshot
 	// parts has the parts of all Services, in the order of the snapshot. Throughout this package, an int that stands
@@ -98,6 +101,19 @@ func (r *Result) LocalVIPs() map[netip.Addr]uint16 {
 		vips[a.Address] = cmp.Or(vips[a.Address], a.HealthPort)
 	}
 	return vips
+}
+
+// ServedElsewhere reports whether a node other than Self can announce the VIP of a Service with externalTrafficPolicy
+// Local.
+func (r *Result) ServedElsewhere(vip netip.Addr) bool {
+	users := r.users[vip]
+	if len(users) == 0 {
+		return false
+	}
+	if g, ok := r.groupOf(&r.parts[users[0]]); ok && g.ServedWithout(r.Self) {
+		return true
+	}
+	return len(r.Successors(vip)) > 0
 }
 
 // Group is a set of VIPs with one owner. All VIPs of a part are in one group, so that the traffic of a dual-stack
@@ -235,4 +251,10 @@ func (c *GroupComparer) equal(a, b []Candidate) bool {
 	equal := slices.EqualFunc(a, b, equalCandidates)
 	c.equalLists[pair] = equal
 	return equal
+}
+
+// ServedWithout reports whether a node other than the given one can serve the group.
+func (g *Group) ServedWithout(node model.NodeName) bool {
+	isOther := func(c Candidate) bool { return c.Node != node }
+	return slices.ContainsFunc(g.Candidates, isOther) || slices.ContainsFunc(g.Terminating, isOther)
 }

@@ -52,6 +52,8 @@ func (r *Result) planBGP() {
 	for i := range r.snapshot.Services {
 		if svc := &r.snapshot.Services[i]; servesOn(svc, node.Name) {
 			r.addAnnouncements(svc, node)
+		} else if svc.HealthPort != 0 {
+			r.addTerminating(svc, node)
 		}
 	}
 }
@@ -81,14 +83,66 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 	}
 }
 
+// addTerminating appends to r.TerminatingBGP the routes of a Service if the node has terminating endpoints of it.
+func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
+	i := slices.IndexFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == node.Name })
+	if i < 0 {
+		return
+	}
+	for _, ip := range svc.Assigned {
+		if placing := r.placingAt(ip); placing == nil || placing.Key != svc.Key {
+			continue
+		}
+		for _, ad := range r.bgpAdsFor(ip, node) {
+			r.TerminatingBGP = append(r.TerminatingBGP, Announcement{
+				Service:       svc.Key,
+				Address:       ip,
+				Advertisement: ad,
+				Endpoints:     svc.Endpoints[i].Terminating,
+				HealthPort:    svc.HealthPort,
+			})
+		}
+	}
+}
+
+// maxSuccessors limits the nodes that a speaker polls before it withdraws a route.
+const maxSuccessors = 3
+
+// Successors returns up to maxSuccessors nodes other than Self that can advertise the VIP of a Service with
+// externalTrafficPolicy Local.
+func (r *Result) Successors(vip netip.Addr) (nodes []*model.Node) {
+	svc := r.placingAt(vip)
+	if svc == nil {
+		return nil
+	}
+	for _, e := range svc.Endpoints {
+		if e.Node == r.Self || e.Count == 0 {
+			continue
+		}
+		if node, _ := r.eligibleNode(e.Node); node != nil && r.hasPeer(r.bgpAdsFor(vip, node), node) {
+			nodes = append(nodes, node)
+		}
+		if len(nodes) == maxSuccessors {
+			break
+		}
+	}
+	return nodes
+}
+
 // sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of
 // them to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
+	svc := r.placingAt(ip)
+	return svc == nil || servesOn(svc, node)
+}
+
+// placingAt returns the placingService of an IP, or nil.
+func (r *Result) placingAt(ip netip.Addr) *model.Service {
 	svc, cached := r.placing[ip]
 	if !cached {
 		svc, _ = r.placingService(r.users[ip])
 	}
-	return svc == nil || servesOn(svc, node)
+	return svc
 }
 
 // bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. A nil node stands for

@@ -114,3 +114,38 @@ func TestChangedSharer(t *testing.T) {
 		})
 	}
 }
+
+// Only a node that can advertise a VIP counts as a successor.
+func TestSuccessors(t *testing.T) {
+	t.Parallel()
+	vip := netip.MustParseAddr("192.0.2.1")
+	s := model.Snapshot{
+		Nodes: []model.Node{{Name: "drained", Drained: true}, {Name: "idle"}, {Name: "new"}, {Name: "old"}},
+		Pools: []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
+		Peers: []model.Peer{{Name: "tor"}},
+		Services: []model.Service{{
+			Assigned: []netip.Addr{vip}, Local: true, HealthPort: 30000,
+			Endpoints: []model.NodeEndpoints{
+				{Node: "drained", Count: 1}, {Node: "new", Count: 1}, {Node: "old", Terminating: 2},
+			},
+		}},
+		BGPAdvertisements: []model.BGPAdvertisement{{Scope: model.Scope{AllPools: true}}},
+	}
+	old := announce.Plan(&s, "old")
+	if got := old.Successors(vip); len(got) != 1 || got[0].Name != "new" {
+		t.Errorf("successors: %v, want only the new node", got)
+	}
+	for _, node := range s.Nodes {
+		r := announce.Plan(&s, node.Name)
+		if got := len(r.TerminatingBGP) > 0; got != (node.Name == "old") {
+			t.Errorf("%s: terminating routes: %v", node.Name, r.TerminatingBGP)
+		}
+		if got := r.ServedElsewhere(vip); got != (node.Name != "new") {
+			t.Errorf("%s: served elsewhere: %t", node.Name, got)
+		}
+	}
+	s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
+	if r := announce.Plan(&s, "new"); !r.ServedElsewhere(vip) {
+		t.Error("in L2 mode, a node with terminating endpoints does not count as serving")
+	}
+}

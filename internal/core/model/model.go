@@ -246,7 +246,7 @@ type Service struct {
 	// Local means externalTrafficPolicy: Local. It is false if Everywhere is set.
 	Local bool
 	// HealthPort is spec.healthCheckNodePort, where kube-proxy reports whether its node
-	// serves the Service. It is 0 unless Local is set.
+	// serves the Service. It is 0 unless Local is set, and while all endpoints are terminating.
 	HealthPort uint16
 	// BackendKey is a canonical form of the Pod selector. Two Services in one namespace have
 	// the same Pods if their keys are equal and not empty. It is empty without a selector, and

@@ -9,6 +9,8 @@
 //
 // A speaker that restarts on a node with rules waits for nothing: the node has been forwarding all along.
 //
+// Handover is the counterpart for the node that a BGP route moves away from.
+//
 // The package has no I/O and reads no clock.
 package readiness
 
@@ -26,8 +28,7 @@ const (
 	// rulesTimeout is how long a speaker waits for its node's first Service rules. That is enough for kube-proxy or a
 	// CNI's agent to start.
 	rulesTimeout = time.Minute
-	// notServingTimeout is how long a VIP waits for a health check node port that reports no endpoints. The port also
-	// does so while all endpoints are terminating.
+	// notServingTimeout is how long a VIP waits for a health check node port that reports no endpoints.
 	notServingTimeout = 10 * time.Second
 	// noAnswerTimeout is how long it waits for a port that does not answer. kube-proxy syncs once a second
 	// (minSyncPeriod), and some of its replacements have no such ports.
@@ -87,9 +88,11 @@ type Node struct {
 // PortState is kube-proxy's answer at the health check node port of a Service.
 type PortState uint8
 
-// The answers of kube-proxy.
+// The answers of kube-proxy, from worst to best.
 const (
 	NoAnswer PortState = iota
+	// Unresponsive means that the port accepts the connection, but the request times out.
+	Unresponsive
 	NotServing
 	Serving
 )
@@ -116,13 +119,16 @@ type Gate struct {
 	Booted bool
 	// Port returns kube-proxy's last answer at a health check node port.
 	Port func(port uint16) PortState
+	// ServedElsewhere reports whether another node can announce a VIP.
+	ServedElsewhere func(vip netip.Addr) bool
 
 	// vips has those of the last Step. It is nil before the first one.
 	vips map[netip.Addr]vipState
 	// rulesAt is when the wait for ServiceRules has ended, or will time out.
 	rulesAt time.Time
 	// staleUntil has the VIPs that have just left the node. A health check node port does not tell which endpoints it
-	// means, so until then its answer may be about the old ones.
+	// means, so until then its answer may be about the old ones. Waiting for that is harmless only while another node
+	// serves the VIP, so the entry lasts no longer.
 	staleUntil map[netip.Addr]time.Time
 	// brokenSince is since when kube-proxy has been broken. It is zero if it is not.
 	brokenSince time.Time
@@ -165,6 +171,9 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 		v, known := g.vips[vip]
 		if !known {
 			v = vipState{open: restarted, since: now, staleUntil: g.staleUntil[vip]}
+		}
+		if now.Before(v.staleUntil) && !g.ServedElsewhere(vip) {
+			v.staleUntil = now
 		}
 		w := g.waitOf(now, v, port)
 		v.open = !now.Before(w.until)
@@ -215,7 +224,7 @@ func (g *Gate) waitOf(now time.Time, v vipState, port uint16) wait {
 		return wait{}
 	case NotServing:
 		timeout = notServingTimeout
-	case NoAnswer:
+	case NoAnswer, Unresponsive:
 	}
 	return wait{condition: HealthCheckNodePort, until: pollStart.Add(timeout), pollPort: true}
 }
@@ -235,17 +244,19 @@ func (g *Gate) fault(now time.Time, kubeProxy KubeProxyState) (fault KubeProxySt
 	return kubeProxy, time.Time{}
 }
 
-// recordDepartures adds the VIPs that have left since the last Step to staleUntil, and removes expired entries.
+// recordDepartures adds the VIPs that have left since the last Step to staleUntil, and removes obsolete entries.
 func (g *Gate) recordDepartures(now time.Time, vips map[netip.Addr]uint16) {
 	if g.staleUntil == nil {
 		g.staleUntil = map[netip.Addr]time.Time{}
 	}
-	maps.DeleteFunc(g.staleUntil, func(_ netip.Addr, until time.Time) bool { return !now.Before(until) })
 	for vip := range g.vips { // in any order
 		if _, stays := vips[vip]; !stays {
 			g.staleUntil[vip] = now.Add(staleTime)
 		}
 	}
+	maps.DeleteFunc(g.staleUntil, func(vip netip.Addr, until time.Time) bool {
+		return !now.Before(until) || !g.ServedElsewhere(vip)
+	})
 }
 
 func later(a, b time.Time) time.Time {

@@ -32,7 +32,9 @@ func TestGate(t *testing.T) {
 		node readiness.Node
 		// gone means that the VIP is not in the plan.
 		gone bool
-		port readiness.PortState
+		// alone means that no other node serves the VIP.
+		alone bool
+		port  readiness.PortState
 		// waits is empty if the gate must be open, unless the VIP is gone.
 		waits readiness.Condition
 		// next is when the gate wants its next step, or 0.
@@ -94,6 +96,23 @@ func TestGate(t *testing.T) {
 			{at: 1125 * ms, node: healthy, port: readiness.Serving, waits: port, next: 3 * time.Second},
 			{at: 3 * time.Second, node: healthy, port: readiness.Serving},
 		}},
+		{"but an outage is not prolonged for that, even if another node recovers first", false, 30000, []step{
+			{node: healthy},
+			{at: time.Second, node: healthy, gone: true, alone: true},
+			{at: 1100 * ms, node: healthy, waits: delay, next: 1125 * ms},
+			{at: 1125 * ms, node: healthy, port: readiness.Serving},
+		}},
+		{"and that wait ends when the other nodes stop serving", false, 30000, []step{
+			{node: healthy},
+			{at: time.Second, node: healthy, gone: true},
+			{at: 1100 * ms, node: healthy, waits: delay, next: 1125 * ms},
+			{at: 1200 * ms, node: healthy, alone: true, port: readiness.Serving},
+		}},
+		{"an unresponsive port delays no longer than a closed one", false, 30000, []step{
+			before,
+			{node: healthy, waits: delay, next: 25 * ms},
+			{at: 1025 * ms, node: healthy, port: readiness.Unresponsive},
+		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -102,6 +121,7 @@ func TestGate(t *testing.T) {
 			gate := readiness.Gate{Delay: 25 * ms, Booted: tt.booted}
 			for i, s := range tt.steps {
 				gate.Port = func(uint16) readiness.PortState { return s.port }
+				gate.ServedElsewhere = func(netip.Addr) bool { return !s.alone }
 				vips := map[netip.Addr]uint16{vip: tt.port}
 				if s.gone {
 					vips = nil

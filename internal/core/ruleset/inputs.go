@@ -80,7 +80,7 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 // bgpVIPs returns Inputs.BGP.
 func bgpVIPs(plan *announce.Result) (vips []chain.VIP) {
 	announced := map[netip.Addr]bool{}
-	for _, a := range plan.BGP {
+	for _, a := range slices.Concat(plan.BGP, plan.TerminatingBGP) {
 		announced[a.Address] = true
 	}
 	for _, ip := range plan.BGPVIPs() {

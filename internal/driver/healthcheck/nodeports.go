@@ -6,10 +6,12 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/netip"
-	"slices"
+	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/readiness"
@@ -25,7 +27,10 @@ const (
 	endpointsHeader = "X-Load-Balancing-Endpoint-Weight"
 )
 
-// NodePorts polls the health check node ports of this node. Its methods are safe for concurrent use.
+// NodeIPs are the IPs of one node, in the order in which to try them.
+type NodeIPs []netip.Addr
+
+// NodePorts polls health check node ports. Its methods are safe for concurrent use.
 //
 // A Service with externalTrafficPolicy Local has such a port. kube-proxy reports there how many endpoints of the
 // Service the node has. It counts an endpoint only after it has written its rules, so the node is ready for traffic
@@ -36,8 +41,7 @@ type NodePorts struct {
 	changed      latest.Signal // see Changed
 
 	mu     sync.Mutex // guards the rest
-	hosts  []netip.Addr
-	ports  []uint16
+	ports  map[uint16][]NodeIPs
 	health map[uint16]readiness.PortState // the last result for each port
 }
 
@@ -57,15 +61,14 @@ func NewNodePorts() *NodePorts {
 	}
 }
 
-// Set gives the IPs of this node, in the order in which to try them, and the ports to poll. It forgets the results of
-// all other ports, and does not block.
-func (n *NodePorts) Set(hosts []netip.Addr, ports []uint16) {
+// Set gives the ports to poll, each with the nodes to ask. The best answer counts. Set forgets the results of all other
+// ports, and does not block.
+func (n *NodePorts) Set(ports map[uint16][]NodeIPs) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.hosts = hosts
 	n.ports = ports
 	for port := range n.health {
-		if !slices.Contains(ports, port) {
+		if _, wanted := ports[port]; !wanted {
 			delete(n.health, port)
 		}
 	}
@@ -101,15 +104,14 @@ func (n *NodePorts) Run(ctx context.Context) error {
 // checkPending checks each port that does not serve yet, once. It reports whether such ports remain.
 func (n *NodePorts) checkPending(ctx context.Context) (pending bool) {
 	n.mu.Lock()
-	hosts := n.hosts
 	ports := n.ports
 	n.mu.Unlock()
-	for _, port := range ports {
+	for port, nodes := range ports {
 		before := n.Health(port)
 		if before == readiness.Serving {
 			continue
 		}
-		health := n.check(ctx, hosts, port)
+		health := n.checkNodes(ctx, nodes, port)
 		if health != readiness.Serving {
 			pending = true
 		}
@@ -124,22 +126,38 @@ func (n *NodePorts) checkPending(ctx context.Context) (pending bool) {
 func (n *NodePorts) record(port uint16, health readiness.PortState) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if slices.Contains(n.ports, port) {
+	if _, wanted := n.ports[port]; wanted {
 		n.health[port] = health
 		n.changed.Notify()
 	}
 }
 
+// checkNodes returns the best answer of the nodes at a port.
+func (n *NodePorts) checkNodes(ctx context.Context, nodes []NodeIPs, port uint16) (best readiness.PortState) {
+	for _, ips := range nodes {
+		best = max(best, n.check(ctx, ips, port))
+		if best == readiness.Serving {
+			break
+		}
+	}
+	return best
+}
+
 // check tries a port at each IP of the node, and returns the first answer. kube-proxy may listen on some of the IPs
 // only (--nodeport-addresses).
-func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) readiness.PortState {
+func (n *NodePorts) check(ctx context.Context, hosts NodeIPs, port uint16) readiness.PortState {
 	for _, host := range hosts {
 		url := "http://" + net.JoinHostPort(host.String(), strconv.Itoa(int(port))) + "/healthz"
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		var connected atomic.Bool
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+		req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodGet, url, nil)
 		if err != nil {
 			continue
 		}
 		resp, err := n.client.Do(req)
+		if os.IsTimeout(err) && connected.Load() {
+			return readiness.Unresponsive
+		}
 		if err != nil {
 			continue
 		}

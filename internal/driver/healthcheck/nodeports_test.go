@@ -85,7 +85,7 @@ func TestNodePorts(t *testing.T) {
 	d := running(t)
 	p := newProxy(t, http.StatusServiceUnavailable)
 	other := newProxy(t, http.StatusOK)
-	d.Set(hosts, []uint16{p.port, other.port})
+	d.Set(map[uint16][]NodeIPs{p.port: {hosts}, other.port: {hosts}})
 	await(t, d, other.port, readiness.Serving)
 	await(t, d, p.port, readiness.NotServing)
 	p.status.Store(http.StatusOK)
@@ -95,12 +95,12 @@ func TestNodePorts(t *testing.T) {
 	}
 
 	// Wanted again it is asked again: its endpoints may be others.
-	d.Set(hosts, []uint16{other.port})
+	d.Set(map[uint16][]NodeIPs{other.port: {hosts}})
 	if got := d.Health(p.port); got != readiness.NoAnswer {
 		t.Errorf("a port that nobody wants: health %d, want unknown", got)
 	}
 	asked := p.asked.Load()
-	d.Set(hosts, []uint16{other.port, p.port})
+	d.Set(map[uint16][]NodeIPs{p.port: {hosts}, other.port: {hosts}})
 	await(t, d, p.port, readiness.Serving)
 	if n := p.asked.Load(); n != asked+1 {
 		t.Errorf("asked %d times more, want once", n-asked)
@@ -121,6 +121,21 @@ func TestClosedPort(t *testing.T) {
 	l.Close()
 	if got := withLongTimeout().check(t.Context(), hosts, port); got != readiness.NoAnswer {
 		t.Errorf("nobody listens: health %d, want unknown", got)
+	}
+}
+
+// The kernel still accepts connections for a stalled kube-proxy. Of several nodes, the best answer counts.
+func TestUnresponsivePort(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	port := netip.MustParseAddrPort(l.Addr().String()).Port()
+	nodes := []NodeIPs{hosts[:1], hosts[1:], hosts[:1]}
+	if got := NewNodePorts().checkNodes(t.Context(), nodes, port); got != readiness.Unresponsive {
+		t.Errorf("got %v, want Unresponsive", got)
 	}
 }
 

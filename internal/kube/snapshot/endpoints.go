@@ -71,6 +71,16 @@ func anyServing(s *discoveryv1.EndpointSlice) bool {
 	return false
 }
 
+// anyReady reports whether the slice has a serving endpoint that is ready.
+func anyReady(s *discoveryv1.EndpointSlice) bool {
+	for i := range s.Endpoints {
+		if ready, _ := endpointState(&s.Endpoints[i]); ready && isServing(s, &s.Endpoints[i]) {
+			return true
+		}
+	}
+	return false
+}
+
 // isServing reports whether an endpoint of a slice has an IP, and is ready or terminating. Like kube-proxy, Herald
 // ignores endpoints that are host names.
 func isServing(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) bool {

@@ -103,6 +103,10 @@ func setEndpoints(s *model.Service, obj *corev1.Service, endpoints slicesByServi
 	if s.Local {
 		s.TerminatingPorts = endpoints.terminatingPorts(s.Key)
 	}
+	if !slices.ContainsFunc(endpoints[s.Key], anyReady) {
+		// kube-proxy forwards to terminating endpoints, but its health check node port never counts them.
+		s.HealthPort = 0
+	}
 	s.Portless = onlyNamedTargetPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 	for _, ip := range s.Assigned {
 		family := model.FamilyOf(ip)

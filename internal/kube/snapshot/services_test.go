@@ -337,6 +337,21 @@ func TestEndpointsOfOneFamily(t *testing.T) {
 	}
 }
 
+func TestHealthPortNeedsReadyEndpoint(t *testing.T) {
+	t.Parallel()
+	web := svc("web")
+	web.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	web.Spec.HealthCheckNodePort = 30001
+	for state, want := range map[byte]uint16{'r': 30001, 'n': 0, 't': 0} {
+		pods := slice("web", discoveryv1.AddressTypeIPv4,
+			endpointOf('t', "10.1.0.1", "n1"), endpointOf(state, "10.2.0.1", "n2"))
+		objs := snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{pods}}
+		if got := build(objs).Services[0].HealthPort; got != want {
+			t.Errorf("%c: the port is %d, want %d", state, got, want)
+		}
+	}
+}
+
 func TestTerminatingPorts(t *testing.T) {
 	t.Parallel()
 	web := svc("web")

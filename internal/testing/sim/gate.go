@@ -45,8 +45,10 @@ func (c *Cluster) planGate(n *node, groups []announce.Group) {
 		return
 	}
 	vips := map[netip.Addr]uint16{}
+	servedElsewhere := map[netip.Addr]bool{}
 	for i := range groups {
 		g := &groups[i]
+		servedElsewhere[g.Key] = g.ServedWithout(n.name)
 		if _, isCandidate := g.Candidate(n.name); !isCandidate {
 			continue
 		}
@@ -56,6 +58,7 @@ func (c *Cluster) planGate(n *node, groups []announce.Group) {
 		}
 	}
 	n.speaker.gate.vips = vips
+	n.speaker.gate.core.ServedElsewhere = func(vip netip.Addr) bool { return servedElsewhere[vip] }
 	c.stepGate(n)
 }
 

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package readiness
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+// Handover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic. A
+// successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Handover waits
+// for the same health check node port, with the same limits. It is not safe for concurrent use.
+type Handover struct {
+	// Port returns the best of the successors' last answers at a health check node port.
+	Port func(port uint16) PortState
+
+	// since has the VIPs that the last Step kept, each with the start of its wait.
+	since map[netip.Addr]time.Time
+}
+
+// Step takes the VIPs that the node still advertises although its endpoints are terminating, each with its health check
+// node port. It returns those to keep, and when the first of them times out, or the zero time.
+func (h *Handover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[netip.Addr]bool, next time.Time) {
+	before := h.since
+	h.since = map[netip.Addr]time.Time{}
+	keep = map[netip.Addr]bool{}
+	for vip, port := range vips { // in any order
+		since, known := before[vip]
+		if !known {
+			since = now
+		}
+		if until := since.Add(handoverTimeout(h.Port(port))); now.Before(until) {
+			h.since[vip] = since
+			keep[vip] = true
+			next = pace.Earlier(next, until)
+		}
+	}
+	return keep, next
+}
+
+// handoverTimeout returns how long a route stays while the successors give this answer.
+func handoverTimeout(answer PortState) time.Duration {
+	switch answer {
+	case NoAnswer:
+		return noAnswerTimeout
+	case Unresponsive, NotServing:
+		return notServingTimeout
+	case Serving:
+	}
+	return 0
+}
