@@ -181,7 +181,7 @@ func (g *gate) apply(p *planned, state *readiness.State, kept []announce.Announc
 
 	open, _ := announce.Partition(p.plan.BGP, func(vip netip.Addr) bool { return state.Open[vip] })
 	open = append(open, kept...)
-	g.drivers.router.Set(p.snapshot, open)
+	g.drivers.router.Set(p.bgpSnapshot, open)
 	g.advertised = make(map[netip.Addr]bool, len(open))
 	for _, a := range open {
 		g.advertised[a.Address] = true

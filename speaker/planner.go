@@ -75,6 +75,7 @@ type planReconciler struct {
 	planned atomic.Pointer[planned]
 	// triedSaved is set once the reconciler has tried to load the saved plan.
 	triedSaved bool
+	ownNode    ownNode
 }
 
 // planned is a plan together with its input. It does not change once it is published.
@@ -83,8 +84,10 @@ type planned struct {
 	input planInput
 	// snapshot is that of input, as features.beforePlan has left it.
 	snapshot *model.Snapshot
-	problems []snapshot.Problem
-	plan     announce.Result
+	// bgpSnapshot is the same, but still has this node after its Node object was deleted.
+	bgpSnapshot *model.Snapshot
+	problems    []snapshot.Problem
+	plan        announce.Result
 	// leasedIPs are the VIPs that can expire and be renewed without the API server.
 	leasedIPs []netip.Addr
 	// nextExpiry is when the next of them expires; zero if there is none.
@@ -183,6 +186,7 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	options := r.opts.Options
 	options.FollowController = true
 	snap, problems := snapshot.Build(objs, options)
+	r.ownNode.update(&snap, objs.SpeakerPods, self)
 	input := planInput{
 		Node:     self,
 		Peers:    findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
@@ -199,6 +203,10 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 		prepare(p)
 	}
 	p.plan = announce.Plan(p.snapshot, input.Node)
+	var nodeDeleted bool
+	if p.bgpSnapshot, nodeDeleted = r.ownNode.restore(p.snapshot); nodeDeleted {
+		p.plan.BGP = announce.Plan(p.bgpSnapshot, input.Node).BGP
+	}
 	nodes := make([]model.NodeName, len(p.snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = p.snapshot.Nodes[i].Name
