@@ -38,6 +38,8 @@ type Found struct {
 	Placement []string
 	// AddressPools names the objects of the old kind AddressPool, which Herald does not read.
 	AddressPools []string
+	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
+	UnsetLocalPref []string
 	// FRR is the DaemonSet of frr-k8s.
 	FRR Workload
 	// OwnFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
@@ -117,6 +119,7 @@ func Find(kubectl Kubectl) (Found, error) {
 	if err := f.findDefinitions(kubectl); err != nil {
 		return f, err
 	}
+	f.findUnsetLocalPref(kubectl)
 	err = f.findLeftovers(kubectl)
 	return f, err
 }
@@ -394,6 +397,10 @@ func (f Found) String() string {
 	if len(f.Placement) > 0 {
 		fmt.Fprintf(&b, "\nThe nodes of MetalLB's speakers are not copied. To use the same ones, set these values: %s.",
 			strings.Join(f.Placement, ", "))
+	}
+	if len(f.UnsetLocalPref) > 0 {
+		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+
+			"To keep it, set spec.localPref to 0 in these BGPAdvertisements: %s.", strings.Join(f.UnsetLocalPref, ", "))
 	}
 	if f.Herald.exists() {
 		b.WriteString("\nHerald is installed.")

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/ctl/migrate"
+)
+
+func TestUnsetLocalPref(t *testing.T) {
+	t.Parallel()
+	const cluster = `
+- {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: lb}]}
+- {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
+- {kind: Deployment, metadata: {name: controller, namespace: lb, labels: {app: metallb, component: controller}}}
+- {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}},
+   spec: {template: {spec: {containers: [{name: speaker, env: [{name: METALLB_BGP_TYPE, value: %s}]}]}}}}
+- {kind: BGPPeer, metadata: {name: internal, namespace: lb}, spec: {myASN: 64512, peerASN: 64512}}
+- {kind: BGPPeer, metadata: {name: external, namespace: lb}, spec: {myASN: 64512, peerASN: 64600}}
+- {kind: BGPAdvertisement, metadata: {name: backup, namespace: lb}, spec: {%s}}`
+	for _, tt := range []struct {
+		mode, spec  string
+		wantWarning bool
+	}{
+		{"native", "", true},
+		{"native", "peers: [internal]", true},
+		{"native", "peers: [external]", false},
+		{"native", "localPref: 0", false},
+		{"frr", "", false},
+	} {
+		found, err := migrate.Find(kubectl(t, fmt.Appendf(nil, cluster, tt.mode, tt.spec)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(found.String(), "BGPAdvertisements: backup."); got != tt.wantWarning {
+			t.Errorf("%+v: got %q", tt, found)
+		}
+	}
+}
