@@ -65,6 +65,9 @@ func (w *world) mistakeAndUndo(r dice) {
 
 // couldReturn reports whether nothing keeps s from having a. With RequireDualStack, it may lack a partner for it.
 func (o *oracle) couldReturn(s svc, a netip.Addr) bool {
+	if s.in.deleting {
+		return false // it gets no new IPs
+	}
 	if len(assigned(s)) == 0 || !o.plainly(s.in, a) || !o.free(a) {
 		return false
 	}
