@@ -123,14 +123,58 @@ func TestInvalidEditChangesNothing(t *testing.T) {
 	}
 }
 
-// An edit that the controller has missed never takes effect, so the next, invalid one cannot take it away.
-func TestSpeakersWaitForTheController(t *testing.T) {
+func TestRenamingNeedsNoController(t *testing.T) {
 	t.Parallel()
 	c := newServingCluster(t)
 	before := c.traffic()
-	c.edit("BGPAdvertisement/routed", `aggregationLength: 32`)
-	c.expectTraffic("without the controller", before)
-	c.edit("BGPAdvertisement/routed", `communities: [typo]`)
+	for _, step := range []struct{ object, spec string }{
+		{"L2Advertisement/lan", `ipAddressPools: [older, renamed]`},
+		{"IPAddressPool/renamed", `addresses: [192.0.2.0/24]`},
+		{"IPAddressPool/older", deleted},
+		{"L2Advertisement/lan", `ipAddressPools: [renamed]`},
+	} {
+		c.edit(step.object, step.spec)
+		c.expectTraffic(fmt.Sprint("after ", step), before)
+	}
+
+	c.edit("BGPPeer/tor", deleted)
+	c.edit("BGPPeer/inline", deleted)
+	c.edit("BGPPeer/renamed", `myASN: 64512, peerASN: 64513, peerAddress: 172.16.0.1`)
+	c.edit("BGPAdvertisement/routed", `peers: [renamed]`)
+	c.expectInTraffic("198.51.100.0/24")
+}
+
+func TestRejectedSelectorStaysRejected(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	c.patch("Node/a", `{metadata: {labels: {rack: one}}}`)
+	c.edit("L2Advertisement/lan", `nodeSelectors: [{matchLabels: {rack: one}}]`)
+	c.reconcile()
+	before := c.traffic()
+	c.edit("L2Advertisement/lan", `nodeSelectors: [{matchLabels: {rack: typo}}]`)
+	c.patch("Node/a", `{metadata: {labels: null}}`)
+	c.reconcile()
+	c.patch("Node/a", `{metadata: {labels: {rack: one}}}`)
+	c.expectTraffic("after the node has its label again", before)
+}
+
+func TestWideAggregateFallsBackOnHostRoutes(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	c.edit("BGPAdvertisement/routed", `aggregationLength: 32, aggregationLengthV6: 128`)
+	c.reconcile()
+	hostRoutes := c.traffic()
+	c.patch("BGPAdvertisement/routed", `{spec: {aggregationLength: 2, aggregationLengthV6: 2}, status: null}`)
+	c.reconcile()
+	c.expectTraffic("without an accepted version", hostRoutes)
+	c.expectInvalid(map[string]reason.Code{"BGPAdvertisement/routed": reason.AggregateTooWide})
+}
+
+func TestCorrectedEditTakesEffect(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	before := c.traffic()
+	c.edit("BGPAdvertisement/routed", `aggregationLength: 32, communities: [typo]`)
 	c.reconcile()
 	c.expectTraffic("after the invalid edit", before)
 	if message := c.valid("BGPAdvertisement/routed").Message; !strings.Contains(message, "stays in effect") {
@@ -158,7 +202,7 @@ func TestRecreatedObjectHasNoLastValidVersion(t *testing.T) {
 	c := newServingCluster(t)
 	c.edit("BGPAdvertisement/routed", deleted)
 	without := c.traffic()
-	c.edit("BGPAdvertisement/routed", `aggregationLength: 2`)
+	c.edit("BGPAdvertisement/routed", `communities: [typo]`)
 	c.reconcile()
 	c.expectTraffic("with an advertisement that was never valid", without)
 

@@ -45,8 +45,11 @@ func AcceptedSpec[Spec any](record v1beta1.AcceptedVersion) *Spec {
 	return spec
 }
 
-// inEffect converts the version of an object that is in effect, and reports the problems of the current one. If neither
-// can be used, it returns what could be converted of the current spec, and false.
+// inEffect converts the version of an object that is in effect, and reports the problems of the current spec.
+//
+//   - If there is an accepted version, and the current spec is unusable or adds an error, it returns the accepted one.
+//   - Otherwise, if the current spec is unusable, it returns what could be converted, and false.
+//   - Otherwise, it accepts and returns the current spec.
 //
 // convert gets a shallow copy of a spec. It may replace fields that must not be recorded as they are.
 func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*validator, *Spec) Model) (Model, bool) {
@@ -56,17 +59,12 @@ func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*valid
 	spec := *x.current
 	current := convert(v, &spec)
 
-	// The controller assigns the IPs of an edited pool before it records the edit, so speakers cannot wait for that.
-	awaitsController := b.opt.FollowController && x.id.Kind != KindPool
-	if x.accepted != nil && (len(v.errors) > 0 || awaitsController) {
+	if x.accepted != nil && len(v.errors) > 0 {
 		previous := silentValidator(x.id)
 		fallback := convert(previous, new(*x.accepted))
 		if v.invalid || v.hasErrorsBeyond(previous) {
 			b.incumbents[x.id] = true
 			mentionFallback(b.problems[firstProblem:], x.acceptedGeneration)
-			return fallback, true
-		}
-		if awaitsController {
 			return fallback, true
 		}
 	}

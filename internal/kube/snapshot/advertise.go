@@ -54,7 +54,7 @@ func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) 
 		out = append(out, name)
 		if !slices.ContainsFunc(pools, func(p *v1beta1.IPAddressPool) bool { return p.Name == name }) {
 			field := fmt.Sprintf("spec.ipAddressPools[%d]", i)
-			v.note(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
+			v.reject(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
 		}
 	}
 	return sorted.Set(out)
@@ -67,12 +67,13 @@ func (b *builder) l2Advertisements(
 	var out []model.L2Advertisement
 	for _, obj := range objs {
 		x := versionsOf(KindL2Advertisement, obj, &obj.Spec, obj.Status.Accepted)
-		// A new node or a restarting speaker has not reported its interfaces. That must not admit a rejected edit.
-		strict := x.accepted != nil && !b.opt.FollowController && !equality.Semantic.DeepEqual(x.accepted, x.current)
+		if b.opt.FollowController && selectsOtherInterfaces(x) {
+			x.current = x.accepted
+		}
 		convert := func(v *validator, spec *v1beta1.L2AdvertisementSpec) model.L2Advertisement {
 			ad := v.l2Advertisement(spec, pools)
 			if !v.invalid {
-				v.checkL2Nodes(&ad, nodes, &b.facts, strict)
+				v.checkL2Nodes(&ad, nodes, &b.facts, selectsOtherInterfaces(x))
 			}
 			return ad
 		}
@@ -82,6 +83,16 @@ func (b *builder) l2Advertisements(
 	}
 	slices.SortFunc(out, func(a, b model.L2Advertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+// selectsOtherInterfaces reports whether a pending edit names other interfaces, or the same ones on other nodes. Only
+// the reports of the speakers can show that these exist.
+func selectsOtherInterfaces(x versions[v1beta1.L2AdvertisementSpec]) bool {
+	if x.accepted == nil || len(x.current.Interfaces) == 0 {
+		return false
+	}
+	return !slices.Equal(x.accepted.Interfaces, x.current.Interfaces) ||
+		!equality.Semantic.DeepEqual(x.accepted.NodeSelectors, x.current.NodeSelectors)
 }
 
 func (v *validator) l2Advertisement(
@@ -117,13 +128,13 @@ func (v *validator) gateway(field, text string, family model.Family) netip.Addr 
 	plain := err == nil && !ip.Is4In6() && ip.Zone() == ""
 	unicast := ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()
 	if !plain || !unicast || model.FamilyOf(ip) != family {
-		v.note(reason.BadField, field, text, "not a valid %s router address: fix or remove it", family)
+		v.reject(reason.BadField, field, text, "not a valid %s router address: fix or remove it", family)
 		return netip.Addr{}
 	}
 	return ip
 }
 
-// bgpAdvertisements returns the valid BGPAdvertisements, sorted by name. objs are sorted oldest first, and s must
+// bgpAdvertisements returns the usable BGPAdvertisements, sorted by name. objs are sorted oldest first, and s must
 // already have its nodes, pools and peers.
 func (b *builder) bgpAdvertisements(
 	objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases aliasTable, s *model.Snapshot,
@@ -136,22 +147,24 @@ func (b *builder) bgpAdvertisements(
 	for _, obj := range objs {
 		convert := func(v *validator, spec *v1beta1.BGPAdvertisementSpec) *model.BGPAdvertisement {
 			ad := v.bgpAdvertisement(spec, pools, aliases, peerNames)
-			if !v.invalid {
-				v.selectedNodes(s.Nodes, &ad.Scope)
-				v.checkAggregates(&ad, s.Pools, parsePrefixes(obj.Status.Accepted.Aggregates))
+			if v.invalid {
+				return nil
 			}
+			v.selectedNodes(s.Nodes, &ad.Scope)
+			v.checkAggregates(&ad, s.Pools, parsePrefixes(obj.Status.Accepted.Aggregates))
 			if len(spec.Peers) > 0 && len(ad.Peers) == 0 {
 				return nil // it names only unknown peers, and an empty list would mean all
 			}
 			return &ad
 		}
-		ad, usable := inEffect(b, versionsOf(KindBGPAdvertisement, obj, &obj.Spec, obj.Status.Accepted), convert)
-		if !usable || ad == nil {
+		// An advertisement whose aggregate is too wide is never accepted, but can still advertise host routes.
+		ad, _ := inEffect(b, versionsOf(KindBGPAdvertisement, obj, &obj.Spec, obj.Status.Accepted), convert)
+		if ad == nil {
 			continue
 		}
 		if other := conflictingLocalPref(s, out, ad); other != nil {
 			v := b.validatorFor(KindBGPAdvertisement, ad.Name)
-			v.note(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
+			v.report(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
 				"advertisement %q sets localPref %d for the same prefix, node and peer, so the higher value applies",
 				other.Name, other.LocalPref)
 		}
@@ -192,7 +205,7 @@ func (v *validator) bgpAdvertisement(
 			continue
 		}
 		field := fmt.Sprintf("spec.peers[%d]", i)
-		v.note(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
+		v.reject(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
 	}
 	ad.Peers = sorted.Set(ad.Peers)
 	return ad

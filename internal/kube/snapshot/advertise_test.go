@@ -150,7 +150,13 @@ func TestBGPAdvertisement(t *testing.T) {
 			with(func(a *model.BGPAdvertisement) {
 				a.Communities = []uint32{0xFFFF0000, 0xFFFFFF01, 0xFFFFFF02, 0xFFFFFF03, 0xFFFFFF04}
 			}), nil},
-		{"an aggregate that is wider than its range", `{ipAddressPools: [db], aggregationLength: 27}`, nil,
+		{"an aggregate that is wider than its range", `{ipAddressPools: [db], aggregationLength: 27}`,
+			with(func(a *model.BGPAdvertisement) {
+				a.Scope = model.Scope{Pools: []string{"db"}}
+				a.AggregationLength = 27
+				db, _ := snapshot.ParseRange("192.0.2.32/28")
+				a.Unaggregated = []model.Range{db}
+			}),
 			[]string{
 				`BGPAdvertisement x: AggregateTooWide: spec.aggregationLength "27": 192.0.2.32/27 is wider than ` +
 					`the range 192.0.2.32-192.0.2.47 of pool "db": use at least 28`,
@@ -166,7 +172,7 @@ func TestBGPAdvertisement(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := build(bgpObjects(t, bgp(t, "x", 1, tt.spec)))
-			if diff := cmp.Diff(tt.want, got.BGPAdvertisements); diff != "" {
+			if diff := cmp.Diff(tt.want, got.BGPAdvertisements, compareAddrs); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(tt.problems, lines(got.problems)); diff != "" {

@@ -27,8 +27,8 @@ type Options struct {
 	// IgnoreExcludeLB lets nodes announce although they have the label
 	// node.kubernetes.io/exclude-from-external-load-balancers.
 	IgnoreExcludeLB bool
-	// FollowController defers an edit until the controller has accepted it. Speakers set it: they cannot see the
-	// interfaces of other nodes, and must not apply a version that the next, invalid edit would take away again.
+	// FollowController defers an edit that selects other interfaces until the controller has accepted it. Speakers set
+	// it, because they cannot see the interfaces of other nodes.
 	FollowController bool
 }
 
@@ -170,22 +170,21 @@ func (b *builder) validatorFor(kind, name string) *validator {
 	return &validator{b: b, kind: kind, name: name}
 }
 
-// fail records a problem that makes the object invalid. The formatted text says what is wrong and how to fix it. The
+// fail records a problem that makes the spec unusable. The formatted text says what is wrong and how to fix it. The
 // field and its value, unless that is empty, are put in front.
 func (v *validator) fail(code reason.Code, field, value, format string, args ...any) {
 	v.invalid = true
-	v.note(code, field, value, format, args...)
+	v.reject(code, field, value, format, args...)
 }
 
-// note is like fail, but the object remains usable. Unless the code is good, an edit that causes it is still rejected.
-func (v *validator) note(code reason.Code, field, value, format string, args ...any) {
-	if info, _ := reason.Lookup(code); !info.Good {
-		v.errors = append(v.errors, errorID{code: code, value: value})
-	}
+// reject is like fail, but the object remains usable: it takes effect unless it has an accepted version without this
+// error.
+func (v *validator) reject(code reason.Code, field, value, format string, args ...any) {
+	v.errors = append(v.errors, errorID{code: code, value: value})
 	v.report(code, field, value, format, args...)
 }
 
-// report records a problem without affecting which version of the object is used.
+// report records a problem, typically a warning, without affecting which version of the object is used.
 func (v *validator) report(code reason.Code, field, value, format string, args ...any) {
 	if value != "" {
 		field = fmt.Sprintf("%s %q", field, value)

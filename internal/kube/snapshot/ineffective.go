@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -81,17 +82,19 @@ func (b *builder) noteIneffective(s *model.Snapshot) {
 }
 
 // checkL2Nodes reports if no node has the labels, the interfaces or the privileges that an L2Advertisement needs.
-// Unless strict is set, it assumes that a node without a report has any interface.
-func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts, strict bool) {
+//
+// A new node or a restarting speaker has not reported its interfaces, and is assumed to have any. That must not admit a
+// mistyped edit, so with needsProof only reported interfaces count.
+func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts, needsProof bool) {
 	selected := v.selectedNodes(nodes, &ad.Scope)
 	notFound := len(selected) > 0 && ad.Interfaces != nil && !facts.hasInterface(selected, ad.Interfaces)
-	if notFound && (strict || facts.knowsInterfaces(selected)) {
-		v.note(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
+	if notFound && (needsProof || facts.knowsInterfaces(selected)) {
+		v.reject(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
 			"no selected node has one of these interfaces up: fix the names, or omit them to use all interfaces")
 	}
 	hasGateway := ad.Gateways != [2]netip.Addr{}
 	if hasGateway && facts.anySpeaker && !facts.anyNetAdmin {
-		v.note(reason.GatewayUnused, "spec.gateway", "",
+		v.report(reason.GatewayUnused, "spec.gateway", "",
 			"has no effect until you set speaker.netAdmin: true in the chart values")
 	}
 }
@@ -105,7 +108,9 @@ func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []mode
 		}
 	}
 	if len(out) == 0 && len(nodes) > 0 {
-		v.note(reason.NoNodeSelected, "spec.nodeSelectors", "", "no node matches: fix the selectors, or label a node")
+		// Other selectors are another error, or a typo would be accepted while the accepted version has no node either.
+		v.errors = append(v.errors, errorID{code: reason.NoNodeSelected, value: fmt.Sprint(scope.NodeSelectors)})
+		v.report(reason.NoNodeSelected, "spec.nodeSelectors", "", "no node matches: fix the selectors, or label a node")
 	}
 	return out
 }
@@ -118,7 +123,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 	}
 	if p.DHCP != nil {
 		if p.DHCP.Subnet.IsValid() && !slices.ContainsFunc(facts.subnets, p.DHCP.Subnet.Overlaps) {
-			v.note(reason.OutsideNodeSubnets, "spec.dhcp.subnet", p.DHCP.Subnet.String(),
+			v.report(reason.OutsideNodeSubnets, "spec.dhcp.subnet", p.DHCP.Subnet.String(),
 				"no node has an interface in this subnet, so the pool gets no new leases")
 		}
 		return
@@ -129,7 +134,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 	}
 	for _, r := range p.Ranges {
 		if !facts.overlapsSubnet(r) && !s.IsNodeIP(r) {
-			v.note(reason.OutsideNodeSubnets, "spec.addresses", r.String(),
+			v.report(reason.OutsideNodeSubnets, "spec.addresses", r.String(),
 				"no node has an interface in this subnet, "+
 					"so only clients with a route to a node reach these addresses")
 		}
@@ -145,7 +150,7 @@ func (v *validator) checkBGPOnly(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		return
 	}
 	if i := slices.IndexFunc(p.Ranges, facts.overlapsSubnet); i >= 0 {
-		v.note(reason.BGPOnlyInSubnet, "spec.addresses", p.Ranges[i].String(),
+		v.report(reason.BGPOnlyInSubnet, "spec.addresses", p.Ranges[i].String(),
 			"the range overlaps a node's subnet but is advertised only with BGP, so it is unreachable from that "+
 				"subnet: add an L2Advertisement, or use addresses outside the subnet")
 	}
@@ -160,7 +165,7 @@ func (v *validator) checkPodCIDRs(p *model.Pool, nodes []model.Node) {
 			if n < 0 {
 				continue
 			}
-			v.note(reason.OverlapsPodCIDR, "spec.addresses", p.Ranges[n].String(),
+			v.report(reason.OverlapsPodCIDR, "spec.addresses", p.Ranges[n].String(),
 				"the range overlaps %s, the podCIDR of node %q: "+
 					"if the CNI assigns Pod IPs from it, use other addresses",
 				cidr, nodes[i].Name)

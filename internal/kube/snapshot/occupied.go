@@ -198,7 +198,7 @@ func (b *builder) noteListings(s *model.Snapshot) {
 	for i := range s.Pools {
 		p := &s.Pools[i]
 		if n := slices.IndexFunc(listings, func(l model.Listing) bool { return p.Contains(l.IP) }); n >= 0 {
-			b.validatorFor(KindPool, p.Name).note(reason.AddressListed, "spec.addresses", "",
+			b.validatorFor(KindPool, p.Name).report(reason.AddressListed, "spec.addresses", "",
 				"Service %s lists %s in spec.externalIPs, which does not reserve it: "+
 					"remove the entry, or request the IP from Herald", listings[n].By, listings[n].IP)
 		}

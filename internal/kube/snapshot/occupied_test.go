@@ -96,6 +96,20 @@ func TestPodCIDROnlyWarns(t *testing.T) {
 	}
 }
 
+func TestListingOnlyWarns(t *testing.T) {
+	t.Parallel()
+	_, problems := snapshot.Build(snapshot.Objects{
+		Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, "addresses: [192.0.2.0/28]")},
+		Services: []*corev1.Service{svc("legacy", func(s *corev1.Service) {
+			s.Spec.Type = corev1.ServiceTypeClusterIP
+			s.Spec.ExternalIPs = []string{"192.0.2.2"}
+		})},
+	}, snapshot.Options{Namespace: ns})
+	if len(problems) != 1 || !problems[0].Reason.Good() || problems[0].Reason.Code != "ListedInExternalIPs" {
+		t.Errorf("problems: %v, want one warning about the listing", problems)
+	}
+}
+
 func TestOccupiedByServices(t *testing.T) {
 	t.Parallel()
 	lists := func(ips ...string) func(*corev1.Service) {

@@ -63,7 +63,7 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 			p := v.peer(obj, spec)
 			if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
 				// The peer stays in use, because deleting a profile must not end sessions. See bgp.Plan.
-				v.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
+				v.reject(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
 					"%s", unknownName(KindBFDProfile, profiles))
 			}
 			if spec.Password != "" {

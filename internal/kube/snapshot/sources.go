@@ -119,7 +119,7 @@ func (v *validator) excludeLeased(p *model.Pool, leased rangeClaims) {
 		for _, l := range leased {
 			if r.Contains(l.From) {
 				holes = append(holes, l.Range)
-				v.note(reason.AddressLeased, "spec.addresses", l.From.String(),
+				v.report(reason.AddressLeased, "spec.addresses", l.From.String(),
 					"pool %q has leased this address, so this pool excludes it", l.pool)
 			}
 		}

@@ -193,3 +193,17 @@ func TestNotAnnouncedForOthers(t *testing.T) {
 		t.Errorf("writes %v", w)
 	}
 }
+
+func TestHostOfNodeIPIsRecorded(t *testing.T) {
+	t.Parallel()
+	o := converged(t, service("a"))
+	node := &corev1.Node{}
+	node.Name = "node1"
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.0"}}
+	o.Nodes = append(o.Nodes, node)
+	o = apply(t, o, reconcile(o, opt))
+	c := meta.FindStatusCondition(o.Services[0].Status.Conditions, "192.0.2.0.host.heraldlb.io/node1")
+	if c == nil || c.Reason != "NodeIP" {
+		t.Errorf("conditions: %+v", o.Services[0].Status.Conditions)
+	}
+}
