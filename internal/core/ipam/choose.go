@@ -151,7 +151,7 @@ func (p *planner) rankHold(svc *service, h *hold) holdRank {
 	return lastUsedByOther
 }
 
-// findPrevious finds an IP that svc had before it was deleted.
+// findPrevious finds an IP that svc had before it was deleted or displaced.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	for _, ip := range p.previousIPs[svc.spec.Key] {
 		if model.FamilyOf(ip) != f || p.ledger.holds[ip] != nil {

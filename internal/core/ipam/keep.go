@@ -171,6 +171,9 @@ func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 // annotatedFrozenPool returns the frozen pool that the annotation ip-allocated-from-pool names for
 // the i-th assigned IP, or nil. Of several, it prefers one that contains the IP.
 func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
+	if svc.spec.RecordOf(svc.spec.Assigned[i]).Host != "" {
+		return nil // only a pool that contains a node's IP protects the node's ports
+	}
 	names := svc.spec.AssignedPools
 	if len(names) == len(svc.spec.Assigned) { // one name for each IP; otherwise any name may be meant
 		names = names[i : i+1]

@@ -16,8 +16,8 @@ type ledger struct {
 	shared map[sharingKey]*sharedSlots
 
 	holds map[netip.Addr]*hold // the reserved IPs
-	// deletedUsers are the recently deleted Services that had an IP, and may be created again.
-	deletedUsers map[netip.Addr][]model.ServiceKey
+	// formerUsers are the recently deleted or displaced Services that had an IP, and may come back for it.
+	formerUsers map[netip.Addr][]model.ServiceKey
 	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs.
 	lastChoice map[netip.Addr]bool
 	// listed has the IPs of model.Snapshot.Listings.
@@ -57,13 +57,13 @@ type sharedSlots struct {
 // newLedger returns an empty ledger with room for a number of Services.
 func newLedger(pools *poolIndex, services int) *ledger {
 	return &ledger{
-		pools:        pools,
-		slots:        make(map[netip.Addr]*slot, services),
-		shared:       map[sharingKey]*sharedSlots{},
-		holds:        map[netip.Addr]*hold{},
-		deletedUsers: map[netip.Addr][]model.ServiceKey{},
-		lastChoice:   map[netip.Addr]bool{},
-		listed:       map[netip.Addr]bool{},
+		pools:       pools,
+		slots:       make(map[netip.Addr]*slot, services),
+		shared:      map[sharingKey]*sharedSlots{},
+		holds:       map[netip.Addr]*hold{},
+		formerUsers: map[netip.Addr][]model.ServiceKey{},
+		lastChoice:  map[netip.Addr]bool{},
+		listed:      map[netip.Addr]bool{},
 	}
 }
 
@@ -80,7 +80,7 @@ func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.hold
 
 // claimed reports whether ip is taken, or is to be allocated last.
 func (l *ledger) claimed(ip netip.Addr) bool {
-	return l.taken(ip) || l.deletedUsers[ip] != nil || l.lastChoice[ip]
+	return l.taken(ip) || l.formerUsers[ip] != nil || l.lastChoice[ip]
 }
 
 // lowestUnclaimed returns the lowest IP that is not claimed, preferably one that is not listed. Listed IPs go before

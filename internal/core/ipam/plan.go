@@ -22,7 +22,7 @@ func Plan(s model.Snapshot) Result {
 // allocate makes the passes that the package comment describes.
 func allocate(s model.Snapshot) Result {
 	p := newPlanner(s)
-	p.rememberDeleted(s.Remembered)
+	p.rememberFormerUsers(s.Remembered)
 	p.rememberRestored()
 	p.keepAll()
 	p.reserve(s.Reservations)
@@ -189,15 +189,15 @@ func (p *planner) servedByOtherLB(svc *service) bool {
 		!slices.ContainsFunc(spec.Assigned, inPool)
 }
 
-// rememberDeleted records the IPs of deleted and displaced Services, which may come back for them.
-func (p *planner) rememberDeleted(deleted []model.Remembered) {
-	for _, r := range deleted {
+// rememberFormerUsers records the IPs of deleted and displaced Services, which may come back for them.
+func (p *planner) rememberFormerUsers(remembered []model.Remembered) {
+	for _, r := range remembered {
 		ns := p.namespaceOf(r.Key.Namespace)
-		ns.deleted = append(ns.deleted, r)
+		ns.remembered = append(ns.remembered, r)
 		for _, ip := range r.Addresses {
 			if p.pools.allocatable(ip) {
 				p.previousIPs[r.Key] = append(p.previousIPs[r.Key], ip)
-				p.ledger.deletedUsers[ip] = append(p.ledger.deletedUsers[ip], r.Key)
+				p.ledger.formerUsers[ip] = append(p.ledger.formerUsers[ip], r.Key)
 			}
 		}
 	}

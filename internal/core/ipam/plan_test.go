@@ -124,3 +124,15 @@ service shop/a labels=tier=gold born=1 has=2001:db8::7 from=web
 		t.Errorf("Plan changed its snapshot (-before +after):\n%s", diff)
 	}
 }
+
+func TestAnnotationDoesNotKeepNodeIP(t *testing.T) {
+	t.Parallel()
+	var c cluster
+	must(c.edit("pool unrelated frozen\nservice shop/forged has=192.0.2.1 from=unrelated ports=10250"))
+	snap := c.snapshot()
+	svc := &snap.Services[0]
+	svc.Records = []model.IPRecord{{IP: svc.Assigned[0], Host: "node1"}}
+	if kept := ipam.Plan(snap).Services[0].Addresses; len(kept) > 0 {
+		t.Errorf("the Service keeps %v", kept)
+	}
+}

@@ -170,9 +170,9 @@ type namespace struct {
 	model.Namespace
 	known bool // the snapshot has the Namespace object, and so its labels
 
-	services []*service            // oldest first; filled only if the cluster has reservations
-	byName   map[string][]*service // index of services; nil until a reservation names a Service
-	deleted  []model.Remembered    // recently deleted Services, sorted by key
+	services   []*service            // oldest first; filled only if the cluster has reservations
+	byName     map[string][]*service // index of services; nil until a reservation names a Service
+	remembered []model.Remembered    // recently deleted or displaced Services, sorted by key
 
 	reservations int64          // number of reservations that are within the limit, or hold an IP
 	selecting    []*reservation // those of them that have selectors, or admit all Services

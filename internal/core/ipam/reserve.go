@@ -165,7 +165,7 @@ func (p *planner) fill(r *reservation) {
 		return
 	}
 	p.holdUsedIPs(r)
-	p.holdIPsOfDeleted(r)
+	p.holdFormerIPs(r)
 	p.holdFreeIPs(r)
 }
 
@@ -186,12 +186,12 @@ func (p *planner) holdUsedIPs(r *reservation) {
 	}
 }
 
-// holdIPsOfDeleted reserves unused IPs of the reservation's deleted Services. Their labels are not known.
-func (p *planner) holdIPsOfDeleted(r *reservation) {
-	for _, deleted := range r.ns.deleted {
-		for _, ip := range deleted.Addresses {
-			if r.Admits(deleted.Key.Name, nil) && p.ledger.slots[ip] == nil {
-				p.tryHoldFromPool(r, ip, deleted.Key.Name)
+// holdFormerIPs reserves unused IPs of the reservation's deleted or displaced Services, ignoring their labels.
+func (p *planner) holdFormerIPs(r *reservation) {
+	for _, former := range r.ns.remembered {
+		for _, ip := range former.Addresses {
+			if r.Admits(former.Key.Name, nil) && p.ledger.slots[ip] == nil {
+				p.tryHoldFromPool(r, ip, former.Key.Name)
 			}
 		}
 	}
@@ -262,7 +262,7 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 	return reason.Reason{}
 }
 
-// userInOtherNamespace names a Service outside ns that has ip, or had it and was deleted recently.
+// userInOtherNamespace names a Service outside ns that has ip, or is remembered for it.
 // It returns "" if there is none. A namespace cannot reserve an IP that another one uses.
 func (p *planner) userInOtherNamespace(ns *namespace, ip netip.Addr) string {
 	var names []string
@@ -271,7 +271,7 @@ func (p *planner) userInOtherNamespace(ns *namespace, ip netip.Addr) string {
 			names = append(names, user.spec.Key.String())
 		}
 	}
-	for _, key := range p.ledger.deletedUsers[ip] {
+	for _, key := range p.ledger.formerUsers[ip] {
 		if key.Namespace != ns.Name {
 			names = append(names, key.String())
 		}

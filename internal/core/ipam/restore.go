@@ -43,15 +43,21 @@ func (p *planner) rememberRestored() {
 	}
 }
 
-// restoreAll runs choose for the restored Services that can get a former IP.
+// restoreAll runs choose for the restored Services that can get a former IP. A Service that requests a new IP waits for
+// its usual turn, or it could take the former IP of another one.
 func (p *planner) restoreAll() {
 	for i := range p.services {
 		svc := &p.services[i]
-		restorable := func(f model.Family) bool { return p.findRestored(svc, f).valid() }
-		if slices.ContainsFunc(svc.families, restorable) {
+		restorable := func(f model.Family) bool { return !svc.has[f].valid() && p.findRestored(svc, f).valid() }
+		if slices.ContainsFunc(svc.families, restorable) && !slices.ContainsFunc(svc.missing(), svc.requestsNewIP) {
 			p.choose(svc)
 		}
 	}
+}
+
+// requestsNewIP reports whether svc requests an IP of the family that is not one of its former IPs.
+func (svc *service) requestsNewIP(f model.Family) bool {
+	return svc.requestsIP(f) && !slices.Contains(svc.spec.RestoredIPs, svc.request.ips[f])
 }
 
 // findRestored finds an IP that svc had before it was restored. As for a requested IP, the pool need not have

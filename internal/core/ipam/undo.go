@@ -78,7 +78,7 @@ func replacements(svc *model.Service, f model.Family, had []netip.Addr) []netip.
 
 // planWithUndos returns a plan in which a Service releases a replacement only in exchange for a former IP.
 func planWithUndos(s model.Snapshot, undos []undo) Result {
-	for attempt := 1; ; attempt++ {
+	for range maxUndoAttempts {
 		r := allocate(withUndos(s, undos))
 		complete := true
 		for i := range undos {
@@ -91,17 +91,27 @@ func planWithUndos(s model.Snapshot, undos []undo) Result {
 		if complete {
 			return r
 		}
-		if attempt == maxUndoAttempts {
-			for i := range undos {
-				undos[i].replacements = nil
-			}
-		}
 	}
+	for i := range undos {
+		undos[i].replacements = nil
+	}
+	return allocate(withUndos(s, undos))
 }
 
 // withUndos returns a copy of s in which Services ask for their former IPs, and have released the replacements.
 func withUndos(s model.Snapshot, undos []undo) model.Snapshot {
+	returning := map[netip.Addr]bool{}
+	for _, u := range undos {
+		for _, ip := range u.former {
+			returning[ip] = true
+		}
+	}
+	isReturning := func(ip netip.Addr) bool { return returning[ip] }
 	s.Services = slices.Clone(s.Services)
+	for i := range s.Services { // any user can claim to have had these IPs before a backup
+		svc := &s.Services[i]
+		svc.RestoredIPs = slices.DeleteFunc(slices.Clone(svc.RestoredIPs), isReturning)
+	}
 	for _, u := range undos {
 		svc := &s.Services[u.service]
 		svc.RestoredIPs = slices.Concat(u.former, svc.RestoredIPs)

@@ -63,6 +63,13 @@ func TestUndo(t *testing.T) {
 			[]string{web, typo + "service shop/old ask=192.0.2.5 born=0", right},
 			"old [], " + back,
 		},
+		"requested by another displaced Service": {
+			[]string{
+				web + "\nservice shop/old has=192.0.2.1 from=a born=0", typo,
+				right + "service shop/old ask=192.0.2.5 born=0",
+			},
+			"old [], " + back,
+		},
 		"forgotten":  {[]string{spare + web, "delete pool a", right + "forget shop/web"}, stays},
 		"over quota": {[]string{spare + web, "delete pool a", "pool a 192.0.2.0/29 quota=*:0:0"}, stays},
 		"replacement pinned": {
@@ -92,6 +99,22 @@ func TestUndo(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want {
 			t.Errorf("%s: got %q, want %s", name, got, tc.want)
 		}
+	}
+}
+
+func TestForgedBackupDoesNotBeatUndo(t *testing.T) {
+	t.Parallel()
+	var c cluster
+	must(c.edit("pool a 198.51.100.0/29\nservice shop/web has=192.0.2.5 from=a"))
+	c.planRemembering()
+	must(c.edit("pool a 192.0.2.0/29\nservice shop/old born=0"))
+	snap := c.snapshot()
+	victim := c.remembered[0]
+	forger := slices.IndexFunc(snap.Services, func(s model.Service) bool { return s.Key != victim.Key })
+	snap.Services[forger].RestoredIPs = victim.Addresses
+	r := ipam.Plan(snap)
+	if got := r.DecisionOf(victim.Key).Addresses; !slices.Equal(got, victim.Addresses) {
+		t.Errorf("got %v, want %v", got, victim.Addresses)
 	}
 }
 
