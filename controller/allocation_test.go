@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -411,5 +412,15 @@ func TestGuardInFirstMinute(t *testing.T) {
 		if len(frozen) != want {
 			t.Errorf("the pool is %v old, and its definition 10 s: frozen are %v", age, frozen)
 		}
+	}
+}
+
+func TestEachIPCanHaveAMissingPool(t *testing.T) {
+	t.Parallel()
+	svc := having("web", 1, "192.0.2.1", "198.51.100.1", "203.0.113.1")
+	svc.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "a,b,c,forged"}
+	missing := missingPools([]*corev1.Service{svc}, map[string]bool{"a": true, "b": true})
+	if len(missing) != 1 || !missing["c"] {
+		t.Errorf("missing pools: %v, want c", missing)
 	}
 }

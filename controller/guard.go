@@ -22,8 +22,6 @@ const (
 	deletionGrace = 2 * time.Second
 	// poolDefinition is the name of the CRD of IPAddressPool.
 	poolDefinition = "ipaddresspools." + api.GroupMetalLB
-	// maxPoolsPerService is the number of pools that a Service can have IPs from: one for each family.
-	maxPoolsPerService = 2
 )
 
 // guard keeps Services from being renumbered while pools are missing that may come back, or while more pools are about
@@ -120,7 +118,7 @@ func isSubset(a, b map[string]bool) bool {
 // missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists, it returns
 // none, because no IP is revoked then anyway.
 //
-// Users can write any names into the annotation. So only maxPoolsPerService count, and only if the Service has an IP.
+// Users can write any names into the annotation. So the number of names that count depends on the Service's IPs.
 func missingPools(services []*corev1.Service, existing map[string]bool) map[string]bool {
 	missing := map[string]bool{}
 	if len(existing) == 0 {
@@ -131,7 +129,8 @@ func missingPools(services []*corev1.Service, existing map[string]bool) map[stri
 			continue
 		}
 		pools := snapshot.AllocatedPools(svc)
-		for _, name := range pools[:min(len(pools), maxPoolsPerService)] {
+		limit := max(len(svc.Status.LoadBalancer.Ingress), 2) // a dual-stack Service may just have lost one IP
+		for _, name := range pools[:min(len(pools), limit)] {
 			if !existing[name] {
 				missing[name] = true
 			}

@@ -86,10 +86,36 @@ func (m *memory) oldestFirst() []journal.Memo {
 	return all
 }
 
-// save passes the newest memos to the store.
+// save passes the memos to the store. If there are too many, the namespaces with the most lose their oldest ones, so
+// that one tenant cannot evict those of the others.
 func (m *memory) save() {
 	all := m.oldestFirst()
-	m.store.SetRemembered(all[max(0, len(all)-maxStoredMemos):])
+	counts := map[string]int{}
+	for _, memo := range all {
+		counts[memo.Key.Namespace]++
+	}
+	share := fairShare(slices.Sorted(maps.Values(counts)), maxStoredMemos)
+	var kept []journal.Memo
+	for _, memo := range all {
+		if counts[memo.Key.Namespace] > share {
+			counts[memo.Key.Namespace]--
+			continue
+		}
+		kept = append(kept, memo)
+	}
+	m.store.SetRemembered(kept[max(0, len(kept)-maxStoredMemos):])
+}
+
+// fairShare returns the limit, at least 1, at which to cap the ascending demands so that they fit into the capacity.
+func fairShare(demands []int, capacity int) int {
+	left := capacity
+	for i, demand := range demands {
+		if share := left / (len(demands) - i); demand > share {
+			return max(share, 1)
+		}
+		left -= demand
+	}
+	return capacity
 }
 
 // load adopts the memos of the previous leader.

@@ -146,3 +146,22 @@ func TestMemoryLimits(t *testing.T) {
 		t.Errorf("stores %d, want %d", n, maxStoredMemos)
 	}
 }
+
+func TestChurnDoesNotEvictOtherNamespaces(t *testing.T) {
+	t.Parallel()
+	s := &fakeStore{}
+	m := &memory{window: time.Hour, store: s}
+	now := time.Now()
+	victim := having("web", -1, "192.0.2.1")
+	victim.Namespace = "bank"
+	m.update([]*corev1.Service{victim}, now)
+	var churn []*corev1.Service
+	for i := range maxStoredMemos {
+		churn = append(churn, having(fmt.Sprint("churn-", i), i, "192.0.2.2"))
+	}
+	m.update(churn, now)
+	m.update(nil, now.Add(time.Minute))
+	if oldest := s.list[0].Key; oldest != keyOf(victim) {
+		t.Errorf("the oldest stored memo is that of %s, want %s", oldest, keyOf(victim))
+	}
+}
