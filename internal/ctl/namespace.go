@@ -9,10 +9,10 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -42,30 +42,47 @@ func (r *reader) listSpeakerDaemonSets() []appsv1.DaemonSet {
 	var list appsv1.DaemonSetList
 	err := r.from.List(r.ctx, &list)
 	if apierrors.IsForbidden(err) {
-		r.noteAssumedNamespace("You are not allowed to list daemonsets", defaultNamespace)
+		r.denied = append(r.denied, "daemonsets")
 		return nil
 	}
 	r.fail("daemonsets", err)
 	return list.Items
 }
 
-// chooseNamespace returns the namespace in which Herald is installed. If there are several, it prefers the default.
+// chooseNamespace returns the namespace in which Herald is installed. A tenant can create a DaemonSet with any labels,
+// so if the DaemonSets are ambiguous or unreadable, the pools decide.
 func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
-	var namespaces []string
+	withSpeakers := sets.New[string]()
 	for i := range speakers {
 		if hasHeraldLabels(speakers[i].Labels) {
-			namespaces = append(namespaces, speakers[i].Namespace)
+			withSpeakers.Insert(speakers[i].Namespace)
 		}
 	}
-	namespaces = sorted.Set(namespaces)
-	chosen := defaultNamespace
-	if len(namespaces) > 0 && !slices.Contains(namespaces, defaultNamespace) {
-		chosen = namespaces[0]
+	withPools := sets.New[string]()
+	for _, p := range r.objs.Pools {
+		withPools.Insert(p.Namespace)
 	}
-	if len(namespaces) > 1 {
-		r.noteAssumedNamespace("Herald is installed in the namespaces "+strings.Join(namespaces, ", "), chosen)
+	chosen := soleOrDefault(withSpeakers)
+	switch {
+	case slices.Contains(r.denied, "daemonsets"):
+		chosen = soleOrDefault(withPools)
+		r.noteAssumedNamespace("You are not allowed to list daemonsets", chosen)
+	case len(withSpeakers) > 1:
+		if !withSpeakers.Has(defaultNamespace) {
+			chosen = soleOrDefault(withSpeakers.Intersection(withPools))
+		}
+		all := strings.Join(sets.List(withSpeakers), ", ")
+		r.noteAssumedNamespace("Herald is installed in the namespaces "+all, chosen)
 	}
 	return chosen
+}
+
+// soleOrDefault returns the only namespace in a set. If there are none or several, it returns the default namespace.
+func soleOrDefault(namespaces sets.Set[string]) string {
+	if len(namespaces) == 1 {
+		return sets.List(namespaces)[0]
+	}
+	return defaultNamespace
 }
 
 // hasHeraldLabels reports whether an object is from Herald's manifests or chart. The chart's nameOverride value changes

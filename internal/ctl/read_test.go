@@ -158,6 +158,8 @@ func TestReadFindsNamespace(t *testing.T) {
 			"two", herald("a") + herald("metallb-system") + pool("metallb-system", "p2"), "", "metallb-system",
 			"in the namespaces a, metallb-system", 1,
 		},
+		{"impostor", herald("aaa") + herald("lb") + pool("lb", "a"), "", "lb", "in the namespaces aaa, lb", 1},
+		{"ambiguous", herald("aaa") + herald("lb"), "", "metallb-system", "in the namespaces aaa, lb", 0},
 		{"named", pool("a", "p1") + pool("b", "p2"), "b", "b", "", 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

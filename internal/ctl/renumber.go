@@ -69,15 +69,51 @@ func onlyReturns(d *ipam.Decision) bool {
 }
 
 // LosingAdvertisement names the Services that have more IPs without an advertisement in next than they have now.
+//
+// It checks the edited advertisements both as they are written, and as they take effect: if the controller rejects an
+// edit, the accepted version may not select the new pools.
 func (c *Cluster) LosingAdvertisement(next *Cluster) (names []string) {
-	before, after := NewView(c), NewView(next)
-	for i := range after.snap.Services {
-		svc := &after.snap.Services[i]
-		if len(svc.Assigned) > 0 && !svc.Deleting && after.countUnadvertised(svc) > before.countUnadvertised(svc) {
+	before := NewView(c)
+	written := NewView(next)
+	effective := NewView(next.withAcceptedAdvertisements(c))
+	for i := range written.snap.Services {
+		svc := &written.snap.Services[i]
+		if len(svc.Assigned) == 0 || svc.Deleting {
+			continue
+		}
+		if max(written.countUnadvertised(svc), effective.countUnadvertised(svc)) > before.countUnadvertised(svc) {
 			names = append(names, svc.Key.String())
 		}
 	}
 	return names
+}
+
+// withAcceptedAdvertisements returns a copy of c whose advertisements have the status that they have in live.
+func (c *Cluster) withAcceptedAdvertisements(live *Cluster) *Cluster {
+	out := *c
+	out.L2Advertisements = mergeByName(c.L2Advertisements, live.L2Advertisements,
+		func(to, from *v1beta1.L2Advertisement) { to.Status = from.Status })
+	out.BGPAdvertisements = mergeByName(c.BGPAdvertisements, live.BGPAdvertisements,
+		func(to, from *v1beta1.BGPAdvertisement) { to.Status = from.Status })
+	return &out
+}
+
+// copyable is a pointer to an API object.
+type copyable[T any] interface {
+	GetName() string
+	DeepCopy() T
+}
+
+// mergeByName returns copies of the objects, each merged with the source of the same name, if any.
+func mergeByName[T copyable[T]](objects, sources []T, merge func(to, from T)) []T {
+	out := make([]T, len(objects))
+	for i, object := range objects {
+		out[i] = object.DeepCopy()
+		if n := slices.IndexFunc(sources, func(s T) bool { return s.GetName() == object.GetName() }); n >= 0 {
+			merge(out[i], sources[n])
+		}
+	}
+	return out
 }
 
 // countUnadvertised counts the IPs that the allocator plans for a Service, and that no advertisement selects.

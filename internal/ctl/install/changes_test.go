@@ -166,6 +166,22 @@ func TestLosingAdvertisement(t *testing.T) {
 	}
 }
 
+// The controller rejects the edit, and the version that stays in effect does not select the renamed pool.
+func TestRejectedEditLosesAdvertisement(t *testing.T) {
+	t.Parallel()
+	values := func(pool, selected string) string {
+		return "ipAddressPools: [{name: " + pool + ", spec: {addresses: [192.0.2.0/28]}}]\n" +
+			"l2Advertisements: [{name: all, spec: {ipAddressPools: [" + selected + "]}}]"
+	}
+	live := applied(t, decode[*ctl.Cluster](t, clusterWithService), values("default", "default"))
+	live.L2Advertisements[0].Status.Accepted.Spec = `{"ipAddressPools": ["default"]}`
+	for selected, want := range map[string]int{"lan": 0, "lan, typo": 1} {
+		if got := live.LosingAdvertisement(applied(t, live, values("lan", selected))); len(got) != want {
+			t.Errorf("[%s]: got %v, want %d Services", selected, got, want)
+		}
+	}
+}
+
 // An upgrade that undoes a pool edit changes IPs, but must not be refused.
 func TestUndoIsReported(t *testing.T) {
 	t.Parallel()
