@@ -41,14 +41,14 @@ type BGPAdvertisement struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLength) || self.aggregationLength == 32",fieldPath=".aggregationLength",messageExpression="'aggregationLength ' + '0123456789'.substring(self.aggregationLength / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLength % 10, self.aggregationLength % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 32, or remove serviceSelectors'"
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128",fieldPath=".aggregationLengthV6",messageExpression="'aggregationLengthV6 ' + '0123456789'.substring(self.aggregationLengthV6 / 100 % 10, self.aggregationLengthV6 / 100 % 10 + (self.aggregationLengthV6 < 100 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6 < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 % 10, self.aggregationLengthV6 % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 128, or remove serviceSelectors'"
 type BGPAdvertisementSpec struct {
-	// aggregationLength is the advertised IPv4 prefix length. The prefix must not be wider than a pool's range.
+	// aggregationLength is the advertised IPv4 prefix length. The minimum is that of each range's enclosing CIDR.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	AggregationLength *int32 `json:"aggregationLength,omitempty"`
 
-	// aggregationLengthV6 is the advertised IPv6 prefix length. The prefix must not be wider than a pool's range.
+	// aggregationLengthV6 is the advertised IPv6 prefix length. The minimum is that of each range's enclosing CIDR.
 	// +optional
 	// +kubebuilder:default=128
 	// +kubebuilder:validation:Minimum=1

@@ -68,7 +68,7 @@ spec:
               aggregationLength:
                 default: 32
                 description: aggregationLength is the advertised IPv4 prefix length.
-                  The prefix must not be wider than a pool's range.
+                  The minimum is that of each range's enclosing CIDR.
                 format: int32
                 maximum: 32
                 minimum: 1
@@ -76,7 +76,7 @@ spec:
               aggregationLengthV6:
                 default: 128
                 description: aggregationLengthV6 is the advertised IPv6 prefix length.
-                  The prefix must not be wider than a pool's range.
+                  The minimum is that of each range's enclosing CIDR.
                 format: int32
                 maximum: 128
                 minimum: 1
