@@ -34,8 +34,8 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	if t == bgp.TypeKeepalive {
 		return bgp.Keepalive{}, nil
 	}
-	if t == bgp.TypeOpen && isExtendedOpen(body) {
-		return decodeExtendedOpen(body)
+	if t == bgp.TypeOpen {
+		return decodeOpen(body)
 	}
 	header := &packet.BGPHeader{Len: uint16(packet.BGP_HEADER_LENGTH + len(body)), Type: uint8(t)}
 	m, err := packet.ParseBGPBody(header, body)
@@ -43,8 +43,6 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 		return nil, fmt.Errorf("router sent %s that cannot be parsed: %w", t, err)
 	}
 	switch body := m.Body.(type) {
-	case *packet.BGPOpen:
-		return openFrom(body), nil
 	case *packet.BGPNotification:
 		return bgp.Notification{Code: body.ErrorCode, Subcode: body.ErrorSubcode, Data: body.Data}, nil
 	case *packet.BGPRouteRefresh:
@@ -54,46 +52,6 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 		return bgp.Refresh{Family: model.IPv4}, nil
 	}
 	return nil, errors.New("router sent a message of an unknown type")
-}
-
-// openFrom converts a received OPEN with its capabilities (RFC 5492). It ignores those that it does not know.
-func openFrom(body *packet.BGPOpen) bgp.Open {
-	o := bgp.Open{Version: body.Version, AS: uint32(body.MyAS), Hold: time.Duration(body.HoldTime) * time.Second}
-	o.RouterID, _ = netip.AddrFromSlice(body.ID)
-	multiprotocol := false
-	for _, capability := range capabilitiesOf(body) {
-		switch c := capability.(type) {
-		case *packet.CapMultiProtocol:
-			multiprotocol = true
-			o.V4 = o.V4 || c.CapValue == packet.RF_IPv4_UC
-			o.V6 = o.V6 || c.CapValue == packet.RF_IPv6_UC
-		case *packet.CapFourOctetASNumber:
-			o.FourByteAS = true
-			o.AS = c.CapValue
-		case *packet.CapExtendedNexthop:
-			o.ExtendedNextHop = o.ExtendedNextHop || slices.ContainsFunc(c.Tuples, isIPv4OverIPv6)
-		}
-	}
-	if !multiprotocol {
-		o.V4 = true // RFC 4760, section 8: without the capability, the router speaks IPv4
-	}
-	return o
-}
-
-// capabilitiesOf returns the capabilities in all optional parameters of an OPEN.
-func capabilitiesOf(body *packet.BGPOpen) []packet.ParameterCapabilityInterface {
-	var capabilities []packet.ParameterCapabilityInterface
-	for _, p := range body.OptParams {
-		if param, ok := p.(*packet.OptionParameterCapability); ok {
-			capabilities = append(capabilities, param.Capability...)
-		}
-	}
-	return capabilities
-}
-
-// isIPv4OverIPv6 reports whether a tuple allows IPv4 unicast routes with an IPv6 next hop (RFC 8950).
-func isIPv4OverIPv6(t *packet.CapExtendedNexthopTuple) bool {
-	return t.NLRIAFI == packet.AFI_IP && t.NLRISAFI == packet.SAFI_UNICAST && t.NexthopAFI == packet.AFI_IP6
 }
 
 // encoder encodes the messages of one session. internal and fourByteAS are known after the router's OPEN.

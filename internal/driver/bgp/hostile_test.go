@@ -133,6 +133,10 @@ func hostiles() []hostile {
 			_, _ = c.Write(b)
 			_ = skip(c, 3)
 		}, "OPEN that cannot be parsed"},
+		{"a capability that overruns its parameter", func(c *net.TCPConn) {
+			_, _ = c.Write(open(90, 73, 9, 0))
+			_ = skip(c, 3)
+		}, "OPEN that cannot be parsed"},
 		{
 			"an unknown type",
 			func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = c.Write(message(77, nil)); _ = skip(c, 3) },
