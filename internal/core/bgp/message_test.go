@@ -4,6 +4,7 @@ package bgp
 
 import (
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -43,5 +44,16 @@ func TestNameHasNoBrackets(t *testing.T) {
 	t.Parallel()
 	if name := (Endpoint{Address: netip.MustParseAddr("fd00::1"), Port: 179}).Name(); name != "fd00::1:179" {
 		t.Error(name)
+	}
+}
+
+func TestDerivedRouterIDIsUnicast(t *testing.T) {
+	t.Parallel()
+	for i := range 2000 {
+		p := planner{node: &model.Node{Name: model.NodeName("node" + strconv.Itoa(i))}}
+		id := p.routerID()
+		if first := id.As4()[0]; first == 0 || first >= 224 || id.IsLoopback() {
+			t.Fatalf("%s has the router ID %s", p.node.Name, id)
+		}
 	}
 }

@@ -15,13 +15,14 @@ const (
 	codeCease = 6
 )
 
-// Subcodes of codeOpen (RFC 4271, section 4.5; RFC 5492).
+// Subcodes of codeOpen (RFC 4271, section 4.5; RFC 5492; RFC 9234).
 const (
 	subVersion    = 1
 	subPeerAS     = 2
 	subRouterID   = 3
 	subHoldTime   = 6
 	subCapability = 7
+	subRole       = 11
 )
 
 // Subcodes of codeCease (RFC 4486).
@@ -81,6 +82,9 @@ func explain(n Notification, localAS uint32) string {
 	case [2]uint8{codeOpen, subCapability}:
 		return "router requires a capability that this session does not offer: " +
 			"check that the address families match (dualStackAddressFamily)"
+	case [2]uint8{codeOpen, subRole}:
+		return "router requires a BGP role (RFC 9234), which Herald does not send: " +
+			"turn off strict role checking for this neighbor on the router"
 	case [2]uint8{codeHold, 0}:
 		return "router closed the session: its hold timer expired"
 	case [2]uint8{codeCease, subMaxPrefixes}:

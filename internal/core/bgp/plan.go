@@ -156,7 +156,7 @@ func (p *planner) routerID() netip.Addr {
 		return a
 	}
 	sum := sha256.Sum256([]byte(p.node.Name))
-	sum[0] |= 1 // never 0.0.0.0
+	sum[0] = 1 + sum[0]%126 // some routers accept only IDs that look like unicast addresses
 	return netip.AddrFrom4([4]byte(sum[:4]))
 }
 

@@ -171,6 +171,11 @@ func hostiles() []hostile {
 			func(c *net.TCPConn) { _, _ = c.Write(message(3, []byte{2, 2, 0xfc, 0x01})) },
 			"router rejected our AS 64512 and expects 64513",
 		},
+		{
+			"requires a role",
+			func(c *net.TCPConn) { _, _ = c.Write(message(3, []byte{2, 11})) },
+			"turn off strict role checking",
+		},
 		{"random UPDATEs", func(c *net.TCPConn) {
 			_ = shake(c, 90)
 			r := rand.New(rand.NewPCG(1, 2))
