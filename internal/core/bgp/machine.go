@@ -28,6 +28,9 @@ type Config struct {
 	// DelayOpen lets the router send its OPEN first (RFC 4271, section 8.1.1), so that the reply can use the same
 	// format. FRR with extended-optional-parameters accepts only that of RFC 9072, which older routers reject.
 	DelayOpen bool
+	// WasUp means that this process has had a session with the router before, so it must not claim to have restarted.
+	// A router that is restarting itself would not wait for this node's routes before it deletes the stale ones.
+	WasUp bool
 }
 
 // Machine is the state machine of one connection with a router (RFC 4271, section 8). It starts by sending OPEN. After
@@ -93,6 +96,7 @@ func (m *Machine) sendOpen() {
 		V6:                 cfg.Key.V6,
 		ExtendedNextHop:    cfg.Key.V4 && cfg.Local.Address.Is6(),
 		GracefulRestart:    cfg.Key.GracefulRestart,
+		Restarted:          cfg.Key.GracefulRestart && !cfg.WasUp,
 		ExtendedParameters: m.peer.ExtendedParameters,
 	}
 	m.queue = append(m.queue, open)

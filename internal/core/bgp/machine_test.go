@@ -448,3 +448,21 @@ func TestNextHops(t *testing.T) {
 		t.Errorf("without any IPv4 next hop: %d prefixes, notice %q", m.Prefixes(), m.Notice())
 	}
 }
+
+// Each negotiated family gets End-of-RIB, even one that has no next hop. No other family does.
+func TestEndOfRIBWithoutNextHop(t *testing.T) {
+	t.Parallel()
+	cfg := config()
+	cfg.Key.V6 = true
+	for routerHasIPv6, want := range map[bool][]bgp.Message{
+		true:  {bgp.Update{Family: model.IPv4}, bgp.Update{Family: model.IPv6}},
+		false: {bgp.Update{Family: model.IPv4}},
+	} {
+		o := peerOpen()
+		o.V6 = routerHasIPv6
+		_, sent := up(t, cfg, o, bgp.Route{Prefix: pfx("2001:db8:ff::1/128")})
+		if diff := cmp.Diff(want, sent, compare); diff != "" {
+			t.Errorf("router has IPv6: %t (-want +got):\n%s", routerHasIPv6, diff)
+		}
+	}
+}

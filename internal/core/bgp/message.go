@@ -65,8 +65,11 @@ type Open struct {
 	FourByteAS bool
 	// ExtendedNextHop means that IPv4 routes may have IPv6 next hops (RFC 8950).
 	ExtendedNextHop bool
-	// GracefulRestart is the capability of RFC 4724. It is set only in messages to send.
+	// GracefulRestart asks the router to keep the routes when the connection is lost (RFC 4724). Without it, the
+	// capability lists no families, and only promises End-of-RIB. It is set only in messages to send.
 	GracefulRestart bool
+	// Restarted is the Restart State bit of RFC 4724. It is set only in messages to send.
+	Restarted bool
 	// ExtendedParameters means that the optional parameters have two-byte lengths (RFC 9072).
 	ExtendedParameters bool
 }

@@ -63,6 +63,8 @@ func nextHopRank(p netip.Prefix, f model.Family, node netip.Addr) int {
 // hops returns, for each family of the session, the next hop of its routes or why they cannot be sent.
 func (m *Machine) hops() []familyHop {
 	v4, v6 := m.chooseHops()
+	v4.negotiated = m.peer.V4
+	v6.negotiated = m.peer.V6
 	switch {
 	case !m.peer.V4:
 		v4.problem = "router does not accept IPv4 routes on this session"

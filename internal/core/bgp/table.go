@@ -24,6 +24,7 @@ type table struct {
 type familyHop struct {
 	family             model.Family
 	nextHop, linkLocal netip.Addr // as in Update
+	negotiated         bool       // the router has the family in its OPEN, too
 	problem            string     // why routes of the family cannot be sent; empty if they can
 }
 
@@ -109,13 +110,13 @@ func (t *table) changes() []Message {
 	}
 	var out []Message
 	for _, hop := range t.hops {
-		if !hop.usable() {
-			continue
+		if hop.usable() {
+			withdrawn, updated := diff(hop.filter(t.sent), hop.filter(t.desired))
+			out = append(out, hop.withdrawal(withdrawn)...)
+			out = append(out, hop.announcements(updated)...)
 		}
-		withdrawn, updated := diff(hop.filter(t.sent), hop.filter(t.desired))
-		out = append(out, hop.withdrawal(withdrawn)...)
-		out = append(out, hop.announcements(updated)...)
-		if t.endOfRIBDue {
+		// A restarting router waits for End-of-RIB even if the family has no next hop.
+		if t.endOfRIBDue && hop.negotiated {
 			out = append(out, hop.endOfRIB())
 		}
 	}

@@ -101,11 +101,8 @@ func openMessage(o bgp.Open) *packet.BGPMessage {
 		families = append(families, packet.RF_IPv6_UC)
 	}
 	var caps []packet.ParameterCapabilityInterface
-	var restart []*packet.CapGracefulRestartTuple
 	for _, family := range families {
 		caps = append(caps, packet.NewCapMultiProtocol(family))
-		// The Forwarding State bit is set, because the kernel forwards traffic while the speaker restarts.
-		restart = append(restart, packet.NewCapGracefulRestartTuple(family, true))
 	}
 	caps = append(caps, packet.NewCapRouteRefresh(), packet.NewCapFourOctetASNumber(o.AS))
 	if o.ExtendedNextHop {
@@ -113,12 +110,23 @@ func openMessage(o bgp.Open) *packet.BGPMessage {
 			packet.NewCapExtendedNexthopTuple(packet.RF_IPv4_UC, packet.AFI_IP6),
 		}))
 	}
-	if o.GracefulRestart {
-		// The Restart State bit tells the router not to wait for this node's End-of-RIB (RFC 4724, section 3).
-		caps = append(caps, packet.NewCapGracefulRestart(true, false, restartSeconds, restart))
-	}
+	caps = append(caps, restartCapability(o, families))
 	return packet.NewBGPOpenMessage(twoBytes(o.AS), uint16(o.Hold/time.Second), o.RouterID.String(),
 		[]packet.OptionParameterInterface{packet.NewOptionParameterCapability(caps)})
+}
+
+// restartCapability returns the graceful restart capability (RFC 4724, section 3). Every OPEN has one, because a
+// restarting router waits only for the routes of neighbors that send it.
+func restartCapability(o bgp.Open, families []packet.RouteFamily) *packet.CapGracefulRestart {
+	if !o.GracefulRestart {
+		return packet.NewCapGracefulRestart(false, false, 0, nil)
+	}
+	var preserved []*packet.CapGracefulRestartTuple
+	for _, family := range families {
+		// The Forwarding State bit is set, because the kernel forwards traffic while the speaker restarts.
+		preserved = append(preserved, packet.NewCapGracefulRestartTuple(family, true))
+	}
+	return packet.NewCapGracefulRestart(o.Restarted, false, restartSeconds, preserved)
 }
 
 // twoBytes returns an AS number for a field of two bytes, which is AS_TRANS if it does not fit (RFC 6793).

@@ -173,6 +173,7 @@ func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 	d.running.Go(func() {
 		if previous != nil {
 			<-previous.done
+			s.wasUp = previous.wasUp
 		}
 		s.run(ctx)
 	})

@@ -34,7 +34,7 @@ type peering struct {
 func newPeering(s *session, conn *conn) *peering {
 	desired := s.getDesired()
 	refusedBefore := s.snapshot().Closed > 0 // perhaps because of the format of the OPEN
-	cfg := bgp.Config{Session: desired, Local: conn.localFor(&desired), DelayOpen: refusedBefore}
+	cfg := bgp.Config{Session: desired, Local: conn.localFor(&desired), DelayOpen: refusedBefore, WasUp: s.wasUp}
 	m := bgp.NewMachine(cfg, time.Now())
 	m.Set(desired.Routes)
 	return &peering{session: s, conn: conn, machine: m, incoming: make(chan bgp.Message, 4)}

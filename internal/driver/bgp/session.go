@@ -31,6 +31,7 @@ type session struct {
 	addressesChanged latest.Signal           // the addresses of the node have changed
 
 	// Only the goroutine of run uses these.
+	wasUp           bool      // see bgp.Config.WasUp
 	lastErrorAt     time.Time // when state.LastError was set
 	persistentCause string    // the last bgp.End.Text with Persistent since the session was up
 
@@ -222,6 +223,7 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 
 	end := s.serve(ctx, conn)
 	if last := s.snapshot(); last.State == bgp.Established {
+		s.wasUp = true
 		s.failed(bgp.Active, end)
 		return bgp.Lost, time.Since(last.Since)
 	}

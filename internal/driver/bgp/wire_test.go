@@ -69,3 +69,23 @@ func TestMalformedCapability(t *testing.T) {
 		})
 	}
 }
+
+// Only the first session of a process has the Restart State bit. Without graceful restart, the capability is empty.
+func TestRestartCapability(t *testing.T) {
+	t.Parallel()
+	s, nextOpen := recordFirst(t, bgp.TypeOpen, open(90))
+	expect := func(when string, capability ...byte) {
+		t.Helper()
+		if body := nextOpen(); !bytes.HasSuffix(body, capability) {
+			t.Errorf("%s: OPEN %x, want the capability %x", when, body, capability)
+		}
+	}
+	s.Key.GracefulRestart = true
+	speak(t).Set(desired(s))
+	expect("first session", 64, 6, 0x80, 120, 0, 1, 1, 0x80)
+	expect("second session", 64, 6, 0, 120, 0, 1, 1, 0x80)
+
+	s, nextOpen = recordFirst(t, bgp.TypeOpen, open(90))
+	speak(t).Set(desired(s))
+	expect("without graceful restart", 64, 2, 0, 0)
+}
