@@ -45,7 +45,9 @@ func (r *Routes) loop(ctx context.Context) {
 		case <-dueTimer.C:
 			dirty = true
 		case <-r.cfg.InterfacesChanged:
-			r.updateAddresses()
+			interfaces := r.cfg.Interfaces()
+			r.updateAddresses(interfaces)
+			r.updateLinks(interfaces)
 		case <-r.sessions.Changed():
 			r.syncBFD()
 		case <-r.detector.startTimer.C:
@@ -81,8 +83,8 @@ func (r *Routes) updateControlPlane(c bgp.ControlPlane) bool {
 
 // updateAddresses updates the next hops and the BFD sessions if the node's addresses have changed. Most changes of
 // interfaces, such as those for each new Pod, leave them as they are.
-func (r *Routes) updateAddresses() {
-	addresses := addressesOf(r.cfg.Interfaces())
+func (r *Routes) updateAddresses(interfaces []netlink.Interface) {
+	addresses := addressesOf(interfaces)
 	if slices.Equal(addresses, r.addresses) {
 		return
 	}
@@ -98,6 +100,25 @@ func addressesOf(interfaces []netlink.Interface) []netip.Prefix {
 		out = append(out, iface.Addrs...)
 	}
 	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
+}
+
+// linkStates records by ifindex whether an interface is up. It omits those that have never been up, so that the
+// interface of a new Pod does not count as restored.
+type linkStates map[int]bool
+
+// updateLinks tells the sessions if an interface has come back up.
+func (r *Routes) updateLinks(interfaces []netlink.Interface) {
+	links := linkStates{}
+	for _, iface := range interfaces {
+		wasUp, known := r.links[iface.Index]
+		if known || iface.Up {
+			links[iface.Index] = iface.Up
+		}
+		if known && !wasUp && iface.Up {
+			r.sessions.LinkRestored()
+		}
+	}
+	r.links = links
 }
 
 // pollBFD calls Config.Changed if the BFD status differs from that at the last poll.

@@ -48,6 +48,8 @@ type bgpSessions interface {
 	State() []bgp.SessionState
 	// AddressesChanged makes the sessions update their next hops after a change of the node's addresses.
 	AddressesChanged()
+	// LinkRestored makes the sessions contact their routers after an interface has come back up.
+	LinkRestored()
 	// BFDDown closes the connection with a peer whose BFD session has failed.
 	BFDDown(peer string)
 	// Shutdown ends the session with a peer, and makes the router delete its routes.
@@ -107,6 +109,7 @@ type Routes struct {
 	secrets      secrets               // their newest contents
 	controlPlane bgp.ControlPlane      // the newest control-plane routes
 	addresses    []netip.Prefix        // the node's addresses when they last changed
+	links        linkStates            // the node's interfaces when they last changed
 	polledBFD    map[string]status.BFD // the BFD status at the last poll
 
 	mu      sync.Mutex // guards desired, which only loop writes

@@ -30,6 +30,7 @@ import (
 type fakeSessions struct {
 	begun          time.Time
 	changed        chan struct{}
+	linksRestored  atomic.Int32
 	addressChanges atomic.Int32
 
 	mu   sync.Mutex // guards the rest
@@ -73,6 +74,7 @@ func (f *fakeSessions) Run(ctx context.Context) error {
 }
 
 func (f *fakeSessions) AddressesChanged()        { f.addressChanges.Add(1) }
+func (f *fakeSessions) LinkRestored()            { f.linksRestored.Add(1) }
 func (f *fakeSessions) BFDDown(string)           {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 

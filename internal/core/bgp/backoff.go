@@ -16,16 +16,16 @@ const (
 	// RetryInterval is the wait after the first failure, which doubles with each additional one. It stays constant
 	// while a session is InUse or is discovering its router, so the session starts within a second when it can.
 	RetryInterval = 500 * time.Millisecond
-	// reconnectInterval is the time between two attempts to reach a router that was up before. So the session is back
-	// within a second after the router is.
+	// reconnectInterval is the default time between two attempts to reach a router that was up before. So the session
+	// is back within a second after the router is.
 	reconnectInterval = 850 * time.Millisecond
 	// inUseAttempts limits the frequent checks of a session that is InUse to an hour. Each costs CPU time, and the
 	// other session may stay for ever.
 	inUseAttempts = int(time.Hour / RetryInterval)
 	// heldDownInterval is the time between two checks of a session that is HeldDown.
 	heldDownInterval = 10 * time.Second
-	// firstDialTimeout limits an attempt to reach a router that has never been up.
-	firstDialTimeout = 5 * time.Second
+	// dialTimeout limits an attempt, unless attempts follow each other at reconnectInterval.
+	dialTimeout = 5 * time.Second
 	// minWait is the shortest wait after any failure.
 	minWait = 50 * time.Millisecond
 	// StableAfter dampens flapping: a session must be up for so long to reset the backoff, and an error is shown for so
@@ -54,8 +54,8 @@ const (
 // Backoff computes the delays between the connection attempts of a session. The zero value is ready to use: the first
 // attempt is due at once.
 type Backoff struct {
-	// Limit is the longest wait. 0 means DefaultConnect.
-	Limit time.Duration
+	// Connect is Timers.Connect.
+	Connect time.Duration
 
 	wasUp    bool // the session has been established before
 	failures int  // the exponent of the backoff
@@ -64,10 +64,10 @@ type Backoff struct {
 
 // Attempt returns the timeout for the next attempt to connect.
 func (b *Backoff) Attempt() time.Duration {
-	if b.wasUp {
+	if b.wasUp && b.Connect == 0 {
 		return reconnectInterval
 	}
-	return firstDialTimeout
+	return dialTimeout
 }
 
 // Wait records the outcome of an attempt, and returns how long to wait before the next one. took is how long the
@@ -84,6 +84,8 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 			b.failures = 0
 			return minWait
 		}
+	case o == Unreachable && b.Connect > 0:
+		return max(jitter(b.Connect, random)-took, minWait)
 	case o == Unreachable && b.wasUp:
 		return max(reconnectInterval-took, minWait)
 	case o == InUse && b.inUse < inUseAttempts:
@@ -92,10 +94,14 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 		return RetryInterval
 	case o == HeldDown:
 		b.failures = 0
-		return min(heldDownInterval, cmp.Or(b.Limit, DefaultConnect))
+		return min(heldDownInterval, cmp.Or(b.Connect, DefaultConnect))
 	}
-	wait := min(RetryInterval<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
+	wait := min(RetryInterval<<min(b.failures, 20), cmp.Or(b.Connect, DefaultConnect))
 	b.failures++
-	// Up to a quarter less, as in RFC 4271, section 10.
+	return jitter(wait, random)
+}
+
+// jitter shortens a wait by up to a quarter (RFC 4271, section 10).
+func jitter(wait time.Duration, random float64) time.Duration {
 	return time.Duration(float64(wait) * (1 - random/4))
 }

@@ -133,7 +133,9 @@ func (p Password) MarshalText() ([]byte, error) { return []byte(p.String()), nil
 type Timers struct {
 	Hold      time.Duration // the hold time to propose; 0 disables the hold timer
 	Keepalive time.Duration // the keepalive interval; a third of the negotiated hold time if that is less, or if 0
-	Connect   time.Duration // the longest time between two connection attempts; 0 means DefaultConnect
+	// Connect is the time between two attempts to connect to an unreachable router, and the longest wait after any
+	// other failure. If it is 0, Backoff chooses.
+	Connect time.Duration
 }
 
 // Route is a prefix with its path attributes.

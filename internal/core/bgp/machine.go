@@ -19,6 +19,8 @@ const (
 	openDelay = 500 * time.Millisecond
 	// minHold is the shortest valid hold time other than 0 (RFC 4271, section 4.2).
 	minHold = 3 * time.Second
+	// minKeepalive is the shortest time between two KEEPALIVEs (RFC 4271, section 4.4).
+	minKeepalive = time.Second
 )
 
 // Config is the desired session and the addresses of the connection that a Machine runs on.
@@ -43,6 +45,7 @@ type Machine struct {
 	hold            time.Duration // the negotiated hold time; 0 disables the hold timer and KEEPALIVEs
 	receivedAt      time.Time     // when the hold timer was last restarted
 	keepaliveSentAt time.Time
+	probeDue        bool      // Probe has been called since the last KEEPALIVE
 	openDueAt       time.Time // when to send a delayed OPEN; zero once it has been sent
 	queue           []Message // to send before any changed routes
 	end             *End      // nil while the connection lasts
@@ -155,6 +158,10 @@ func (m *Machine) Close(n *Notification, text string) {
 // ResetHoldTimer restarts the hold timer. Call it if messages have arrived that cannot be passed to Receive yet.
 func (m *Machine) ResetHoldTimer(now time.Time) { m.receivedAt = now }
 
+// Probe sends the next KEEPALIVE of an established session as early as possible. If the router has dropped the
+// connection unnoticed, it responds with a TCP reset.
+func (m *Machine) Probe() { m.probeDue = m.state == Established }
+
 // Receive handles a message from the router.
 func (m *Machine) Receive(msg Message, now time.Time) {
 	if m.end != nil {
@@ -221,6 +228,9 @@ func (m *Machine) HoldDeadline() time.Time {
 // keepaliveDeadline returns when the next KEEPALIVE is due, or the zero time. The interval is the configured one, but
 // at most a third of the hold time.
 func (m *Machine) keepaliveDeadline() time.Time {
+	if m.probeDue {
+		return m.keepaliveSentAt.Add(minKeepalive)
+	}
 	if m.hold == 0 {
 		return time.Time{}
 	}
@@ -234,6 +244,7 @@ func (m *Machine) keepaliveDeadline() time.Time {
 func (m *Machine) sendKeepalive(now time.Time) {
 	m.queue = append(m.queue, Keepalive{})
 	m.keepaliveSentAt = now
+	m.probeDue = false
 }
 
 // Ready returns what to do, and returns each message only once. Call it when everything that it returned before has

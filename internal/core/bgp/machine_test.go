@@ -466,3 +466,27 @@ func TestEndOfRIBWithoutNextHop(t *testing.T) {
 		}
 	}
 }
+
+func TestProbe(t *testing.T) {
+	t.Parallel()
+	m, _ := up(t, config(), peerOpen())
+	m.Probe()
+	if got := m.Next().Sub(begin); got != time.Second {
+		t.Errorf("the probe is due %v after the last KEEPALIVE, want 1s", got)
+	}
+	m.Tick(m.Next())
+	if diff := cmp.Diff([]bgp.Message{bgp.Keepalive{}}, m.Ready().Send); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	if got := m.Next().Sub(begin); got != 11*time.Second {
+		t.Errorf("the next KEEPALIVE is due after %v, want 11s", got)
+	}
+
+	m = inState(t, bgp.OpenSent)
+	m.Ready()
+	m.Probe()
+	m.Tick(begin.Add(2 * time.Second))
+	if sent := m.Ready().Send; len(sent) != 0 {
+		t.Errorf("sent %v before the router's OPEN", sent)
+	}
+}

@@ -138,7 +138,10 @@ func TestBackoff(t *testing.T) {
 			{bgp.Unreachable, 0, 1000 * ms},
 			{bgp.Unreachable, 0, 2000 * ms},
 			{bgp.Unreachable, 0, 4000 * ms},
-			{bgp.Unreachable, 0, 5000 * ms}, {bgp.Unreachable, 0, 5000 * ms},
+			{bgp.Unreachable, 0, 8000 * ms},
+			{bgp.Unreachable, 0, 16000 * ms},
+			{bgp.Unreachable, 0, 20000 * ms},
+			{bgp.Unreachable, 0, 20000 * ms},
 		}},
 		{"up before: once a second or more often, for ever", []step{
 			{bgp.Lost, time.Hour, 50 * ms},
@@ -151,7 +154,7 @@ func TestBackoff(t *testing.T) {
 			{bgp.Refused, 0, 1000 * ms},
 			{bgp.Unreachable, 0, 2000 * ms},
 			{bgp.Refused, 0, 4000 * ms},
-			{bgp.Refused, 0, 5000 * ms},
+			{bgp.Refused, 0, 8000 * ms},
 		}},
 		{"another daemon has the session: twice a second, and earlier failures are forgotten", []step{
 			{bgp.Refused, 0, 500 * ms},
@@ -173,7 +176,7 @@ func TestBackoff(t *testing.T) {
 		},
 		{"held down: seldom, and earlier failures are forgotten", []step{
 			{bgp.Refused, 0, 500 * ms},
-			{bgp.HeldDown, 0, 5000 * ms},
+			{bgp.HeldDown, 0, 10000 * ms},
 			{bgp.Refused, 0, 500 * ms},
 		}},
 		{"a session that does not last is one more failure", []step{
@@ -187,7 +190,7 @@ func TestBackoff(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			b := bgp.Backoff{Limit: 5 * time.Second}
+			var b bgp.Backoff
 			for i, s := range tt.steps {
 				if got := b.Wait(s.outcome, s.took, 0); got != s.want {
 					t.Errorf("step %d: wait %v, want %v", i, got, s.want)
@@ -195,7 +198,7 @@ func TestBackoff(t *testing.T) {
 			}
 		})
 	}
-	b := bgp.Backoff{Limit: 5 * time.Second}
+	var b bgp.Backoff
 	const want = 375 * ms
 	if got := b.Wait(bgp.Refused, 0, 1); got != want {
 		t.Errorf("with jitter %v, want %v", got, want)
@@ -209,6 +212,30 @@ func TestDefaultBackoff(t *testing.T) {
 	for range 100 {
 		if gap := b.Attempt() + b.Wait(bgp.Unreachable, b.Attempt(), 0); gap > 25*time.Second {
 			t.Fatalf("%v between two attempts", gap)
+		}
+	}
+}
+
+func TestConnectTime(t *testing.T) {
+	t.Parallel()
+	const connectTime = 3 * time.Second
+	b := bgp.Backoff{Connect: connectTime}
+	for i, step := range []struct {
+		outcome    bgp.Outcome
+		took, want time.Duration
+	}{
+		{bgp.Unreachable, 0, connectTime},
+		{bgp.Lost, time.Hour, 50 * time.Millisecond},
+		{bgp.Unreachable, 0, connectTime},
+		{bgp.Unreachable, time.Second, connectTime - time.Second},
+		{bgp.Refused, 0, 500 * time.Millisecond},
+		{bgp.Refused, 0, time.Second},
+		{bgp.Refused, 0, 2 * time.Second},
+		{bgp.Refused, 0, connectTime},
+		{bgp.HeldDown, 0, connectTime},
+	} {
+		if got := b.Wait(step.outcome, step.took, 0); got != step.want {
+			t.Errorf("step %d: wait %v, want %v", i, got, step.want)
 		}
 	}
 }

@@ -45,9 +45,9 @@ const startupDelay = DiscoveryInterval + ProbeInterval
 // retries, which come once a second.
 const localRoutesTimeout = 4 * time.Second
 
-// connectRetryTime is the longest pause between two attempts to connect to a router. It is far below the 120 s of RFC
+// connectRetryTime is the time between two attempts to connect to a router. It is far below the 120 s of RFC
 // 4271, because the API server may be unreachable meanwhile.
-const connectRetryTime = 5 * time.Second
+const connectRetryTime = time.Second
 
 // The timers for sharing a BGP session with the speaker (rule 5).
 const (

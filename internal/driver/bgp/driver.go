@@ -94,6 +94,16 @@ func (d *Driver) AddressesChanged() {
 	}
 }
 
+// LinkRestored makes all sessions contact their routers now. A router drops a session as soon as its port goes down,
+// and cannot tell the node. The session is not reset, because it survives if a switch is between the two.
+func (d *Driver) LinkRestored() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		s.probe.Notify()
+	}
+}
+
 // Changed is signalled when the state of a session has changed in more than its message counters.
 func (d *Driver) Changed() <-chan struct{} { return d.changed }
 

@@ -84,6 +84,8 @@ func (p *peering) loop(ctx context.Context) bgp.End {
 		case <-p.session.addressesChanged:
 			p.conn.findAddresses()
 			p.session.wake.Notify()
+		case <-p.session.probe:
+			p.machine.Probe()
 		case <-timer.C:
 		}
 	}

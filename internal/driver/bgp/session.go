@@ -15,7 +15,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/latest"
-	"github.com/heraldlb/herald/internal/sleep"
 )
 
 // session connects to one router, and reconnects whenever the connection ends.
@@ -29,6 +28,7 @@ type session struct {
 	done             chan struct{}           // closed when run has returned
 	wake             latest.Signal           // desired has changed
 	addressesChanged latest.Signal           // the addresses of the node have changed
+	probe            latest.Signal           // contact the router now: send a KEEPALIVE, or try to connect
 
 	// Only the goroutine of run uses these.
 	wasUp           bool      // see bgp.Config.WasUp
@@ -51,6 +51,7 @@ func newSession(desired *bgp.Session, conflicts *conflicts, log *slog.Logger, on
 		done:             make(chan struct{}),
 		wake:             latest.NewSignal(),
 		addressesChanged: latest.NewSignal(),
+		probe:            latest.NewSignal(),
 		desired:          *desired,
 		state: bgp.SessionState{
 			Peer:      desired.Peer,
@@ -72,6 +73,9 @@ func (s *session) canUpdate(desired *bgp.Session) bool {
 // set updates the routes, timers and next hops of the session.
 func (s *session) set(desired bgp.Session) {
 	s.mu.Lock()
+	if desired.Timers.Connect != s.desired.Timers.Connect {
+		s.probe.Notify() // the current wait may last for hours
+	}
 	s.desired = desired
 	s.mu.Unlock()
 	s.wake.Notify()
@@ -192,9 +196,13 @@ func (s *session) run(ctx context.Context) {
 	}
 	var backoff bgp.Backoff
 	for ctx.Err() == nil {
-		backoff.Limit = s.getDesired().Timers.Connect
+		backoff.Connect = s.getDesired().Timers.Connect
 		outcome, took := s.attempt(ctx, backoff.Attempt())
-		sleep.For(ctx, backoff.Wait(outcome, took, rand.Float64()))
+		select {
+		case <-time.After(backoff.Wait(outcome, took, rand.Float64())):
+		case <-s.probe:
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -73,7 +73,7 @@ spec:
                 maxLength: 253
                 type: string
               connectTime:
-                description: 'connectTime is the maximum retry interval: 1s to 65535s,
+                description: 'connectTime is the connect retry interval: 1s to 65535s,
                   in whole seconds.'
                 maxLength: 32
                 type: string
@@ -663,7 +663,7 @@ spec:
                 maxLength: 253
                 type: string
               connectTime:
-                description: 'connectTime is the maximum retry interval: 1s to 65535s,
+                description: 'connectTime is the connect retry interval: 1s to 65535s,
                   in whole seconds.'
                 maxLength: 32
                 type: string
