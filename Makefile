@@ -283,7 +283,7 @@ lab-programs: bin/kubernetes bin/helm bin/containerd bin/routers bin/lab build
 kubeadm-programs: lab-programs
 	@[[ $$(readlink bin/kubernetes/kubeadm) != ../kubeadm ]] || $(MAKE) bin/kubeadm
 
-# The driver tests call ip and nft, and peer with FRR and BIRD. Where make cannot install these, such tests are skipped.
+# The driver tests call ip and nft, and peer with real routers. Where make cannot install these, such tests are skipped.
 .PHONY: driver-programs
 driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 

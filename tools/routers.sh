@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Unpacks FRR, BIRD, radvd, dnsmasq and Kea with their libraries into a new directory, without installing them.
-# DIRECTORY/bin has the commands zebra, bgpd, bfdd, vtysh, bird, birdc, radvd, dnsmasq and kea-dhcp4. They take the usual arguments.
+# Unpacks FRR, BIRD, GoBGP, OpenBGPD, radvd, dnsmasq and Kea with their libraries into a new directory, without installing them.
+# DIRECTORY/bin has the commands zebra, bgpd, bfdd, vtysh, bird, birdc, gobgpd, gobgp, openbgpd, bgpctl, radvd, dnsmasq
+# and kea-dhcp4. They take the usual arguments.
 # usage: tools/routers.sh DIRECTORY
 set -euo pipefail
 
@@ -8,10 +9,10 @@ target=$(realpath -m "$1")
 tools=$(dirname "$0")
 new=$target.new
 
-"$tools/unpack.sh" --libraries "$new" frr bird2 radvd dnsmasq-base kea-dhcp4-server kea-common
+"$tools/unpack.sh" --libraries "$new" frr bird2 gobgpd openbgpd radvd dnsmasq-base kea-dhcp4-server kea-common
 
-# FRR sees this directory as /etc. It insists on its user and groups: here they are other names of root.
-printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh >"$new/etc/passwd"
+# FRR and OpenBGPD see this directory as /etc. They insist on their users and groups: here they are other names of root.
+printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh _openbgpd:x:0:0::/:/bin/sh >"$new/etc/passwd"
 printf '%s\n' root:x:0: frr:x:0: frrvty:x:0:frr >"$new/etc/group"
 printf '%s sufficient pam_permit.so\n' auth account >"$new/etc/pam.d/frr"
 
@@ -30,12 +31,15 @@ tree=${tree%/*}
 hide() { case $tree in "$1"/*) ;; *) mount -n -t tmpfs none "$1" ;; esac }
 
 case $name in
-bird | birdc | radvd | dnsmasq | kea-dhcp4) program=usr/sbin/$name ;;
+gobgpd | gobgp) program=usr/bin/$name ;;
+bird | birdc | bgpctl | radvd | dnsmasq | kea-dhcp4) program=usr/sbin/$name ;;
 *)
 	[ "${HERALD_ROUTER_PID-}" = $$ ] || HERALD_ROUTER_PID=$$ exec unshare --mount "$0" "$@"
 	if [ "$name" = vtysh ]; then
 		program=usr/bin/vtysh
 		export VTYSH_HISTFILE=/dev/null
+	elif [ "$name" = openbgpd ]; then
+		program=usr/sbin/bgpd
 	else
 		program=usr/lib/frr/$name
 		hide /var/tmp # a daemon that is killed leaves its log buffers there
@@ -54,7 +58,7 @@ case $program in usr/lib/frr/*) set -- --moduledir "${libraries%%:*}/modules" "$
 LD_LIBRARY_PATH=$libraries exec "$tree/$program" "$@"
 END
 chmod 755 "$new/run"
-for name in zebra bgpd bfdd vtysh bird birdc radvd dnsmasq kea-dhcp4; do
+for name in zebra bgpd bfdd vtysh bird birdc gobgpd gobgp openbgpd bgpctl radvd dnsmasq kea-dhcp4; do
 	ln -s ../run "$new/bin/$name"
 done
 rm -rf "$target"

@@ -120,7 +120,7 @@ func (s *side) awaitUp(t *testing.T, peer string) {
 
 // churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a
 // password, and a third one that lets anybody in.
-func churnRouters(t *testing.T) (f *router.FRR, b *router.BIRD, other *easyRouter) {
+func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *easyRouter) {
 	t.Helper()
 	node := netns.Host(t)
 	var far [2]*netns.NS
@@ -260,7 +260,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 }
 
 // checkRouters: the routers have what is desired, and lost no session.
-func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.BIRD, before map[string]bgp.SessionState) {
+func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.Daemon, before map[string]bgp.SessionState) {
 	t.Helper()
 	s.checkRoutes(t, "frr", func() string { return f.Show("show bgp ipv4 unicast") })
 	s.checkRoutes(t, "bird", func() string { return b.Show("show", "route", "protocol", "node") })

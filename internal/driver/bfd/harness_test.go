@@ -194,7 +194,7 @@ func (r *frr) awaitPeer(addr netip.Addr, want string, check func(frrPeer) bool) 
 
 // bird is a router that runs BIRD.
 type bird struct {
-	*router.BIRD
+	*router.Daemon
 	t testing.TB
 }
 

@@ -60,7 +60,7 @@ func startFRR(t *testing.T, ns *netns.NS, config string) *router.FRR {
 	return router.StartFRR(t, ns, config)
 }
 
-func startBIRD(t *testing.T, ns *netns.NS, config string) *router.BIRD {
+func startBIRD(t *testing.T, ns *netns.NS, config string) *router.Daemon {
 	t.Helper()
 	return router.StartBIRD(t, ns, config)
 }

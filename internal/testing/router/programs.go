@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// Program returns the path of a binary of FRR or BIRD. It skips the test if that is missing or cannot start.
+// Program returns the path of a router's binary. It skips the test if that is missing or cannot start.
 func Program(tb testing.TB, name string) string {
 	tb.Helper()
 	if path, ok := findUnpacked(name); ok {

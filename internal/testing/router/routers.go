@@ -2,8 +2,9 @@
 
 //go:build linux
 
-// Package router runs real routers, FRR and BIRD, in the network namespaces of tests. It takes them from bin/routers
-// (tools/routers.sh), or else from the host. A test whose router cannot run is skipped, or fails on CI.
+// Package router runs real routers in the network namespaces of tests: FRR, BIRD, GoBGP and OpenBGPD. It takes them
+// from bin/routers (tools/routers.sh), or else from the host. A test whose router cannot run is skipped, or fails on
+// CI.
 package router
 
 import (
@@ -193,51 +194,6 @@ func (f *FRR) Show(command string) string {
 	out, err := exec.CommandContext(f.tb.Context(), f.vtysh, "--vty_socket", f.dir, "-c", command).CombinedOutput()
 	if err != nil {
 		f.tb.Logf("vtysh: %v", err)
-	}
-	return string(out)
-}
-
-// BIRD is a running BIRD.
-type BIRD struct {
-	tb     testing.TB
-	ns     *netns.NS
-	birdc  string
-	dir    string
-	config string
-	stop   func()
-}
-
-// StartBIRD starts BIRD with a configuration.
-func StartBIRD(tb testing.TB, ns *netns.NS, config string) *BIRD {
-	tb.Helper()
-	b := &BIRD{tb: tb, ns: ns, birdc: Program(tb, "birdc"), dir: socketDir(tb), config: config}
-	b.Start()
-	return b
-}
-
-// Start starts BIRD again after Stop.
-func (b *BIRD) Start() {
-	b.tb.Helper()
-	path := filepath.Join(b.dir, "bird.conf")
-	socket := filepath.Join(b.dir, "bird.ctl")
-	if err := os.WriteFile(path, []byte(b.config), 0o600); err != nil {
-		b.tb.Fatal(err)
-	}
-	_ = os.Remove(socket)
-	b.stop = Start(b.tb, b.ns, Program(b.tb, "bird"), "-f", "-c", path, "-s", socket)
-	awaitSocket(b.tb, socket)
-}
-
-// Stop kills BIRD.
-func (b *BIRD) Stop() { b.stop() }
-
-// Show returns the output of a birdc command.
-func (b *BIRD) Show(args ...string) string {
-	b.tb.Helper()
-	args = append([]string{"-s", filepath.Join(b.dir, "bird.ctl")}, args...)
-	out, err := exec.CommandContext(b.tb.Context(), b.birdc, args...).CombinedOutput()
-	if err != nil {
-		b.tb.Logf("birdc: %v", err)
 	}
 	return string(out)
 }
