@@ -12,7 +12,7 @@ export CGO_ENABLED := 0
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 # Image names must be in lower case, unlike the names of GitHub accounts.
 override REGISTRY := $(patsubst %/,%,$(shell echo '$(REGISTRY)' | tr '[:upper:]' '[:lower:]'))
-MODULES := . e2etest e2etest/kine e2etest/kube e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
+MODULES := . e2etest e2etest/kine e2etest/kube e2etest/kubetests e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
 # The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
@@ -108,8 +108,8 @@ test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 38m | 34m |
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs arm64-programs ## 175m | 135m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
-	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels $(ARM64_LEVELS)
+test-all: root deps lab-programs bin/firewalls api-programs conformance-programs real-programs kernel-programs arm64-programs ## 175m | 135m | all levels and the race detector, on Kubernetes from source; adds everyday events, conformance, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
+	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday conformance page images real kernels $(ARM64_LEVELS)
 	@$(MAKE) test-k3s KUBERNETES=$(KUBERNETES)
 	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
 
@@ -164,6 +164,10 @@ test-noalpha: ## 8m | 4m | level 6: the core scenarios, with a speaker that is b
 .PHONY: test-k3s
 test-k3s: root deps bin/gotestsum lab-programs bin/kine ## 10m | 5m | level 6: the core scenarios on a cluster configured like k3s: kine, iptables, no anonymous requests (root); RUN=NAME picks scenarios
 	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
+
+.PHONY: test-conformance
+test-conformance: root deps bin/gotestsum lab-programs conformance-programs ## 15m | 5m | level 6: the upstream Kubernetes load balancer tests (root); MODE=l2 or bgp, RUN=REGEXP, ROLLING_UPDATES=1
+	@tools/test.sh conformance
 
 .PHONY: test-images
 test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a registry on loopback, pulled and run (root)
@@ -223,7 +227,7 @@ verify: bin/helm ## 5m | 1m | generated files and go.mod up to date, gofmt, char
 	@tools/verify.sh $(MODULES)
 
 .PHONY: lint
-# Not e2etest/kube: its one file of 60 lines would make the linter load all of Kubernetes.
+# Not e2etest/kube or e2etest/kubetests: their few lines would make the linter load all of Kubernetes.
 lint: bin/golangci-lint ## 6m | 1m | golangci-lint and go vet over the modules with code of our own
 	@rc=0; for m in . e2etest; do \
 		echo "lint $$m"; (cd $$m && $(CURDIR)/bin/golangci-lint run -c $(CURDIR)/.golangci.yaml ./...) || rc=1; \
@@ -290,6 +294,9 @@ driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 # Other systems have no kube-apiserver. The tests that need it are skipped there.
 .PHONY: api-programs
 api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3) bin/helm bin/gotestsum build
+
+.PHONY: conformance-programs
+conformance-programs: bin/kubetests bin/agnhost.tar
 
 .PHONY: real-programs
 real-programs: kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik bin/argocd bin/flux
@@ -390,6 +397,15 @@ bin/etcd: e2etest/kube/go.mod e2etest/kube/go.sum
 	@echo "building $@"
 	go build -C e2etest/kube -ldflags "-s -w" -o ../../$@ go.etcd.io/etcd/server/v3
 	@touch $@
+
+# The tests mostly wait, so optimizing them would only slow down the build.
+bin/kubetests: $(wildcard e2etest/kubetests/*.go e2etest/kubetests/go.*)
+	GOGC=400 go build -C e2etest/kubetests -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "-s -w" -o ../../$@ .
+	@touch $@
+
+bin/agnhost.tar: $(wildcard e2etest/kubetests/agnhost/* e2etest/kubetests/go.*) tools/unpack.sh
+	@mkdir -p bin
+	e2etest/kubetests/agnhost/image.sh $@
 
 bin/kine: $(wildcard e2etest/kine/*)
 	go build -C e2etest/kine -trimpath -ldflags "-s -w" -o ../../$@ .

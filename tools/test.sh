@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday page images real kernels
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday conformance page images real kernels
 #                                          arm64-unit arm64-drivers arm64-failover (docs/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
-#   RUN=REGEXP    only the scenarios or everyday events with these names
+#   RUN=REGEXP    only the scenarios or everyday events with these names, or the conformance specs that match
 #   VALUES=NAME   only one setup of the everyday events: default, netAdmin or fast
+#   MODE=NAME     only one mode of the conformance tests: l2 or bgp
+#   ROLLING_UPDATES=1   also the two long conformance specs
 #   GUESTS=N      how many guests the level kernels runs at the same time
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +25,7 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | k3s | everyday | real | kernels) format=testname ;; esac
+	case $name in scenarios | k3s | everyday | conformance | real | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
 		-count 1 -vet off -timeout 60m "$@")
 }
@@ -64,7 +66,7 @@ level() {
 	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
 	esac
 	case $1 in
-	api | lab | scenarios | k3s) coarse_timers ;;
+	api | lab | scenarios | k3s | conformance) coarse_timers ;;
 	esac
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
@@ -74,7 +76,7 @@ level() {
 			$(go list ./... | grep "$drivers" | sort -r) $(go list ./... | grep -v "$drivers\|$simulations") # speaker/routes takes longest
 		;;
 	api) run api e2etest ./api/... ./chart/... ;;
-	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|kernels\|page\|real\)$') ;;
+	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|conformance\|kernels\|page\|real\)$') ;;
 	scenarios)
 		has_scenario e2etest/scenarios || return
 		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
@@ -86,6 +88,10 @@ level() {
 	everyday)
 		[[ ${VALUES:-} =~ ^(default|netAdmin|fast)?$ ]] || { echo "VALUES must be default, netAdmin or fast" >&2; return 1; }
 		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./everyday -lab
+		;;
+	conformance) # all specs of a mode run in parallel
+		run conformance e2etest -parallel 20 -run "^TestLoadBalancers\$/^${MODE:-.*}\$/(${RUN:-.*})" ./conformance -lab \
+			-rolling-updates="${ROLLING_UPDATES:-0}"
 		;;
 	kernels)
 		[[ $(uname -m) == x86_64 ]] || { leave "$1" "an x86-64 host"; return; }

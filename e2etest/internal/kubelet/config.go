@@ -109,8 +109,9 @@ func configuration(cfg Config) ([]byte, error) {
 		"volumePluginDir":     run + "/volume-plugins",
 		"registerWithTaints":  taints,
 		"serializeImagePulls": false,
-		// No such server runs. Without an address, the kubelet writes an event for each Pod every minute.
-		"clusterDNS": []string{"10.96.0.10"},
+		// Only the conformance tests run this server. Without an address, the kubelet writes an event for each Pod
+		// every minute.
+		"clusterDNS": []string{"10.96.0.10"}, "clusterDomain": "cluster.local",
 		// Whoever reaches the port is in the lab.
 		"authentication": map[string]any{
 			"anonymous": map[string]any{"enabled": true},
