@@ -108,7 +108,7 @@ test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 38m | 34m |
 	@tools/test.sh everyday
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/firewalls api-programs conformance-programs real-programs kernel-programs arm64-programs ## 175m | 135m | all levels and the race detector, on Kubernetes from source; adds everyday events, conformance, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
+test-all: root deps lab-programs bin/firewalls api-programs conformance-programs real-programs kernel-programs arm64-programs ## 185m | 140m | all levels and the race detector, on Kubernetes from source; adds everyday events, conformance, kind, containerlab, migrations, upgrade, release, browser, QEMU, arm64, kine (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday conformance page images real kernels $(ARM64_LEVELS)
 	@$(MAKE) test-k3s KUBERNETES=$(KUBERNETES)
 	@$(MAKE) test-noalpha KUBERNETES=$(KUBERNETES)
@@ -166,7 +166,7 @@ test-k3s: root deps bin/gotestsum lab-programs bin/kine ## 10m | 5m | level 6: t
 	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
 
 .PHONY: test-conformance
-test-conformance: root deps bin/gotestsum lab-programs conformance-programs ## 15m | 5m | level 6: the upstream Kubernetes load balancer tests (root); MODE=l2 or bgp, RUN=REGEXP, ROLLING_UPDATES=1
+test-conformance: root deps bin/gotestsum lab-programs conformance-programs ## 15m | 4m | level 6: the upstream Kubernetes load balancer tests (root); MODE=l2 or bgp, RUN=REGEXP, ROLLING_UPDATES=1
 	@tools/test.sh conformance
 
 .PHONY: test-images
