@@ -146,7 +146,7 @@ func (h hostileTenant) edit(o snapshot.Objects) {
 		annotate(api.AnnotationAllowSharedIP, []string{secretKey, secretKey, "guess", ""}[h.IntN(4)])
 	case 4:
 		svc.CreationTimestamp = metav1.NewTime(opt.Now)
-		annotate(api.AnnotationAssignedAt, strings.Join(append(ips, ""), "=2000-01-01T00:00:00Z,"))
+		annotate(api.AnnotationAssignedAt, strings.Join(slices.Concat(ips, []string{""}), "=2000-01-01T00:00:00Z,"))
 	default:
 		annotate(api.AnnotationLoadBalancerIPs, strings.Join(ips, ","))
 	}
