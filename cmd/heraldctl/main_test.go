@@ -102,7 +102,7 @@ func TestWrongUse(t *testing.T) {
 		"explain service shop/web -n bank --from -": "specify only one",
 		"explain service web --from -":              "there is no Service default/web; did you mean shop/web?",
 		"explain web --from -":                      "did you mean shop/web?",
-		"install --ignore-checks subnet,freeips":    `unknown check "freeips"; the checks are announcement, `,
+		"install --ignore-checks subnet,freeips":    `unknown check "freeips"; the checks are advertisements, `,
 		"install --addresses 192.0.2.9-192.0.2.1":   "use 192.0.2.1-192.0.2.9",
 		"upgrade --addresses 192.0.2.9":             "use 192.0.2.9/32",
 		"explain pool main":                         `cannot explain "pool"`,
