@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// FRR drops the session when its port goes down, and the node is not told. No timer fires during this test, so only
+// FRR drops the session when its port goes down, and the node is not told. The session has no hold timer, so only
 // LinkRestored can bring the route back.
 func TestRoutedPortFlaps(t *testing.T) {
 	t.Parallel()
@@ -22,7 +22,7 @@ func TestRoutedPortFlaps(t *testing.T) {
 	f := startFRR(t, w.router, numbered(frrPlain, n))
 	hasRoute := func() bool { return w.router.HasRoute(t, netip.MustParsePrefix(prefix4)) }
 	s := session(w.router4(n), route(prefix4))
-	s.Timers = bgp.Timers{Hold: 0, Connect: time.Hour}
+	s.Timers = bgp.Timers{Hold: 0, Connect: time.Second}
 	d := speak(t)
 	d.Set(desired(s))
 	await(t, "the router has the route", hasRoute)
