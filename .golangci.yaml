@@ -152,7 +152,7 @@ linters:
       # Main packages: they own the context, the exit code and standard output.
       - path: (^|/)cmd/
         linters: [forbidigo]
-      - path: (^|/)e2etest/kube/
+      - path: (^|/)e2etest/third_party/kube/
         linters: [forbidigo]
       - path: (^|/)internal/docgen/
         linters: [forbidigo]

@@ -12,7 +12,7 @@ export CGO_ENABLED := 0
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 # Image names must be in lower case, unlike the names of GitHub accounts.
 override REGISTRY := $(patsubst %/,%,$(shell echo '$(REGISTRY)' | tr '[:upper:]' '[:lower:]'))
-MODULES := . e2etest e2etest/kine e2etest/kube e2etest/kubetests e2etest/metallb tools tools/golangci-lint tools/govulncheck tools/images
+MODULES := . e2etest e2etest/third_party/kine e2etest/third_party/kube e2etest/third_party/kubetests e2etest/third_party/metallb tools tools/golangci-lint tools/govulncheck tools/images
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
 # The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
@@ -37,7 +37,7 @@ test-all: KUBERNETES = source
 LINUX := $(filter Linux,$(shell uname -s))
 NO_LAB := $(if $(LINUX),$(if $(filter 0,$(shell id -u)),$(if $(shell command -v apt-get),,the packages of Debian),root),Linux)
 
-KUBE_VERSION := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2; exit}' e2etest/kube/go.mod 2>/dev/null)
+KUBE_VERSION := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2; exit}' e2etest/third_party/kube/go.mod 2>/dev/null)
 KUBE_MINOR := $(word 2,$(subst ., ,$(KUBE_VERSION)))
 KUBE_LDFLAGS := -s -w \
 	-X k8s.io/component-base/version.gitVersion=$(KUBE_VERSION) \
@@ -93,7 +93,7 @@ example:
 		$(MAKE) images IMAGES_ARGS="--arch $(shell go env GOARCH)" && examples/$(EXAMPLE)/demo.sh; \
 	else $(MAKE) example-alone; fi
 example-alone: root deps kind-programs
-	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
+	bin/lab isolate e2etest/third_party/kind/docker.sh e2etest/third_party/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
 test: driver-programs api-programs ## 15m | 5m | levels 1 to 5: unit, driver, API and chart tests; needs no lab
@@ -138,7 +138,7 @@ release: $(if $(filter 1,$(ALLOW_VULNERABLE_GO)),,vuln-go) bin/images-tool bin/h
 release-docs: bin/images-tool ## 1m | 2s | VERSION=v1.2.3: updates the version in the documentation, the chart, the manifests and the changelog
 	$(IMAGES_TOOL) docs
 
-##@ Single levels of tests, fast to slow (docs/testing.md says what each level is)
+##@ Single levels of tests, fast to slow (docs/development/testing.md says what each level is)
 
 .PHONY: test-unit
 test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, state machines, reconcilers
@@ -227,7 +227,7 @@ verify: bin/helm ## 5m | 1m | generated files and go.mod up to date, gofmt, char
 	@tools/verify.sh $(MODULES)
 
 .PHONY: lint
-# Not e2etest/kube or e2etest/kubetests: their few lines would make the linter load all of Kubernetes.
+# Not e2etest/third_party/kube or e2etest/third_party/kubetests: their few lines would make the linter load all of Kubernetes.
 lint: bin/golangci-lint ## 6m | 1m | golangci-lint and go vet over the modules with code of our own
 	@rc=0; for m in . e2etest; do \
 		echo "lint $$m"; (cd $$m && $(CURDIR)/bin/golangci-lint run -c $(CURDIR)/.golangci.yaml ./...) || rc=1; \
@@ -266,7 +266,7 @@ picture-demo:
 
 picture-ui: build
 	@command -v chromium >/dev/null || tools/deps.sh chromium
-	go test -C e2etest ./page -count 1 -run '^TestPage$$/^docs$$' -shots $(CURDIR)/bin
+	go test -C e2etest ./suites/ui -count 1 -run '^TestPage$$/^docs$$' -shots $(CURDIR)/bin
 	mv bin/docs.png docs/ui.png
 
 .PHONY: deps
@@ -382,33 +382,33 @@ bin/lab bin/demo bin/bench bin/podhelper: FORCE
 	@mkdir -p bin
 	cd e2etest && go build -ldflags "-s -w" -o ../$@ ./cmd/$(@F)
 
-bin/kube: $(wildcard e2etest/kube/*.go) e2etest/kube/go.mod e2etest/kube/go.sum
+bin/kube: $(wildcard e2etest/third_party/kube/*.go) e2etest/third_party/kube/go.mod e2etest/third_party/kube/go.sum
 	@mkdir -p bin
 	@echo "building Kubernetes $(KUBE_VERSION) into $@: 8 minutes the first time on 2 cores, then only when its version changes"
 	@# The waiting is a read that nothing ever answers: a sleep would outlive the build.
 	@exec 3<> <(:); (n=0; while ! read -rt 60 -u 3 && kill -0 $$$$ 2>/dev/null; do \
 		n=$$((n + 1)); echo "still building Kubernetes, $$n min"; done) & trap "kill $$!" EXIT; \
-	cd e2etest/kube && go build -trimpath -ldflags "$(KUBE_LDFLAGS)" -o ../../$@ .
+	cd e2etest/third_party/kube && go build -trimpath -ldflags "$(KUBE_LDFLAGS)" -o $(CURDIR)/$@ .
 	@touch $@
 
 # For a ready-made Kubernetes. bin/kube has the same etcd in it.
-bin/etcd: e2etest/kube/go.mod e2etest/kube/go.sum
+bin/etcd: e2etest/third_party/kube/go.mod e2etest/third_party/kube/go.sum
 	@mkdir -p bin
 	@echo "building $@"
-	go build -C e2etest/kube -ldflags "-s -w" -o ../../$@ go.etcd.io/etcd/server/v3
+	go build -C e2etest/third_party/kube -ldflags "-s -w" -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
 	@touch $@
 
 # The tests mostly wait, so optimizing them would only slow down the build.
-bin/kubetests: $(wildcard e2etest/kubetests/*.go e2etest/kubetests/go.*)
-	GOGC=400 go build -C e2etest/kubetests -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "-s -w" -o ../../$@ .
+bin/kubetests: $(wildcard e2etest/third_party/kubetests/*.go e2etest/third_party/kubetests/go.*)
+	GOGC=400 go build -C e2etest/third_party/kubetests -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "-s -w" -o $(CURDIR)/$@ .
 	@touch $@
 
-bin/agnhost.tar: $(wildcard e2etest/kubetests/agnhost/* e2etest/kubetests/go.*) tools/unpack.sh
+bin/agnhost.tar: $(wildcard e2etest/third_party/kubetests/agnhost/* e2etest/third_party/kubetests/go.*) tools/unpack.sh
 	@mkdir -p bin
-	e2etest/kubetests/agnhost/image.sh $@
+	e2etest/third_party/kubetests/agnhost/image.sh $@
 
-bin/kine: $(wildcard e2etest/kine/*)
-	go build -C e2etest/kine -trimpath -ldflags "-s -w" -o ../../$@ .
+bin/kine: $(wildcard e2etest/third_party/kine/*)
+	go build -C e2etest/third_party/kine -trimpath -ldflags "-s -w" -o $(CURDIR)/$@ .
 	@touch $@
 
 # It validates the patches in docs/how-to/talos.md. Without micromamba, that test is skipped.
@@ -439,9 +439,9 @@ bin/flux:
 	fi
 
 # After bin/kube, with which it shares most packages.
-bin/kubeadm: e2etest/kube/kubeadm/main.go bin/kube
+bin/kubeadm: e2etest/third_party/kube/kubeadm/main.go bin/kube
 	@echo "building $@"
-	go build -C e2etest/kube -trimpath -ldflags "$(KUBE_LDFLAGS)" -o ../../$@ ./kubeadm
+	go build -C e2etest/third_party/kube -trimpath -ldflags "$(KUBE_LDFLAGS)" -o $(CURDIR)/$@ ./kubeadm
 	@touch $@
 
 TOOL_helm := helm.sh/helm/v4/cmd/helm

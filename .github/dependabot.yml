@@ -12,7 +12,7 @@ updates:
   # These modules only pin tools. Go marks a tool as indirect, so it must be named here. A new version of Kubernetes also
   # needs new replace directives, which Dependabot does not write.
   - package-ecosystem: gomod
-    directories: [/tools, /tools/golangci-lint, /tools/govulncheck, /e2etest/kine, /e2etest/kube, /e2etest/kubetests, /e2etest/metallb]
+    directories: [/tools, /tools/golangci-lint, /tools/govulncheck, /e2etest/third_party/kine, /e2etest/third_party/kube, /e2etest/third_party/kubetests, /e2etest/third_party/metallb]
     schedule: {interval: monthly}
     allow:
       - dependency-name: github.com/golangci/golangci-lint/v2

@@ -148,7 +148,7 @@ const (
 )
 
 // Prefixes of the condition types in which the controller records facts about a Service. The rest of the type names
-// what the fact is about. See docs/decisions/0019-state-record.md.
+// what the fact is about. See docs/development/decisions/0019-state-record.md.
 const (
 	// ConditionPrefixIP is followed by a LoadBalancer IP, with dashes in place of colons.
 	ConditionPrefixIP = "ip." + GroupHerald + "/"

@@ -121,7 +121,7 @@ func (w chartWrite) String() string {
 }
 
 // chartObjectReconciler creates, updates and deletes the objects that the chart values define.
-// docs/decisions/0043-configuration-in-values.md explains why Helm does not.
+// docs/development/decisions/0043-configuration-in-values.md explains why Helm does not.
 type chartObjectReconciler struct {
 	client     client.Client
 	cache      laggingCache

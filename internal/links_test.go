@@ -45,8 +45,8 @@ func TestLinks(t *testing.T) {
 	}
 	for name := range pages {
 		index := "docs/README.md"
-		if strings.HasPrefix(name, "docs/decisions/0") {
-			index = "docs/decisions/README.md"
+		if strings.HasPrefix(name, "docs/development/decisions/0") {
+			index = "docs/development/decisions/README.md"
 		}
 		if strings.HasPrefix(name, "docs/") && name != index && !linked[index+" "+name] {
 			t.Errorf("%s does not list %s", index, name)

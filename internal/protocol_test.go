@@ -16,14 +16,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestProtocolTimers checks that the table of timers in docs/protocol.md has the constants of the code, and no others.
+// TestProtocolTimers checks that the table of timers in docs/development/protocol.md has the constants of the code, and
+// no others.
 func TestProtocolTimers(t *testing.T) {
 	t.Parallel()
 	inCode := map[string]time.Duration{}
 	for _, pkg := range []string{"chain", "election", "health", "liveness", "replication"} {
 		addConstants(t, inCode, "core/"+pkg+"/timers.go")
 	}
-	page, err := os.ReadFile("../docs/protocol.md")
+	page, err := os.ReadFile("../docs/development/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +39,7 @@ func TestProtocolTimers(t *testing.T) {
 		t.Fatal("no timers found")
 	}
 	if diff := cmp.Diff(inCode, documented); diff != "" {
-		t.Errorf("timers (-code +docs/protocol.md):\n%s", diff)
+		t.Errorf("timers (-code +docs/development/protocol.md):\n%s", diff)
 	}
 }
 

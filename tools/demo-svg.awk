@@ -1,7 +1,7 @@
 # Renders an excerpt of the output of make demo as an SVG image. Lines are selected and coloured, but never changed.
 # usage: awk -f tools/demo-svg.awk LOG >docs/demo.svg
 #
-# The patterns match the layout of e2etest/demo/narrator.go rather than the wording of the demo.
+# The patterns match the layout of e2etest/internal/demo/narrator.go rather than the wording of the demo.
 
 BEGIN {
 	white = "#e6edf3"

@@ -3,7 +3,7 @@
 # usage: tools/kubernetes.sh [WHICH]
 #   DIRECTORY   the programs in that directory
 #   1.31.4      that version, from conda-forge (needs micromamba), with etcd built from source
-#   source      the version in e2etest/kube/go.mod, built from source
+#   source      the version in e2etest/third_party/kube/go.mod, built from source
 #   nothing     the usual version from conda-forge if micromamba is installed, and "source" otherwise
 set -euo pipefail
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
 # usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday conformance page images real kernels
-#                                          arm64-unit arm64-drivers arm64-failover (docs/testing.md)
+#                                          arm64-unit arm64-drivers arm64-failover (docs/development/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios or everyday events with these names, or the conformance specs that match
@@ -75,33 +75,34 @@ level() {
 		CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -p 4 -parallel 8 \
 			$(go list ./... | grep "$drivers" | sort -r) $(go list ./... | grep -v "$drivers\|$simulations") # speaker/routes takes longest
 		;;
-	api) run api e2etest ./api/... ./chart/... ;;
-	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|conformance\|kernels\|page\|real\)$') ;;
+	api) run api e2etest ./suites/api ./suites/chart ;;
+	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/suites/\(api\|chart\|conformance\|kernels\|ui\|release\)$') ;;
 	scenarios)
-		has_scenario e2etest/scenarios || return
-		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
+		has_scenario e2etest/suites/scenarios || return
+		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./suites/scenarios ${ALL:+-all}
 		;;
 	k3s)
-		has_scenario e2etest/scenarios || return
-		run k3s e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario -k3s
+		has_scenario e2etest/suites/scenarios || return
+		run k3s e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./suites/scenarios -k3s
 		;;
 	everyday)
 		[[ ${VALUES:-} =~ ^(default|netAdmin|fast)?$ ]] || { echo "VALUES must be default, netAdmin or fast" >&2; return 1; }
-		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./everyday -lab
+		run everyday e2etest -run "^TestEvents\$/^${VALUES:-.*}\$/^(${RUN:-.*})\$" ./suites/everyday -lab
 		;;
 	conformance) # all specs of a mode run in parallel
-		run conformance e2etest -parallel 20 -run "^TestLoadBalancers\$/^${MODE:-.*}\$/(${RUN:-.*})" ./conformance -lab \
+		run conformance e2etest -parallel 20 -run "^TestLoadBalancers\$/^${MODE:-.*}\$/(${RUN:-.*})" ./suites/conformance -lab \
 			-rolling-updates="${ROLLING_UPDATES:-0}"
 		;;
 	kernels)
 		[[ $(uname -m) == x86_64 ]] || { leave "$1" "an x86-64 host"; return; }
-		has_scenario e2etest/kernels/scenarios || return
-		run kernels e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./kernels -kernel "$PWD/bin/kernel" ${GUESTS:+-guests "$GUESTS"}
+		has_scenario e2etest/suites/kernels/scenarios || return
+		run kernels e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./suites/kernels -kernel "$PWD/bin/kernel" ${GUESTS:+-guests "$GUESTS"}
 		;;
 	arm64-unit) run_arm64 user "$1" . $(go list ./... | grep -v "$drivers\|/speaker/datapath$\|$not_on_arm64") ;;
 	arm64-drivers) run_arm64 system "$1" . $(go list ./... | grep "$drivers\|/speaker/datapath$" | grep -v "$not_on_arm64") ;;
-	arm64-failover) run_arm64 system "$1" e2etest -run '^TestARM64$' ./kernels -arm64 ;;
-	page | real) run "$1" e2etest "./$1" ;;
+	arm64-failover) run_arm64 system "$1" e2etest -run '^TestARM64$' ./suites/kernels -arm64 ;;
+	page) run "$1" e2etest ./suites/ui ;;
+	real) run "$1" e2etest ./suites/release ;;
 	images) run images tools/images ./... ;;
 	*)
 		echo "unknown level \"$1\"" >&2

@@ -37,7 +37,7 @@ An environment variable in brackets sets the flag's default.`
 func main() {
 	if os.Getenv("GOGC") == "" {
 		// The speaker is mostly idle and runs on every node: collecting garbage four times as often costs
-		// little, and saves a third of the heap (docs/decisions/0026).
+		// little, and saves a third of the heap (docs/development/decisions/0026).
 		debug.SetGCPercent(25)
 	}
 	os.Exit(program.Run(context.Background(), command()))

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/everyday"
 	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/suites/everyday"
 )
 
 // Options say what to measure. Only Run, Events, NoLabs, Manifests and Images may be left out.

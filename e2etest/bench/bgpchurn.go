@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/burst"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 

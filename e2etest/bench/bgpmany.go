@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // manyNode is the address of the one node.

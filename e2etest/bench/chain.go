@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 const (

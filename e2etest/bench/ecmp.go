@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 const (

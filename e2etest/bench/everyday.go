@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/everyday"
+	"github.com/heraldlb/herald/e2etest/suites/everyday"
 )
 
 const worseEvents = "events_worse_than_metallb"

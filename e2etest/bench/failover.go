@@ -18,11 +18,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/checker"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
@@ -112,7 +112,7 @@ type failing struct {
 	*cluster
 	answers *probe.Answers
 	targets []netip.Addr
-	names   map[wire.MAC]string
+	names   map[frames.MAC]string
 
 	overlaps []time.Duration // without a partition or pause
 	healing  []time.Duration // after one, or after a pause
@@ -122,7 +122,7 @@ type failing struct {
 // failovers measures how long it takes until all 1,000 addresses are answered again when their owner is lost, and, in
 // the same lab, that nothing moves and no connection fails when it should not.
 func failovers(ctx context.Context, c *cluster) ([]Result, error) {
-	f := &failing{cluster: c, names: map[wire.MAC]string{}}
+	f := &failing{cluster: c, names: map[frames.MAC]string{}}
 	if err := f.prepare(ctx); err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (f *failing) prepare(ctx context.Context) error {
 		return err
 	}
 	for _, n := range f.status.Nodes {
-		mac, err := wire.ParseMAC(n.MAC)
+		mac, err := frames.ParseMAC(n.MAC)
 		if err != nil {
 			return err
 		}
@@ -184,9 +184,9 @@ func (f *failing) prepare(ctx context.Context) error {
 
 // gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered
 // before.
-func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err error) {
+func (f *failing) gathered(ctx context.Context) (node string, mac frames.MAC, err error) {
 	err = await(ctx, func(ctx context.Context) error {
-		f.answers.Except(wire.MAC{}) // ask for all of them once more
+		f.answers.Except(frames.MAC{}) // ask for all of them once more
 		if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
 			return err
 		}
@@ -248,7 +248,7 @@ func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Durat
 		if err != nil { // what is measured next finds a whole cluster, and nobody who asks for more than it does itself
 			_ = overlaps()
 			err = errors.Join(err, ft.undo(ctx, node))
-			f.answers.Except(wire.MAC{})
+			f.answers.Except(frames.MAC{})
 		}
 	}()
 	f.answers.Except(mac)
@@ -257,7 +257,7 @@ func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Durat
 		return 0, 0, err
 	}
 	if ft.stays {
-		f.answers.Except(wire.MAC{})
+		f.answers.Except(frames.MAC{})
 	}
 	last, err := f.answers.Wait(ctx, failLimit)
 	if err != nil {
@@ -328,7 +328,7 @@ func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
 		w, err = checker.Listen(checker.Config{
 			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] },
 			SourceIP: f.status.LAN[0].Addr().Next(),
-			Name:     func(m wire.MAC) string { return f.names[m] },
+			Name:     func(m frames.MAC) string { return f.names[m] },
 		})
 		return err
 	})

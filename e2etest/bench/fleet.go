@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 )
 
 // census is who answers for each address. An address is missing if nobody does, or several hosts do.
-type census map[netip.Addr]wire.MAC
+type census map[netip.Addr]frames.MAC
 
 // fleetOf returns the measurements with so many real speakers and Services. Their names begin with the prefix.
 func fleetOf(nodes, services int, prefix string) func(context.Context, *cluster) ([]Result, error) {
@@ -115,7 +115,7 @@ func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census,
 		err = errors.Join(err, f.socket.Solicit(f.status.Clients[0].IPs[0], ip), listen(pause, true))
 	}
 	err = errors.Join(err, listen(after, true))
-	maps.DeleteFunc(out, func(ip netip.Addr, _ wire.MAC) bool { return several[ip] })
+	maps.DeleteFunc(out, func(ip netip.Addr, _ frames.MAC) bool { return several[ip] })
 	return out, err
 }
 
@@ -211,7 +211,7 @@ func (f *fleet) failoverWrites(ctx context.Context) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	owned := map[wire.MAC][]netip.Addr{}
+	owned := map[frames.MAC][]netip.Addr{}
 	for ip, mac := range owners {
 		owned[mac] = append(owned[mac], ip)
 	}

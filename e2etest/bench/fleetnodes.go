@@ -23,8 +23,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/heraldlb/herald/e2etest/burst"
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/burst"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // fleet is a lab with many more nodes. Each is a network namespace on the switch with a speaker, a Node and a Pod
@@ -32,14 +32,14 @@ import (
 type fleet struct {
 	*cluster
 	nodes  []fleetNode
-	socket *wire.Socket // of the client
-	others float64      // addresses that have moved although their cable was not cut
+	socket *frames.Socket // of the client
+	others float64        // addresses that have moved although their cable was not cut
 }
 
 type fleetNode struct {
 	name, ip     string
 	prefixLength int
-	mac          wire.MAC
+	mac          frames.MAC
 	speaker      *exec.Cmd
 }
 
@@ -49,7 +49,7 @@ func newFleetNode(i int, ip string, prefixLength int) fleetNode {
 		name:         fmt.Sprint("n", i),
 		ip:           ip,
 		prefixLength: prefixLength,
-		mac:          wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)},
+		mac:          frames.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)},
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *cluster) newFleet(ctx context.Context, nodes, services int) (*fleet, er
 		return nil, err
 	}
 	return f, c.Do("client1", func() (err error) {
-		f.socket, err = wire.Open("eth0", false)
+		f.socket, err = frames.Open("eth0", false)
 		return err
 	})
 }
@@ -253,7 +253,7 @@ func (f *fleet) cables(ctx context.Context, nodes []fleetNode, state string) err
 func (o Options) withMetalLB(ctx context.Context) (Options, error) {
 	const module = "go.universe.tf/metallb"
 	bin := filepath.Join(o.Root, "bin", "metallb")
-	dir := filepath.Join(o.Root, "e2etest", "metallb")
+	dir := filepath.Join(o.Root, "e2etest", "third_party", "metallb")
 	build := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/",
 		module+"/controller", module+"/speaker")
 	build.Env = append(build.Environ(), "CGO_ENABLED=0") // the images have no C library

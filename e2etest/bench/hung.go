@@ -12,14 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 const (
 	// checksPassed is how long an owner is left alone before it hangs. The check of its user space counts only after it
-	// has passed, which takes 10 s (docs/protocol.md, section 4.5).
+	// has passed, which takes 10 s (docs/development/protocol.md, section 4.5).
 	checksPassed = 12 * time.Second
 	// responsesInARow is how many requests must get a response one after the other, until none counts as failing.
 	responsesInARow = 100

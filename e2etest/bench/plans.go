@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"github.com/heraldlb/herald/e2etest/probe"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 )
 
 const planRuns = 5

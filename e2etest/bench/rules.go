@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/probe"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 )
 
 const (

@@ -16,10 +16,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
@@ -71,7 +71,7 @@ func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
 }
 
 // moved waits until another host than this one answers for all addresses.
-func (f *failing) moved(ctx context.Context, from wire.MAC) error {
+func (f *failing) moved(ctx context.Context, from frames.MAC) error {
 	f.answers.Except(from)
 	_, err := f.answers.Wait(ctx, moveLimit)
 	return err
@@ -175,7 +175,7 @@ func (f *failing) storm(ctx context.Context) ([]Result, error) {
 // so none should. It says, too, whether the host itself was paused meanwhile.
 func (f *failing) load(ctx context.Context) ([]Result, error) {
 	f.rest(ctx, afterward)
-	f.answers.Except(wire.MAC{}) // ask for all addresses once more: earlier moves must not count
+	f.answers.Except(frames.MAC{}) // ask for all addresses once more: earlier moves must not count
 	if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
 		return nil, err
 	}

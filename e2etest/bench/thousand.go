@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/burst"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 const (

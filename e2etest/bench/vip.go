@@ -20,9 +20,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // keepalived has two addresses. The first instance has the times of kubeadm's guide, and the second one VRRP 3 with 0.1

@@ -25,7 +25,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 // Kubeconfig returns the path of an administrator's kubeconfig; it works for programs inside the lab, as with Exec at
@@ -131,7 +131,7 @@ func (l *Lab) ProcDir() string { return fmt.Sprintf("/proc/%d/root/proc", l.pid)
 
 // NetnsPath returns the file of the network namespace of that place, valid in this process.
 func (l *Lab) NetnsPath(where string) (string, error) {
-	dir := fmt.Sprintf("/proc/%d/root%s", l.pid, wire.Dir)
+	dir := fmt.Sprintf("/proc/%d/root%s", l.pid, netdev.Dir)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return "", fmt.Errorf("lab %s: %w", l.name, err)
@@ -154,7 +154,7 @@ func (l *Lab) Do(where string, fn func() error) error {
 	if err != nil {
 		return err
 	}
-	return wire.Do(path, fn)
+	return netdev.Do(path, fn)
 }
 
 // Logs returns what a container has written so far, of all its runs if several. container may be empty if the Pod has

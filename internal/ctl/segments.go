@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// This file applies the speakers' rule for subnets (docs/protocol.md, section 6.3) to what they report.
+// This file applies the speakers' rule for subnets (docs/development/protocol.md, section 6.3) to what they report.
 
 // inOtherNetwork reports whether the speakers rule out a candidate of a VIP group because of its subnets: another
 // candidate is in the subnet of a VIP, and this one is not on that L2 segment.

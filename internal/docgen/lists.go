@@ -62,7 +62,7 @@ func metrics() string {
 // permissions lists the rules of the chart's roles. It reads them from the file that the chart's test compares with
 // what Helm renders, for a release named "rel".
 func permissions() (string, error) {
-	text, err := os.ReadFile(root + "e2etest/chart/testdata/rbac.txt")
+	text, err := os.ReadFile(root + "e2etest/suites/chart/testdata/rbac.txt")
 	if err != nil {
 		return "", err
 	}

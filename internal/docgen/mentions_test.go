@@ -182,7 +182,7 @@ func readVocabulary(t *testing.T) (v vocabulary) {
 // pages for contributors name Go identifiers and the flags of test tools.
 func userPages(t *testing.T) map[string]string {
 	t.Helper()
-	skipped := []string{"docs/decisions", "docs/architecture.md", "docs/protocol.md", "docs/testing.md"}
+	skipped := []string{"docs/development/decisions", "docs/development/architecture.md", "docs/development/protocol.md", "docs/development/testing.md"}
 	pages := map[string]string{}
 	for _, pattern := range []string{"README.md", "SECURITY.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md"} {
 		for _, name := range glob(t, pattern) {

@@ -113,7 +113,7 @@ func TestUpdateDocs(t *testing.T) {
 	stale := `<!-- /?unreleased|([:=/-]"?|: "?|--[a-z]+ )v?` + strings.ReplaceAll(old.version, ".", `\.`)
 	// git grep fails if it finds nothing.
 	found, _ := o.output(t.Context(), nil, "git", "grep", "-InE", stale, "--",
-		"README.md", "SECURITY.md", "docs", ":!docs/decisions", "examples", "config", "charts/herald")
+		"README.md", "SECURITY.md", "docs", ":!docs/development/decisions", "examples", "config", "charts/herald")
 	if found != "" {
 		t.Errorf("a release does not update these lines; reword them or extend versionPrefix:\n%s", found)
 	}

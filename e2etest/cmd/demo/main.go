@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/heraldlb/herald/e2etest/demo"
+	"github.com/heraldlb/herald/e2etest/internal/demo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // Claimants writes one line for each host that claimed addresses: its name and how many. name translates a MAC.
-func Claimants(claims []Claim, name func(wire.MAC) string) string {
-	addrs := map[wire.MAC]map[netip.Addr]bool{}
+func Claimants(claims []Claim, name func(frames.MAC) string) string {
+	addrs := map[frames.MAC]map[netip.Addr]bool{}
 	for _, c := range claims {
 		if addrs[c.MAC] == nil {
 			addrs[c.MAC] = map[netip.Addr]bool{}
@@ -39,8 +39,8 @@ func (w *Watcher) Claimants() (string, error) {
 
 // Owners returns the hosts that have answered for an address, in the order in which they began. So it has one more than
 // there were moves.
-func Owners(claims []Claim, addr netip.Addr, deadInterval time.Duration) []wire.MAC {
-	var owners []wire.MAC
+func Owners(claims []Claim, addr netip.Addr, deadInterval time.Duration) []frames.MAC {
+	var owners []frames.MAC
 	for _, p := range periods(group(claims)[addr], deadInterval) {
 		owners = append(owners, p.mac)
 	}
@@ -48,7 +48,7 @@ func Owners(claims []Claim, addr netip.Addr, deadInterval time.Duration) []wire.
 }
 
 // Owners returns the hosts that have answered for an address so far, see the function of the same name.
-func (w *Watcher) Owners(addr netip.Addr) ([]wire.MAC, error) {
+func (w *Watcher) Owners(addr netip.Addr) ([]frames.MAC, error) {
 	claims, err := w.snapshot()
 	return Owners(claims, addr, deadInterval), err
 }

@@ -12,19 +12,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // Claim is one frame in which a host claimed an IP: an ARP or NDP reply, or an announcement.
 type Claim struct {
 	At time.Time
-	wire.Answer
+	frames.Answer
 }
 
 // Overlap is a time in which two hosts answered for one address.
 type Overlap struct {
 	Addr         netip.Addr
-	Older, Newer wire.MAC
+	Older, Newer frames.MAC
 	// From is when the newer one began, To when the older one was last seen.
 	From, To time.Time
 	// Why describes what was seen.
@@ -36,7 +36,7 @@ func (o Overlap) Duration() time.Duration { return o.To.Sub(o.From) }
 
 // period is a time in which one host answered without a pause.
 type period struct {
-	mac         wire.MAC
+	mac         frames.MAC
 	first, last time.Time
 	answers     int
 	// announcements are the times of the unsolicited claims.
@@ -104,7 +104,7 @@ func corrected(p period, t time.Time) time.Time {
 	return p.last
 }
 
-func ownedBefore(ps []period, mac wire.MAC, t time.Time) bool {
+func ownedBefore(ps []period, mac frames.MAC, t time.Time) bool {
 	return slices.ContainsFunc(ps, func(p period) bool { return p.mac == mac && p.first.Before(t) })
 }
 
@@ -126,7 +126,7 @@ func group(claims []Claim) map[netip.Addr][]Claim {
 // of deadInterval, which is two requests.
 func periods(claims []Claim, deadInterval time.Duration) []period {
 	var ps []period
-	current := map[wire.MAC]int{}
+	current := map[frames.MAC]int{}
 	for at, c := range claims {
 		i, ok := current[c.MAC]
 		reannounced := ok && c.Announcement && claims[at-1].MAC != c.MAC
@@ -167,7 +167,7 @@ func Timeline(
 	addr netip.Addr,
 	deadInterval time.Duration,
 	start time.Time,
-	name func(wire.MAC) string,
+	name func(frames.MAC) string,
 ) []string {
 	var lines []string
 	for _, p := range periods(group(claims)[addr], deadInterval) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 var (
@@ -35,15 +35,15 @@ func history(t *testing.T, text string) []Claim {
 			t.Fatalf("bad history %q", part)
 		}
 		for ms := from; ms <= to; ms += 100 {
-			claims = append(claims, Claim{At: epoch.Add(time.Duration(ms) * time.Millisecond), Answer: wire.Answer{
+			claims = append(claims, Claim{At: epoch.Add(time.Duration(ms) * time.Millisecond), Answer: frames.Answer{
 				Addr: addr, MAC: mac(who[:1]), Announcement: strings.HasSuffix(who, "!")}})
 		}
 	}
 	return claims
 }
 
-func mac(name string) wire.MAC       { return wire.MAC{0: 2, 5: name[0]} }
-func macName(m wire.MAC) string      { return string(m[5]) }
+func mac(name string) frames.MAC     { return frames.MAC{0: 2, 5: name[0]} }
+func macName(m frames.MAC) string    { return string(m[5]) }
 func ms(d time.Duration) string      { return fmt.Sprint(d.Milliseconds()) }
 func describe(os []Overlap) []string { return describeWith(os, epoch) }
 
@@ -134,7 +134,7 @@ func TestTimeline(t *testing.T) {
 func TestClaimants(t *testing.T) {
 	t.Parallel()
 	claims := history(t, "A 0-500, B! 0, A! 600")
-	claims = append(claims, Claim{Answer: wire.Answer{Addr: addr.Next(), MAC: mac("A")}})
+	claims = append(claims, Claim{Answer: frames.Answer{Addr: addr.Next(), MAC: mac("A")}})
 	if diff := cmp.Diff("A 2\nB 1\n", Claimants(claims, macName)); diff != "" {
 		t.Errorf("claimants (-want +got):\n%s", diff)
 	}
@@ -143,20 +143,20 @@ func TestClaimants(t *testing.T) {
 func TestOwners(t *testing.T) {
 	t.Parallel()
 	addr := netip.MustParseAddr("192.0.2.1")
-	a := wire.MAC{2, 0, 0, 0, 0, 0xa}
-	b := wire.MAC{2, 0, 0, 0, 0, 0xb}
+	a := frames.MAC{2, 0, 0, 0, 0, 0xa}
+	b := frames.MAC{2, 0, 0, 0, 0, 0xb}
 	var claims []Claim
 	for _, c := range []struct {
 		ms  int64
-		mac wire.MAC
+		mac frames.MAC
 	}{
 		{0, a}, {100, a}, {900, a}, // a pause is no move
 		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a handover
 		{2000, a},
 	} {
-		claims = append(claims, Claim{At: time.UnixMilli(c.ms), Answer: wire.Answer{Addr: addr, MAC: c.mac}})
+		claims = append(claims, Claim{At: time.UnixMilli(c.ms), Answer: frames.Answer{Addr: addr, MAC: c.mac}})
 	}
-	want := []wire.MAC{a, b, a}
+	want := []frames.MAC{a, b, a}
 	if got := Owners(claims, addr, deadInterval); !slices.Equal(got, want) {
 		t.Errorf("owners %v, want %v", got, want)
 	}

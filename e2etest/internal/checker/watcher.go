@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // Limit is the longest overlap that is allowed without a partition.
@@ -42,15 +42,15 @@ type Config struct {
 	// SourceIP is the sender of the ARP requests: an unused IPv4 address of the subnet.
 	SourceIP netip.Addr
 	// Name translates a MAC into a host's name; may be nil.
-	Name func(wire.MAC) string
+	Name func(frames.MAC) string
 	// HostMAC returns the same MAC for all NICs of a host. It may be nil if each host answers with one MAC.
-	HostMAC func(wire.MAC) wire.MAC
+	HostMAC func(frames.MAC) frames.MAC
 }
 
 // Watcher listens on a bridge. Make it with Listen.
 type Watcher struct {
 	cfg   Config
-	sock  *wire.Socket
+	sock  *frames.Socket
 	start time.Time
 
 	mu     sync.Mutex // guards what follows
@@ -62,12 +62,12 @@ type Watcher struct {
 
 // Listen opens the socket. Frames are kept by Run, which must be called.
 func Listen(cfg Config) (*Watcher, error) {
-	sock, err := wire.Open(cfg.Interface, true)
+	sock, err := frames.Open(cfg.Interface, true)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Name == nil {
-		cfg.Name = wire.MAC.String
+		cfg.Name = frames.MAC.String
 	}
 	return &Watcher{cfg: cfg, sock: sock, start: time.Now(), known: map[netip.Addr]bool{}}, nil
 }
@@ -77,7 +77,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.probe(ctx) })
 	g.Go(func() error {
-		return w.sock.Listen(ctx, func(a wire.Answer, at time.Time) {
+		return w.sock.Listen(ctx, func(a frames.Answer, at time.Time) {
 			if w.cfg.HostMAC != nil {
 				a.MAC = w.cfg.HostMAC(a.MAC)
 			}
@@ -133,7 +133,7 @@ func (w *Watcher) probe(ctx context.Context) error {
 func (w *Watcher) send(addr netip.Addr) {
 	from := w.cfg.SourceIP
 	if addr.Is6() {
-		from = wire.LinkLocal(w.sock.MAC())
+		from = frames.LinkLocal(w.sock.MAC())
 	}
 	// A frame that cannot be sent does no harm: nothing is concluded from a missing reply.
 	_ = w.sock.Solicit(from, addr)

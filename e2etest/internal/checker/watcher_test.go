@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // inNamespace runs fn on a thread with a network namespace of its own, which ends with the thread.
@@ -121,7 +121,7 @@ func TestRecordKeepsABound(t *testing.T) {
 	t.Parallel()
 	w := &Watcher{known: map[netip.Addr]bool{}}
 	for range maxClaims + 1 {
-		w.record(Claim{At: epoch, Answer: wire.Answer{Addr: addr, MAC: mac("A")}})
+		w.record(Claim{At: epoch, Answer: frames.Answer{Addr: addr, MAC: mac("A")}})
 	}
 	if _, err := w.Overlaps(); err == nil {
 		t.Error("a verdict on incomplete data must say so")

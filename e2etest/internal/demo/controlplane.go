@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // controlPlane is the demo for Options.VIP.

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package wire
+package frames
 
 import (
 	"cmp"

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package wire
+package netdev
 
 import (
 	"errors"

@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package wire is the lab's cabling: network namespaces, veth pairs, bridge ports, addresses and routes.
-package wire
+// Package netdev is the lab's cabling: network namespaces, veth pairs, bridge ports, addresses and routes.
+package netdev
 
 import (
 	"context"

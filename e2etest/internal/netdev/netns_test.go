@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package wire_test
+package netdev_test
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 // TestMain runs the tests while the first thread, on which it begins, is in another namespace.
@@ -34,10 +34,10 @@ func TestHere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if first, _ := os.Readlink(wire.Here); first == own {
+	if first, _ := os.Readlink(netdev.Here); first == own {
 		t.Fatalf("the first thread is in %s, too", first)
 	}
-	err = wire.Do(wire.Here, func() error {
+	err = netdev.Do(netdev.Here, func() error {
 		if in, err := os.Readlink("/proc/thread-self/ns/net"); in != own || err != nil {
 			t.Errorf("it works in %s, want %s; %v", in, own, err)
 		}

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 // Answers sends raw ARP requests for many IPs from one host, and records which MAC replies for each. A gratuitous ARP
 // is no reply: it triggers a request at once, so that the time of the reply is exact although requests are rare.
 type Answers struct {
-	sock *wire.Socket
+	sock *frames.Socket
 	from netip.Addr
 
 	mu      sync.Mutex // guards what follows
@@ -42,16 +42,16 @@ type Answers struct {
 
 // answered is what is known of the owner of one IP.
 type answered struct {
-	by      wire.MAC  // sender of the latest reply
-	at      time.Time // of the latest reply
-	pending bool      // a reply is awaited
-	ignored wire.MAC  // its replies do not count while pending
+	by      frames.MAC // sender of the latest reply
+	at      time.Time  // of the latest reply
+	pending bool       // a reply is awaited
+	ignored frames.MAC // its replies do not count while pending
 }
 
 // NewAnswers opens the socket in the network namespace of the calling thread; from is the sender IP of the requests.
 // Run must be called.
 func NewAnswers(ifname string, from netip.Addr, targets []netip.Addr) (*Answers, error) {
-	sock, err := wire.Open(ifname, false)
+	sock, err := frames.Open(ifname, false)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (a *Answers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return a.probeAll(ctx) })
 	g.Go(func() error {
-		return a.sock.Listen(ctx, func(claim wire.Answer, at time.Time) {
+		return a.sock.Listen(ctx, func(claim frames.Answer, at time.Time) {
 			if a.record(claim, at) {
 				a.solicit(claim.Addr)
 			}
@@ -77,7 +77,7 @@ func (a *Answers) Run(ctx context.Context) error {
 }
 
 // record notes a reply, and reports whether to send a request for the IP at once.
-func (a *Answers) record(claim wire.Answer, at time.Time) (probeNow bool) {
+func (a *Answers) record(claim frames.Answer, at time.Time) (probeNow bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.state[claim.Addr]
@@ -90,7 +90,7 @@ func (a *Answers) record(claim wire.Answer, at time.Time) (probeNow bool) {
 	if s.pending && claim.MAC == s.ignored {
 		return false
 	}
-	if s.by != claim.MAC && s.by != (wire.MAC{}) {
+	if s.by != claim.MAC && s.by != (frames.MAC{}) {
 		a.moves++
 	}
 	s.by = claim.MAC
@@ -157,17 +157,17 @@ func (a *Answers) Pause(paused bool) {
 }
 
 // Owner returns which host answered for the address when it was asked last.
-func (a *Answers) Owner(addr netip.Addr) wire.MAC {
+func (a *Answers) Owner(addr netip.Addr) frames.MAC {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s := a.state[addr]; s != nil {
 		return s.by
 	}
-	return wire.MAC{}
+	return frames.MAC{}
 }
 
 // Except begins to wait for answers to all addresses from any host but this one.
-func (a *Answers) Except(not wire.MAC) {
+func (a *Answers) Except(not frames.MAC) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.state {
@@ -193,10 +193,10 @@ func (a *Answers) Wait(ctx context.Context, limit time.Duration) (last time.Time
 }
 
 // By returns how many addresses each host answered for when it was asked last.
-func (a *Answers) By() map[wire.MAC]int {
+func (a *Answers) By() map[frames.MAC]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	out := map[wire.MAC]int{}
+	out := map[frames.MAC]int{}
 	for _, s := range a.state {
 		out[s.by]++
 	}
@@ -219,7 +219,7 @@ func Flood(
 	targets []netip.Addr,
 	perSecond int,
 ) (sent int, err error) {
-	sock, err := wire.Open(ifname, false)
+	sock, err := frames.Open(ifname, false)
 	if err != nil {
 		return 0, err
 	}

@@ -11,26 +11,26 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // What is received decides whether an address still waits, whether to ask again, and what counts as a move.
 func TestAnswersReceive(t *testing.T) {
 	t.Parallel()
 	x := netip.MustParseAddr("10.0.0.1")
-	old := wire.MAC{1}
-	other := wire.MAC{2}
+	old := frames.MAC{1}
+	other := frames.MAC{2}
 	a := &Answers{targets: []netip.Addr{x}, state: map[netip.Addr]*answered{x: {pending: true}}}
 	now := time.Unix(1000, 0)
-	receive := func(mac wire.MAC, announcement bool) (ask, pending bool) {
+	receive := func(mac frames.MAC, announcement bool) (ask, pending bool) {
 		now = now.Add(time.Second)
-		ask = a.record(wire.Answer{Addr: x, MAC: mac, Announcement: announcement}, now)
+		ask = a.record(frames.Answer{Addr: x, MAC: mac, Announcement: announcement}, now)
 		return ask, a.state[x].pending
 	}
 	for _, step := range []struct {
 		name         string
 		except       bool
-		mac          wire.MAC
+		mac          frames.MAC
 		announcement bool
 		ask, pending bool
 		moves        int
@@ -53,10 +53,10 @@ func TestAnswersReceive(t *testing.T) {
 				step.ask, step.pending, step.moves)
 		}
 	}
-	if a.record(wire.Answer{Addr: x.Next(), MAC: old, Announcement: true}, now) {
+	if a.record(frames.Answer{Addr: x.Next(), MAC: old, Announcement: true}, now) {
 		t.Error("asks for an address that is not its own")
 	}
-	if diff := cmp.Diff(map[wire.MAC]int{old: 1}, a.By()); diff != "" {
+	if diff := cmp.Diff(map[frames.MAC]int{old: 1}, a.By()); diff != "" {
 		t.Errorf("who answers (-want +got):\n%s", diff)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/wire"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 // answerTimeout is how long Resolve waits for one answer.
@@ -19,7 +19,7 @@ const answerTimeout = time.Second
 // targets are on different hosts, noise on this host affects all of them alike. It must be called on a thread of the
 // network namespace to send from; from is the sender IP.
 func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Duration) ([]time.Duration, error) {
-	sock, err := wire.Open(ifname, false)
+	sock, err := frames.Open(ifname, false)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 	return took, nil
 }
 
-func resolveOne(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
+func resolveOne(sock *frames.Socket, from, target netip.Addr) (time.Duration, error) {
 	start := time.Now()
 	if err := sock.Solicit(from, target); err != nil {
 		return 0, err

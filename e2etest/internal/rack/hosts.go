@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 // The last part of the IPs of hosts.
@@ -63,10 +63,12 @@ func numbered(name string, first, count int) []host {
 const nicByte = 4
 
 // mac returns the MAC of the NIC with this index.
-func (h host) mac(nic int) wire.MAC { return wire.MAC{0x02, 'L', 'A', 'B', byte(nic), byte(h.last)} }
+func (h host) mac(nic int) frames.MAC {
+	return frames.MAC{0x02, 'L', 'A', 'B', byte(nic), byte(h.last)}
+}
 
 // FirstMAC returns the MAC of eth0 of the host that has this MAC. Some bonds use those of all their NICs.
-func FirstMAC(mac wire.MAC) wire.MAC {
+func FirstMAC(mac frames.MAC) frames.MAC {
 	mac[nicByte] = 0
 	return mac
 }

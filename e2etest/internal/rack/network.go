@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 const (
@@ -68,11 +68,11 @@ func (s *setup) batch(ctx context.Context, program, commands string) error {
 	}
 	cmd := exec.CommandContext(ctx, program, "-batch", "-")
 	cmd.Stdin = strings.NewReader(commands)
-	path := wire.Here
+	path := netdev.Here
 	if s.namespace != "" {
-		path = wire.Path(s.namespace)
+		path = netdev.Path(s.namespace)
 	}
-	return wire.Do(path, func() error {
+	return netdev.Do(path, func() error {
 		if _, err := Output(cmd); err != nil {
 			return fmt.Errorf("set up %s: %w; the commands:\n%s", s.namespace, err, commands)
 		}
@@ -91,11 +91,11 @@ func runAll(ctx context.Context, setups []*setup) error {
 
 // addNamespace makes a network namespace, in which IPv6 addresses are usable at once.
 func (r *Rack) addNamespace(name string, sysctls ...string) error {
-	if err := wire.Create(name); err != nil {
+	if err := netdev.Create(name); err != nil {
 		return err
 	}
 	r.namespaces = append(r.namespaces, name)
-	return wire.Sysctl(wire.Path(name), append(sysctls, "ipv6.conf.default.accept_dad=0")...)
+	return netdev.Sysctl(netdev.Path(name), append(sysctls, "ipv6.conf.default.accept_dad=0")...)
 }
 
 // nics returns the names of the NICs of a node.

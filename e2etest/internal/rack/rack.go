@@ -34,7 +34,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/heraldlb/herald/e2etest/internal/background"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -135,7 +135,7 @@ func (r *Rack) Close() error {
 	}
 	for _, name := range r.namespaces {
 		// A namespace may linger. The next rack needs the IP of this link.
-		errs = append(errs, wire.Remove(wire.Path(name), apiLink), wire.Delete(name))
+		errs = append(errs, netdev.Remove(netdev.Path(name), apiLink), netdev.Delete(name))
 	}
 	return errors.Join(append(errs, r.restoreModules(), os.RemoveAll(dir))...)
 }
@@ -182,7 +182,7 @@ func (r *Rack) RESTConfig() (*rest.Config, error) {
 }
 
 // Do runs fn on a thread in the network namespace of a host.
-func (*Rack) Do(where string, fn func() error) error { return wire.Do(wire.Path(where), fn) }
+func (*Rack) Do(where string, fn func() error) error { return netdev.Do(netdev.Path(where), fn) }
 
 // Command prepares a command on a host, or on the switch "lan".
 func (r *Rack) Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error) {
@@ -255,13 +255,13 @@ func (r *Rack) Act(_ context.Context, action lab.Action, target string) error {
 	}
 }
 
-func cut(node, nic string) error  { return wire.Down(wire.Path(switchName), port(node, nic)) }
-func plug(node, nic string) error { return wire.Up(wire.Path(switchName), port(node, nic)) }
+func cut(node, nic string) error  { return netdev.Down(netdev.Path(switchName), port(node, nic)) }
+func plug(node, nic string) error { return netdev.Up(netdev.Path(switchName), port(node, nic)) }
 
 func block(node, nic string) error {
-	return errors.Join(wire.Mute(wire.Path(switchName), port(node, nic)), wire.Mute(wire.Path(node), nic))
+	return errors.Join(netdev.Mute(netdev.Path(switchName), port(node, nic)), netdev.Mute(netdev.Path(node), nic))
 }
 
 func unblock(node, nic string) error {
-	return errors.Join(wire.Unmute(wire.Path(switchName), port(node, nic)), wire.Unmute(wire.Path(node), nic))
+	return errors.Join(netdev.Unmute(netdev.Path(switchName), port(node, nic)), netdev.Unmute(netdev.Path(node), nic))
 }

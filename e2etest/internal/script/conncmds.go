@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/probe"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 )
 
 func connectionCommands() map[string]command {

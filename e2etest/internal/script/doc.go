@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package scenario runs the end-to-end scenarios: text files that ask for a lab, do something to it, and state what
+// Package script runs the end-to-end scenarios: text files that ask for a lab, do something to it, and state what
 // must be observed. An operator should be able to read them like a runbook.
 //
 //	# The owner's cable is cut.
@@ -29,4 +29,4 @@
 // During every scenario, a checker watches the LAN for two owners of one VIP, and the LAN is captured. When a scenario
 // fails, the captures, all logs, the last plans and all objects are kept. Their directory is printed, with the
 // command that runs the scenario again.
-package scenario
+package script

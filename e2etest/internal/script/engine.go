@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -20,9 +20,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // Options say how to run scenarios.

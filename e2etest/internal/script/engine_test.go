@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/checker"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -284,7 +284,7 @@ func TestBatches(t *testing.T) {
 // TestFewLabs: each further kind of lab costs make test-e2e half a minute, and each strict scenario all of its time.
 func TestFewLabs(t *testing.T) {
 	t.Parallel()
-	all, err := Load("../scenarios")
+	all, err := Load("../../suites/scenarios")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -297,5 +297,14 @@ func TestFewLabs(t *testing.T) {
 	if len(kinds) > 7 { // six with kube-proxy, and one with the eBPF imitation
 		t.Errorf("the scenarios ask for %d kinds of labs; use one of the usual ones: %v", len(kinds),
 			slices.Collect(maps.Values(kinds)))
+	}
+}
+
+func TestCommandsHaveHelp(t *testing.T) {
+	t.Parallel()
+	for name, c := range commands() {
+		if c.help == "" || c.run == nil {
+			t.Errorf("command %s has no help or does nothing", name)
+		}
 	}
 }

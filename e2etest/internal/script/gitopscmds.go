@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -75,7 +75,7 @@ func startArgoCD(ctx context.Context, s *session, _ []string) (string, error) {
 		return "", fmt.Errorf("start the registry: %w", err)
 	}
 	root := s.opts.Root
-	script := filepath.Join(root, "e2etest", "argocd", "start.sh")
+	script := filepath.Join(root, "e2etest", "third_party", "argocd", "start.sh")
 	if out, err := s.exec(ctx, "cp", script, filepath.Join(root, "bin"), state, s.lab.LogDir()); err != nil {
 		return out, err
 	}

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/checker"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 )

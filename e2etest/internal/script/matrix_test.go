@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"os"
@@ -19,7 +19,7 @@ const cells = 33
 // TestMatrix: every cell of the table of routers in the scenarios' README is a step of the scenario that it names.
 func TestMatrix(t *testing.T) {
 	t.Parallel()
-	const dir = "../scenarios"
+	const dir = "../../suites/scenarios"
 	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"cmp"
@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/probe"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 )
 
 func measureCommands() map[string]command {

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/checker"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 )
 
@@ -22,7 +22,7 @@ func rackCommands() map[string]command {
 		"rack": {
 			usage: "[cluster] [nodes=N] [clients=N] [bond='OPTIONS'] [vlan] [bridge] [subnets=2] [without=MODULE,...]",
 			help: "In make test-kernels, this takes the place of lab. Get 3 nodes, on which nothing runs yet, 2 " +
-				"clients and a gateway. e2etest/kernels/README.md explains the options.",
+				"clients and a gateway. e2etest/suites/kernels/README.md explains the options.",
 			beforeLab: true,
 			run:       startRack,
 		},

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/burst"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 func serviceCommands() map[string]command {

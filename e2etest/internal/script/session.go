@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -24,13 +24,13 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/heraldlb/herald/e2etest/checker"
 	"github.com/heraldlb/herald/e2etest/internal/browser"
+	"github.com/heraldlb/herald/e2etest/internal/checker"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 // relaxedOverlap is for how long two hosts may answer for one VIP, unless the scenario is strict. A busy node is slow
@@ -164,7 +164,7 @@ func (s *session) useNamespace(ctx context.Context) error {
 }
 
 // watch starts the split-brain checker and the capture. hostMAC is that of checker.Config.
-func (s *session) watch(hostMAC func(wire.MAC) wire.MAC) error {
+func (s *session) watch(hostMAC func(frames.MAC) frames.MAC) error {
 	cfg := checker.Config{
 		Interface: "lan",
 		// The hosts' own IPs are not Herald's business, nor are link-local ones.
@@ -229,7 +229,7 @@ func hostsOf(st lab.Status) labHosts {
 }
 
 // name returns the name of the host with this MAC, and the MAC itself, which is what packet captures show.
-func (m labHosts) name(mac wire.MAC) string {
+func (m labHosts) name(mac frames.MAC) string {
 	if n := m.names[mac.String()]; n != "" {
 		return n + " (" + mac.String() + ")"
 	}

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package scenario
+package script
 
 import (
 	"context"
@@ -109,7 +109,7 @@ func buildMetalLB(ctx context.Context, s *session, args []string) (string, error
 	bin := filepath.Join(s.opts.Root, "bin", "metallb")
 	run := func(program string, args ...string) (string, error) {
 		cmd := exec.CommandContext(ctx, program, args...)
-		cmd.Dir = filepath.Join(s.opts.Root, "e2etest", "metallb")
+		cmd.Dir = filepath.Join(s.opts.Root, "e2etest", "third_party", "metallb")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
 		if err != nil {

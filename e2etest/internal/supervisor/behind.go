@@ -8,7 +8,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 // buildExternalHosts makes clients and routers, and adds their routes to each other.
@@ -23,7 +23,7 @@ func buildExternalHosts(p plan) error {
 		}
 		// A veth pair passes the hash of the sender's socket on, and a router uses that for ECMP. By default it changes
 		// with each retransmission timeout, so a connection would try one path after the other.
-		if err := wire.Sysctl(wire.Path(h.name), "-core.txrehash=0"); err != nil {
+		if err := netdev.Sysctl(netdev.Path(h.name), "-core.txrehash=0"); err != nil {
 			return err
 		}
 	}
@@ -37,12 +37,12 @@ func buildExternalHosts(p plan) error {
 
 // buildBehind makes a host whose only cable leads to a router.
 func buildBehind(h host, p plan) error {
-	if err := wire.Create(h.name); err != nil {
+	if err := netdev.Create(h.name); err != nil {
 		return err
 	}
-	ns := wire.Path(h.name)
-	router := wire.Path(h.behind)
-	cable := wire.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}
+	ns := netdev.Path(h.name)
+	router := netdev.Path(h.behind)
+	cable := netdev.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}
 	if err := connect(cable, "", h.ips); err != nil {
 		return err
 	}
@@ -50,13 +50,13 @@ func buildBehind(h host, p plan) error {
 	for _, ip := range h.ips {
 		gateway := netip.PrefixFrom(nth(ip, gatewayHost), ip.Bits())
 		gateways = append(gateways, gateway.Addr())
-		if err := wire.Address(router, h.name, gateway); err != nil {
+		if err := netdev.Address(router, h.name, gateway); err != nil {
 			return err
 		}
 	}
 	for f, lan := range p.lan {
 		// Beside the default route: routing daemons resolve no next hop by way of that one.
-		if err := wire.AddRoute(ns, lan, gateways[f]); err != nil {
+		if err := netdev.AddRoute(ns, lan, gateways[f]); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func routesBehind(at host, p plan) error {
 			continue
 		}
 		for f, ip := range h.ips {
-			if err := wire.AddRoute(wire.Path(at.name), ip.Masked(), next.ips[f].Addr()); err != nil {
+			if err := netdev.AddRoute(netdev.Path(at.name), ip.Masked(), next.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
@@ -101,9 +101,9 @@ func nextHop(at host, path []host) (host, bool) {
 func joinRouters(node host, p plan) error {
 	errs := []error{routesBehind(node, p)}
 	for _, router := range node.links {
-		cable := wire.Cable{Near: wire.Path(router), NearName: node.name, Far: wire.Path(node.name), FarName: router}
+		cable := netdev.Cable{Near: netdev.Path(router), NearName: node.name, Far: netdev.Path(node.name), FarName: router}
 		// After a reboot of the node, the router may still have its end of the old cable.
-		errs = append(errs, wire.Remove(cable.Near, cable.NearName), connect(cable, "", nil))
+		errs = append(errs, netdev.Remove(cable.Near, cable.NearName), connect(cable, "", nil))
 	}
 	return errors.Join(errs...)
 }
@@ -114,16 +114,16 @@ func removeExternalHosts(p plan) error {
 	var errs []error
 	for _, n := range p.nodes {
 		for _, router := range n.links {
-			errs = append(errs, wire.Remove(wire.Path(router), n.name))
+			errs = append(errs, netdev.Remove(netdev.Path(router), n.name))
 		}
 	}
 	for _, h := range p.topologicalOrder() {
-		errs = append(errs, unplug(h), wire.Delete(h.name))
+		errs = append(errs, unplug(h), netdev.Delete(h.name))
 	}
 	return errors.Join(errs...)
 }
 
 // unplug removes the ports that a host has at the switch.
 func unplug(h host) error {
-	return errors.Join(wire.Remove(wire.Here, h.name), wire.Remove(wire.Here, h.name+"-"+secondNIC))
+	return errors.Join(netdev.Remove(netdev.Here, h.name), netdev.Remove(netdev.Here, h.name+"-"+secondNIC))
 }

@@ -13,7 +13,7 @@ import (
 	"net/http"
 	"path/filepath"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -59,7 +59,7 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 
 // forward joins each connection to one to the API server.
 func (s *Supervisor) forward(ctx context.Context, l net.Listener) {
-	dial := wire.Dialer(wire.Path(s.plan.cp.name))
+	dial := netdev.Dialer(netdev.Path(s.plan.cp.name))
 	for {
 		near, err := l.Accept()
 		if err != nil {

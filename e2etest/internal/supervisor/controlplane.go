@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/e2etest/internal/controlplane"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 // makeCredentials writes the keys of the control plane to files below dir.
@@ -42,7 +42,7 @@ func (s *Supervisor) restConfig() *rest.Config {
 		Host:            "https://" + s.plan.apiServer(),
 		BearerToken:     s.creds.Tokens["admin"],
 		TLSClientConfig: rest.TLSClientConfig{CAData: s.creds.Authority.PEM},
-		Dial:            wire.Dialer(wire.Path(s.plan.cp.name)),
+		Dial:            netdev.Dialer(netdev.Path(s.plan.cp.name)),
 		QPS:             -1,
 		WarningHandler:  rest.NoWarnings{},
 	}
@@ -51,7 +51,7 @@ func (s *Supervisor) restConfig() *rest.Config {
 // startControlPlane starts etcd and the API server, waits for them, then starts the others.
 func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	s.progress("starting etcd and kube-apiserver")
-	ns := wire.Path(s.plan.cp.name)
+	ns := netdev.Path(s.plan.cp.name)
 	creds := s.creds
 	etcd, err := s.startDatastore(ns)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/internal/registry"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
 )
 
 // registryAddr is on the LAN, beside the API server.
@@ -53,7 +53,7 @@ func (s *Supervisor) serveImages() error {
 		return err
 	}
 	var l net.Listener
-	err = wire.Do(wire.Path(s.plan.cp.name), func() (err error) {
+	err = netdev.Do(netdev.Path(s.plan.cp.name), func() (err error) {
 		ctx := context.Background() //nolint:forbidigo // the listener ends with the lab
 		l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", s.registryAddr())
 		return err

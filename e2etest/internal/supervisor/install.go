@@ -21,7 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/metadata"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -121,7 +121,7 @@ func (s *Supervisor) runIn(ctx context.Context, name, where, program string, arg
 	home := filepath.Join(s.private, "home")
 	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_DATA_HOME="+home,
 		"GOGC=400", "KUBECONFIG="+s.creds.Kubeconfig("admin"))
-	c, err := s.startCommand(name, wire.Path(where), cmd)
+	c, err := s.startCommand(name, netdev.Path(where), cmd)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 const (
@@ -29,56 +29,56 @@ const (
 // buildLAN makes the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be run
 // there.
 func buildLAN() error {
-	if err := os.MkdirAll(wire.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(netdev.Dir, 0o755); err != nil {
 		return err
 	}
-	file := wire.Path(lanName)
+	file := netdev.Path(lanName)
 	if err := os.WriteFile(file, nil, 0o444); err != nil {
 		return err
 	}
 	if err := unix.Mount("/proc/self/ns/net", file, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("name the LAN's namespace: %w", err)
 	}
-	if err := wire.Up(wire.Here, "lo"); err != nil {
+	if err := netdev.Up(netdev.Here, "lo"); err != nil {
 		return err
 	}
 	// The switch itself is no host: without addresses it sends nothing of its own. The bridge module, if the host
 	// has loaded its packet filter, must not filter either.
-	err := wire.Sysctl(wire.Here, "-ipv6.conf.all.disable_ipv6=1", "-ipv6.conf.default.disable_ipv6=1",
+	err := netdev.Sysctl(netdev.Here, "-ipv6.conf.all.disable_ipv6=1", "-ipv6.conf.default.disable_ipv6=1",
 		"-bridge.bridge-nf-call-iptables=0", "-bridge.bridge-nf-call-ip6tables=0", "-bridge.bridge-nf-call-arptables=0")
 	if err != nil {
 		return err
 	}
-	return errors.Join(wire.Bridge(wire.Here, lanName), wire.Bridge(wire.Here, secondBridge))
+	return errors.Join(netdev.Bridge(netdev.Here, lanName), netdev.Bridge(netdev.Here, secondBridge))
 }
 
 // buildHost makes a host on the LAN with eth0, and its NIC in the second subnet.
 func buildHost(h host) error {
-	if err := wire.Create(h.name); err != nil {
+	if err := netdev.Create(h.name); err != nil {
 		return err
 	}
-	ns := wire.Path(h.name)
-	err := connect(wire.Cable{Near: wire.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, lanName,
+	ns := netdev.Path(h.name)
+	err := connect(netdev.Cable{Near: netdev.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, lanName,
 		h.ips)
 	if err != nil || len(h.second) == 0 {
 		return err
 	}
 	mac := slices.Concat([]byte{0x02, 'P', 'U', 'B'}, h.mac[4:])
-	nic := wire.Cable{Near: wire.Here, NearName: h.name + "-" + secondNIC, Far: ns, FarName: secondNIC, FarMAC: mac}
+	nic := netdev.Cable{Near: netdev.Here, NearName: h.name + "-" + secondNIC, Far: ns, FarName: secondNIC, FarMAC: mac}
 	return connect(nic, secondBridge, h.second)
 }
 
 // connect creates a veth pair, and sets it up. Its far end gets the addresses. Its near end becomes a port of the
 // bridge, if one is named.
-func connect(c wire.Cable, bridge string, ips []netip.Prefix) error {
+func connect(c netdev.Cable, bridge string, ips []netip.Prefix) error {
 	if err := c.Connect(); err != nil {
 		return err
 	}
-	errs := []error{wire.Attach(c.Near, c.NearName, bridge)}
+	errs := []error{netdev.Attach(c.Near, c.NearName, bridge)}
 	for _, ip := range ips {
-		errs = append(errs, wire.Address(c.Far, c.FarName, ip))
+		errs = append(errs, netdev.Address(c.Far, c.FarName, ip))
 	}
-	return errors.Join(append(errs, wire.Up(c.Near, c.NearName), wire.Up(c.Far, c.FarName))...)
+	return errors.Join(append(errs, netdev.Up(c.Near, c.NearName), netdev.Up(c.Far, c.FarName))...)
 }
 
 // buildGateway makes the default gateway of the nodes. It is a router without another subnet.
@@ -86,7 +86,7 @@ func buildGateway(h host) error {
 	if err := buildHost(h); err != nil {
 		return err
 	}
-	return wire.Sysctl(wire.Path(h.name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1")
+	return netdev.Sysctl(netdev.Path(h.name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1")
 }
 
 // addCNIInterface makes an interface as Cilium does: one end of a veth pair, with one address of the node's Pod range.
@@ -95,8 +95,8 @@ func addCNIInterface(h host) error {
 	for _, pods := range h.pods {
 		ips = append(ips, netip.PrefixFrom(nth(pods, 1), pods.Addr().BitLen()))
 	}
-	ns := wire.Path(h.name)
-	return connect(wire.Cable{Near: ns, NearName: "mesh_net", Far: ns, FarName: cniInterface}, "", ips)
+	ns := netdev.Path(h.name)
+	return connect(netdev.Cable{Near: ns, NearName: "mesh_net", Far: ns, FarName: cniInterface}, "", ips)
 }
 
 // buildNode makes a node's host: it forwards, and has routes to the Pods of all others.
@@ -104,9 +104,9 @@ func buildNode(h host, p plan) error {
 	if err := buildHost(h); err != nil {
 		return err
 	}
-	ns := wire.Path(h.name)
+	ns := netdev.Path(h.name)
 	// Loose reverse path filtering, as distributions set it; everything about ARP as the kernel has it.
-	err := wire.Sysctl(ns, "ipv4.ip_forward=1", "ipv4.conf.all.rp_filter=2", "ipv4.conf.default.rp_filter=2",
+	err := netdev.Sysctl(ns, "ipv4.ip_forward=1", "ipv4.conf.all.rp_filter=2", "ipv4.conf.default.rp_filter=2",
 		"-ipv6.conf.all.forwarding=1", "-ipv6.conf.default.forwarding=1",
 		"-ipv4.ip_local_port_range=32768 60999")
 	if err != nil {
@@ -122,7 +122,7 @@ func buildNode(h host, p plan) error {
 			continue
 		}
 		for f, pods := range other.pods {
-			if err := wire.AddRoute(ns, pods, other.ips[f].Addr()); err != nil {
+			if err := netdev.AddRoute(ns, pods, other.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
@@ -136,7 +136,7 @@ func defaultRoutes(ns string, gateways []netip.Addr) error {
 		if gw.Is6() {
 			everything = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 		}
-		if err := wire.AddRoute(ns, everything, gw); err != nil {
+		if err := netdev.AddRoute(ns, everything, gw); err != nil {
 			return err
 		}
 	}
@@ -152,14 +152,14 @@ func buildControlPlane(p plan) error {
 	// FRR sends router advertisements. Nodes ignore them anyway, because they forward.
 	// They also ignore redirects. A node sends one for a Pod that is gone, and the next Pod with that address would be
 	// cut off for minutes.
-	err := wire.Sysctl(wire.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0",
+	err := netdev.Sysctl(netdev.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0",
 		"ipv4.conf.all.accept_redirects=0", "ipv4.conf.eth0.accept_redirects=0", "-ipv6.conf.eth0.accept_redirects=0")
 	if err != nil {
 		return err
 	}
 	for _, n := range p.nodes {
 		for f, pods := range n.pods {
-			if err := wire.AddRoute(wire.Path(p.cp.name), pods, n.ips[f].Addr()); err != nil {
+			if err := netdev.AddRoute(netdev.Path(p.cp.name), pods, n.ips[f].Addr()); err != nil {
 				return err
 			}
 		}

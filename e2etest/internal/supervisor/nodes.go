@@ -26,7 +26,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 	"github.com/heraldlb/herald/e2etest/internal/kubelet"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -64,7 +64,7 @@ func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 		return fmt.Errorf("%s: %w", h.name, err)
 	}
 	defer group.Close()
-	machine, err := s.startCommand(h.name, wire.Path(h.name), cmd)
+	machine, err := s.startCommand(h.name, netdev.Path(h.name), cmd)
 	if err != nil {
 		return err
 	}
@@ -216,11 +216,11 @@ func (s *Supervisor) actOnAllPorts(ctx context.Context, action lab.Action, name 
 func setPort(port, bridge string, action lab.Action) (lab.Cable, error) {
 	switch action {
 	case lab.Cut:
-		return lab.CableCut, wire.Down(wire.Here, port)
+		return lab.CableCut, netdev.Down(netdev.Here, port)
 	case lab.Block:
-		return lab.CableBlocked, wire.Attach(wire.Here, port, "")
+		return lab.CableBlocked, netdev.Attach(netdev.Here, port, "")
 	case lab.Plug, lab.Unblock:
-		return lab.CablePlugged, errors.Join(wire.Attach(wire.Here, port, bridge), wire.Up(wire.Here, port))
+		return lab.CablePlugged, errors.Join(netdev.Attach(netdev.Here, port, bridge), netdev.Up(netdev.Here, port))
 	default:
 		return "", fmt.Errorf("%q is nothing that can be done to %s", action, port)
 	}
@@ -267,7 +267,7 @@ func (s *Supervisor) reroute(h host) error {
 	}
 	for _, other := range others {
 		for f, pods := range h.pods {
-			if err := wire.AddRoute(wire.Path(other), pods, h.ips[f].Addr()); err != nil {
+			if err := netdev.AddRoute(netdev.Path(other), pods, h.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
@@ -289,7 +289,7 @@ func (s *Supervisor) powerOff(n *node) error {
 	n.power = lab.PowerOff
 	n.cable = lab.CableCut
 	n.machine = nil
-	return wire.Delete(n.host.name)
+	return netdev.Delete(n.host.name)
 }
 
 // signalAll reaches every process of the node, from the first one down. Stopping is repeated until no process shows
@@ -434,7 +434,7 @@ func nodeReady(n corev1.Node) bool {
 func proxyReady(ctx context.Context, h host) bool {
 	client := http.Client{
 		Timeout:   time.Second,
-		Transport: &http.Transport{DialContext: wire.Dialer(wire.Path(h.name)), DisableKeepAlives: true},
+		Transport: &http.Transport{DialContext: netdev.Dialer(netdev.Path(h.name)), DisableKeepAlives: true},
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:10256/healthz", nil)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
 // component is a running program of the lab's own, with its log.
@@ -45,7 +45,7 @@ func (s *Supervisor) startCommand(name, netns string, cmd *exec.Cmd) (*component
 	defer log.Close()
 	cmd.Stdout = log
 	cmd.Stderr = log
-	if err := wire.Do(netns, cmd.Start); err != nil {
+	if err := netdev.Do(netns, cmd.Start); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	go func() {

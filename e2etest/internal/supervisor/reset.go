@@ -22,7 +22,7 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/metadata"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -194,7 +194,7 @@ pgrep -lx 'speaker|controller|podhelper' 2>/dev/null`
 
 // state describes a host. The description of a node also has its mounts, and the processes of its Pods.
 func (s *Supervisor) state(ctx context.Context, place string) string {
-	cmd := exec.CommandContext(ctx, "nsenter", "--net="+wire.Path(place), "sh", "-c", networkState)
+	cmd := exec.CommandContext(ctx, "nsenter", "--net="+netdev.Path(place), "sh", "-c", networkState)
 	if n := s.nodes[place]; n != nil {
 		cmd = exec.CommandContext(ctx, "nsenter", "--net", "--mount", "--pid",
 			fmt.Sprint("--target=", n.machine.cmd.Process.Pid), "sh", "-c", nodeState)

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -26,7 +26,7 @@ func (s *Supervisor) startRouters(ctx context.Context) error {
 		if err := os.WriteFile(config, []byte(r.Config), 0o644); err != nil {
 			return fmt.Errorf("router %s: %w", r.Name, err)
 		}
-		err := wire.Sysctl(wire.Path(r.Name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1",
+		err := netdev.Sysctl(netdev.Path(r.Name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1",
 			"-ipv4.fib_multipath_hash_policy=1", "-ipv6.fib_multipath_hash_policy=1")
 		if err != nil {
 			return fmt.Errorf("router %s: %w", r.Name, err)
@@ -66,7 +66,7 @@ func (s *Supervisor) startFRR(ctx context.Context, name, _, config string) error
 
 // startDaemon starts a program of a router, and waits until it has made its socket.
 func (s *Supervisor) startDaemon(ctx context.Context, router, socket, program string, args ...string) error {
-	c, err := s.startComponent(router+"-"+program, wire.Path(router), append([]string{s.program(program)}, args...)...)
+	c, err := s.startComponent(router+"-"+program, netdev.Path(router), append([]string{s.program(program)}, args...)...)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,8 @@ func readPages(t *testing.T) []markdown.Page {
 	return pages
 }
 
-// documentation applies every manifest in the documentation, as a dry run. docs/testing.md explains the marks.
+// documentation applies every manifest in the documentation, as a dry run. docs/development/testing.md explains the
+// marks.
 func (s suite) documentation(t *testing.T) {
 	groups, err := restmapper.GetAPIGroupResources(discovery.NewDiscoveryClientForConfigOrDie(s.config))
 	if err != nil {

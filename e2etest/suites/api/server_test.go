@@ -31,7 +31,7 @@ import (
 )
 
 const (
-	root  = "../.."
+	root  = "../../.."
 	token = "local-test"
 )
 

@@ -41,7 +41,7 @@ func TestRBAC(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("permissions (-%s +rendered), go test ./chart -update if they are meant:\n%s", golden, diff)
+		t.Errorf("permissions (-%s +rendered), go test ./suites/chart -update if they are meant:\n%s", golden, diff)
 	}
 	for _, forbidden := range []string{"*", "impersonate", "escalate", "bind"} {
 		if slices.Contains(strings.Fields(got), forbidden) {

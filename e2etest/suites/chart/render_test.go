@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	root  = "../.."
+	root  = "../../.."
 	chart = root + "/charts/herald"
 )
 

@@ -26,7 +26,7 @@ var (
 )
 
 const (
-	binDir    = "../../bin"
+	binDir    = "../../../bin"
 	kubetests = binDir + "/kubetests"
 
 	onlyLoadBalancers = "-ginkgo.label-filter=Feature:LoadBalancer"

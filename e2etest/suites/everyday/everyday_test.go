@@ -26,7 +26,7 @@ func TestEvents(t *testing.T) {
 	if !*inLab {
 		t.Skip("make test-everyday runs this")
 	}
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

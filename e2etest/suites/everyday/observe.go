@@ -23,9 +23,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/probe"
-	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
@@ -320,9 +320,9 @@ func notAnnounced(s *corev1.Service) bool {
 	return meta.IsStatusConditionFalse(s.Status.Conditions, announcedCondition)
 }
 
-func (t *trial) openSocket(host, nic string) (socket *wire.Socket, err error) {
+func (t *trial) openSocket(host, nic string) (socket *frames.Socket, err error) {
 	err = t.lab.Do(host, func() error {
-		socket, err = wire.Open(nic, false)
+		socket, err = frames.Open(nic, false)
 		return err
 	})
 	return socket, err
@@ -331,7 +331,7 @@ func (t *trial) openSocket(host, nic string) (socket *wire.Socket, err error) {
 // watchARP counts by how much the nodes' switch ports exceed arpLimit, each in its busiest second.
 func (t *trial) watchARP() {
 	for _, node := range nodes() {
-		var socket *wire.Socket
+		var socket *frames.Socket
 		t.step(func() (err error) {
 			socket, err = t.openSocket("lan", node)
 			return err
@@ -377,7 +377,7 @@ func (t *trial) resolveOwners(vips ...vip) (map[vip]string, error) {
 	for _, v := range vips {
 		sender := netip.MustParseAddr("192.168.2.102")
 		if v.addr().Is6() {
-			sender = wire.LinkLocal(socket.MAC())
+			sender = frames.LinkLocal(socket.MAC())
 		}
 		if err := socket.Solicit(sender, v.addr()); err != nil {
 			return nil, err
@@ -410,7 +410,7 @@ func (t *trial) resolveOwners(vips ...vip) (map[vip]string, error) {
 }
 
 // nodeWithMAC returns the name of a node, or the MAC address itself if it belongs to none.
-func (t *trial) nodeWithMAC(mac wire.MAC) string {
+func (t *trial) nodeWithMAC(mac frames.MAC) string {
 	for _, node := range t.status.Nodes {
 		if node.MAC == mac.String() {
 			return node.Name

@@ -20,9 +20,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // trial is one run of an event. After a step has failed, the following steps do nothing, so an event reads as a script.

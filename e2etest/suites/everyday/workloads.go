@@ -23,8 +23,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/internal/echo"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -171,7 +171,7 @@ func (t *trial) listenInPod(node string, port, limit int) *podServer {
 	server.ConnState = server.waitWhilePaused
 	netns := t.podNetns(node)
 	t.step(func() error {
-		return wire.Do(netns, func() error {
+		return netdev.Do(netns, func() error {
 			listener, err := net.ListenTCP("tcp4", &net.TCPAddr{Port: port})
 			if err != nil {
 				return err

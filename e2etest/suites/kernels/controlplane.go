@@ -23,9 +23,9 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/background"
 	"github.com/heraldlb/herald/e2etest/internal/controlplane"
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -89,7 +89,7 @@ func (c *controlPlane) startAPIServer(ctx context.Context) (kubernetes.Interface
 		return nil, err
 	}
 	config.QPS = -1
-	config.Dial = wire.Dialer(wire.Path(c.cfg.Name))
+	config.Dial = netdev.Dialer(netdev.Path(c.cfg.Name))
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (c *controlPlane) command(argv ...string) *exec.Cmd {
 // spawn starts a program of the directory bin.
 func (c *controlPlane) spawn(program string, args ...string) error {
 	cmd := c.command(append([]string{filepath.Join(c.cfg.Root, "bin", program)}, args...)...)
-	return wire.Do(wire.Path(c.cfg.Name), func() error {
+	return netdev.Do(netdev.Path(c.cfg.Name), func() error {
 		process, err := background.Start(cmd, filepath.Join(c.logDir(), filepath.Base(program)+".log"))
 		if err == nil {
 			c.processes = append(c.processes, process)
@@ -123,7 +123,7 @@ func (c *controlPlane) spawn(program string, args ...string) error {
 }
 
 func (c *controlPlane) run(argv ...string) (stdout []byte, err error) {
-	err = wire.Do(wire.Path(c.cfg.Name), func() error {
+	err = netdev.Do(netdev.Path(c.cfg.Name), func() error {
 		stdout, err = rack.Output(c.command(argv...))
 		return err
 	})

@@ -17,11 +17,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
+	"github.com/heraldlb/herald/e2etest/internal/script"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/scenario"
 )
 
 // GuestRole is the first argument of the guest's first process.
@@ -85,7 +85,7 @@ func (g *guest) Prepare(cfg Config, _ *struct{}) error {
 		os.Setenv("PATH", strings.Join(path, ":")),
 		os.Setenv("TMPDIR", cfg.workDir()), // kubectl on the host reads the files of a scenario
 		os.WriteFile("/proc/sys/kernel/modprobe", []byte(modprobe), 0),
-		wire.Up(wire.Here, "lo"),
+		netdev.Up(netdev.Here, "lo"),
 	)
 	if err != nil {
 		return err
@@ -115,14 +115,14 @@ func preload(path string) error {
 }
 
 // Run runs a scenario.
-func (g *guest) Run(sc scenario.Scenario, result *scenario.Result) error {
-	o := scenario.Options{
+func (g *guest) Run(sc script.Scenario, result *script.Result) error {
+	o := script.Options{
 		Root:         g.cfg.Root,
 		Artefacts:    g.cfg.Artefacts,
 		Trace:        os.Stdout,
 		ControlPlane: remoteControlPlane{host: g.host},
 	}
-	*result = o.Run(g.ctx, &scenario.SharedLab{}, sc)
+	*result = o.Run(g.ctx, &script.SharedLab{}, sc)
 	// This is tcdrain: the host gets the whole trace before the result.
 	return unix.IoctlSetInt(unix.Stdout, unix.TCSBRK, 1)
 }

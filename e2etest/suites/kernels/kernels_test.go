@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
-	"github.com/heraldlb/herald/e2etest/scenario"
+	"github.com/heraldlb/herald/e2etest/internal/script"
 )
 
 var (
@@ -65,7 +65,7 @@ func exit(err error) {
 
 // job is a scenario, and whether its rack is a cluster.
 type job struct {
-	scenario.Scenario
+	script.Scenario
 	cluster bool
 }
 
@@ -74,11 +74,11 @@ func TestScenarios(t *testing.T) {
 		t.Skip("NOT TESTED: make test-kernels runs these scenarios, with QEMU and a kernel that it unpacks")
 	}
 	cfg := Config{
-		Root:      realPath(t, "../.."),
+		Root:      realPath(t, "../../.."),
 		Kernel:    realPath(t, *kernel),
 		Artefacts: cmp.Or(os.Getenv("HERALD_ARTEFACTS"), filepath.Join(os.TempDir(), "herald-kernels")),
 	}
-	jobs := loadJobs(t, filepath.Join(cfg.Root, "e2etest", "kernels", "scenarios"))
+	jobs := loadJobs(t, filepath.Join(cfg.Root, "e2etest", "suites", "kernels", "scenarios"))
 	var running sync.WaitGroup
 	for i := range *guests {
 		w := &worker{cfg: cfg}
@@ -98,18 +98,18 @@ func TestARM64(t *testing.T) {
 	if !*arm64 {
 		t.Skip("NOT TESTED: make test-arm64 runs this in QEMU")
 	}
-	root := realPath(t, "../../bin/arm64")
+	root := realPath(t, "../../../bin/arm64")
 	if err := preload(filepath.Join(root, "bin", "speaker")); err != nil {
 		t.Fatal(err)
 	}
-	o := scenario.Options{
+	o := script.Options{
 		Root:         root,
 		Artefacts:    t.TempDir(),
 		Trace:        t.Output(),
 		ControlPlane: remoteControlPlane{}, // allows a rack; this scenario has no cluster, so it is never called
 	}
-	sc := scenario.Scenario{Name: "plain-nic", File: realPath(t, "scenarios/plain-nic.txtar")}
-	if result := o.Run(t.Context(), &scenario.SharedLab{}, sc); result.Failed || result.Skipped {
+	sc := script.Scenario{Name: "plain-nic", File: realPath(t, "scenarios/plain-nic.txtar")}
+	if result := o.Run(t.Context(), &script.SharedLab{}, sc); result.Failed || result.Skipped {
 		t.Error(result.Log)
 	}
 }
@@ -129,7 +129,7 @@ func realPath(t *testing.T, path string) string {
 // loadJobs returns all scenarios. Those with a cluster come first: they take longest, and need another kind of guest.
 func loadJobs(t *testing.T, dir string) <-chan job {
 	t.Helper()
-	scenarios, err := scenario.Load(dir)
+	scenarios, err := script.Load(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,9 +28,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/netdev"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
-	"github.com/heraldlb/herald/e2etest/internal/wire"
-	"github.com/heraldlb/herald/e2etest/scenario"
+	"github.com/heraldlb/herald/e2etest/internal/script"
 )
 
 // callTimeout limits the boot and each scenario, on the host's clock. It only ends a guest that hangs.
@@ -85,14 +85,14 @@ func (vm *VM) boot(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(wire.Create(vm.cfg.Name), vm.startQEMU()); err != nil {
+	if err := errors.Join(netdev.Create(vm.cfg.Name), vm.startQEMU()); err != nil {
 		return err
 	}
 	if err := vm.call(ctx, "Guest.Prepare", vm.cfg, &struct{}{}); err != nil {
 		return err
 	}
-	netns := wire.Path(vm.cfg.Name)
-	return errors.Join(wire.Address(netns, "tap0", netip.MustParsePrefix(rack.ControlPlaneIP)), wire.Up(netns, "tap0"))
+	netns := netdev.Path(vm.cfg.Name)
+	return errors.Join(netdev.Address(netns, "tap0", netip.MustParsePrefix(rack.ControlPlaneIP)), netdev.Up(netns, "tap0"))
 }
 
 // startQEMU starts QEMU with one socket for the calls in each direction.
@@ -115,7 +115,7 @@ func (vm *VM) startQEMU() error {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, theirs)
 		ours = append(ours, os.NewFile(uintptr(pair[0]), "socket to QEMU"))
 	}
-	if err := wire.Do(wire.Path(vm.cfg.Name), cmd.Start); err != nil {
+	if err := netdev.Do(netdev.Path(vm.cfg.Name), cmd.Start); err != nil {
 		return err
 	}
 	vm.qemu = cmd
@@ -174,9 +174,9 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 }
 
 // Run runs a scenario. trace receives each command, and the guest's console. After an error, the guest is useless.
-func (vm *VM) Run(ctx context.Context, sc scenario.Scenario, trace io.Writer) (scenario.Result, error) {
+func (vm *VM) Run(ctx context.Context, sc script.Scenario, trace io.Writer) (script.Result, error) {
 	defer vm.console.copyTo(trace)()
-	var result scenario.Result
+	var result script.Result
 	err := vm.call(ctx, "Guest.Run", sc, &result)
 	if err != nil || result.Failed {
 		err = errors.Join(err, vm.controlPlane.keepLogs(filepath.Join(vm.cfg.Artefacts, sc.Name, "logs")))
@@ -190,7 +190,7 @@ func (vm *VM) Close() error {
 		_ = vm.qemu.Process.Kill() // it may have ended
 		_ = vm.qemu.Wait()
 	}
-	return errors.Join(wire.Delete(vm.cfg.Name), os.RemoveAll(vm.cfg.workDir()))
+	return errors.Join(netdev.Delete(vm.cfg.Name), os.RemoveAll(vm.cfg.workDir()))
 }
 
 // console passes the output of QEMU on to whoever uses the guest.

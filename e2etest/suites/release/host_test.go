@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"bytes"

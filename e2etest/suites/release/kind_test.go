@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ func docker(t *testing.T, argv ...string) *exec.Cmd {
 	cmd := exec.CommandContext(
 		t.Context(),
 		"bin/lab",
-		append([]string{"isolate", "e2etest/kind/docker.sh"}, argv...)...)
-	cmd.Dir = "../.."
+		append([]string{"isolate", "e2etest/third_party/kind/docker.sh"}, argv...)...)
+	cmd.Dir = "../../.."
 	cmd.Stderr = t.Output()
 	cmd.WaitDelay = waitLimit // what is left may hold its output
 	return cmd
@@ -31,7 +31,7 @@ func example(t *testing.T, name string) []byte {
 	t.Helper()
 	needHost(t)
 	before := readHost(t)
-	cmd := docker(t, "e2etest/kind/images.sh", "examples/"+name+"/demo.sh")
+	cmd := docker(t, "e2etest/third_party/kind/images.sh", "examples/"+name+"/demo.sh")
 	var out bytes.Buffer
 	cmd.Stdout = io.MultiWriter(&out, t.Output())
 	if err := cmd.Run(); err != nil {

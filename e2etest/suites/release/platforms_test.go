@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"os"
@@ -23,7 +23,7 @@ import (
 func TestWithoutRegistry(t *testing.T) {
 	needHost(t)
 	// The lab's registry serves every name. A node that pulls Herald gets a different program, which never gets ready.
-	const wrong = "../../bin/podhelper"
+	const wrong = "../../../bin/podhelper"
 	u := newTutorial(t, lab.Options{
 		Nodes:  1,
 		Images: map[string]string{"heraldlb/controller": wrong, "heraldlb/speaker": wrong},
@@ -51,7 +51,7 @@ talosctl() {
 
 // TestTalos validates the patches of the Talos page.
 func TestTalos(t *testing.T) {
-	bin, err := filepath.Abs("../../bin")
+	bin, err := filepath.Abs("../../../bin")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,9 +2,9 @@
 
 //go:build linux
 
-// Package real_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this
+// Package release_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this
 // leaves a trace on the host.
-package real_test
+package release_test
 
 import (
 	"context"
@@ -226,7 +226,7 @@ func TestHelperStartsLab(t *testing.T) {
 
 // options are those of a lab with one node, and with Herald from the images that "make images" has written.
 func options(name, dir string, progress io.Writer) lab.Options {
-	images := "../../bin/images-" + runtime.GOARCH + ".tar"
+	images := "../../../bin/images-" + runtime.GOARCH + ".tar"
 	return lab.Options{
 		Name: name, Nodes: 1, StateDir: dir, Progress: progress,
 		Images: map[string]string{"heraldlb/controller": images, "heraldlb/speaker": images},
@@ -237,7 +237,7 @@ func options(name, dir string, progress io.Writer) lab.Options {
 func needHost(t *testing.T) {
 	t.Helper()
 	need.Lab(t)
-	if _, err := os.Stat("../../bin/containerlab"); err != nil && os.Getenv("CI") != "true" {
+	if _, err := os.Stat("../../../bin/containerlab"); err != nil && os.Getenv("CI") != "true" {
 		t.Skip("NOT TESTED: make test-real builds what this needs")
 	}
 }

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"crypto/sha256"
@@ -23,8 +23,8 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
+	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/lab"
-	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 const (
@@ -139,7 +139,7 @@ func release(t *testing.T, host string, variables ...string) string {
 	dir := t.TempDir()
 	args := []string{"release", "REGISTRY=" + host + "/herald", "RELEASE_DIR=" + dir, "ALLOW_VULNERABLE_GO=1", "UPDATE_DOCS=0"}
 	cmd := exec.CommandContext(t.Context(), "make", append(args, variables...)...)
-	cmd.Dir = "../.."
+	cmd.Dir = "../../.."
 	cmd.Stdout = t.Output()
 	cmd.Stderr = t.Output()
 	if err := cmd.Run(); err != nil {

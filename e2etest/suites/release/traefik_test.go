@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"context"
@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	traefikBinary = "../../bin/traefik"
+	traefikBinary = "../../../bin/traefik"
 	// ingressIP is the IP that the ingress page requests.
 	ingressIP = "192.168.2.150"
 )
@@ -78,7 +78,7 @@ func installTraefik(t *testing.T) inspector {
 	if _, err := os.Stat(traefikBinary); err != nil {
 		t.Skip("NOT TESTED: make bin/traefik gets Traefik if micromamba is installed")
 	}
-	page, err := markdown.Read("../..", "docs/how-to/ingress.md")
+	page, err := markdown.Read("../../..", "docs/how-to/ingress.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package real_test
+package release_test
 
 import (
 	"bufio"
@@ -30,7 +30,7 @@ func TestTutorialKind(t *testing.T) {
 	needHost(t)
 	before := readHost(t)
 	t.Cleanup(func() { unchanged(t, before) })
-	sh := startShell(t, docker(t, "e2etest/kind/images.sh", "bash"), `
+	sh := startShell(t, docker(t, "e2etest/third_party/kind/images.sh", "bash"), `
 		PATH=$PWD/bin/kubernetes:$PATH
 		unset KUBECONFIG
 		kind() { [[ $1 != create ]] || set -- "$@" --image "$KIND_IMAGE"; command kind "$@"; }`)
@@ -51,8 +51,8 @@ func TestTutorials(t *testing.T) {
 	}
 }
 
-// tutorial runs the sh blocks of a page, as a reader does who has a terminal on each host. docs/testing.md explains
-// the marks.
+// tutorial runs the sh blocks of a page, as a reader does who has a terminal on each host. docs/development/testing.md
+// explains the marks.
 type tutorial struct {
 	*testing.T
 	lab    *lab.Lab
@@ -72,7 +72,7 @@ func newTutorial(t *testing.T, o lab.Options) tutorial {
 
 // follow runs the page docs/NAME.md.
 func (u tutorial) follow(name string) {
-	page, err := markdown.Read("../..", "docs/"+name+".md")
+	page, err := markdown.Read("../../..", "docs/"+name+".md")
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func (u tutorial) shell(host string) *shell {
 		cmd.Stderr = u.Output()
 		// The routers of a lab share a file system, so vtysh needs the name of one.
 		vtysh := `vtysh() { command vtysh -N ` + host + ` "$@"; }`
-		u.shells[host] = startShell(u.T, cmd, "cd ../..\n"+helmWithLocalChart+"\n"+vtysh)
+		u.shells[host] = startShell(u.T, cmd, "cd ../../..\n"+helmWithLocalChart+"\n"+vtysh)
 	}
 	return u.shells[host]
 }

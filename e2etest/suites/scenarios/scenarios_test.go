@@ -2,7 +2,8 @@
 
 //go:build linux
 
-package scenario
+// Package scenarios_test runs the scripts in this directory, each against a lab.
+package scenarios_test
 
 import (
 	"flag"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/need"
+	"github.com/heraldlb/herald/e2etest/internal/script"
 )
 
 // labsPerCPU keeps the CPUs busy. With more, the API servers answer so slowly that requests time out.
@@ -30,12 +32,13 @@ var (
 
 func TestScenarios(t *testing.T) {
 	if *printCommands {
+		script.Commands(os.Stdout)
 		t.Skip("only the commands were asked for")
 	}
 	need.Lab(t)
 	// For the hundred programs of the labs: threads that look for work cost a tenth of the time.
 	t.Setenv("GOMAXPROCS", "1")
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,12 +46,12 @@ func TestScenarios(t *testing.T) {
 	if artefacts == "" {
 		artefacts = filepath.Join(os.TempDir(), "herald-scenarios")
 	}
-	o := Options{Root: root, Artefacts: artefacts, All: *all, K3s: *k3s, Break: *breakFlag, BreakOnFailure: *breakFailure}
-	scenarios, err := Load(filepath.Join(root, "e2etest", "scenarios"))
+	o := script.Options{Root: root, Artefacts: artefacts, All: *all, K3s: *k3s, Break: *breakFlag, BreakOnFailure: *breakFailure}
+	scenarios, err := script.Load(filepath.Join(root, "e2etest", "suites", "scenarios"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(shared *SharedLab, sc Scenario) {
+	run := func(shared *script.SharedLab, sc script.Scenario) {
 		t.Run(sc.Name, func(t *testing.T) {
 			o := o
 			o.Trace = t.Output()
@@ -65,17 +68,5 @@ func TestScenarios(t *testing.T) {
 			}
 		})
 	}
-	Each(scenarios, *maxLabs, run)
-}
-
-func TestCommands(t *testing.T) {
-	t.Parallel()
-	for name, c := range commands() {
-		if c.help == "" || c.run == nil {
-			t.Errorf("command %s has no help or does nothing", name)
-		}
-	}
-	if *printCommands {
-		Commands(os.Stdout)
-	}
+	script.Each(scenarios, *maxLabs, run)
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package page looks at the page of heraldctl ui with Chromium, in windows of several sizes. The clusters are dumps, so
+// Package ui looks at the page of heraldctl ui with Chromium, in windows of several sizes. The clusters are dumps, so
 // it needs no lab. The scenario ui looks at the page while a node fails.
-package page
+package ui
 
 import (
 	"bufio"
@@ -133,7 +133,7 @@ func TestKeyboard(t *testing.T) {
 // open shows the dump in a browser.
 func open(t *testing.T, dump string) *browser.Page {
 	t.Helper()
-	ctl := exec.CommandContext(t.Context(), "../../bin/heraldctl", "ui", "--from", dump)
+	ctl := exec.CommandContext(t.Context(), "../../../bin/heraldctl", "ui", "--from", dump)
 	out, err := ctl.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -101,8 +101,8 @@ type Conflict struct {
 func (c *Conflict) Error() string { return c.Text }
 
 // Conflicts decides which sessions Herald leaves to other programs on the node, such as the CNI
-// (docs/decisions/0021). With graceful restart, a router takes a second connection for a restart of its neighbor, and
-// drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
+// (docs/development/decisions/0021). With graceful restart, a router takes a second connection for a restart of its
+// neighbor, and drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
 //
 // It only applies before Herald dials. Herald never gives up an established session.
 type Conflicts struct {

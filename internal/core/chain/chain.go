@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package chain decides which nodes take part in the connection handoff of the VIPs that BGP announces
-// (docs/protocol.md, section 6.14).
+// (docs/development/protocol.md, section 6.14).
 //
 // A router picks the node for a packet by a hash over the nodes that announce its VIP (ECMP). When that group changes,
 // established connections arrive at nodes without a conntrack entry for them. So the nodes that may have connections

@@ -4,7 +4,7 @@ package chain
 
 import "time"
 
-// The timers of the chains. docs/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of the chains. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
 const (
 	// JoinDelay is how long after it has published its membership a node may announce a VIP. The others should know of
 	// it before it has connections.

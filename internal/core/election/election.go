@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package election decides which node answers ARP and NDP for each VIP. docs/protocol.md specifies the protocol, and
-// the section numbers in this package refer to it.
+// Package election decides which node answers ARP and NDP for each VIP. docs/development/protocol.md specifies the
+// protocol, and the section numbers in this package refer to it.
 //
 // Moving a VIP breaks its connections. So a VIP stays with its owner until that node cannot carry it (a failover), or
 // hands it over to a node that ranks higher (a handover). There is no quorum and no vote, and the API server is not

@@ -13,9 +13,9 @@ const (
 	DefaultConnectionHandoffTimeout = time.Hour
 )
 
-// The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. A cluster
-// that tolerates pauses must wait for paused nodes everywhere. So some timers are "stretched" to the dead interval if
-// that is longer, and others get liveness.Timing.Grace added.
+// The fixed timers of the election. docs/development/protocol.md, section 7, has all timers of the protocol in one
+// table. A cluster that tolerates pauses must wait for paused nodes everywhere. So some timers are "stretched" to the
+// dead interval if that is longer, and others get liveness.Timing.Grace added.
 const (
 	// firstContactTimeout is how long a speaker that starts waits to hear from one that has the table.
 	// That takes milliseconds if there is one, and after a cold start every client is waiting.

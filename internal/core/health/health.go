@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package health finds out whether clients get an answer through this node (docs/protocol.md, section 6.12).
+// Package health finds out whether clients get an answer through this node (docs/development/protocol.md, section
+// 6.12).
 //
 // It sees only the TCP SYNs that arrive for VIPs. A client that retransmits its SYN has got no answer. That says
 // nothing about the cause: a broken node, a stalled Pod, a NetworkPolicy and forged SYNs all look the same. So the

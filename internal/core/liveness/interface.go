@@ -24,7 +24,7 @@ const (
 	unmonitoredAfterProbes = 5
 )
 
-// localInterface is a NIC of this node, with what shows whether it works (docs/protocol.md, section 4.4).
+// localInterface is a NIC of this node, with what shows whether it works (docs/development/protocol.md, section 4.4).
 type localInterface struct {
 	Interface
 

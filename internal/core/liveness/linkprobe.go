@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// Switches disable ports that send much ARP, so there are two kinds of probes (docs/protocol.md, section 4.7):
+// Switches disable ports that send much ARP, so there are two kinds of probes (docs/development/protocol.md, section
+// 4.7):
 //
 //   - A link probe is a neighbour solicitation for the link-local address of the peer's NIC. The peer's speaker answers
 //     it, whatever the node's firewall does, and even if IPv6 is disabled. Usually its kernel answers too.

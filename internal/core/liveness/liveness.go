@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package liveness is the failure detector of a speaker (docs/protocol.md, section 4). It chooses the peers to monitor,
-// and keeps two facts about each apart, because a node whose speaker restarts, stalls or is behind a firewall still
-// forwards traffic:
+// Package liveness is the failure detector of a speaker (docs/development/protocol.md, section 4). It chooses the peers
+// to monitor, and keeps two facts about each apart, because a node whose speaker restarts, stalls or is behind a
+// firewall still forwards traffic:
 //
 //   - Is its speaker running? Heartbeats decide that for a monitored peer, and memberlist for all others. The answer is
 //     a SpeakerState.

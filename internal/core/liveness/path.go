@@ -38,7 +38,7 @@ type pathSpec struct {
 	remoteHasNoIP bool
 }
 
-// pathState is the state of a probe path (docs/protocol.md, section 4.3).
+// pathState is the state of a probe path (docs/development/protocol.md, section 4.3).
 //
 //	           onReply                 onTooManyMisses
 //	pathUntested ------> pathUp --------------------------> pathFailed

@@ -25,7 +25,7 @@ type prober struct {
 	nics  *nicSet
 }
 
-// probePeer sends the probes to a peer that are due (docs/protocol.md, section 4.3).
+// probePeer sends the probes to a peer that are due (docs/development/protocol.md, section 4.3).
 func (pr *prober) probePeer(p *peer) {
 	for _, path := range p.paths {
 		pr.failIfDue(path)

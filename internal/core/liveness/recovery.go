@@ -10,7 +10,7 @@ import (
 )
 
 // This file says how much longer than usual a peer may be silent because a bond may be recovering from the failure of a
-// member: the peer's bond, or that of this node (docs/protocol.md, section 4.6).
+// member: the peer's bond, or that of this node (docs/development/protocol.md, section 4.6).
 
 // downAfter is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
 // bonds is over.

@@ -57,8 +57,8 @@ type selector struct {
 	heartbeats *heartbeats
 }
 
-// SelectPeers chooses the peers to monitor (docs/protocol.md, section 4.1), and returns them sorted. It also updates
-// the probe paths, so call it when the demand, the Directory or the interfaces have changed.
+// SelectPeers chooses the peers to monitor (docs/development/protocol.md, section 4.1), and returns them sorted. It
+// also updates the probe paths, so call it when the demand, the Directory or the interfaces have changed.
 func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
 	d.nics.vipInterfaces = demand.VIPInterfaces
 	d.heartbeats.idle = demand.Idle && !d.CorrelatedFailure()

@@ -13,7 +13,7 @@ import (
 // maxLowPriorityHeartbeats is the number of heartbeats per interval that all low-priority peers which are down share.
 const maxLowPriorityHeartbeats = 2
 
-// SpeakerState is the state of another node's speaker (docs/protocol.md, section 4.2).
+// SpeakerState is the state of another node's speaker (docs/development/protocol.md, section 4.2).
 //
 //	         no heartbeat for               no heartbeat for
 //	         Timing.SuspectAfter            Timing.FailoverTime

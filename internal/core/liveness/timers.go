@@ -4,7 +4,7 @@ package liveness
 
 import "time"
 
-// The timers of liveness. docs/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of liveness. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
 const (
 	// DefaultDeadInterval is the Config.DeadInterval that users get by default. It outlasts the pause of a virtual
 	// machine during a snapshot or a live migration.

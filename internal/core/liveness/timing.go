@@ -12,7 +12,7 @@ const (
 	requestsPerSubscription = 10
 )
 
-// Timing derives the timers that depend on the dead interval (docs/protocol.md, section 7.1).
+// Timing derives the timers that depend on the dead interval (docs/development/protocol.md, section 7.1).
 //
 //	last heartbeat     the next one is due     overdue:         Suspect:             Down, and the
 //	|                  |                       probes begin     a backup proxies     probe paths fail

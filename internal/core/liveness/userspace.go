@@ -9,7 +9,7 @@ import (
 )
 
 // UserSpaceResult is the result of a user space check: an HTTP request to a daemon that runs on every node, such as
-// kube-proxy (docs/protocol.md, section 4.5).
+// kube-proxy (docs/development/protocol.md, section 4.5).
 type UserSpaceResult uint8
 
 // The results, from the one that shows least of a node to the one that shows most.

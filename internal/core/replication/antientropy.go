@@ -9,7 +9,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// antiEntropy decides when to send sync requests (docs/protocol.md, section 3.4).
+// antiEntropy decides when to send sync requests (docs/development/protocol.md, section 3.4).
 type antiEntropy struct {
 	// requests has the last sync request that the heartbeats of each peer have caused.
 	requests map[model.NodeName]syncRequest

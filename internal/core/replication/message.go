@@ -8,8 +8,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Message is what one speaker sends to another (docs/protocol.md, section 8). It can be a heartbeat, an update, a sync
-// request, a sync reply, or several of these at once.
+// Message is what one speaker sends to another (docs/development/protocol.md, section 8). It can be a heartbeat, an
+// update, a sync request, a sync reply, or several of these at once.
 type Message struct {
 	Sender model.NodeName
 

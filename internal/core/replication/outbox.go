@@ -20,8 +20,8 @@ const (
 	smallCluster = 16
 )
 
-// outbox holds what is to be sent (docs/protocol.md, section 3.3), and the send budget (section 3.5). The budget counts
-// datagrams, and bounds what a speaker sends whatever goes wrong. Only heartbeats are outside of it.
+// outbox holds what is to be sent (docs/development/protocol.md, section 3.3), and the send budget (section 3.5). The
+// budget counts datagrams, and bounds what a speaker sends whatever goes wrong. Only heartbeats are outside of it.
 type outbox struct {
 	// updates are the entries that this speaker has written since the last Flush.
 	updates Message

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replication keeps the table that all speakers share (docs/protocol.md, section 3):
+// Package replication keeps the table that all speakers share (docs/development/protocol.md, section 3):
 //
 //	VIP  -> Claim{epoch, owner, offered to, ...}
 //	node -> NodeRecord{version, stage, interfaces, ...}

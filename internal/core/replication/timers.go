@@ -4,7 +4,7 @@ package replication
 
 import "time"
 
-// The timers of replication. docs/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of replication. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
 const (
 	// minSyncBackoff and maxSyncBackoff bound the time between two sync requests to a peer while neither table changes.
 	// Tables stay different for as long as the two plans do, so the requests must become rare.

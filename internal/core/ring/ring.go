@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ring orders nodes in a circle by the hashes of their names (docs/protocol.md, section 2).
+// Package ring orders nodes in a circle by the hashes of their names (docs/development/protocol.md, section 2).
 //
 // All speakers compute the same ring, so they agree without a message on who monitors whom, who the backups of an owner
 // are, and who forwards updates to whom. The order is that of hashes because nodes with similar names often share a

@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Roles are the roles of this node for the VIPs of L2 mode (docs/protocol.md, section 6.10).
+// Roles are the roles of this node for the VIPs of L2 mode (docs/development/protocol.md, section 6.10).
 type Roles struct {
 	// Version is that of the election.Assignments from which the roles were computed.
 	Version uint64

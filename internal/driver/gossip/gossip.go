@@ -10,8 +10,8 @@
 // Both use one port, so that a firewall needs one rule. The hellos for the control-plane VIP may be broadcast, so they
 // have a port of their own (HelloSocket).
 //
-// Callers see only typed messages. This package alone knows their encoding, CBOR, which docs/protocol.md specifies
-// under "Wire format".
+// Callers see only typed messages. This package alone knows their encoding, CBOR, which docs/development/protocol.md
+// specifies under "Wire format".
 package gossip
 
 import (

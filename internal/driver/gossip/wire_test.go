@@ -305,7 +305,8 @@ func TestEncodeSplits(t *testing.T) {
 	}
 }
 
-// TestClaimsPerDatagram checks the figures in docs/protocol.md. The send budget assumes 32 (Message.Datagrams).
+// TestClaimsPerDatagram checks the figures in docs/development/protocol.md. The send budget assumes 32
+// (Message.Datagrams).
 func TestClaimsPerDatagram(t *testing.T) {
 	t.Parallel()
 	const (

@@ -20,7 +20,7 @@ import (
 
 // Record is what the controller must remember about a Service. Each fact is a condition, which tenants cannot write:
 // its type names the IP or node, and its reason is the state. No decision depends on a message. See
-// docs/decisions/0019-state-record.md.
+// docs/development/decisions/0019-state-record.md.
 //
 // The zero Record means that nothing is known, as after a migration from MetalLB. The Service then keeps its IPs.
 type Record struct {

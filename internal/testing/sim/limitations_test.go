@@ -77,7 +77,7 @@ func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
 
 // followsSilenceInPartition reports whether a VIP has moved across a partition of the LAN because its owner's speaker
 // stalled or restarted. Neither heartbeats nor user space checks pass the partition, so the backup's only evidence is
-// that speaker's replies to link probes and VIP probes (docs/protocol.md, sections 4.7 and 6.9).
+// that speaker's replies to link probes and VIP probes (docs/development/protocol.md, sections 4.7 and 6.9).
 func (h *history) followsSilenceInPartition(move sim.Move) bool {
 	for _, silence := range h.incidents {
 		ownerWasSilent := silence.node == move.From && silence.effects.has(stallsSpeaker|losesTable)

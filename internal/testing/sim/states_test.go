@@ -15,7 +15,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// The tests in this file follow the election.State of one VIP group through the walk-throughs of docs/protocol.md.
+// The tests in this file follow the election.State of one VIP group through the walk-throughs of
+// docs/development/protocol.md.
 
 // stateLog records the states that the group of a VIP goes through on each node. It samples after each step of a
 // speaker, so it has exactly the states that have had an effect on the network.
