@@ -124,13 +124,19 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		Registry:    "http://" + s.registryAddr(),
 		Disk:        s.disk(h.name),
 		Volumes:     volumes,
+		Taints:      s.taints(h),
 
 		ProxyHealthOnLoopback: s.opts.K3s,
 	}
-	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
-		c.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
-	}
 	return c, nil
+}
+
+// taints returns the taints that a node has in a new lab.
+func (s *Supervisor) taints(h host) []corev1.Taint {
+	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
+		return []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
+	}
+	return nil
 }
 
 // volumesDisk returns the file system that holds the volumes of a node's Pods. The first call mounts it. It belongs to
@@ -405,7 +411,9 @@ func (s *Supervisor) configureNodes(ctx context.Context) error {
 		labels["$patch"] = "replace"
 		patch, err := json.Marshal(map[string]any{
 			"metadata": map[string]any{"labels": labels},
-			"spec":     map[string]any{"podCIDR": h.pods[0], "podCIDRs": h.pods, "unschedulable": nil},
+			"spec": map[string]any{
+				"podCIDR": h.pods[0], "podCIDRs": h.pods, "unschedulable": nil, "taints": s.taints(h),
+			},
 		})
 		if err != nil {
 			return err
