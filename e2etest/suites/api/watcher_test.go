@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
@@ -31,6 +32,8 @@ type watcher struct {
 	out      map[netip.Addr]bool // addresses that a pool has lost
 	wrong    []string
 	moved    int
+
+	displaced map[types.UID][]string // IPs that each Service lost through pool edits
 }
 
 func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
@@ -39,6 +42,8 @@ func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 		services: map[string]*corev1.Service{}, asked: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{},
 		only: map[string]string{},
 		out:  map[netip.Addr]bool{},
+
+		displaced: map[types.UID][]string{},
 	}
 	follow(t, client, "", w.event)
 	return w
@@ -166,10 +171,25 @@ func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
 }
 
 func (w *watcher) lost(s *corev1.Service, a netip.Addr) {
-	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.asked[s.UID] || w.out[a] {
+	if w.out[a] {
+		w.displaced[s.UID] = append(w.displaced[s.UID], a.String())
+		return
+	}
+	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.asked[s.UID] || w.isReturning(s) {
 		return
 	}
 	w.fail("%s has lost %s, which pool %q has always had", key(s), a, w.poolOf(s.Namespace, a))
+}
+
+// isReturning reports whether a Service has regained an IP that it lost through a pool edit, or is waiting for another
+// Service to release it. It gives up the replacement in exchange.
+func (w *watcher) isReturning(s *corev1.Service) bool {
+	former := w.displaced[s.UID]
+	if ips := addressesOf(s); len(ips) > 0 {
+		return slices.Contains(former, ips[0])
+	}
+	allocated := meta.FindStatusCondition(s.Status.Conditions, "heraldlb.io/Allocated")
+	return len(former) > 0 && allocated != nil && allocated.Reason == "AddressReleasing"
 }
 
 func (w *watcher) got(s *corev1.Service, a string) {
