@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday conformance page images real kernels
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios k3s everyday conformance ui images release kernels
 #                                          arm64-unit arm64-drivers arm64-failover (docs/development/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
@@ -25,7 +25,7 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | k3s | everyday | conformance | real | kernels) format=testname ;; esac
+	case $name in scenarios | k3s | everyday | conformance | release | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
 		-count 1 -vet off -timeout 60m "$@")
 }
@@ -75,7 +75,7 @@ level() {
 		CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -p 4 -parallel 8 \
 			$(go list ./... | grep "$drivers" | sort -r) $(go list ./... | grep -v "$drivers\|$simulations") # speaker/routes takes longest
 		;;
-	api) run api e2etest ./suites/api ./suites/chart ;;
+	api | chart) run "$1" e2etest "./suites/$1" ;;
 	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/suites/\(api\|chart\|conformance\|kernels\|ui\|release\)$') ;;
 	scenarios)
 		has_scenario e2etest/suites/scenarios || return
@@ -101,8 +101,8 @@ level() {
 	arm64-unit) run_arm64 user "$1" . $(go list ./... | grep -v "$drivers\|/speaker/datapath$\|$not_on_arm64") ;;
 	arm64-drivers) run_arm64 system "$1" . $(go list ./... | grep "$drivers\|/speaker/datapath$" | grep -v "$not_on_arm64") ;;
 	arm64-failover) run_arm64 system "$1" e2etest -run '^TestARM64$' ./suites/kernels -arm64 ;;
-	page) run "$1" e2etest ./suites/ui ;;
-	real) run "$1" e2etest ./suites/release ;;
+	ui) run "$1" e2etest ./suites/ui ;;
+	release) run "$1" e2etest ./suites/release ;;
 	images) run images tools/images ./... ;;
 	*)
 		echo "unknown level \"$1\"" >&2

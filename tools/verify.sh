@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Checks what a reviewer should not have to: generated files and go.mod files up to date, gofmt, the chart.
-# usage: tools/verify.sh MODULE-DIRECTORY...
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -54,7 +53,7 @@ rendered() { bin/helm template herald charts/herald --namespace metallb-system >
 
 check "generated files" generated
 check "gofmt" formatted
-for m in "$@"; do
+for m in $(sources | grep -E "(^|/)go\.mod$" | xargs -n 1 dirname); do
 	check "go mod tidy: $m" go -C "$m" mod tidy -diff
 done
 check "same dependency versions in Herald and the lab" same_versions

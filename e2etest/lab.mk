@@ -1,0 +1,146 @@
+# Targets that start a lab: a Kubernetes cluster in network namespaces. Run them from the repository root.
+
+##@ Run in a lab, as root
+
+# List this prerequisite first, so that an unsuitable host fails before anything is built.
+.PHONY: check-lab
+check-lab:
+	@tools/check-lab.sh $(MAKECMDGOALS)
+
+# Demos
+
+.PHONY: demo vip-demo kind-demo clab-demo
+demo: demo-programs ## Watch a Service fail over; see also vip-demo, kind-demo and clab-demo
+	@bin/demo $(DEMO_ARGS)
+
+vip-demo: demo-programs
+	+@$(call quietly,kubeadm-programs)
+	@bin/demo -vip $(DEMO_ARGS)
+
+# These two run an example with the host's Docker daemon, or start a private one if there is none.
+RUN_EXAMPLE = $(if $(shell docker info >/dev/null 2>&1 && echo yes),example-with-docker,example-without-docker)
+kind-demo:
+	@$(MAKE) $(RUN_EXAMPLE) EXAMPLE=kind
+
+clab-demo:
+	@$(MAKE) $(RUN_EXAMPLE) EXAMPLE=$(or $(EXAMPLE),containerlab)
+
+EXAMPLE_PROGRAMS := bin/kind $(if $(filter containerlab%,$(EXAMPLE)),bin/containerlab)
+.PHONY: example-with-docker example-without-docker
+example-with-docker: $(EXAMPLE_PROGRAMS) host-images
+	examples/$(EXAMPLE)/demo.sh
+
+example-without-docker: check-lab deps $(EXAMPLE_PROGRAMS) kind-programs
+	bin/lab isolate e2etest/third_party/kind/docker.sh e2etest/third_party/kind/images.sh examples/$(EXAMPLE)/demo.sh
+
+# An interactive lab. LAB_ARGS passes options to bin/lab.
+
+.PHONY: lab-up lab-shell lab-status lab-down
+lab-up: lab-programs ## Start a lab with Herald; then use lab-shell, lab-status and lab-down
+	bin/lab up $(LAB_ARGS)
+
+lab-shell lab-status lab-down: lab-%: check-lab bin/lab
+	bin/lab $* $(LAB_ARGS)
+
+# Tests. docs/development/testing.md describes them and their options.
+
+.PHONY: test-e2e test-lab test-scenarios test-k3s test-noalpha test-everyday test-conformance test-release test-kernels
+test-e2e: scenario-programs ## Run test-lab and test-scenarios, or only the scenarios that match RUN
+	@tools/test.sh $(if $(RUN),,lab) scenarios
+
+test-lab: lab-programs bin/gotestsum
+	@tools/test.sh lab
+
+test-scenarios: scenario-programs
+	@tools/test.sh scenarios
+
+CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
+test-k3s: lab-programs bin/gotestsum bin/kine
+	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
+
+# The trap restores the regular binaries.
+test-noalpha: check-lab
+	@trap '$(MAKE) build' EXIT; $(MAKE) test-scenarios TAGS=noalpha RUN='$(CORE_SCENARIOS)'
+
+# ufw and firewalld need Python.
+test-everyday: DEBIAN_PACKAGES += python3
+test-everyday: lab-programs bin/gotestsum bin/firewalls
+	@tools/test.sh everyday
+
+test-conformance: lab-programs bin/gotestsum bin/kubetests bin/agnhost.tar
+	@tools/test.sh conformance
+
+test-release: release-programs bin/gotestsum
+	@tools/test.sh release
+
+test-kernels: DEBIAN_PACKAGES += xz-utils
+test-kernels: kernel-programs bin/gotestsum
+	@tools/test.sh kernels
+
+.PHONY: test-all
+test-all: check-lab ## Run every test suite, which takes hours
+	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-race test-lab \
+		'test-scenarios ALL=1' test-everyday test-conformance test-ui test-images test-release test-kernels \
+		test-arm64 test-k3s test-noalpha
+
+.PHONY: bench
+bench: DEBIAN_PACKAGES += chromium python3
+bench: check-lab deps bin/bench kubeadm-programs bin/keepalived bin/firewalls ## Run the benchmarks
+	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
+
+# Pictures for the documentation. DEMO_LOG=FILE reuses the saved output of make demo.
+
+.PHONY: pictures picture-demo picture-ui
+pictures: picture-demo picture-ui
+
+picture-demo:
+	@mkdir -p bin
+	$(if $(DEMO_LOG),,$(MAKE) demo 2>&1 | tee bin/demo.log)
+	awk -f tools/demo-svg.awk $(or $(DEMO_LOG),bin/demo.log) >bin/demo.svg
+	mv bin/demo.svg docs/demo.svg
+
+picture-ui: chromium build
+	go test -C e2etest ./suites/ui -count 1 -run '^TestPage$$/^docs$$' -shots $(CURDIR)/bin
+	mv bin/docs.png docs/ui.png
+
+# The programs that the targets above need.
+
+.PHONY: lab-programs demo-programs scenario-programs kubeadm-programs kind-programs release-programs kernel-programs
+lab-programs: check-lab deps bin/kubernetes bin/helm bin/containerd bin/routers bin/lab build
+
+# $(call quietly,TARGETS) builds the targets without echoing commands or listing module downloads. Errors still appear.
+quietly = { $(MAKE) --silent $(1) 2>&1 >&3 | sed -u '/^go: downloading /d' >&2; } 3>&1
+demo-programs: check-lab
+	@echo "Building the demo. The times are for a first run on two cores, plus downloads; later runs take seconds."
+	@echo "[1/3] Debian packages, Kubernetes, etcd and Helm: 2 minutes with micromamba, 12 without"
+	+@$(call quietly,deps bin/kubernetes bin/helm bin/containerd bin/routers)
+	@echo "[2/3] The lab that runs the cluster: 2 minutes"
+	+@$(call quietly,bin/lab bin/demo)
+	@echo "[3/3] Herald's controller, speaker and heraldctl: 5 minutes"
+	+@$(call quietly,build)
+
+scenario-programs: lab-programs bin/gotestsum
+ifdef ALL
+# The floating-ip and gitops scenarios need jq and Python. The migrations build an FRR image with mmdebstrap.
+scenario-programs: DEBIAN_PACKAGES += jq mmdebstrap python3
+scenario-programs: kubeadm-programs bin/previous bin/helm3 bin/argocd bin/flux chromium
+endif
+
+# A prebuilt Kubernetes already includes kubeadm.
+kubeadm-programs: lab-programs
+	@[[ $$(readlink bin/kubernetes/kubeadm) != ../kubeadm ]] || $(MAKE) bin/kubeadm
+
+kind-programs: bin/kube bin/kubeadm bin/kind bin/lab bin/docker bin/debian.tar host-images
+
+release-programs: lab-programs kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik
+
+# The x86-64 guests run the host's binaries, so other architectures skip these tests.
+kernel-programs: check-lab deps $(if $(filter x86_64,$(shell uname -m)),bin/kernel) bin/kubernetes bin/routers build
+
+.PHONY: host-images
+host-images:
+	@$(MAKE) images PLATFORMS=linux/$(shell go env GOARCH)
+
+bin/lab: bin/podhelper
+bin/lab bin/demo bin/bench bin/podhelper: FORCE
+	go build -C e2etest -ldflags "-s -w" -o ../$@ ./cmd/$(@F)

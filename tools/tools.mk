@@ -1,0 +1,149 @@
+# Rules that download or build third-party programs into bin/.
+
+.PHONY: FORCE
+FORCE:
+
+bin:
+	@mkdir -p $@
+
+# Debian packages that are installed on the host. A target can append to DEBIAN_PACKAGES.
+
+DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables \
+	procps tcpdump
+.PHONY: deps chromium
+deps:
+	@tools/deps.sh $(DEBIAN_PACKAGES)
+
+chromium:
+	@command -v chromium >/dev/null || tools/deps.sh chromium
+
+# Debian packages that are only unpacked, because installing them would start daemons on the host.
+
+bin/containerd: PACKAGES = containerd crun libyajl2 containernetworking-plugins
+bin/docker: PACKAGES = docker.io containerd runc libdevmapper1.02.1
+bin/prometheus: PACKAGES = prometheus
+bin/keepalived: PACKAGES = keepalived libnl-3-200 libnl-genl-3-200 libsnmp40 libsensors5 libwrap0 libpci3 libnsl2 \
+	libnftnl11 libmnl0 libglib2.0-0
+bin/containerd bin/docker bin/prometheus bin/keepalived: tools/unpack.sh | bin
+	tools/unpack.sh $@ $(PACKAGES)
+	@touch $@
+
+bin/routers bin/firewalls bin/qemu: bin/%: tools/%.sh tools/unpack.sh | bin
+	$< $@
+	@touch $@
+
+bin/arm64: tools/arm64/unpack.sh tools/unpack.sh | bin
+	$< $@
+	@touch $@
+
+bin/kernel: bin/qemu FORCE
+	@tools/kernel.sh $(KERNEL)
+
+# The root filesystem of the kind and containerlab images. Delete it after changing the package list.
+bin/debian.tar: | bin
+	@tools/deps.sh mmdebstrap
+	mmdebstrap --quiet --format=tar --variant=essential \
+		--include=containerd,containernetworking-plugins,curl,frr,iproute2,iputils-arping,mount,runc bookworm $@.new
+	@mv $@.new $@
+
+# Kubernetes. KUBERNETES is a directory of binaries, a version such as 1.31.4, or "source": see tools/kubernetes.sh.
+
+bin/kubernetes: FORCE
+	@MAKE='$(MAKE)' tools/kubernetes.sh $(KUBERNETES)
+
+KUBE_VERSION := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2; exit}' e2etest/third_party/kube/go.mod)
+KUBE_MINOR := $(word 2,$(subst ., ,$(KUBE_VERSION)))
+KUBE_LDFLAGS := -s -w \
+	-X k8s.io/component-base/version.gitVersion=$(KUBE_VERSION) \
+	-X k8s.io/component-base/version.gitMajor=1 \
+	-X k8s.io/component-base/version.gitMinor=$(KUBE_MINOR) \
+	-X k8s.io/component-base/version.gitTreeState=clean \
+	-X k8s.io/client-go/pkg/version.gitVersion=$(KUBE_VERSION)
+
+bin/kube: $(wildcard e2etest/third_party/kube/*.go e2etest/third_party/kube/go.*)
+	@echo "building Kubernetes $(KUBE_VERSION) into $@; the first build takes about 8 minutes on two cores"
+	@# Report progress every minute. This waits with read, because a sleep process would outlive the build.
+	@exec 3<> <(:); (n=0; while ! read -rt 60 -u 3 && kill -0 $$$$ 2>/dev/null; do \
+		n=$$((n + 1)); echo "still building Kubernetes, $$n min"; done) & trap "kill $$!" EXIT; \
+	cd e2etest/third_party/kube && go build -trimpath -ldflags "$(KUBE_LDFLAGS)" -o $(CURDIR)/$@ .
+	@touch $@
+
+bin/kubeadm: e2etest/third_party/kube/kubeadm/main.go bin/kube
+	@echo "building $@"
+	go build -C e2etest/third_party/kube -trimpath -ldflags "$(KUBE_LDFLAGS)" -o $(CURDIR)/$@ ./kubeadm
+	@touch $@
+
+# Only a prebuilt Kubernetes needs this, because bin/kube includes etcd.
+bin/etcd: e2etest/third_party/kube/go.mod e2etest/third_party/kube/go.sum
+	@echo "building $@"
+	go build -C e2etest/third_party/kube -ldflags "-s -w" -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
+	@touch $@
+
+# The tests mostly wait, so optimizing them would only slow down the build.
+bin/kubetests: $(wildcard e2etest/third_party/kubetests/*.go e2etest/third_party/kubetests/go.*)
+	GOGC=400 go build -C e2etest/third_party/kubetests -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "-s -w" -o $(CURDIR)/$@ .
+	@touch $@
+
+bin/agnhost.tar: $(wildcard e2etest/third_party/kubetests/agnhost/* e2etest/third_party/kubetests/go.*) tools/unpack.sh | bin
+	e2etest/third_party/kubetests/agnhost/image.sh $@
+
+bin/kine: $(wildcard e2etest/third_party/kine/*)
+	go build -C e2etest/third_party/kine -trimpath -ldflags "-s -w" -o $(CURDIR)/$@ .
+	@touch $@
+
+# Programs from conda-forge. Without micromamba, the tests that need them are skipped.
+
+MICROMAMBA_CREATE := micromamba create --yes --quiet --channel conda-forge --override-channels
+
+bin/flux: PACKAGES = flux=2.8.8
+bin/talosctl: PACKAGES = talosctl=1.12.6
+bin/traefik: PACKAGES = traefik=3.7.1
+bin/flux bin/talosctl bin/traefik:
+	@if command -v micromamba >/dev/null; then \
+		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@-env $(PACKAGES); \
+		ln -sf $(@F)-env/bin/$(@F) $@; \
+	fi
+
+# The argocd binary also contains the application controller and the repo server.
+bin/argocd:
+	@if command -v micromamba >/dev/null; then \
+		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@ argocd-cli=3.4.3 redis-server=8.8.0; \
+	fi
+
+# Go programs, built from pinned versions.
+
+TOOL_helm := helm.sh/helm/v4/cmd/helm
+TOOL_gotestsum := gotest.tools/gotestsum
+TOOL_controller-gen := sigs.k8s.io/controller-tools/cmd/controller-gen
+TOOL_kind := sigs.k8s.io/kind
+# A symlink points to a prebuilt program from tools/kubernetes.sh, and is kept.
+bin/helm bin/gotestsum bin/controller-gen bin/kind: tools/go.mod tools/go.sum
+	@if [[ ! -L $@ || ! -e $@ ]]; then \
+		echo "building $@"; \
+		rm -f $@; \
+		go build -C tools -trimpath -ldflags "-s -w" -o ../$@ $(TOOL_$(@F)); \
+	fi
+
+TOOL_golangci-lint := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+TOOL_govulncheck := golang.org/x/vuln/cmd/govulncheck
+bin/golangci-lint bin/govulncheck: bin/%: tools/%/go.mod tools/%/go.sum
+	go build -C tools/$(@F) -trimpath -ldflags "-s -w" -o ../../$@ $(TOOL_$(@F))
+	@touch $@
+
+bin/actionlint:
+	GOBIN=$(CURDIR)/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+bin/helm3 bin/containerlab: bin/%: tools/%.sh | bin
+	$< $@
+	@touch $@
+
+# Herald's previous release. In a shallow clone, the script creates nothing.
+bin/previous: tools/previous.sh
+	$< $@
+	@touch -c $@
+
+# The website's dependencies. Debian 12's Node.js 18 is recent enough.
+tools/site/node_modules: tools/site/package.json tools/site/package-lock.json
+	@command -v npm >/dev/null || tools/deps.sh ca-certificates nodejs npm
+	npm --prefix tools/site ci --ignore-scripts --no-audit --no-fund
+	@touch $@
