@@ -44,8 +44,10 @@ func layers() []layer {
 		{dir: "api", may: []string{"api"},
 			why: "the API is what others import: it must not pull in the binaries"},
 		{dir: "charts", may: []string{"charts"}, stdOnly: true, why: "it only embeds the chart; Helm renders it"},
-		{dir: "cmd", may: []string{"api", "charts", "controller", "speaker", "internal", "cmd/internal"},
-			why: "main packages only turn flags into options"},
+		{dir: "cmd", may: []string{"controller", "speaker", "internal/core", "internal/driver", "internal/program"},
+			why: "main packages only turn flags into options, and the daemons must not link heraldctl's libraries"},
+		{dir: "cmd/heraldctl", may: []string{"charts", "internal/ctl/cli", "internal/program"},
+			why: "the commands are in internal/ctl/cli, where tests and docgen can import them"},
 		{
 			dir: "controller",
 			may: []string{
@@ -107,6 +109,16 @@ func layers() []layer {
 			may: []string{"api", "charts", "internal/core", "internal/kube", "internal/ctl", "internal/sleep"},
 			why: "heraldctl reads the cluster as the components do, and shows what their planners decide; " +
 				"it runs nowhere near them"},
+		{
+			dir: "internal/ctl/cli",
+			may: []string{
+				"api", "charts", "internal/core", "internal/ctl", "internal/driver/localapi", "internal/driver/netcheck",
+				"internal/kube", "internal/latest", "internal/program", "internal/sleep",
+			},
+			why: "the commands connect heraldctl's packages to the terminal, the cluster and the local network",
+		},
+		{dir: "internal/program", may: []string{"internal/core", "internal/kube", "internal/telemetry"},
+			why: "all binaries link it, so it must not depend on any one of them"},
 		{dir: "internal/ctl/ui", may: []string{"internal/core", "internal/ctl"},
 			why: "the page draws what ctl says, and decides nothing"},
 		{dir: "internal/telemetry", may: []string{"internal/core", "internal/listener", "internal/telemetry"},
@@ -194,6 +206,9 @@ func libraries() []library {
 			},
 			"packets are decided on in core/l2 and sent by arpndp; unnumbered BGP sends router advertisements",
 		},
-		{"github.com/spf13/cobra", []string{"cmd"}, "only binaries have a command line"},
+		{"github.com/spf13/cobra", []string{"cmd", "internal/ctl/cli", "internal/docgen", "internal/program"},
+			"the rest of the code takes options, not flags"},
+		{"k8s.io/cli-runtime", []string{"internal/ctl"},
+			"it pulls in Kustomize, which the controller and the speaker must not link"},
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/controller"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 // version is set at build time.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/program"
 	"github.com/heraldlb/herald/speaker/vip"
 )
 

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 const checkLong = `Tests the path from this host to one or all Services: the route, ARP or NDP (requires root on Linux),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 // A script gets the steps as JSON, and an exit code. The Service has no address, so nothing is sent.

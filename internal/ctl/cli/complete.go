@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"context"
@@ -47,8 +47,8 @@ const (
 	pluginCall      = "kubectl herald"
 )
 
-// adaptToPlugin adapts the root command if args[0] is one of the file names of the kubectl plugin.
-func adaptToPlugin(cmd *cobra.Command, args []string) {
+// AdaptToPlugin adapts the root command if args[0] is one of the file names of the kubectl plugin.
+func AdaptToPlugin(cmd *cobra.Command, args []string) {
 	switch filepath.Base(args[0]) {
 	case pluginCompleter:
 		cmd.SetArgs(append([]string{cobra.ShellCompRequestCmd}, args[1:]...))

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"cmp"
@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/discovery"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 const installLong = `Checks the cluster, installs the Helm chart that is built into heraldctl, and connects to a test
@@ -202,8 +202,8 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 	helm := install.Helm{
 		Release:    d.release,
 		Namespace:  namespace,
-		Kubeconfig: d.source.kubeconfig,
-		Context:    d.source.context,
+		Kubeconfig: *d.source.configFlags.KubeConfig,
+		Context:    *d.source.configFlags.Context,
 		Values:     d.valueFlags(cmd),
 		Stdin:      cmd.InOrStdin(),
 	}
@@ -211,7 +211,7 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 		Cluster:           install.Cluster{Client: api, Namespace: namespace, Timeout: d.timeout},
 		ViewClient:        view,
 		Helm:              helm,
-		Build:             thisBuild(),
+		Build:             d.source.build,
 		KubernetesVersion: serverVersion.GitVersion,
 		Out:               cmd.OutOrStdout(),
 		Confirm:           func() bool { return d.yes || shell{Command: cmd}.confirm() },

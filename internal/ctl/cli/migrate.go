@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"cmp"
@@ -74,7 +74,7 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	case m.back && m.options.Finish:
 		return errors.New("--back and --finish are mutually exclusive")
 	}
-	sh := shell{Command: cmd, kubeconfig: m.source.kubeconfig}
+	sh := shell{Command: cmd, kubeconfig: *m.source.configFlags.KubeConfig}
 	if err := migrate.CheckTools(sh.output); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (m *migration) runWithBuiltInChart(sh shell, found migrate.Found, o migrate
 		return fmt.Errorf("extract the chart: %w", err)
 	}
 	o.Chart = dir
-	err = thisBuild().Extract(dir)
+	err = m.source.build.Extract(dir)
 	if err == nil {
 		err = m.run(sh, found, o)
 	}
@@ -227,7 +227,7 @@ func (m *migration) fromOther(cmd *cobra.Command, name string, addresses []strin
 	if cmd.Flags().Changed("context") {
 		return errContextFlag
 	}
-	sh := shell{Command: cmd, kubeconfig: m.source.kubeconfig}
+	sh := shell{Command: cmd, kubeconfig: *m.source.configFlags.KubeConfig}
 	c, err := migrate.From(sh.kubectl, migrate.Other{
 		Name:            name,
 		Namespace:       cmp.Or(m.source.namespace, "kube-system"),

@@ -1,37 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command heraldctl installs Herald, explains why a Service has no IP or is unreachable, moves VIPs, drains nodes, and
-// migrates from other load balancers.
-package main
+// Package cli is the command tree of heraldctl. It parses flags, and calls the other packages under ctl.
+package cli
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"os"
 
-	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
-	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/heraldlb/herald/charts"
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/program"
 )
-
-// The linker sets these.
-var (
-	version  = "dev"
-	registry = charts.DefaultRegistry //nolint:gochecknoglobals // make release pushes to any registry
-)
-
-// thisBuild returns the images that belong to this binary. A binary from go install has no version of its own, and uses
-// that of its chart.
-func thisBuild() charts.Build {
-	if version == "dev" {
-		return charts.Build{Registry: registry}
-	}
-	return charts.Build{Version: version, Registry: registry}
-}
 
 const long = `heraldctl installs, inspects and operates Herald.
 
@@ -43,16 +25,10 @@ const long = `heraldctl installs, inspects and operates Herald.
 It uses your kubeconfig or, inside a Pod, the ServiceAccount. Only install, upgrade, uninstall, migrate,
 drain, l2 move and l2 balance modify the cluster.`
 
-func main() {
-	ctrllog.SetLogger(logr.Discard()) // informers would log on the terminal
-	cmd := command()
-	adaptToPlugin(cmd, os.Args)
-	os.Exit(program.Run(context.Background(), cmd))
-}
-
-// command returns the root command.
-func command() *cobra.Command {
-	s := &source{}
+// New returns the root command. build selects the images to install, and provides the version.
+func New(build charts.Build) *cobra.Command {
+	s := &source{build: build}
+	version := cmp.Or(build.Version, "dev")
 	cmd := &cobra.Command{
 		Use:     "heraldctl",
 		Short:   "Install, inspect and operate Herald",
@@ -75,7 +51,7 @@ func command() *cobra.Command {
 		uiCommand(s),
 		dumpCommand(s),
 		migrateCommand(s),
-		vipCommand(),
+		vipCommand(build),
 		program.Version(version),
 	)
 	s.addGlobalFlags(cmd)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"bytes"
@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -29,6 +32,9 @@ services:
   spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1]}
   status: {loadBalancer: {ingress: [{ip: 192.0.2.0}]}}
 `
+
+// command returns the root command of a development build.
+func command() *cobra.Command { return New(charts.Build{}) }
 
 // run runs heraldctl with the dump on standard input.
 func run(t *testing.T, args ...string) (stdout, stderr string, err error) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"cmp"
@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs may ask for it
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube"
@@ -23,8 +25,9 @@ import (
 
 // source reads the cluster or a dump. It holds the values of the flags that say which, and how.
 type source struct {
-	kubeconfig      string
-	context         string
+	build charts.Build
+	// configFlags holds kubectl's connection flags. Use restConfig to create a client from them.
+	configFlags     *genericclioptions.ConfigFlags
 	namespace       string
 	heraldNamespace string
 	lbClass         string
@@ -36,10 +39,9 @@ type source struct {
 // addGlobalFlags adds the flags that all commands have.
 func (s *source) addGlobalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVar(&s.kubeconfig, "kubeconfig", "",
-		"kubeconfig file (default: $KUBECONFIG, ~/.kube/config, or in-cluster)")
-	f.StringVar(&s.context, "context", "", "kubeconfig context (default: current)")
-	f.StringVarP(&s.namespace, "namespace", "n", "", "Service namespace")
+	s.configFlags = genericclioptions.NewConfigFlags(false)
+	s.configFlags.Namespace = &s.namespace
+	s.configFlags.AddFlags(f)
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
 		"Herald's namespace (default: detected; metallb-system for install, upgrade, uninstall and migrate from)")
 	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
@@ -90,7 +92,7 @@ func (s *source) connect() (client.Client, error) {
 
 // restConfig says how to reach the API server of the kubeconfig.
 func (s *source) restConfig() (*rest.Config, error) {
-	cfg, err := s.clientConfig().ClientConfig()
+	cfg, err := s.configFlags.ToRESTConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("no cluster configured: use --kubeconfig, set KUBECONFIG, or read a dump with --from")
 	}
@@ -143,14 +145,6 @@ func (s *source) loadDump(cmd *cobra.Command) (*ctl.Cluster, error) {
 	return c, nil
 }
 
-// clientConfig finds the kubeconfig by the rules of kubectl.
-func (s *source) clientConfig() clientcmd.ClientConfig {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = s.kubeconfig
-	overrides := &clientcmd.ConfigOverrides{CurrentContext: s.context}
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
-}
-
 // serviceKey parses an argument of the form NAMESPACE/NAME or NAME.
 func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
 	namespace, name, qualified := strings.Cut(arg, "/")
@@ -181,7 +175,7 @@ func (s *source) defaultNamespace() string {
 	if s.namespace != "" || s.from != "" {
 		return cmp.Or(s.namespace, "default")
 	}
-	namespace, _, err := s.clientConfig().Namespace()
+	namespace, _, err := s.configFlags.ToRawKubeConfigLoader().Namespace()
 	if err != nil {
 		return "default" // connect reports what is wrong with the kubeconfig
 	}

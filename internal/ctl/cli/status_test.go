@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 // A cluster with problems has an exit code of its own, for scripts.
@@ -124,7 +124,7 @@ func TestPlugin(t *testing.T) {
 		var out bytes.Buffer
 		cmd := command()
 		cmd.SetArgs(tc.args[1:])
-		adaptToPlugin(cmd, tc.args)
+		AdaptToPlugin(cmd, tc.args)
 		cmd.SetOut(&out)
 		if err := cmd.ExecuteContext(t.Context()); err != nil {
 			t.Fatal(err)

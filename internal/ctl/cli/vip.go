@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"crypto/rand"
@@ -14,9 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/heraldlb/herald/cmd/internal/program"
+	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/driver/localapi"
+	"github.com/heraldlb/herald/internal/program"
 )
 
 const manifestLong = `Prints a manifest that runs "speaker vip". All control-plane nodes need the same flags and key.
@@ -38,18 +39,18 @@ Exit code:
   1  "speaker vip" is not running here
   2  problems found`
 
-func vipCommand() *cobra.Command {
+func vipCommand(build charts.Build) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vip",
 		Short: "Set up and inspect the control-plane VIP",
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
-	cmd.AddCommand(vipManifestCommand(), vipStatusCommand())
+	cmd.AddCommand(vipManifestCommand(build), vipStatusCommand())
 	return cmd
 }
 
-func vipManifestCommand() *cobra.Command {
+func vipManifestCommand(build charts.Build) *cobra.Command {
 	var m ctl.Manifest
 	var noKey bool
 	speakerFlags := program.VIPFlags(&m.Config)
@@ -84,7 +85,7 @@ func vipManifestCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.AddFlagSet(speakerFlags)
 	f.StringVar(&m.Kind, "kind", "pod", "pod (kubeadm, Talos, Cluster API), daemonset (k3s, RKE2) or systemd (k0s)")
-	f.StringVar(&m.Image, "image", thisBuild().Image("speaker"), "speaker image, for pod and daemonset")
+	f.StringVar(&m.Image, "image", build.Image("speaker"), "speaker image, for pod and daemonset")
 	f.StringVar(&m.Binary, "binary", "/usr/local/bin/herald-speaker", "speaker path, for systemd")
 	f.BoolVar(&noKey, "no-key", false, "do not generate a key")
 	return cmd

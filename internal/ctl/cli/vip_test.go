@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"bytes"
@@ -13,12 +13,14 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/charts"
 )
 
 func manifest(t *testing.T, args ...string) (text, notice string, err error) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	cmd := vipManifestCommand()
+	cmd := vipManifestCommand(charts.Build{})
 	cmd.SilenceUsage = true
 	cmd.SilenceErrors = true
 	cmd.SetOut(&out)
@@ -107,9 +109,9 @@ func TestVIPManifestRefuses(t *testing.T) {
 
 func TestSpeakerImageIsThatOfTheChart(t *testing.T) {
 	t.Parallel()
-	chart, err := os.ReadFile("../../charts/herald/Chart.yaml")
-	if _, tag, _ := strings.Cut(thisBuild().Image("speaker"), ":"); err != nil ||
+	chart, err := os.ReadFile("../../../charts/herald/Chart.yaml")
+	if _, tag, _ := strings.Cut((charts.Build{}).Image("speaker"), ":"); err != nil ||
 		!strings.Contains(string(chart), "\nappVersion: "+tag+"\n") {
-		t.Errorf("the chart has another version than %s (%v)", thisBuild().Image("speaker"), err)
+		t.Errorf("the chart has another version than %s (%v)", (charts.Build{}).Image("speaker"), err)
 	}
 }
