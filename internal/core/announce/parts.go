@@ -18,6 +18,8 @@ type part struct {
 	*model.Service
 	// whole is the Service in the snapshot.
 	whole *model.Service
+	// separate means that each IP of the Service is announced on its own, and this part covers one of them.
+	separate bool
 	// group is an index in Result.Groups, or noGroup.
 	group int
 	// sets holds, for each assigned IP, the L2Advertisements that cover it.
@@ -29,11 +31,8 @@ type part struct {
 	changed bool
 }
 
-// separate reports whether the part is one of several.
-func (p *part) separate() bool { return p.Service != p.whole }
-
 func (p *part) id() model.Part {
-	if p.separate() {
+	if p.separate {
 		return model.Part{Service: p.Key, IP: p.Assigned[0]}
 	}
 	return p.Key.Whole()
@@ -51,7 +50,7 @@ func (r *Result) addParts(whole *model.Service) {
 		limited.Assigned = []netip.Addr{ip}
 		limited.Owner = whole.RecordOf(ip).Owner
 		sets := r.selection.setsOf(&limited)
-		r.parts = append(r.parts, part{Service: &limited, whole: whole, group: noGroup, sets: sets})
+		r.parts = append(r.parts, part{Service: &limited, whole: whole, separate: true, group: noGroup, sets: sets})
 	}
 }
 
@@ -62,7 +61,7 @@ func (r *Result) partsOf(key model.ServiceKey) []part {
 		return nil
 	}
 	count := 1
-	if r.parts[first].separate() {
+	if r.parts[first].separate {
 		count = len(r.parts[first].whole.Assigned)
 	}
 	return r.parts[first : first+count]
@@ -111,7 +110,7 @@ func (r *Result) Service(id model.Part) (*model.Service, bool) {
 // siblingsOf returns the other IPs of the part's Service that have the same family, sorted. It is nil unless the part
 // is separate.
 func (r *Result) siblingsOf(p *part) (siblings []Sibling) {
-	if !p.separate() {
+	if !p.separate {
 		return nil
 	}
 	own := p.Assigned[0]

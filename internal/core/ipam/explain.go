@@ -131,10 +131,10 @@ func (svc *service) describe() string {
 	return strings.Join(parts, " and ")
 }
 
-// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For the parts of a
-// Service, mergedReason does that.
+// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For subrequests,
+// mergedReason does that.
 func (svc *service) keepsSuffix() string {
-	if text := svc.describe(); text != "" && !svc.isPart {
+	if text := svc.describe(); text != "" && !svc.isSubrequest {
 		return "; keeps " + text
 	}
 	return ""

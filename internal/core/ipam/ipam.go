@@ -40,9 +40,9 @@
 // # Several IPs
 //
 // A Service may request several IPs of one family, with an annotation or in
-// spec.externalIPs. Each of them is planned on its own (parts.go). The Service
-// gives up the IPs that it no longer requests, unless no part of its request can
-// be met.
+// spec.externalIPs. Each is planned as a separate subrequest (subrequests.go).
+// The Service gives up the IPs that it no longer requests, unless its entire
+// request is refused.
 //
 // # Sharing
 //

@@ -45,10 +45,10 @@ type planner struct {
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 
-// service is a Service of the snapshot or a part of one, with what the planner has decided for it so far.
+// service is a Service of the snapshot or a subrequest of one, with what the planner has decided for it so far.
 type service struct {
 	// original is the Service as it is in the snapshot. In spec, Request.Addresses includes requestedExternal,
-	// and the lists of IPs are limited to those of the part.
+	// and the lists of IPs are limited to those of the subrequest.
 	original *model.Service
 	spec     *model.Service
 	age      int // position in planner.services: lower is older
@@ -60,9 +60,9 @@ type service struct {
 	namedBy []*reservation
 	// requestedExternal are the entries of spec.externalIPs that count as a request.
 	requestedExternal []netip.Addr
-	// isPart says that the Service was split. Its parts are adjacent in planner.services.
-	isPart bool
-	// keepOnly says that a part may keep or restore an IP, but gets no other one. Without an IP, it lacks nothing.
+	// isSubrequest says that the Service was split. Its subrequests are adjacent in planner.services.
+	isSubrequest bool
+	// keepOnly means that a subrequest may keep or restore an IP, but is not assigned a new one and does not need one.
 	keepOnly bool
 
 	// sharing is the Service's current sharing key, ports and the like.
@@ -136,15 +136,15 @@ func oldestFirst(services []model.Service) []*model.Service {
 	return specs
 }
 
-// add appends a Service, or its parts, to p.services.
+// add appends a Service, or its subrequests, to p.services.
 func (p *planner) add(spec *model.Service, s *model.Snapshot) {
 	last := len(p.services)
 	p.services = append(p.services, service{original: spec, spec: spec})
 	svc := &p.services[last]
 	p.prepare(svc, s)
-	if svc.needsParts() {
-		parts := p.split(svc)
-		p.services = slices.Replace(p.services, last, last+1, parts...)
+	if svc.needsSplit() {
+		subs := p.split(svc)
+		p.services = slices.Replace(p.services, last, last+1, subs...)
 	}
 }
 

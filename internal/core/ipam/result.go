@@ -24,21 +24,21 @@ func (p *planner) decisions() []Decision {
 	}
 	out := make([]Decision, 0, len(p.services))
 	for rest := p.services; len(rest) > 0; {
-		parts := partsOfFirst(rest)
-		rest = rest[len(parts):]
-		countUser(parts)
-		if parts[0].isPart {
-			out = append(out, p.mergedDecision(parts))
+		subs := firstService(rest)
+		rest = rest[len(subs):]
+		countUser(subs)
+		if subs[0].isSubrequest {
+			out = append(out, p.mergedDecision(subs))
 		} else {
-			out = append(out, p.decision(&parts[0]))
+			out = append(out, p.decision(&subs[0]))
 		}
 	}
 	slices.SortFunc(out, func(a, b Decision) int { return a.Key.Compare(b.Key) })
 	return out
 }
 
-// partsOfFirst returns the first element of a list, and those after it that belong to the same Service.
-func partsOfFirst(services []service) []service {
+// firstService returns the first element of a list, and those after it that belong to the same Service.
+func firstService(services []service) []service {
 	n := 1
 	for n < len(services) && services[n].original == services[0].original {
 		n++
@@ -46,11 +46,11 @@ func partsOfFirst(services []service) []service {
 	return services[:n]
 }
 
-// countUser counts a Service, which is given as its parts, once in each pool that it has an IP from.
-func countUser(parts []service) {
+// countUser counts a Service, which is given as its subrequests, once in each pool that it has an IP from.
+func countUser(subs []service) {
 	counted := make([]*pool, 0, 2)
-	for i := range parts {
-		for _, a := range parts[i].has {
+	for i := range subs {
+		for _, a := range subs[i].has {
 			if a.ip.IsValid() && a.pool != nil && !slices.Contains(counted, a.pool) {
 				a.pool.services++
 				counted = append(counted, a.pool)

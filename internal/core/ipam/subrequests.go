@@ -13,11 +13,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// The rest of this package gives a Service at most one IP per family. A Service with more is split into parts with
-// one IP each, which are planned like separate Services. So quotas, reservations and sharing apply to each IP, and one
-// that is unavailable does not affect the others. Their decisions are merged at the end.
-//
-// Package announce splits Services too, but by the IPs that they have: see model.Snapshot.HasSeparateIPs.
+// The rest of this package assigns at most one IP per family to a Service. A Service that needs more is split into
+// subrequests for one IP each, which are planned like separate Services. Quotas, reservations and sharing therefore
+// apply per IP, and an unavailable IP does not affect the others. The decisions are merged at the end, so subrequests
+// are not visible outside this package.
 
 // requestedExternalIPs returns those spec.externalIPs of a Service that count as a request: the ones in a pool, except
 // for IPs that the pool excludes because the cluster itself uses them.
@@ -65,8 +64,8 @@ func withExternalIPs(spec *model.Service, external []netip.Addr) *model.Service 
 	return &extended
 }
 
-// needsParts reports whether a Service may end up with several IPs of one family.
-func (svc *service) needsParts() bool {
+// needsSplit reports whether a Service may end up with several IPs of one family.
+func (svc *service) needsSplit() bool {
 	spec := svc.spec
 	switch {
 	case svc.untouched || len(svc.families) == 0:
@@ -93,91 +92,91 @@ func (svc *service) requestsOnlyExternalIPs(f model.Family) bool {
 	return hasFamily(svc.requestedExternal, f) && !hasFamily(svc.original.Request.Addresses, f)
 }
 
-// split returns the parts of a Service, in the order of its families. Within a family, an IP that it does not request
-// comes first, so that spec.externalIPs leave the first entry of its status alone.
+// split returns the subrequests of a Service, in the order of its families. Within a family, an unrequested IP comes
+// first, so that spec.externalIPs leave the first entry of its status alone.
 func (p *planner) split(svc *service) []service {
-	requested := p.requestedParts(svc)
+	requested := p.explicitSubrequests(svc)
 	unrequested := slices.DeleteFunc(appendMissing(nil, svc.spec.Assigned...), func(ip netip.Addr) bool {
 		return slices.Contains(svc.spec.Request.Addresses, ip)
 	})
-	var parts []service
-	if slices.ContainsFunc(requested, func(part service) bool { return !part.request.refused() }) {
-		parts = p.automaticParts(svc)
+	var subs []service
+	if slices.ContainsFunc(requested, func(sub service) bool { return !sub.request.refused() }) {
+		subs = p.automaticSubrequests(svc)
 	} else {
-		parts = keptParts(svc, unrequested)
+		subs = keptSubrequests(svc, unrequested)
 	}
-	parts = append(parts, requested...)
-	slices.SortStableFunc(parts, func(a, b service) int {
+	subs = append(subs, requested...)
+	slices.SortStableFunc(subs, func(a, b service) int {
 		return cmp.Compare(slices.Index(svc.families, a.families[0]), slices.Index(svc.families, b.families[0]))
 	})
 
 	for _, ip := range unrequested {
-		if !slices.ContainsFunc(parts, func(part service) bool { return slices.Contains(part.spec.Assigned, ip) }) {
-			parts[0].cleared = append(parts[0].cleared, Cleared{Address: ip, Why: "the Service does not request it"})
+		if !slices.ContainsFunc(subs, func(sub service) bool { return slices.Contains(sub.spec.Assigned, ip) }) {
+			subs[0].cleared = append(subs[0].cleared, Cleared{Address: ip, Why: "the Service does not request it"})
 		}
 	}
-	p.awaitRestoreTogether(parts)
-	return parts
+	p.awaitRestoreTogether(subs)
+	return subs
 }
 
-// requestedParts returns a part for each IP that a Service requests. If it requests none, its request is refused as a
-// whole, and the only part has that refusal.
-func (p *planner) requestedParts(svc *service) []service {
+// explicitSubrequests returns a subrequest for each IP that a Service requests. If it requests none, its request was
+// refused as a whole, and a single subrequest carries that refusal.
+func (p *planner) explicitSubrequests(svc *service) []service {
 	if len(svc.spec.Request.Addresses) == 0 {
-		part := svc.newPart(svc.families[0], func(netip.Addr) bool { return false })
-		part.request = svc.request
-		return []service{part}
+		sub := svc.newSubrequest(svc.families[0], func(netip.Addr) bool { return false })
+		sub.request = svc.request
+		return []service{sub}
 	}
-	var parts []service
+	var subs []service
 	for _, ip := range svc.spec.Request.Addresses {
 		family := model.FamilyOf(ip)
-		part := svc.newPart(family, func(other netip.Addr) bool { return other == ip })
-		part.spec.Request.Addresses = []netip.Addr{ip}
-		part.request = p.pools.checkRequest(&part)
+		sub := svc.newSubrequest(family, func(other netip.Addr) bool { return other == ip })
+		sub.spec.Request.Addresses = []netip.Addr{ip}
+		sub.request = p.pools.checkRequest(&sub)
 		if !slices.Contains(svc.families, family) {
-			part.families = svc.families[:1] // it gets no IP, and loses this one if it has it
-			part.request = request{refusal: familyMismatch(part.spec.Request.Addresses, svc.families)}
+			sub.families = svc.families[:1] // it gets no IP, and loses this one if it has it
+			sub.request = request{refusal: familyMismatch(sub.spec.Request.Addresses, svc.families)}
 		}
-		parts = append(parts, part)
+		subs = append(subs, sub)
 	}
-	return parts
+	return subs
 }
 
-// automaticParts returns a part for each family in which no annotation requests an IP. It gets one as usual, unless
-// spec.externalIPs has one of that family.
-func (p *planner) automaticParts(svc *service) []service {
-	var parts []service
+// automaticSubrequests returns a subrequest for each family in which no annotation requests an IP. It is assigned one
+// as usual, unless spec.externalIPs lists one of that family.
+func (p *planner) automaticSubrequests(svc *service) []service {
+	var subs []service
 	for _, f := range svc.families {
 		if hasFamily(svc.original.Request.Addresses, f) {
 			continue
 		}
 		keepOnly := svc.requestsOnlyExternalIPs(f)
-		part := svc.newPart(f, func(ip netip.Addr) bool {
+		sub := svc.newSubrequest(f, func(ip netip.Addr) bool {
 			return model.FamilyOf(ip) == f && (!keepOnly || svc.keptBesideExternalIP(ip))
 		})
-		part.keepOnly = keepOnly
-		part.request = p.pools.checkRequest(&part)
-		parts = append(parts, part)
+		sub.keepOnly = keepOnly
+		sub.request = p.pools.checkRequest(&sub)
+		subs = append(subs, sub)
 	}
-	return parts
+	return subs
 }
 
-// keptParts returns a part for each of the IPs that a Service keeps because no part of its request can be met.
-func keptParts(svc *service, ips []netip.Addr) []service {
-	var parts []service
+// keptSubrequests returns a subrequest for each IP that a Service keeps because its entire request was refused.
+func keptSubrequests(svc *service, ips []netip.Addr) []service {
+	var subs []service
 	for _, ip := range ips {
 		if family := model.FamilyOf(ip); slices.Contains(svc.families, family) {
-			part := svc.newPart(family, func(other netip.Addr) bool { return other == ip })
-			part.keepOnly = true
-			parts = append(parts, part)
+			sub := svc.newSubrequest(family, func(other netip.Addr) bool { return other == ip })
+			sub.keepOnly = true
+			subs = append(subs, sub)
 		}
 	}
-	return parts
+	return subs
 }
 
-// newPart returns a single-stack part of svc that requests no IP. Of the IPs that svc has or had, it gets those that
-// pass a test.
-func (svc *service) newPart(family model.Family, includes func(netip.Addr) bool) service {
+// newSubrequest returns a single-stack subrequest of svc that names no IP. It inherits the current and restored IPs for
+// which includes returns true.
+func (svc *service) newSubrequest(family model.Family, includes func(netip.Addr) bool) service {
 	excludes := func(ip netip.Addr) bool { return !includes(ip) }
 	spec := *svc.spec
 	spec.FamilyPolicy = model.SingleStack
@@ -185,32 +184,32 @@ func (svc *service) newPart(family model.Family, includes func(netip.Addr) bool)
 	spec.Assigned = slices.DeleteFunc(slices.Clone(spec.Assigned), excludes)
 	spec.RestoredIPs = slices.DeleteFunc(slices.Clone(spec.RestoredIPs), excludes)
 
-	part := *svc
-	part.spec = &spec
-	part.families = []model.Family{family}
-	part.request = request{}
-	part.isPart = true
-	return part
+	sub := *svc
+	sub.spec = &spec
+	sub.families = []model.Family{family}
+	sub.request = request{}
+	sub.isSubrequest = true
+	return sub
 }
 
-// awaitRestoreTogether makes all parts of a restored Service wait if one of them must. Once the Service has any IP, its
-// former IPs are forgotten.
-func (p *planner) awaitRestoreTogether(parts []service) {
+// awaitRestoreTogether makes all subrequests of a restored Service wait if one of them must. Once the Service has any
+// IP, its former IPs are forgotten.
+func (p *planner) awaitRestoreTogether(subs []service) {
 	var waiting reason.Reason
-	for i := range parts {
-		waiting = cmp.Or(waiting, p.pools.awaitedRestore(&parts[i]))
+	for i := range subs {
+		waiting = cmp.Or(waiting, p.pools.awaitedRestore(&subs[i]))
 	}
-	for i := range parts {
-		parts[i].request.refusal = cmp.Or(parts[i].request.refusal, waiting)
+	for i := range subs {
+		subs[i].request.refusal = cmp.Or(subs[i].request.refusal, waiting)
 	}
 }
 
-// mergedDecision returns the decision for a Service that was split into the given parts.
-func (p *planner) mergedDecision(parts []service) Decision {
+// mergedDecision returns the decision for a Service that was split into the given subrequests.
+func (p *planner) mergedDecision(subs []service) Decision {
 	var merged Decision
 	var reasons []reason.Reason
-	for i := range parts {
-		d := p.decision(&parts[i])
+	for i := range subs {
+		d := p.decision(&subs[i])
 		reasons = append(reasons, d.Reason)
 		merged.Key = d.Key
 		merged.Deprecated = d.Deprecated
@@ -222,19 +221,19 @@ func (p *planner) mergedDecision(parts []service) Decision {
 		merged.PendingLease = cmp.Or(merged.PendingLease, d.PendingLease)
 		merged.SharingProperties = cmp.Or(merged.SharingProperties, d.SharingProperties)
 	}
-	merged.Reason = mergedReason(parts, reasons)
+	merged.Reason = mergedReason(subs, reasons)
 	return merged
 }
 
-// mergedReason returns the condition Allocated of a Service, given its parts and their reasons. It has the code of the
-// first problem, the messages of all, and the IPs that the Service has.
-func mergedReason(parts []service, reasons []reason.Reason) reason.Reason {
+// mergedReason returns the Allocated condition of a Service, given its subrequests and their reasons. It combines the
+// code of the first problem, the messages of all problems, and the assigned IPs.
+func mergedReason(subs []service, reasons []reason.Reason) reason.Reason {
 	var problemCode reason.Code
 	goodCode := reason.AddressAssigned
 	var problems, assigned []string
-	for i := range parts {
-		part := &parts[i]
-		if text := part.describe(); text != "" {
+	for i := range subs {
+		sub := &subs[i]
+		if text := sub.describe(); text != "" {
 			assigned = append(assigned, text)
 		}
 		why := reasons[i]
@@ -243,9 +242,9 @@ func mergedReason(parts []service, reasons []reason.Reason) reason.Reason {
 			// Nothing to report but the IP.
 		case why.Code == reason.AddressKept:
 			goodCode = why.Code
-		case part.keepOnly:
-			// This part requests no IP, so lacking one is not a problem.
-		case part.isPreferredFamily() && why.Code != reason.LeasePending:
+		case sub.keepOnly:
+			// It only keeps an existing IP, so lacking one is not a problem.
+		case sub.isPreferredFamily() && why.Code != reason.LeasePending:
 			goodCode = reason.SecondFamilyMissing
 			problems = append(problems, why.Text)
 		default:
@@ -263,7 +262,8 @@ func mergedReason(parts []service, reasons []reason.Reason) reason.Reason {
 	return because(cmp.Or(problemCode, goodCode), strings.Join(problems, "; "))
 }
 
-// isPreferredFamily reports whether a part is the automatic IP of a PreferDualStack Service, which can do without it.
+// isPreferredFamily reports whether a subrequest is for the automatic IP of a PreferDualStack Service, which is
+// optional.
 func (svc *service) isPreferredFamily() bool {
 	automatic := len(svc.spec.Request.Addresses) == 0 && !svc.request.refused()
 	return automatic && svc.original.FamilyPolicy == model.PreferDualStack
