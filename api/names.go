@@ -147,8 +147,8 @@ const (
 	ConditionConfigReconcilerValid = "configReconcilerValid"
 )
 
-// Prefixes of the condition types in which the controller records facts about a Service. The rest of the type names
-// what the fact is about. See docs/development/decisions/0019-state-record.md.
+// Prefixes of the internal conditions, in which the controller stores its state for a Service. They are not a supported
+// API, and any release may change or remove them. See docs/development/decisions/0019-state-record.md.
 const (
 	// ConditionPrefixIP is followed by a LoadBalancer IP, with dashes in place of colons.
 	ConditionPrefixIP = "ip." + GroupHerald + "/"

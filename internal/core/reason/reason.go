@@ -48,7 +48,7 @@ type Subject string
 // The subjects. Their values are the headings of docs/reference/reasons.md.
 const (
 	Allocated       Subject = "Service condition heraldlb.io/Allocated"
-	Record          Subject = "other Service conditions"
+	Record          Subject = "internal Service conditions"
 	Announced       Subject = "Service condition heraldlb.io/Announced"
 	ClientsAnswered Subject = "Service condition heraldlb.io/ClientsAnswered"
 	Rules           Subject = "Service condition heraldlb.io/Rules"
