@@ -196,8 +196,8 @@ func timestamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// PrintAddresses writes the list as table, wide, json or yaml.
-func PrintAddresses(w io.Writer, list []Address, format string) error {
+// PrintAddresses writes the list in the given format.
+func PrintAddresses(w io.Writer, list []Address, format Format) error {
 	return table[Address]{
 		titles:     []string{"ADDRESS", "SERVICE", "POOL", "SINCE", "NODE", "RESERVED"},
 		wideTitles: []string{"INTERFACES", "SHARING KEY", "ANNOUNCED", "QUOTA"},

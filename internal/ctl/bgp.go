@@ -76,6 +76,7 @@ type Route struct {
 type BGPFilter struct {
 	Node, Peer string
 	Service    model.ServiceKey // ignored for sessions
+	Namespace  string           // of Services; applies only to routes
 }
 
 // admits reports whether the filter selects a session, given by its node and its bgp.SessionName.
@@ -228,6 +229,10 @@ func (v *View) BGPRoutes(f BGPFilter) ([]Route, error) {
 	v.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
 		out = append(out, v.sessionRoutes(node, s, plan, f.Service)...)
 	})
+	if f.Namespace != "" {
+		inNamespace := func(service string) bool { return strings.HasPrefix(service, f.Namespace+"/") }
+		out = slices.DeleteFunc(out, func(r Route) bool { return !slices.ContainsFunc(r.Services, inNamespace) })
+	}
 	slices.SortStableFunc(out, func(a, b Route) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
 	})
@@ -303,8 +308,8 @@ func formatCommunities(a bgp.Attributes) []string {
 	return out
 }
 
-// PrintSessions writes the list as table, wide, json or yaml.
-func PrintSessions(w io.Writer, list []Session, format string) error {
+// PrintSessions writes the list in the given format.
+func PrintSessions(w io.Writer, list []Session, format Format) error {
 	return table[Session]{
 		titles:     []string{"NODE", "PEER", "ADDRESS", "STATE", "SINCE", "PREFIXES", "BFD", "PROBLEM"},
 		wideTitles: []string{"LAST ERROR"},
@@ -315,8 +320,8 @@ func PrintSessions(w io.Writer, list []Session, format string) error {
 	}.print(w, format, list, map[string]any{"sessions": list})
 }
 
-// PrintRoutes writes the list as table, wide, json or yaml.
-func PrintRoutes(w io.Writer, list []Route, format string) error {
+// PrintRoutes writes the list in the given format.
+func PrintRoutes(w io.Writer, list []Route, format Format) error {
 	return table[Route]{
 		titles:     []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES"},
 		wideTitles: []string{"PREPEND", "MED"},

@@ -330,11 +330,11 @@ func (v *View) covers(ad *model.BGPAdvertisement, svc *model.Service) bool {
 	return false
 }
 
-// PrintBGPExplanation writes an explanation as table, wide, json or yaml. A table is followed by the distinct fixes,
+// PrintBGPExplanation writes an explanation in the given format. A table is followed by the distinct fixes,
 // and by what happens to established connections.
-func PrintBGPExplanation(w io.Writer, e *BGPExplanation, format string) error {
-	if !humanReadable(format) {
-		return encode(w, format, e)
+func PrintBGPExplanation(w io.Writer, e *BGPExplanation, format Format) error {
+	if format.Encode != nil {
+		return format.Encode(w, e)
 	}
 	err := table[Path]{
 		titles: []string{"NODE", "PEER", "REASON", "WHY"},

@@ -377,10 +377,10 @@ func (c *checker) podsFix() string {
 		c.svc.Key.Namespace, c.svc.Key.Name)
 }
 
-// PrintChecks writes checks as table (text for people), json or yaml.
-func PrintChecks(w io.Writer, checks []Check, format string) error {
-	if !humanReadable(format) {
-		return encode(w, format, map[string]any{"checks": checks})
+// PrintChecks writes checks in the given format.
+func PrintChecks(w io.Writer, checks []Check, format Format) error {
+	if format.Encode != nil {
+		return format.Encode(w, map[string]any{"checks": checks})
 	}
 	var blocks []string
 	for _, c := range checks {

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -21,10 +20,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// client is a ctl.Network that gives the same results for all IPs.
-type client struct {
+// fakeNetwork is a ctl.Network that gives the same results for all IPs.
+type fakeNetwork struct {
 	from, iface      string
 	macs             []string // of the Service; each node has "its own"
 	unrouted, noRoot bool
@@ -34,7 +34,7 @@ type client struct {
 	made             atomic.Int32
 }
 
-func (c *client) Route(to netip.Addr) (netip.Addr, string, error) {
+func (c *fakeNetwork) Route(to netip.Addr) (netip.Addr, string, error) {
 	if c.besideNodes && netip.MustParsePrefix("192.168.2.0/29").Contains(to) {
 		return netip.MustParseAddr(c.from), "eth0", nil
 	}
@@ -44,28 +44,18 @@ func (c *client) Route(to netip.Addr) (netip.Addr, string, error) {
 	return netip.MustParseAddr(c.from), c.iface, nil
 }
 
-func (c *client) Resolve(_ string, addresses []netip.Addr) (map[netip.Addr][]string, error) {
+func (c *fakeNetwork) Resolve(_ string, addresses []netip.Addr) (map[netip.Addr][]string, error) {
 	if c.noRoot {
 		return nil, os.ErrPermission
 	}
 	return map[netip.Addr][]string{addresses[0]: c.macs, netip.MustParseAddr("192.168.2.2"): {"its own"}}, nil
 }
 
-func (c *client) Connect(context.Context, netip.AddrPort) error {
+func (c *fakeNetwork) Connect(context.Context, netip.AddrPort) error {
 	if c.made.Add(1) <= c.good {
 		return nil
 	}
 	return c.refusal
-}
-
-// healthy returns the cluster of that case: node2 answers for shop/web.
-func healthy(t *testing.T) *ctl.Cluster {
-	t.Helper()
-	archive, err := txtar.ParseFile("testdata/healthy.txtar")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return read(t, threeNodes(t)+"---\n"+string(archive.Files[1].Data), []string{"status"})
 }
 
 func TestCheck(t *testing.T) {
@@ -74,94 +64,94 @@ func TestCheck(t *testing.T) {
 	own := []string{"its own"}
 	timeout := os.ErrDeadlineExceeded
 	for _, c := range []struct {
-		client *client
+		client *fakeNetwork
 		ranges []string
 		failed bool
 		want   string
 	}{
 		{
-			client: &client{from: near, iface: "eth0", macs: own},
+			client: &fakeNetwork{from: near, iface: "eth0", macs: own},
 			want:   "ARP ok node2 answers with its own TCP/80 ok connected",
 		},
-		{client: &client{from: near, iface: "eth0", noRoot: true}, want: "ARP skipped needs root"},
-		{client: &client{from: far}, want: "route ok from 203.0.113.101 through a router TCP/80 ok"},
-		{client: &client{from: "192.168.2.1", iface: "eth0"}, want: "route skipped this host is a node"},
-		{client: &client{unrouted: true}, failed: true, want: "route failed no route from here"},
+		{client: &fakeNetwork{from: near, iface: "eth0", noRoot: true}, want: "ARP skipped needs root"},
+		{client: &fakeNetwork{from: far}, want: "route ok from 203.0.113.101 through a router TCP/80 ok"},
+		{client: &fakeNetwork{from: "192.168.2.1", iface: "eth0"}, want: "route skipped this host is a node"},
+		{client: &fakeNetwork{unrouted: true}, failed: true, want: "route failed no route from here"},
 		{
-			client: &client{from: near, iface: "eth0"},
+			client: &fakeNetwork{from: near, iface: "eth0"},
 			failed: true,
 			want:   "ARP failed no reply from node2",
 		},
 		{
-			client: &client{from: near, iface: "eth0", macs: []string{"other"}},
+			client: &fakeNetwork{from: near, iface: "eth0", macs: []string{"other"}},
 			failed: true,
 			want:   "node2 answers, but with a different MAC address: other, and the node has its own",
 		},
 		{
-			client: &client{from: near, iface: "eth0", macs: []string{"its own", "other"}},
+			client: &fakeNetwork{from: near, iface: "eth0", macs: []string{"its own", "other"}},
 			failed: true,
 			want:   "several hosts answer: its own and other",
 		},
 		{
-			client: &client{from: far, refusal: timeout},
+			client: &fakeNetwork{from: far, refusal: timeout},
 			ranges: []string{"10.0.0.0/8"},
 			failed: true,
 			want:   "refused by loadBalancerSourceRanges, which does not include 203.0.113.101",
 		},
 		{
-			client: &client{from: far, refusal: timeout},
+			client: &fakeNetwork{from: far, refusal: timeout},
 			ranges: []string{"10.0.0.0/8", " 203.0.113.0/24"},
 			failed: true,
 			want:   "no answer Check that the routers on the path have a route to the subnet",
 		},
 		{
-			client: &client{from: far, refusal: timeout},
+			client: &fakeNetwork{from: far, refusal: timeout},
 			ranges: []string{"2001:db8::/32"},
 			failed: true,
 			want:   "no answer Check that the routers on the path",
 		},
 		{
-			client: &client{from: near, iface: "eth0", macs: own, refusal: timeout},
+			client: &fakeNetwork{from: near, iface: "eth0", macs: own, refusal: timeout},
 			failed: true,
 			want:   "no answer Check that no firewall",
 		},
 		{
-			client: &client{from: far, refusal: syscall.ECONNREFUSED},
+			client: &fakeNetwork{from: far, refusal: syscall.ECONNREFUSED},
 			ranges: []string{"10.0.0.0/8"},
 			failed: true,
 			want:   "TCP/80 failed refused Check that the Pods listen",
 		},
-		{client: &client{from: far, refusal: timeout, good: 1}, failed: true, want: "some connections fail"},
+		{client: &fakeNetwork{from: far, refusal: timeout, good: 1}, failed: true, want: "some connections fail"},
 		{
-			client: &client{from: near, besideNodes: true, refusal: tcpip.ErrStalled},
+			client: &fakeNetwork{from: near, besideNodes: true, refusal: tcpip.ErrStalled},
 			failed: true,
 			want:   "TCP/80 failed connects, but then hangs: this host is in the nodes' subnet",
 		},
 		{
-			client: &client{from: far, refusal: tcpip.ErrStalled, good: 1},
+			client: &fakeNetwork{from: far, refusal: tcpip.ErrStalled, good: 1},
 			failed: true,
 			want:   "connects, but then hangs: replies probably bypass a stateful firewall",
 		},
 		{
-			client: &client{from: near, iface: "eth0", macs: own, refusal: tcpip.ErrStalled},
+			client: &fakeNetwork{from: near, iface: "eth0", macs: own, refusal: tcpip.ErrStalled},
 			failed: true,
 			want:   "connects, but then hangs: nothing after the handshake is acknowledged",
 		},
 	} {
-		cluster := healthy(t)
-		cluster.Services[0].Spec.LoadBalancerSourceRanges = c.ranges
-		checks, err := ctl.NewView(cluster).Check(t.Context(), c.client, "", model.ServiceKey{})
+		live := healthy(t)
+		live.Services[0].Spec.LoadBalancerSourceRanges = c.ranges
+		checks, err := ctl.NewView(live).Check(t.Context(), c.client, "", model.ServiceKey{})
 		if err != nil || len(checks) != 1 {
 			t.Fatal(checks, err)
 		}
 		var b strings.Builder
-		err = ctl.PrintChecks(&b, checks, "table")
+		err = ctl.PrintChecks(&b, checks, ctl.Format{})
 		printed := strings.Join(strings.Fields(b.String()), " ")
 		if err != nil || checks[0].Failed != c.failed || !strings.Contains(printed, c.want) {
 			t.Errorf("want %q, failed: %t; got %v\n%s", c.want, c.failed, err, &b)
 		}
 	}
-	if _, err := ctl.NewView(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(
+	if _, err := ctl.NewView(healthy(t)).Check(t.Context(), &fakeNetwork{}, "", key("shop/none")); !strings.Contains(
 		fmt.Sprint(err),
 		"there is no Service shop/none",
 	) {
@@ -170,21 +160,21 @@ func TestCheck(t *testing.T) {
 }
 
 // When Herald knows of a fault itself, check adds only what Herald does not know.
-func TestCheckOfKnownFault(t *testing.T) {
+func TestCheckWithKnownFault(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(*ctl.Cluster){
-		"no host answers, as Herald reports": func(c *ctl.Cluster) { c.L2Statuses = nil },
-		"no reply from node2": func(c *ctl.Cluster) {
+	for want, change := range map[string]func(*cluster.State){
+		"no host answers, as Herald reports": func(c *cluster.State) { c.L2Statuses = nil },
+		"no reply from node2": func(c *cluster.State) {
 			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
 				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",
 				Message: `announcing from node "node2" with protocol "layer2"; but no connection gets through`,
 			})
 		},
 	} {
-		cluster := healthy(t)
-		change(cluster)
-		near := &client{from: "192.168.2.101", iface: "eth0", refusal: os.ErrDeadlineExceeded}
-		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
+		live := healthy(t)
+		change(live)
+		near := &fakeNetwork{from: "192.168.2.101", iface: "eth0", refusal: os.ErrDeadlineExceeded}
+		checks, err := ctl.NewView(live).Check(t.Context(), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Steps[0].Result != ctl.Failed || checks[0].Steps[2].Text != want {
 			t.Errorf("want %q, got %v, %v", want, checks, err)
 		}
@@ -195,13 +185,13 @@ func TestCheckOfKnownFault(t *testing.T) {
 func TestCheckOnBalanceALB(t *testing.T) {
 	t.Parallel()
 	for mode, failed := range map[string]bool{"balance-alb": false, "802.3ad": true} {
-		cluster := healthy(t)
+		live := healthy(t)
 		state := &v1beta1.ConfigurationState{}
 		state.Labels = map[string]string{api.LabelNodeName: "node2"}
 		state.Status.Failover = &v1beta1.FailoverStatus{Bonds: []v1beta1.BondStatus{{Mode: mode}}}
-		cluster.States = []*v1beta1.ConfigurationState{state}
-		near := &client{from: "192.168.2.101", iface: "eth0", macs: []string{"the bond's"}}
-		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
+		live.States = []*v1beta1.ConfigurationState{state}
+		near := &fakeNetwork{from: "192.168.2.101", iface: "eth0", macs: []string{"the bond's"}}
+		checks, err := ctl.NewView(live).Check(t.Context(), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Failed != failed {
 			t.Errorf("%s: got %v, %v", mode, checks, err)
 		}

@@ -2,13 +2,11 @@
 
 // Package ctl computes and formats the output of heraldctl's commands.
 //
-//	API server --Read--> Cluster --NewView--> View --> Status, Drain, ... --> text
-//	      file --Load------^ |
-//	                         +--Write--> file
+//	cluster.State --NewView--> View --> Status, Drain, ... --> text
 //
-// A Cluster holds what the planners read, and nothing else: no Secret, no password, no third-party annotation. The
-// output is the same whether the Cluster comes from the API server or from a dump. The planners are the ones that the
-// controller and the speakers run, so an explanation cannot differ from what they do.
+// The output is the same whether the State comes from the API server or from a dump. A View runs the same planners as
+// the controller and the speakers, so an explanation cannot differ from what they do. The golden tests of the output
+// are in package cli.
 //
 // The methods of View are grouped into files by subject. A job that has state has a type of its own:
 //

@@ -46,8 +46,8 @@ type Drain struct {
 // Drain returns the drain of a node, which need not have started.
 func (v *View) Drain(node string) Drain { return Drain{view: v, node: model.NodeName(node)} }
 
-// Started reports whether the node has the annotation that SetDrained sets.
-func (d Drain) Started() bool {
+// started reports whether the node has the annotation that SetDrained sets.
+func (d Drain) started() bool {
 	return slices.ContainsFunc(d.view.snap.Nodes, func(n model.Node) bool { return n.Name == d.node && n.Drained })
 }
 
@@ -63,7 +63,7 @@ func (d Drain) Check(wait bool) error {
 			return err
 		}
 	}
-	if d.Started() {
+	if d.started() {
 		return nil // its Services are leaving already
 	}
 	handovers := slices.Concat(d.l2Handovers(), d.bgpHandovers())
@@ -184,7 +184,7 @@ type DrainProgress struct {
 // connection. It returns an error if the node is no longer drained, or if wait cannot be kept.
 func (d Drain) Progress(wait bool) (DrainProgress, error) {
 	node := string(d.node)
-	if !d.Started() {
+	if !d.started() {
 		return DrainProgress{}, fmt.Errorf("node %q was deleted, or its %s annotation was removed",
 			node, api.AnnotationDrain)
 	}

@@ -15,12 +15,13 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/ctltest"
 )
 
 func TestSetDrained(t *testing.T) {
 	t.Parallel()
 	var patches []string
-	c := clientOf(t, func(r *http.Request) (any, error) {
+	c := ctltest.NewClient(t, func(r *http.Request) (any, error) {
 		patch, err := io.ReadAll(r.Body)
 		patches = append(patches, r.URL.Path+" "+string(patch))
 		return map[string]any{}, err
@@ -41,7 +42,7 @@ func TestSetDrained(t *testing.T) {
 
 func TestSetDrainedForbidden(t *testing.T) {
 	t.Parallel()
-	c := clientOf(t, func(*http.Request) (any, error) {
+	c := ctltest.NewClient(t, func(*http.Request) (any, error) {
 		return nil, apierrors.NewForbidden(schema.GroupResource{Resource: "nodes"}, "n1", nil)
 	})
 	err := ctl.SetDrained(t.Context(), c, "n1", true)
@@ -51,9 +52,9 @@ func TestSetDrainedForbidden(t *testing.T) {
 }
 
 // A drain that waits ends with an error if somebody puts the node back.
-func TestDrainUndone(t *testing.T) {
+func TestDrainCanceledByUndo(t *testing.T) {
 	t.Parallel()
-	v := ctl.NewView(read(t, threeNodes(t), []string{"drain"}))
+	v := ctl.NewView(read(t, threeNodes(t)))
 	_, err := v.Drain("node1").Progress(false)
 	if err == nil || !strings.Contains(err.Error(), "heraldlb.io/drain annotation was removed") {
 		t.Errorf("the error is %v", err)
@@ -88,14 +89,14 @@ const announcingNode = `---
 `
 
 // A Service with too many nodes has no connection handoff, even if other VIPs of these nodes have it.
-func TestChainLength(t *testing.T) {
+func TestHandoffNodeLimit(t *testing.T) {
 	t.Parallel()
 	for nodes, want := range map[int]bool{chain.MaxLength: true, chain.MaxLength + 1: false} {
 		objects := []string{routedService}
 		for i := range nodes {
 			objects = append(objects, fmt.Sprintf(announcingNode, i))
 		}
-		v := ctl.NewView(read(t, strings.Join(objects, ""), []string{"bgp"}))
+		v := ctl.NewView(read(t, strings.Join(objects, "")))
 		e, err := v.ExplainBGP(ctl.BGPFilter{Service: key("shop/web")})
 		if err != nil {
 			t.Fatal(err)

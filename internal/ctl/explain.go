@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -244,7 +245,7 @@ func (e *explanation) explainPendingChanges() {
 	case e.view.down(api.ComponentController, ""):
 		e.causes = append(e.causes, "no controller is ready, so addresses cannot change")
 		e.advise(fmt.Sprintf("Check why no controller is ready: kubectl -n %s get pods -l %s=%s",
-			e.view.cluster.Namespace, labelComponent, api.ComponentController))
+			e.view.cluster.Namespace, kube.LabelComponent, api.ComponentController))
 	case len(e.decision.Added)+len(e.decision.Cleared) > 0:
 		e.advise("Wait a few seconds. If the addresses do not change, check the controller's log.")
 	}

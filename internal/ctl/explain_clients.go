@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // maxSpeakersAsked bounds the requests for a Service that hundreds of nodes advertise.
@@ -51,12 +52,12 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 		return
 	}
 	announcing := v.announcingNodes(key)
-	speakers := slices.DeleteFunc(slices.Clone(v.cluster.Pods), func(p ComponentPod) bool {
+	speakers := slices.DeleteFunc(slices.Clone(v.cluster.Pods), func(p cluster.ComponentPod) bool {
 		return p.Component != api.ComponentSpeaker || p.NoHealthChecks || !announcing[model.NodeName(p.Node)]
 	})
 	speakers = speakers[:min(len(speakers), maxSpeakersAsked)]
 
-	ctx, cancel := context.WithTimeout(ctx, BestEffortTimeout) // a firewall may drop the API server's connections
+	ctx, cancel := context.WithTimeout(ctx, cluster.BestEffortTimeout) // a firewall may drop the API server's connections
 	defer cancel()
 	v.clients = make([]clientReport, len(speakers))
 	labels := fmt.Sprintf("{service=%q}", key)

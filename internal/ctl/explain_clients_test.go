@@ -9,19 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
-
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
 func TestExplainClients(t *testing.T) {
 	t.Parallel()
-	archive, err := txtar.ParseFile("testdata/health-nodes.txtar")
-	if err != nil {
-		t.Fatal(err)
-	}
-	objects := threeNodes(t) + "---\n" + string(archive.Files[1].Data)
 	metric := func(name, service string, value float64) string {
 		return fmt.Sprintf("\n%s{service=%q} %g\n", name, service, value)
 	}
@@ -40,7 +33,7 @@ func TestExplainClients(t *testing.T) {
 		{metrics: metric(health.MetricAnswered, "shop/other", 7), want: "no client packets have arrived on node1"},
 		{err: errors.New("forbidden"), want: "Clients\n  unknown for node1: cannot read its speaker's metrics"},
 	} {
-		view := ctl.NewView(read(t, objects, []string{"explain", "service", "shop/web"}))
+		view := ctl.NewView(readCase(t, "cli/testdata/health-nodes.txtar"))
 		view.AskSpeakers(t.Context(), key("shop/web"), func(context.Context, string) ([]byte, error) {
 			return []byte(tt.metrics), tt.err
 		})

@@ -12,7 +12,7 @@ import (
 )
 
 // The list of nodes in an explanation stays short in a large cluster.
-func TestManyNodes(t *testing.T) {
+func TestSummarizeNodes(t *testing.T) {
 	t.Parallel()
 	var all []nodeLine
 	for i := range 60 {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // These tests iterate over the list of reasons, so they cover new reasons automatically.
@@ -55,32 +55,32 @@ func TestExplainEveryAnnouncementFailure(t *testing.T) {
 
 func TestExplainEveryIneligibleNode(t *testing.T) {
 	t.Parallel()
-	setups := map[reason.Code]func(*ctl.Cluster){
-		reason.NodeNotSelected: func(c *ctl.Cluster) {
+	setups := map[reason.Code]func(*cluster.State){
+		reason.NodeNotSelected: func(c *cluster.State) {
 			nowhere := v1beta1.LabelSelector{MatchLabels: map[string]string{"zone": "nowhere"}}
 			c.L2Advertisements[0].Spec.NodeSelectors = []v1beta1.LabelSelector{nowhere}
 		},
-		reason.NodeExcluded: func(c *ctl.Cluster) { c.Nodes[0].Labels[api.LabelExcludeNode] = "" },
-		reason.NodeDrained: func(c *ctl.Cluster) {
+		reason.NodeExcluded: func(c *cluster.State) { c.Nodes[0].Labels[api.LabelExcludeNode] = "" },
+		reason.NodeDrained: func(c *cluster.State) {
 			c.Nodes[0].Annotations = map[string]string{api.AnnotationDrain: "true"}
 		},
-		reason.NodeNetworkUnavailable: func(c *ctl.Cluster) {
+		reason.NodeNetworkUnavailable: func(c *cluster.State) {
 			c.Nodes[0].Status.Conditions = []corev1.NodeCondition{
 				{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue},
 			}
 		},
-		reason.NodeLacksIP: func(c *ctl.Cluster) {
+		reason.NodeLacksIP: func(c *cluster.State) {
 			c.Services[0].Status.Conditions = []metav1.Condition{{Type: "192.0.2.1.host.heraldlb.io/deleted"}}
 		},
-		reason.NodeNoEndpoint: func(c *ctl.Cluster) {
+		reason.NodeNoEndpoint: func(c *cluster.State) {
 			c.Services[0].Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 			c.EndpointSlices[0].Endpoints[0].NodeName = new("node2")
 		},
-		reason.NodeNoInterface: func(c *ctl.Cluster) { c.L2Advertisements[0].Spec.Interfaces = []string{"eth9"} },
-		reason.NodeNotAlive: func(c *ctl.Cluster) {
-			c.Pods = slices.DeleteFunc(c.Pods, func(p ctl.ComponentPod) bool { return p.Pod == "herald-speaker-1" })
+		reason.NodeNoInterface: func(c *cluster.State) { c.L2Advertisements[0].Spec.Interfaces = []string{"eth9"} },
+		reason.NodeNotAlive: func(c *cluster.State) {
+			c.Pods = slices.DeleteFunc(c.Pods, func(p cluster.ComponentPod) bool { return p.Pod == "herald-speaker-1" })
 		},
-		reason.NodeNoPeer: func(c *ctl.Cluster) {
+		reason.NodeNoPeer: func(c *cluster.State) {
 			c.BGPAdvertisements = []*v1beta1.BGPAdvertisement{{ObjectMeta: c.L2Advertisements[0].ObjectMeta}}
 			c.L2Advertisements = nil
 		},
@@ -123,13 +123,9 @@ func failures(subject reason.Subject) []reason.Info {
 }
 
 // singleNode returns a healthy cluster whose only node announces Service shop/web.
-func singleNode(t *testing.T) *ctl.Cluster {
+func singleNode(t *testing.T) *cluster.State {
 	t.Helper()
-	archive, err := txtar.ParseFile("testdata/outside-subnet.txtar")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := read(t, threeNodes(t)+"---\n"+string(archive.Files[1].Data), []string{"status"})
+	c := readCase(t, "cli/testdata/outside-subnet.txtar")
 	c.Nodes = c.Nodes[:1]
 	c.States[0].Status.Subnets = nil
 	return c

@@ -18,10 +18,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/balance"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // Move is a requested handover of a Service's VIPs from one node to another.
@@ -242,18 +242,13 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 }
 
 // readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a part.
-func readOwners(ctx context.Context, c client.Client, namespace string, id model.Part) ([]string, error) {
-	key := id.Service
-	ofService := client.MatchingLabels{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
-	statuses := &v1beta1.ServiceL2StatusList{}
-	r := &reader{from: c, cluster: &Cluster{Namespace: namespace}}
-	r.store(statuses, c.List(ctx, statuses, client.InNamespace(namespace), ofService))
-	if r.err != nil {
-		return nil, r.err
+func readOwners(ctx context.Context, from client.Client, namespace string, id model.Part) ([]string, error) {
+	c, err := cluster.ReadL2Statuses(ctx, from, namespace, id.Service)
+	if err != nil {
+		return nil, err
 	}
-	r.cluster.L2Statuses = r.objs.L2Statuses
 	var nodes []string
-	for _, o := range r.cluster.owners()[id] {
+	for _, o := range reportedOwners(c)[id] {
 		nodes = append(nodes, o.node)
 	}
 	return nodes, nil

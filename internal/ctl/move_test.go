@@ -19,10 +19,11 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/ctltest"
 )
 
-// mover is an API server whose speakers grant a request a little later.
-type mover struct {
+// moveServer is an API server whose speakers grant a request a little later.
+type moveServer struct {
 	owner     string
 	after     time.Duration // until a request is granted; 0: never
 	refuse    error
@@ -31,7 +32,7 @@ type mover struct {
 	to        string
 }
 
-func (m *mover) answer(r *http.Request) (any, error) {
+func (m *moveServer) handle(r *http.Request) (any, error) {
 	if r.Method == http.MethodGet {
 		return m.list(r.URL.Path, r.URL.Query())
 	}
@@ -39,7 +40,7 @@ func (m *mover) answer(r *http.Request) (any, error) {
 	return map[string]any{}, errors.Join(err, m.patch(r.URL.Path, patch))
 }
 
-func (m *mover) patch(path string, patch []byte) error {
+func (m *moveServer) patch(path string, patch []byte) error {
 	if m.refuse != nil {
 		return m.refuse
 	}
@@ -59,7 +60,7 @@ func (m *mover) patch(path string, patch []byte) error {
 	return nil
 }
 
-func (m *mover) list(path string, params url.Values) (any, error) {
+func (m *moveServer) list(path string, params url.Values) (any, error) {
 	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" ||
 		!strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
 		return nil, errors.New("asked for " + path + " with " + params.Encode())
@@ -81,22 +82,22 @@ func TestApplyMove(t *testing.T) {
 		`{"metadata":{"annotations":{"heraldlb.io/l2-move-to":null}}}`
 	other := strings.NewReplacer("shop/services/web", "bank/services/api")
 	for name, tc := range map[string]struct {
-		api     mover
+		api     moveServer
 		with    []model.ServiceKey
 		err     string
 		patches []string
 	}{
-		"granted": {api: mover{owner: "n1", after: time.Second}, patches: []string{request, end}},
+		"granted": {api: moveServer{owner: "n1", after: time.Second}, patches: []string{request, end}},
 		"shared with another namespace, which must ask, too": {
-			api: mover{owner: "n1", after: time.Second}, with: []model.ServiceKey{key("bank/api")},
+			api: moveServer{owner: "n1", after: time.Second}, with: []model.ServiceKey{key("bank/api")},
 			patches: []string{request, other.Replace(request), end, other.Replace(end)},
 		},
 		"not granted": {
-			api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`,
+			api: moveServer{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`,
 			patches: []string{request, end},
 		},
 		"not allowed": {
-			api: mover{refuse: apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", nil)},
+			api: moveServer{refuse: apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", nil)},
 			err: "requires permission to patch Services",
 		},
 	} {
@@ -105,7 +106,7 @@ func TestApplyMove(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				move := move
 				move.With = tc.with
-				err := ctl.ApplyMove(t.Context(), clientOf(t, tc.api.answer), "lb", move, now)
+				err := ctl.ApplyMove(t.Context(), ctltest.NewClient(t, tc.api.handle), "lb", move, now)
 				switch {
 				case tc.err == "" && err != nil:
 					t.Error(err)

@@ -25,7 +25,7 @@ const otherClassCluster = `---
 `
 
 // status warns about a Service of another class only if it shows an IP from a pool, and nothing is known to serve it.
-func TestOtherClass(t *testing.T) {
+func TestStatusWarnsAboutOtherClass(t *testing.T) {
 	t.Parallel()
 	const (
 		other     = "type: LoadBalancer, loadBalancerClass: example.com/other"
@@ -75,7 +75,7 @@ func TestOtherClass(t *testing.T) {
 			t.Parallel()
 			service := fmt.Sprintf("{apiVersion: v1, kind: Service, metadata: {name: gateway, namespace: shop}, "+
 				"spec: {%s}, status: {%s}}", test.spec, test.status)
-			c := read(t, threeNodes(t)+otherClassCluster+service, []string{"status"})
+			c := read(t, threeNodes(t)+otherClassCluster+service)
 			c.LBClass = test.heraldClass
 			var got string
 			for _, warning := range ctl.NewView(c).Status().Warnings {

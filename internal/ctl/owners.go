@@ -169,8 +169,8 @@ func (v *View) newShare(node model.NodeName) *NodeShare {
 	return share
 }
 
-// PrintOwners writes the VIP groups and the nodes' shares as table, wide, json or yaml.
-func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format string) error {
+// PrintOwners writes the VIP groups and the nodes' shares in the given format.
+func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format Format) error {
 	err := table[Ownership]{
 		titles: []string{"ADDRESSES", "SERVICES", "NODE", "INTERFACES", "COULD TAKE OVER"},
 		cells: func(o *Ownership, limit int) []string {
@@ -184,7 +184,8 @@ func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format strin
 			}
 		},
 	}.print(w, format, list, map[string]any{"owners": list, "nodes": shares})
-	if err != nil || !humanReadable(format) {
+	// Without headers, the second table would look like more rows of the first.
+	if err != nil || format.Encode != nil || format.NoHeaders {
 		return err
 	}
 	fmt.Fprintln(w)
@@ -192,7 +193,7 @@ func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format strin
 }
 
 // printShares writes the table of nodes, and below it which speakers cannot reach others.
-func printShares(w io.Writer, shares []NodeShare, format string) error {
+func printShares(w io.Writer, shares []NodeShare, format Format) error {
 	titles := []string{"NODE", "ADDRESSES"}
 	if slices.ContainsFunc(shares, func(s NodeShare) bool { return s.Connections != nil }) {
 		titles = append(titles, "HANDOFF CONNECTIONS")

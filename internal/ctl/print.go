@@ -3,7 +3,6 @@
 package ctl
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -12,24 +11,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/heraldlb/herald/internal/core/prose"
 )
 
-// CheckOutput returns an error unless the Print functions know the format. Commands call it before they read the
-// cluster.
-func CheckOutput(format string) error {
-	switch format {
-	case "table", "wide", "json", "yaml":
-		return nil
-	}
-	return fmt.Errorf("output %q is unknown: use -o table, wide, json or yaml", format)
-}
-
-// humanReadable reports whether an output format is text for people, as opposed to json and yaml.
-func humanReadable(format string) bool {
-	return format == "table" || format == "wide"
+// Format selects how a report is printed. The zero value is human-readable text.
+type Format struct {
+	// Encode, if set, writes the report's data instead of text. The data encodes as a JSON object.
+	Encode func(w io.Writer, data any) error
+	// Wide adds columns to tables, and shows more of the lists in their cells.
+	Wide bool
+	// NoHeaders prints only the rows of a table.
+	NoHeaders bool
 }
 
 // How many items of a list one cell of a table shows.
@@ -46,19 +38,21 @@ type table[T any] struct {
 	cells func(row *T, limit int) []string
 }
 
-// print writes rows as a table or, if the format is json or yaml, encodes data.
-func (t table[T]) print(w io.Writer, format string, rows []T, data map[string]any) error {
-	if !humanReadable(format) {
-		return encode(w, format, data)
+// print writes rows as a table or, if the format has an encoder, encodes data.
+func (t table[T]) print(w io.Writer, format Format, rows []T, data map[string]any) error {
+	if format.Encode != nil {
+		return format.Encode(w, data)
 	}
 	titles := t.titles
 	limit := cellItems
-	if format == "wide" {
+	if format.Wide {
 		titles = slices.Concat(titles, t.wideTitles)
 		limit = wideCellItems
 	}
 	tabs := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
-	fmt.Fprintln(tabs, strings.Join(titles, "\t"))
+	if !format.NoHeaders {
+		fmt.Fprintln(tabs, strings.Join(titles, "\t"))
+	}
 	for i := range rows {
 		cells := t.cells(&rows[i], limit)[:len(titles)]
 		for j := range cells {
@@ -67,24 +61,6 @@ func (t table[T]) print(w io.Writer, format string, rows []T, data map[string]an
 		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
 	}
 	return tabs.Flush()
-}
-
-// encode writes data as json or yaml.
-func encode(w io.Writer, format string, data any) error {
-	switch format {
-	case "json":
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		return enc.Encode(data)
-	case "yaml":
-		text, err := yaml.Marshal(data)
-		if err != nil {
-			return err
-		}
-		_, err = w.Write(text)
-		return err
-	}
-	return CheckOutput(format)
 }
 
 // aligned indents lines, and aligns their tab-separated columns.

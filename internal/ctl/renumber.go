@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // Renumbering is the effect of a change of pools on the Services that have an IP. It has their names.
@@ -26,15 +27,15 @@ type Renumbering struct {
 	Restored []string
 }
 
-// Renumbering runs the allocator on next, which is the cluster with another configuration. It leaves out the Services
+// PlanRenumbering runs the allocator on next, which is c with another configuration. It leaves out the Services
 // that Herald would not touch.
-func (c *Cluster) Renumbering(next *Cluster) Renumbering {
+func PlanRenumbering(c, next *cluster.State) Renumbering {
 	pools := next.Pools
 	var r Renumbering
 	if len(pools) == 0 && len(c.Pools) == 0 {
 		return r
 	}
-	poolIPs := c.PoolIPs()
+	poolIPs := PoolIPs(c)
 	v := NewView(next)
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
@@ -72,10 +73,10 @@ func onlyReturns(d *ipam.Decision) bool {
 //
 // It checks the edited advertisements both as they are written, and as they take effect: if the controller rejects an
 // edit, the accepted version may not select the new pools.
-func (c *Cluster) LosingAdvertisement(next *Cluster) (names []string) {
+func LosingAdvertisement(c, next *cluster.State) (names []string) {
 	before := NewView(c)
 	written := NewView(next)
-	effective := NewView(next.withAcceptedAdvertisements(c))
+	effective := NewView(withAcceptedAdvertisements(next, c))
 	for i := range written.snap.Services {
 		svc := &written.snap.Services[i]
 		if len(svc.Assigned) == 0 || svc.Deleting {
@@ -89,7 +90,7 @@ func (c *Cluster) LosingAdvertisement(next *Cluster) (names []string) {
 }
 
 // withAcceptedAdvertisements returns a copy of c whose advertisements have the status that they have in live.
-func (c *Cluster) withAcceptedAdvertisements(live *Cluster) *Cluster {
+func withAcceptedAdvertisements(c, live *cluster.State) *cluster.State {
 	out := *c
 	out.L2Advertisements = mergeByName(c.L2Advertisements, live.L2Advertisements,
 		func(to, from *v1beta1.L2Advertisement) { to.Status = from.Status })
@@ -151,7 +152,7 @@ func (s IPSet) Contains(ip netip.Addr) bool {
 }
 
 // PoolIPs returns the IPs of the cluster's pools as the allocator sees them, including DHCP leases and IPv6 prefixes.
-func (c *Cluster) PoolIPs() IPSet {
+func PoolIPs(c *cluster.State) IPSet {
 	var ips IPSet
 	for _, pool := range NewView(c).snap.Pools {
 		ips = append(ips, pool.Ranges...)

@@ -406,7 +406,7 @@ func (s *Status) checkParts(v *View, key model.ServiceKey, announced map[model.P
 func (v *View) announcedParts() map[model.Part]bool {
 	out := map[model.Part]bool{}
 	for _, s := range v.cluster.L2Statuses {
-		if v.cluster.answers(s) {
+		if claimsOwnership(v.cluster, s) {
 			out[partOf(s)] = true
 		}
 	}

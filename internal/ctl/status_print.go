@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// PrintStatus writes the status as table (text for people), json or yaml.
-func PrintStatus(w io.Writer, s *Status, format string) error {
-	if !humanReadable(format) {
-		return encode(w, format, s)
+// PrintStatus writes the status in the given format.
+func PrintStatus(w io.Writer, s *Status, format Format) error {
+	if format.Encode != nil {
+		return format.Encode(w, s)
 	}
 	text := fmt.Sprintf("Herald in namespace %s: %s\n\n", s.Namespace, s.headline())
 	text += aligned(s.summaryLines())

@@ -31,6 +31,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -327,7 +328,7 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 	bgp.Plan(&snap, plan.Self, plan.BGP, bgp.Inputs{})
 	ruleset.NewInputs(&snap, &plan, nil)
 
-	view := ctl.NewView(&ctl.Cluster{
+	view := ctl.NewView(&cluster.State{
 		Namespace:         "herald",
 		Services:          c.Services,
 		EndpointSlices:    c.EndpointSlices,

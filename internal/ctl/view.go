@@ -19,12 +19,13 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // View is a Cluster together with the planners' results for it. It has the facts that the commands share.
 type View struct {
-	cluster  *Cluster
+	cluster  *cluster.State
 	snap     model.Snapshot
 	problems []snapshot.Problem // objects that are invalid, or that have a warning
 	ipam     ipam.Result
@@ -65,15 +66,15 @@ type sessionID struct{ node, peer string }
 type placement struct{ component, node string }
 
 // NewView runs the planners on a cluster. The cluster must not change afterwards.
-func NewView(c *Cluster) *View {
-	v := &View{cluster: c, reportedOwners: c.owners()}
+func NewView(c *cluster.State) *View {
+	v := &View{cluster: c, reportedOwners: reportedOwners(c)}
 	v.buildIndexes()
-	v.snap, v.problems = c.snapshot(v.objects)
+	v.snap, v.problems = buildSnapshot(c, v.objects)
 	v.ipam = dynamic.Plan(v.snap).Result
 	v.announce = announce.Plan(&v.snap, "")
-	v.addReports(snapshot.Reports(c.objects()))
+	v.addReports(snapshot.Reports(objectsOf(c)))
 	v.outcomes = sync.OnceValue(func() *announce.Outcomes {
-		reports := snapshot.Reports(c.objects())
+		reports := snapshot.Reports(objectsOf(c))
 		reports.Forget(v.dead)
 		return v.announce.Outcomes(&reports)
 	})

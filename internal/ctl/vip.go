@@ -34,7 +34,7 @@ const unreachableCauses = "the node is down, speaker vip has stopped, or a firew
 func (s *Status) checkControlPlane(v *View) {
 	c := ControlPlane{Nodes: []string{}}
 	warned := map[string]bool{} // unreachable nodes that have a warning already
-	for _, state := range v.cluster.speakerStates() {
+	for _, state := range speakerStates(v.cluster) {
 		node := state.Labels[api.LabelNodeName]
 		report := state.Status.ControlPlane
 		if report == nil {
@@ -101,10 +101,10 @@ func VIPProblems(s *controlplane.Status) (out []Finding) {
 	return out
 }
 
-// PrintVIP writes one node's status of the control-plane VIP as table (text for people), json or yaml.
-func PrintVIP(w io.Writer, s *controlplane.Status, format string) error {
-	if !humanReadable(format) {
-		return encode(w, format, s)
+// PrintVIP writes one node's status of the control-plane VIP in the given format.
+func PrintVIP(w io.Writer, s *controlplane.Status, format Format) error {
+	if format.Encode != nil {
+		return format.Encode(w, s)
 	}
 	text := fmt.Sprintf("Control plane at %s, as %s sees it\n\n", enumerate(s.Addresses, 2), s.Nodes[0].Name)
 	text += aligned(vipNodeLines(s))

@@ -35,6 +35,11 @@ func (e Exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 func Run(ctx context.Context, cmd *cobra.Command) (code int) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	return Execute(ctx, cmd)
+}
+
+// Execute runs a command, prints its error, and returns the exit code.
+func Execute(ctx context.Context, cmd *cobra.Command) (code int) {
 	cmd.SilenceUsage = true
 	cmd.SilenceErrors = true
 	if err := cmd.ExecuteContext(ctx); err != nil {

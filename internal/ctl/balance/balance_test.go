@@ -83,7 +83,7 @@ func applyMoves(
 }
 
 // Siblings are spread even if that leaves the load uneven, and then they stay.
-func TestSiblings(t *testing.T) {
+func TestSiblingsAreSpread(t *testing.T) {
 	t.Parallel()
 	nodes := []model.NodeName{"a", "b", "c"}
 	var keys []netip.Addr

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 const addressesLong = `Lists LoadBalancer IPs with their Services, pools and announcing nodes.
@@ -17,11 +18,12 @@ SINCE is when the IP was assigned; "<TIME" means at or before TIME. "-" means no
 -o wide adds interfaces, sharing keys, reasons and quotas.`
 
 const addressesExample = `  heraldctl addresses -n shop --pool web
+  heraldctl addresses -o jsonpath='{.addresses[*].address}'
   heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'`
 
 func addressesCommand(s *source) *cobra.Command {
 	var f ctl.Filter
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:     "addresses",
 		Aliases: []string{"address", "addr"},
@@ -30,11 +32,11 @@ func addressesCommand(s *source) *cobra.Command {
 		Example: addressesExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, output, model.ServiceKey{})
+			v, err := s.view(cmd, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
-			f.Namespace = s.namespace
+			f.Namespace = s.namespaceFilter()
 			list, err := v.Addresses(f)
 			if err != nil {
 				return err
@@ -47,8 +49,9 @@ func addressesCommand(s *source) *cobra.Command {
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Pool, "pool", "", "filter by IPAddressPool")
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, wide, json or yaml")
-	completeFlag(cmd, "pool", s.complete(ctl.Pools))
+	s.addAllNamespacesFlag(cmd)
+	addTableFlags(cmd, &output)
+	completeFlag(cmd, "pool", s.complete(cluster.Pools))
 	return cmd
 }
 

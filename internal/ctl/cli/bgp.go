@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 func bgpCommand(s *source) *cobra.Command {
@@ -23,13 +24,12 @@ func bgpCommand(s *source) *cobra.Command {
 }
 
 // addBGPFlags adds the flags that all bgp commands have.
-func addBGPFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter, output *string) {
+func addBGPFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter) {
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
 	cmd.Flags().StringVar(&f.Peer, "peer", "", "filter by BGPPeer")
-	cmd.Flags().StringVarP(output, "output", "o", "table", "table, wide, json or yaml")
-	completeFlag(cmd, "node", s.complete(ctl.Nodes))
-	completeFlag(cmd, "peer", s.complete(ctl.Peers))
+	completeFlag(cmd, "node", s.complete(cluster.Nodes))
+	completeFlag(cmd, "peer", s.complete(cluster.Peers))
 }
 
 const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and expected), BFD state and error.
@@ -37,7 +37,7 @@ const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and ex
 
 func sessionsCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:     "sessions",
 		Short:   "List BGP sessions",
@@ -45,7 +45,7 @@ func sessionsCommand(s *source) *cobra.Command {
 		Example: `  heraldctl bgp sessions --peer tor1`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, output, model.ServiceKey{})
+			v, err := s.view(cmd, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,9 @@ func sessionsCommand(s *source) *cobra.Command {
 			return ctl.PrintSessions(cmd.OutOrStdout(), list, output)
 		},
 	}
-	addBGPFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f)
+	s.addAllNamespacesFlag(cmd)
+	addTableFlags(cmd, &output)
 	return cmd
 }
 
@@ -72,24 +74,25 @@ If SESSION is down, the router does not have the route.`
 
 func routesCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:               "routes [NAMESPACE/NAME]",
 		Short:             "List advertised routes",
 		Long:              routesLong,
 		Example:           `  heraldctl bgp routes shop/web --node node1`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			f.Service, err = s.optionalServiceKey(args)
 			if err != nil {
 				return err
 			}
-			v, err := s.view(cmd, output, f.Service)
+			v, err := s.view(cmd, f.Service)
 			if err != nil {
 				return err
 			}
+			f.Namespace = s.namespaceFilter()
 			list, err := v.BGPRoutes(f)
 			if err != nil {
 				return err
@@ -101,7 +104,9 @@ func routesCommand(s *source) *cobra.Command {
 			return ctl.PrintRoutes(cmd.OutOrStdout(), list, output)
 		},
 	}
-	addBGPFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f)
+	s.addAllNamespacesFlag(cmd)
+	addTableFlags(cmd, &output)
 	return cmd
 }
 
@@ -110,21 +115,21 @@ would break its connections.`
 
 func explainBGPCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:               "explain NAMESPACE/NAME",
 		Short:             "Diagnose a Service's BGP routes",
 		Long:              explainBGPLong,
 		Example:           `  heraldctl bgp explain shop/web`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			f.Service, err = s.serviceKey(args[0])
 			if err != nil {
 				return err
 			}
-			v, err := s.view(cmd, output, f.Service)
+			v, err := s.view(cmd, f.Service)
 			if err != nil {
 				return err
 			}
@@ -135,6 +140,7 @@ func explainBGPCommand(s *source) *cobra.Command {
 			return ctl.PrintBGPExplanation(cmd.OutOrStdout(), explanation, output)
 		},
 	}
-	addBGPFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f)
+	addOutputFlag(cmd, &output)
 	return cmd
 }

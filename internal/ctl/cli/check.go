@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
 )
@@ -25,33 +26,34 @@ const checkExample = `  heraldctl check shop/web
   heraldctl check --from cluster.yaml`
 
 func checkCommand(s *source) *cobra.Command {
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:               "check [NAMESPACE/NAME]",
 		Short:             "Test connectivity from this host to Services",
 		Long:              checkLong,
 		Example:           checkExample,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runCheck(cmd, s, args, output)
 		},
 	}
 	s.addFromFlag(cmd)
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
+	s.addAllNamespacesFlag(cmd)
+	addOutputFlag(cmd, &output)
 	return cmd
 }
 
-func runCheck(cmd *cobra.Command, s *source, args []string, output string) error {
+func runCheck(cmd *cobra.Command, s *source, args []string, output ctl.Format) error {
 	key, err := s.optionalServiceKey(args)
 	if err != nil {
 		return err
 	}
-	v, err := s.view(cmd, output, key)
+	v, err := s.view(cmd, key)
 	if err != nil {
 		return err
 	}
-	checks, err := v.Check(cmd.Context(), netcheck.Host{}, s.namespace, key)
+	checks, err := v.Check(cmd.Context(), netcheck.Host{}, s.namespaceFilter(), key)
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 // A script gets the steps as JSON, and an exit code. The Service has no address, so nothing is sent.
-func TestCheckForScripts(t *testing.T) {
+func TestCheckJSONAndExitCode(t *testing.T) {
 	t.Parallel()
-	waiting, _, _ := strings.Cut(dumped, "  status:")
+	waiting, _, _ := strings.Cut(sampleDump, "  status:")
 	file := filepath.Join(t.TempDir(), "dump.yaml")
 	if err := os.WriteFile(file, []byte(waiting), 0o600); err != nil {
 		t.Fatal(err)

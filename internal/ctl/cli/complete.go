@@ -4,32 +4,43 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // complete returns a shell completion with the names of one kind in the cluster. After an error it completes nothing.
-func (s *source) complete(kind ctl.Kind) cobra.CompletionFunc {
+func (s *source) complete(kind cluster.Kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		if kind == ctl.Services && len(args) > 0 { // commands take only one Service
+		if kind == cluster.Services && len(args) > 0 { // commands take only one Service
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), ctl.BestEffortTimeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), cluster.BestEffortTimeout)
 		defer cancel()
 		api, err := s.connect()
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		names, err := ctl.Names(ctx, api, kind, s.namespace)
+		names, err := cluster.Names(ctx, api, kind, s.namespace)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
+}
+
+// completeContexts completes the names of the kubeconfig's contexts.
+func (s *source) completeContexts(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	kubeconfig, err := s.configFlags.ToRawKubeConfigLoader().RawConfig()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return slices.Sorted(maps.Keys(kubeconfig.Contexts)), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completeFlag registers the completion for the value of a flag. It panics if the command has no such flag.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
@@ -35,7 +36,7 @@ func drainCommand(s *source) *cobra.Command {
 		Example: `  heraldctl drain node2 --wait
   heraldctl drain node2 --undo`,
 		Args:              oneArgument("specify one node: heraldctl drain NODE"),
-		ValidArgsFunction: s.complete(ctl.Nodes),
+		ValidArgsFunction: s.complete(cluster.Nodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			api, err := s.connect()
 			if err != nil {

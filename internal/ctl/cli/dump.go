@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 const dumpLong = `Writes the cluster's state to a new FILE or standard output, for use with --from.
@@ -43,7 +43,7 @@ func dumpCommand(s *source) *cobra.Command {
 			}
 			printNotes(cmd, c)
 			var b bytes.Buffer
-			if err := ctl.Write(&b, c, cmp.Or(format, formatOf(file))); err != nil {
+			if err := cluster.Write(&b, c, cmp.Or(format, formatOf(file))); err != nil {
 				return err
 			}
 			if file == "" {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // explainCommand accepts "explain NAME" as a short form of "explain service NAME".
@@ -19,7 +20,7 @@ func explainCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "explain",
 		Short:             "Explain the state of a Service",
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				return explainService(cmd, s, args[0])
@@ -49,7 +50,7 @@ func explainServiceCommand(s *source) *cobra.Command {
 		Long:              explainServiceLong,
 		Example:           explainServiceExample,
 		Args:              oneArgument("specify one Service: heraldctl explain service NAMESPACE/NAME"),
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return explainService(cmd, s, args[0])
 		},

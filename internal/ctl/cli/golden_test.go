@@ -1,102 +1,92 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl_test
+package cli
 
 import (
 	"bytes"
+	"context"
 	"flag"
 	"fmt"
-	"io"
-	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
 
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/charts"
+	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/program"
 )
 
-var update = flag.Bool("update", false, "write the actual output into the cases")
+var update = flag.Bool("update", false, "rewrite the expected output in testdata")
 
-// now is the time of the snapshot.
-var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+// startTime is the fake clock's time when a command starts.
+var startTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// TestCases runs testdata/*.txtar. Each file has a sentence on top, then
-// sections: one or more named cluster, whose objects are in an API server, and
-// for each command a section named as on the command line, with its output:
+// interruptAfter is when a command that is still waiting gets a Ctrl-C, on the fake clock.
+const interruptAfter = withdrawalTimeout + 5*time.Second
+
+// TestGolden runs the command lines in testdata/*.txtar against a fake API server. A file starts with a description,
+// followed by these sections:
 //
-//	-- three nodes --               stands for the objects of three-nodes.yaml
-//	-- cluster --                   YAML, as kubectl apply takes it
-//	-- explain service shop/web --
-//	-- addresses -o wide --
+//	-- three nodes --         adds the objects in three-nodes.yaml
+//	-- cluster --             adds the objects in this section
+//	-- addresses -o wide --   any other title is a command line, and the section is its expected output
 //
-// Each command also runs on a dump in both formats, and must give the same output.
-func TestCases(t *testing.T) {
+// Command lines are split at spaces, without quoting. The output is stdout and stderr, plus the exit code unless it is
+// 0. Each command gets a fresh cluster. A command that supports --from must print the same for a dump of that cluster.
+func TestGolden(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txtar")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no cases: %v", err)
+		t.Fatalf("no golden files: %v", err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
 			t.Parallel()
-			runCase(t, file)
+			runGoldenFile(t, file)
 		})
 	}
 }
 
-func runCase(t *testing.T, file string) {
+func runGoldenFile(t *testing.T, file string) {
 	t.Helper()
 	archive, err := txtar.ParseFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.TrimSpace(string(archive.Comment)) == "" {
-		t.Error("the case has no sentence on top")
-	}
-	var objects strings.Builder
+	var objects []string
 	commands := 0
-	for i := range archive.Files {
-		f := &archive.Files[i]
-		if f.Name == "cluster" || f.Name == "three nodes" {
-			objects.WriteString("---\n" + string(f.Data))
-			if f.Name == "three nodes" {
-				objects.WriteString(threeNodes(t))
+	for i, section := range archive.Files {
+		switch section.Name {
+		case "three nodes":
+			objects = append(objects, threeNodes(t))
+		case "cluster":
+			objects = append(objects, string(section.Data))
+		default:
+			commands++
+			got := runGoldenCommand(t, strings.Join(objects, "---\n"), strings.Fields(section.Name))
+			archive.Files[i].Data = []byte(got)
+			if diff := cmp.Diff(string(section.Data), got); diff != "" && !*update {
+				t.Errorf("%s (-want +got):\n%s", section.Name, diff)
 			}
-			continue
-		}
-		commands++
-		args := strings.Fields(f.Name)
-		live := read(t, objects.String(), args)
-		got := runCommand(t, live, args)
-		checkDumps(t, live, args, got)
-		if *update {
-			f.Data = []byte(got)
-		} else if diff := cmp.Diff(string(f.Data), got); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", f.Name, diff)
 		}
 	}
-	if commands == 0 {
-		t.Error("the case has no command")
+	if commands == 0 || len(bytes.TrimSpace(archive.Comment)) == 0 {
+		t.Error("the file needs a description and at least one command")
 	}
 	if *update {
 		if err := os.WriteFile(file, txtar.Format(archive), 0o600); err != nil {
 			t.Fatal(err)
-		}
-	}
-}
-
-// checkDumps runs a command on dumps of the cluster in both formats, and expects the output for the live cluster.
-func checkDumps(t *testing.T, live *ctl.Cluster, args []string, want string) {
-	t.Helper()
-	for _, format := range []string{"yaml", "json"} {
-		if diff := cmp.Diff(want, runCommand(t, reload(t, live, format), args)); diff != "" {
-			t.Errorf("%s: a dump in %s gives other output (-live +dump):\n%s", args, format, diff)
 		}
 	}
 }
@@ -110,195 +100,111 @@ func threeNodes(t *testing.T) string {
 	return string(data)
 }
 
-// read reads the cluster as the command of that name does.
-func read(t *testing.T, objects string, args []string) *ctl.Cluster {
+// clientsSection matches the part of explain's output that comes from the speakers' metrics, which a dump lacks.
+var clientsSection = regexp.MustCompile(`\nClients\n(  .*\n)+`)
+
+// runGoldenCommand returns the output of a command line, and checks that dumps give the same output.
+func runGoldenCommand(t *testing.T, objects string, args []string) string {
 	t.Helper()
-	opt := ctl.ReadOptions{Now: now, Operations: args[0] == "status"}
-	if args[0] == "explain" {
-		opt.Also = key(args[2])
+	server := ctltest.NewServer(t, objects)
+	server.OnPatch = fakeSpeakers{server}.onPatch
+	live := execute(t, server, args...)
+	if !acceptsDump(args) {
+		return live
 	}
-	c, err := ctl.Read(t.Context(), newFakeServer(t, objects), opt)
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"dump.yaml", "dump.json"} {
+		file := filepath.Join(t.TempDir(), name)
+		execute(t, server, "dump", file)
+		got := execute(t, server, slices.Concat(args, []string{"--from", file})...)
+		if diff := cmp.Diff(clientsSection.ReplaceAllString(live, ""), got); diff != "" {
+			t.Errorf("%s --from %s (-live +dump):\n%s", args, name, diff)
+		}
 	}
-	return c
+	return live
 }
 
-// reload sends the cluster through a file.
-func reload(t *testing.T, c *ctl.Cluster, format string) *ctl.Cluster {
+// acceptsDump reports whether --from can be added to a command line.
+func acceptsDump(args []string) bool {
+	s := newSource(charts.Build{})
+	cmd, flags, err := rootCommand(s).Find(args)
+	if err != nil || cmd.ParseFlags(flags) != nil {
+		return false
+	}
+	return cmd.Flag("from") != nil && s.changedClusterFlag(cmd) == ""
+}
+
+// execute runs heraldctl against the server, on a fake clock, and returns its output and exit code as text.
+func execute(t *testing.T, server *ctltest.Server, args ...string) string {
 	t.Helper()
-	var b bytes.Buffer
-	if err := ctl.Write(&b, c, format); err != nil {
-		t.Fatal(err)
+	s := newSource(charts.Build{})
+	s.configFlags.WrapConfigFn = func(cfg *rest.Config) *rest.Config {
+		cfg.Transport = ctltest.Handler(server.Handle)
+		return cfg
 	}
-	out, err := ctl.Load(&b)
-	if err != nil {
-		t.Fatal(err)
+	cmd := rootCommand(s)
+	*s.configFlags.KubeConfig = "testdata/kubeconfig.yaml"
+	var out strings.Builder
+	cmd.SetArgs(args)
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	var code int
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(startTime))
+		ctx, cancel := context.WithTimeout(t.Context(), interruptAfter)
+		defer cancel()
+		code = program.Execute(ctx, cmd)
+	})
+	if out.Len() > 0 && !strings.HasSuffix(out.String(), "\n") {
+		out.WriteString("\n[no newline]\n")
 	}
-	return out
+	if code != 0 {
+		fmt.Fprintf(&out, "[exit code %d]\n", code)
+	}
+	return out.String()
 }
 
-func key(text string) model.ServiceKey {
-	ns, name, _ := strings.Cut(text, "/")
-	return model.ServiceKey{Namespace: ns, Name: name}
-}
+// fakeSpeakers completes moves and drains as soon as they are requested, by updating the speakers' reports.
+type fakeSpeakers struct{ server *ctltest.Server }
 
-// runCommand returns the output of a command, or its error.
-func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
-	t.Helper()
-	var b bytes.Buffer
-	var err error
-	switch args[0] {
-	case "explain":
-		err = ctl.NewView(c).Explain(&b, key(args[2]))
-	case "addresses":
-		f := ctl.Filter{}
-		output := "table"
-		for i := 1; i+1 < len(args); i += 2 {
-			switch args[i] {
-			case "-n":
-				f.Namespace = args[i+1]
-			case "--pool":
-				f.Pool = args[i+1]
-			case "-o":
-				output = args[i+1]
-			}
-		}
-		var list []ctl.Address
-		if list, err = ctl.NewView(c).Addresses(f); err == nil {
-			err = ctl.PrintAddresses(&b, list, output)
-		}
-	case "status":
-		output := "table"
-		if len(args) > 1 {
-			output = args[2]
-		}
-		s := ctl.NewView(c).Status()
-		err = ctl.PrintStatus(&b, &s, output)
-	case "bgp":
-		err = runBGP(&b, ctl.NewView(c), args[1:])
-	case "drain":
-		err = runDrain(&b, ctl.NewView(c), args[1], len(args) > 2)
-	case "migrate":
-		for _, warning := range ctl.NewView(c).TakeoverWarnings() {
-			printWarning(&b, warning)
-		}
-	case "l2":
-		err = runL2(&b, ctl.NewView(c), args[1:])
-	default:
-		t.Fatalf("no such command: %s", args[0])
+func (f fakeSpeakers) onPatch(o *unstructured.Unstructured) {
+	if request := o.GetAnnotations()[api.AnnotationL2MoveTo]; request != "" {
+		f.move(o, request)
 	}
-	if err != nil {
-		return "error: " + err.Error() + "\n"
-	}
-	return b.String()
-}
-
-// runDrain says whether heraldctl drain NODE [--wait] may begin or, if the node is drained already, how far it is.
-func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
-	if err := v.Drain(node).Check(wait); err != nil {
-		return err
-	}
-	if !v.Drain(node).Started() {
-		for _, warning := range v.Drain(node).Warnings() {
-			printWarning(w, warning)
-		}
-		_, err := fmt.Fprintln(w, "may begin")
-		return err
-	}
-	progress, err := v.Drain(node).Progress(wait)
-	if err == nil {
-		fmt.Fprintf(w, "%s Withdrawn: %v. Done: %v\n", progress.Text, progress.Withdrawn, progress.Done)
-	}
-	return err
-}
-
-func printWarning(w io.Writer, warning string) {
-	if warning != "" {
-		fmt.Fprintln(w, "warning:", warning)
+	if o.GetAnnotations()[api.AnnotationDrain] != "" {
+		f.drain(o.GetName())
 	}
 }
 
-// runL2 runs heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
-// what l2 move NS/NAME --to NODE [--ip IP] and l2 balance would do.
-func runL2(w io.Writer, v *ctl.View, args []string) error {
-	switch args[0] {
-	case "move":
-		var ip netip.Addr
-		if len(args) > 4 {
-			ip = netip.MustParseAddr(args[5])
-		}
-		moves, err := v.Moves(key(args[1]), ip, args[3])
-		printWarning(w, v.MoveWarning(moves...))
-		for _, m := range moves {
-			fmt.Fprintf(w, "%s from %s to %s\n", m.Subject(), m.From, m.To)
-		}
-		if err == nil && len(moves) == 0 {
-			fmt.Fprintln(w, "nothing to move")
-		}
-		return err
-	case "balance":
-		printWarning(w, v.MoveWarning(v.Balance()...))
-		for _, m := range v.Balance() {
-			fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
-		}
-		return nil
-	}
-	f := ctl.OwnersFilter{}
-	output := "table"
-	for i := 1; i+1 < len(args); i += 2 {
-		switch args[i] {
-		case "-n":
-			f.Namespace = args[i+1]
-		case "--node":
-			f.Node = args[i+1]
-		case "-o":
-			output = args[i+1]
+// move handles a request of the form "NODE TIME [IP]".
+func (f fakeSpeakers) move(service *unstructured.Unstructured, request string) {
+	words := strings.Fields(request)
+	for _, o := range f.server.Objects {
+		status := statusOf(o)
+		isService := status["serviceNamespace"] == service.GetNamespace() && status["serviceName"] == service.GetName()
+		isIP := len(words) < 3 || status["address"] == words[2]
+		if isService && isIP {
+			status["node"] = words[0]
 		}
 	}
-	list, err := v.Owners(f)
-	if err != nil {
-		return err
-	}
-	return ctl.PrintOwners(w, list, v.Shares(), output)
 }
 
-// runBGP runs heraldctl bgp sessions, routes and explain.
-func runBGP(w io.Writer, v *ctl.View, args []string) error {
-	f := ctl.BGPFilter{}
-	output := "table"
-	command := args[0]
-	if len(args)%2 == 0 { // NAMESPACE/NAME
-		f.Service = key(args[1])
-		args = args[1:]
-	}
-	for i := 1; i+1 < len(args); i += 2 {
-		switch args[i] {
-		case "--node":
-			f.Node = args[i+1]
-		case "--peer":
-			f.Peer = args[i+1]
-		case "-o":
-			output = args[i+1]
+func (f fakeSpeakers) drain(node string) {
+	f.server.Objects = slices.DeleteFunc(f.server.Objects, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() == "ServiceL2Status" && statusOf(o)["node"] == node
+	})
+	for _, o := range f.server.Objects {
+		status := statusOf(o)
+		if status == nil || o.GetLabels()[api.LabelNodeName] != node {
+			continue
+		}
+		status["drained"] = true
+		if rules, ok := status["rules"].(map[string]any); ok {
+			rules["idle"] = true
 		}
 	}
-	switch command {
-	case "sessions":
-		list, err := v.BGPSessions(f)
-		if err != nil {
-			return err
-		}
-		return ctl.PrintSessions(w, list, output)
-	case "explain":
-		explanation, err := v.ExplainBGP(f)
-		if err != nil {
-			return err
-		}
-		return ctl.PrintBGPExplanation(w, explanation, output)
-	}
-	list, err := v.BGPRoutes(f)
-	if err != nil {
-		return err
-	}
-	return ctl.PrintRoutes(w, list, output)
+}
+
+func statusOf(o *unstructured.Unstructured) map[string]any {
+	status, _ := o.Object["status"].(map[string]any)
+	return status
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
@@ -163,7 +164,7 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		fmt.Fprintln(installer.Out)
 		_ = explainService(cmd, d.source, key.String()) // best effort
 		fmt.Fprintln(installer.Out)
-		_ = runCheck(cmd, d.source, []string{key.String()}, "table")
+		_ = runCheck(cmd, d.source, []string{key.String()}, ctl.Format{})
 	})
 	if errors.Is(err, install.ErrUnreachable) {
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")

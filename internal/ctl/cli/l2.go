@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 const l2Long = `Each L2 VIP has one owner: the node that answers ARP and NDP for it. Moving a VIP breaks most
@@ -34,7 +35,7 @@ const ownersLong = `Lists each VIP's owner, the nodes that could take over, and 
 
 func ownersCommand(s *source) *cobra.Command {
 	var f ctl.OwnersFilter
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:     "owners",
 		Short:   "List VIP owners",
@@ -42,11 +43,11 @@ func ownersCommand(s *source) *cobra.Command {
 		Example: `  heraldctl l2 owners --node node1`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, output, model.ServiceKey{})
+			v, err := s.view(cmd, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
-			f.Namespace = s.namespace
+			f.Namespace = s.namespaceFilter()
 			list, err := v.Owners(f)
 			if err != nil {
 				return err
@@ -56,8 +57,9 @@ func ownersCommand(s *source) *cobra.Command {
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
-	completeFlag(cmd, "node", s.complete(ctl.Nodes))
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, wide, json or yaml")
+	completeFlag(cmd, "node", s.complete(cluster.Nodes))
+	s.addAllNamespacesFlag(cmd)
+	addTableFlags(cmd, &output)
 	return cmd
 }
 
@@ -79,14 +81,14 @@ func moveCommand(s *source) *cobra.Command {
 		Long:              moveLong,
 		Example:           moveExample,
 		Args:              oneArgument("specify one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
-		ValidArgsFunction: s.complete(ctl.Services),
+		ValidArgsFunction: s.complete(cluster.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runMove(cmd, s, args[0], ip, to)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "destination node")
 	cmd.Flags().TextVar(&ip, "ip", netip.Addr{}, "move only this `IP` (default: all of the Service's)")
-	completeFlag(cmd, "to", s.complete(ctl.Nodes))
+	completeFlag(cmd, "to", s.complete(cluster.Nodes))
 	return cmd
 }
 

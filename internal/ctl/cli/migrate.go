@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
@@ -154,7 +155,7 @@ func (m *migration) preflight(sh shell, found migrate.Found, o migrate.Options) 
 	if err != nil {
 		return err
 	}
-	cluster, err := ctl.Read(sh.Context(), api, ctl.ReadOptions{
+	state, err := cluster.Read(sh.Context(), api, cluster.ReadOptions{
 		Namespace:       found.Namespace,
 		LBClass:         &found.LBClass,
 		IgnoreExcludeLB: &found.IgnoreExcludeLB,
@@ -168,7 +169,7 @@ func (m *migration) preflight(sh shell, found migrate.Found, o migrate.Options) 
 	if err != nil {
 		return err
 	}
-	view := ctl.NewView(cluster)
+	view := ctl.NewView(state)
 	for _, warning := range view.TakeoverWarnings() {
 		printWarning(sh.Command, warning)
 	}

@@ -27,8 +27,11 @@ drain, l2 move and l2 balance modify the cluster.`
 
 // New returns the root command. build selects the images to install, and provides the version.
 func New(build charts.Build) *cobra.Command {
-	s := &source{build: build}
-	version := cmp.Or(build.Version, "dev")
+	return rootCommand(newSource(build))
+}
+
+func rootCommand(s *source) *cobra.Command {
+	version := cmp.Or(s.build.Version, "dev")
 	cmd := &cobra.Command{
 		Use:     "heraldctl",
 		Short:   "Install, inspect and operate Herald",
@@ -51,7 +54,8 @@ func New(build charts.Build) *cobra.Command {
 		uiCommand(s),
 		dumpCommand(s),
 		migrateCommand(s),
-		vipCommand(build),
+		vipCommand(s.build),
+		optionsCommand(s),
 		program.Version(version),
 	)
 	s.addGlobalFlags(cmd)

@@ -4,20 +4,19 @@ package cli
 
 import (
 	"bytes"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const dumped = `
+const sampleDump = `
 format: heraldlb.io/dump/v1
 taken: "2026-03-01T12:00:00Z"
 namespace: lb
@@ -42,7 +41,7 @@ func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	var out, errs bytes.Buffer
 	cmd := command()
 	cmd.SetArgs(args)
-	cmd.SetIn(strings.NewReader(dumped))
+	cmd.SetIn(strings.NewReader(sampleDump))
 	cmd.SetOut(&out)
 	cmd.SetErr(&errs)
 	err = cmd.ExecuteContext(t.Context())
@@ -50,11 +49,11 @@ func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 }
 
 // All commands print through the filter for escape sequences.
-func TestTerminalIsGuarded(t *testing.T) {
+func TestAllCommandsEscapeOutput(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range command().Commands() {
 		if cmd.OutOrStdout() != ctl.EscapeControls(os.Stdout) || cmd.ErrOrStderr() != ctl.EscapeControls(os.Stderr) {
-			t.Errorf("%s prints what tenants have written as it is", cmd.Name())
+			t.Errorf("%s does not escape control characters", cmd.Name())
 		}
 	}
 }
@@ -75,6 +74,7 @@ func TestFromDump(t *testing.T) {
 		{"explain svc -n shop web --from -", "something could not be read", ""},
 		{"explain web -n shop --from -", "Service shop/web has 192.0.2.0", ""},
 		{"version", "dev", ""},
+		{"options", "--request-timeout", ""},
 	} {
 		t.Run(tc.args, func(t *testing.T) {
 			t.Parallel()
@@ -95,10 +95,10 @@ func TestFromDump(t *testing.T) {
 	}
 }
 
-func TestWrongUse(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"addresses --from - -o xml":                 "use -o table, wide, json or yaml",
+		"addresses --from - --as jane":              "--as cannot be used with --from",
 		"addresses --from - --pool mian":            `no IPAddressPool "mian" in namespace lb: the only pool is main`,
 		"addresses --from - --lb-class x":           "--lb-class cannot be used with --from",
 		"addresses --from /nonexistent":             "no such file",
@@ -127,22 +127,10 @@ func TestWrongUse(t *testing.T) {
 
 // A dump of an empty cluster, found by --kubeconfig, goes to a file, and is
 // read back.
-func TestDumpOfCluster(t *testing.T) {
+func TestDumpToFile(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(listOf(r.URL.Path, "")))
-	}))
-	t.Cleanup(server.Close)
+	kubeconfig := serve(t, func(string) string { return "" })
 	dir := t.TempDir()
-	kubeconfig := filepath.Join(dir, "kubeconfig")
-	config := "apiVersion: v1\nkind: Config\ncurrent-context: here\n" +
-		"contexts: [{name: here, context: {cluster: c, user: u}}]\n" +
-		"clusters: [{name: c, cluster: {server: " + server.URL + "}}]\n" +
-		"users: [{name: u, user: {}}]\n"
-	if err := os.WriteFile(kubeconfig, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for _, name := range []string{"c.yaml", "c.json"} {
 		file := filepath.Join(dir, name)
 		if _, _, err := run(t, "dump", file, "--kubeconfig", kubeconfig, "--herald-namespace", "lb"); err != nil {
@@ -162,4 +150,22 @@ func TestDumpOfCluster(t *testing.T) {
 			t.Errorf("%s was overwritten", name)
 		}
 	}
+}
+
+// cobra lets a command's flag silently replace a global flag of the same name, and panics if shorthands collide.
+func TestNoFlagShadowsGlobalFlag(t *testing.T) {
+	t.Parallel()
+	root := command()
+	var check func(*cobra.Command)
+	check = func(parent *cobra.Command) {
+		for _, cmd := range parent.Commands() {
+			cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+				if root.PersistentFlags().Lookup(f.Name) != nil {
+					t.Errorf("%s --%s shadows a global flag: rename it", cmd.CommandPath(), f.Name)
+				}
+			})
+			check(cmd)
+		}
+	}
+	check(root)
 }

@@ -4,50 +4,63 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
-	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs may ask for it
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // source reads the cluster or a dump. It holds the values of the flags that say which, and how.
 type source struct {
 	build charts.Build
 	// configFlags holds kubectl's connection flags. Use restConfig to create a client from them.
-	configFlags     *genericclioptions.ConfigFlags
+	configFlags *genericclioptions.ConfigFlags
+	// connectionFlags are the flags that set configFlags.
+	connectionFlags *pflag.FlagSet
+	inClusterConfig func() (*rest.Config, error)
+
 	namespace       string
+	allNamespaces   bool
 	heraldNamespace string
 	lbClass         string
 	ignoreExcludeLB bool
 	from            string // the file of a dump, or "-" for standard input
-	operations      bool   // no flag: commands set it, see ctl.ReadOptions
+	operations      bool   // no flag: commands set it, see cluster.ReadOptions
+}
+
+func newSource(build charts.Build) *source {
+	s := &source{
+		build:           build,
+		configFlags:     genericclioptions.NewConfigFlags(false),
+		connectionFlags: pflag.NewFlagSet("connection", pflag.ContinueOnError),
+		inClusterConfig: rest.InClusterConfig,
+	}
+	s.configFlags.Namespace = &s.namespace
+	s.configFlags.CacheDir = nil // omits --cache-dir: heraldctl has no discovery cache
+	return s
 }
 
 // addGlobalFlags adds the flags that all commands have.
 func (s *source) addGlobalFlags(root *cobra.Command) {
+	s.addConnectionFlags(root)
 	f := root.PersistentFlags()
-	s.configFlags = genericclioptions.NewConfigFlags(false)
-	s.configFlags.Namespace = &s.namespace
-	s.configFlags.AddFlags(f)
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
 		"Herald's namespace (default: detected; metallb-system for install, upgrade, uninstall and migrate from)")
 	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
 	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
 		"Herald's --ignore-exclude-lb (default: detected)")
-	completeFlag(root, "namespace", s.complete(ctl.Namespaces))
 }
 
 // addFromFlag lets a command read a dump instead of the cluster.
@@ -56,11 +69,21 @@ func (s *source) addFromFlag(cmd *cobra.Command) {
 		"read a dump instead of the cluster; - for stdin")
 }
 
-// view validates the output format, loads the dump or the cluster, prints its notes, and runs the planners.
-func (s *source) view(cmd *cobra.Command, output string, also model.ServiceKey) (*ctl.View, error) {
-	if err := ctl.CheckOutput(output); err != nil {
-		return nil, err
+// addAllNamespacesFlag adds kubectl's -A to a command that reports on the whole cluster by default.
+func (s *source) addAllNamespacesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&s.allNamespaces, "all-namespaces", "A", false, "include all namespaces, even if -n is set")
+}
+
+// namespaceFilter returns the namespace to which a list is limited, or "" for all namespaces.
+func (s *source) namespaceFilter() string {
+	if s.allNamespaces {
+		return ""
 	}
+	return s.namespace
+}
+
+// view loads the dump or the cluster, prints its notes, and runs the planners.
+func (s *source) view(cmd *cobra.Command, also model.ServiceKey) (*ctl.View, error) {
 	c, err := s.load(cmd, also)
 	if err != nil {
 		return nil, err
@@ -69,8 +92,8 @@ func (s *source) view(cmd *cobra.Command, output string, also model.ServiceKey) 
 	return ctl.NewView(c), nil
 }
 
-// load reads the dump if there is one, and otherwise the cluster. For also, see ctl.ReadOptions.
-func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, error) {
+// load reads the dump if there is one, and otherwise the cluster. For also, see cluster.ReadOptions.
+func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*cluster.State, error) {
 	if s.from != "" {
 		return s.loadDump(cmd)
 	}
@@ -81,38 +104,14 @@ func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, 
 	return s.read(cmd, api, also)
 }
 
-// connect returns a client for the API server of the kubeconfig. It sends no request.
-func (s *source) connect() (client.Client, error) {
-	cfg, err := s.restConfig()
-	if err != nil {
-		return nil, err
-	}
-	return kube.NewViewClient(cfg)
-}
-
-// restConfig says how to reach the API server of the kubeconfig.
-func (s *source) restConfig() (*rest.Config, error) {
-	cfg, err := s.configFlags.ToRESTConfig()
-	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("no cluster configured: use --kubeconfig, set KUBECONFIG, or read a dump with --from")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("find the cluster: %w", err)
-	}
-	cfg.QPS = -1 // no client-side rate limit
-	cfg.UserAgent = "heraldctl"
-	cfg.WarningHandler = rest.NoWarnings{}
-	return cfg, nil
-}
-
 // read takes a snapshot of the cluster, with the options of the flags.
-func (s *source) read(cmd *cobra.Command, from client.Client, also model.ServiceKey) (*ctl.Cluster, error) {
-	return ctl.Read(cmd.Context(), from, s.readOptions(cmd, also))
+func (s *source) read(cmd *cobra.Command, from client.Client, also model.ServiceKey) (*cluster.State, error) {
+	return cluster.Read(cmd.Context(), from, s.readOptions(cmd, also))
 }
 
 // readOptions returns the options of the flags for a snapshot that is taken now.
-func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) ctl.ReadOptions {
-	opt := ctl.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
+func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) cluster.ReadOptions {
+	opt := cluster.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
 	if cmd.Flags().Changed("lb-class") {
 		opt.LBClass = &s.lbClass
 	}
@@ -123,11 +122,9 @@ func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) ctl.Read
 }
 
 // loadDump reads the dump that --from names.
-func (s *source) loadDump(cmd *cobra.Command) (*ctl.Cluster, error) {
-	for _, name := range []string{"kubeconfig", "context", "herald-namespace", "lb-class", "ignore-exclude-lb"} {
-		if cmd.Flags().Changed(name) {
-			return nil, fmt.Errorf("--%s cannot be used with --from: the dump provides this setting", name)
-		}
+func (s *source) loadDump(cmd *cobra.Command) (*cluster.State, error) {
+	if name := s.changedClusterFlag(cmd); name != "" {
+		return nil, fmt.Errorf("--%s cannot be used with --from: it applies only to a live cluster", name)
 	}
 	in := cmd.InOrStdin()
 	if s.from != "-" {
@@ -138,21 +135,35 @@ func (s *source) loadDump(cmd *cobra.Command) (*ctl.Cluster, error) {
 		defer f.Close()
 		in = f
 	}
-	c, err := ctl.Load(in)
+	c, err := cluster.Load(in)
 	if err != nil {
 		return nil, fmt.Errorf("--from %s: %w", s.from, err)
 	}
 	return c, nil
 }
 
+// changedClusterFlag returns the name of a flag that is set but has no effect on a dump, or "" if there is none.
+func (s *source) changedClusterFlag(cmd *cobra.Command) (name string) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		isConnection := s.connectionFlags.Lookup(f.Name) != nil && f.Name != "namespace"
+		isInDump := slices.Contains([]string{"herald-namespace", "lb-class", "ignore-exclude-lb"}, f.Name)
+		if isConnection || isInDump {
+			name = f.Name
+		}
+	})
+	return name
+}
+
 // serviceKey parses an argument of the form NAMESPACE/NAME or NAME.
 func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
 	namespace, name, qualified := strings.Cut(arg, "/")
 	switch {
+	case !qualified && s.allNamespaces:
+		return model.ServiceKey{}, fmt.Errorf("cannot look up Service %q in all namespaces: use NAMESPACE/NAME", arg)
 	case !qualified:
 		namespace = s.defaultNamespace()
 		name = arg
-	case s.namespace != "" && s.namespace != namespace:
+	case s.namespaceFilter() != "" && s.namespace != namespace:
 		return model.ServiceKey{}, fmt.Errorf(
 			"the namespace of Service %s does not match -n %s: specify only one", arg, s.namespace)
 	}
@@ -183,7 +194,7 @@ func (s *source) defaultNamespace() string {
 }
 
 // printNotes writes to standard error what could not be read, and what was guessed.
-func printNotes(cmd *cobra.Command, c *ctl.Cluster) {
+func printNotes(cmd *cobra.Command, c *cluster.State) {
 	for _, note := range c.Notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), "heraldctl: note:", note)
 	}

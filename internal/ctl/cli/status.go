@@ -32,7 +32,7 @@ const statusExample = `  heraldctl status -w
 const exitProblems = 2
 
 func statusCommand(s *source) *cobra.Command {
-	var output string
+	var output ctl.Format
 	var watch bool
 	cmd := &cobra.Command{
 		Use:     "status",
@@ -50,14 +50,12 @@ func statusCommand(s *source) *cobra.Command {
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "watch for changes")
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
+	s.addAllNamespacesFlag(cmd)
+	addOutputFlag(cmd, &output)
 	return cmd
 }
 
-func printStatus(cmd *cobra.Command, s *source, output string) error {
-	if err := ctl.CheckOutput(output); err != nil {
-		return err
-	}
+func printStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
 	c, err := s.load(cmd, model.ServiceKey{})
 	if err != nil {
 		return err
@@ -85,24 +83,24 @@ const (
 
 // watchStatus prints the status each time it has changed, until the context ends. Only an error of the first read ends
 // the command: later ones are printed in place of the status.
-func watchStatus(cmd *cobra.Command, s *source, output string) error {
+func watchStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
 	if s.from != "" {
 		return errors.New("--watch cannot be used with --from")
 	}
 	last := ""
-	for {
+	for first := true; ; first = false {
 		started := time.Now()
 		text, err := statusText(cmd, s, output)
 		switch {
 		case cmd.Context().Err() != nil:
 			return nil //nolint:nilerr // the user has ended it
-		case err != nil && last == "":
+		case err != nil && first:
 			return err
 		case err != nil:
 			text = "heraldctl: " + err.Error() + "\n"
 		}
 		if text != last {
-			startScreen(cmd.OutOrStdout(), last != "" && output == "table")
+			startScreen(cmd.OutOrStdout(), !first && output.Encode == nil)
 			fmt.Fprint(cmd.OutOrStdout(), text)
 		}
 		last = text
@@ -113,10 +111,7 @@ func watchStatus(cmd *cobra.Command, s *source, output string) error {
 }
 
 // statusText reads the cluster, and returns its formatted status.
-func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
-	if err := ctl.CheckOutput(output); err != nil {
-		return "", err
-	}
+func statusText(cmd *cobra.Command, s *source, output ctl.Format) (string, error) {
 	c, err := s.load(cmd, model.ServiceKey{})
 	if err != nil {
 		return "", err
@@ -131,7 +126,7 @@ func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 // true.
 func startScreen(w io.Writer, separate bool) {
 	if isTerminal(w) {
-		fmt.Print("\033[H\033[2J") // not through w, which would escape it
+		fmt.Fprint(os.Stdout, "\033[H\033[2J") // not through w, which would escape it
 	} else if separate {
 		fmt.Fprintln(w)
 	}

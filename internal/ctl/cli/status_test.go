@@ -136,7 +136,7 @@ func TestPlugin(t *testing.T) {
 }
 
 // In a cluster without Herald's CRDs, each command says once what to do.
-func TestBeforeInstallation(t *testing.T) {
+func TestNotInstalled(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		isCustom := strings.Contains(r.URL.Path, "lb.io/")

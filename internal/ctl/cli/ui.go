@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/ui"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
@@ -92,7 +93,7 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 		return err
 	}
 	u := &updater{cmd: cmd, source: s, changed: latest.NewSignal(), server: server}
-	u.watcher = ctl.NewWatcher(cfg, direct, u.changed.Notify)
+	u.watcher = cluster.NewWatcher(cfg, direct, u.changed.Notify)
 	if err := u.read(); err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 type updater struct {
 	cmd     *cobra.Command
 	source  *source
-	watcher *ctl.Watcher
+	watcher *cluster.Watcher
 	changed latest.Signal // the watcher notifies it
 	server  *ui.Server
 
@@ -116,7 +117,7 @@ type updater struct {
 func (u *updater) read() error {
 	u.readStarted = time.Now()
 	c, err := u.watcher.Read(u.cmd.Context(), u.source.readOptions(u.cmd, model.ServiceKey{}))
-	if errors.Is(err, ctl.ErrNotSynced) {
+	if errors.Is(err, cluster.ErrNotSynced) {
 		return nil
 	}
 	if err != nil {
@@ -140,7 +141,7 @@ func (u *updater) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-u.changed:
-		case <-time.After(ctl.RefreshInterval):
+		case <-time.After(cluster.RefreshInterval):
 		}
 		readError = ""
 		if err := u.read(); err != nil {

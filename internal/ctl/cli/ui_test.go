@@ -16,16 +16,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// A change reaches the browser, and costs the API server no request: no request is repeated.
+// Changes reach the browser through watches, without repeating any request.
 func TestUI(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	asked := map[string]int{}
 	node := make(chan string)
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		checkWatchHasNoTimeout(t, r)
 		w.Header().Set("Content-Type", "application/json")
 		if r.URL.Query().Get("watch") == "" {
 			mu.Lock()
@@ -56,7 +57,7 @@ func TestUI(t *testing.T) {
 	}))
 	t.Cleanup(api.Close)
 	started := time.Now()
-	updates := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL))
+	updates := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL), "--request-timeout=1h")
 	for _, name := range []string{"node1", "node2"} {
 		node <- name
 		for !strings.Contains(updates.Text(), `"`+name+`":`) {
@@ -67,11 +68,19 @@ func TestUI(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	refreshes := int(time.Since(started) / ctl.RefreshInterval) // 0, unless the test runs in an emulator
+	refreshes := int(time.Since(started) / cluster.RefreshInterval) // 0, unless the test runs in an emulator
 	for url, n := range asked {
 		if n > 1+refreshes {
 			t.Errorf("%s was read %d times", url, n)
 		}
+	}
+}
+
+// checkWatchHasNoTimeout fails if --request-timeout applies to a watch. client-go sends its timeout as a parameter.
+func checkWatchHasNoTimeout(t *testing.T, r *http.Request) {
+	t.Helper()
+	if query := r.URL.Query(); query.Has("watch") && query.Has("timeout") {
+		t.Errorf("the watch has a request timeout: %s", r.URL)
 	}
 }
 
@@ -82,7 +91,7 @@ func openUI(t *testing.T, args ...string) *bufio.Scanner {
 	out, in := io.Pipe()
 	cmd := command()
 	cmd.SetArgs(append([]string{"ui"}, args...))
-	cmd.SetIn(strings.NewReader(dumped))
+	cmd.SetIn(strings.NewReader(sampleDump))
 	cmd.SetOut(in)
 	done := make(chan error)
 	go func() {

@@ -109,7 +109,7 @@ func ensureKey(path string) string {
 }
 
 func vipStatusCommand() *cobra.Command {
-	var output string
+	var output ctl.Format
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the VIP's owner, without an API server",
@@ -119,14 +119,11 @@ func vipStatusCommand() *cobra.Command {
 			return runVIPStatus(cmd, output)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
+	addOutputFlag(cmd, &output)
 	return cmd
 }
 
-func runVIPStatus(cmd *cobra.Command, output string) error {
-	if err := ctl.CheckOutput(output); err != nil {
-		return err
-	}
+func runVIPStatus(cmd *cobra.Command, output ctl.Format) error {
 	status, err := localapi.Query(cmd.Context(), nil)
 	if err != nil {
 		return fmt.Errorf("speaker vip is not responding on this host: %w. On a control-plane node, check "+

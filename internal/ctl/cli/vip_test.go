@@ -20,12 +20,12 @@ import (
 func manifest(t *testing.T, args ...string) (text, notice string, err error) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	cmd := vipManifestCommand(charts.Build{})
+	cmd := command()
 	cmd.SilenceUsage = true
 	cmd.SilenceErrors = true
 	cmd.SetOut(&out)
 	cmd.SetErr(&errs)
-	cmd.SetArgs(args)
+	cmd.SetArgs(append([]string{"vip", "manifest"}, args...))
 	err = cmd.ExecuteContext(t.Context())
 	return out.String(), errs.String(), err
 }
@@ -85,7 +85,7 @@ func TestVIPManifestMountsCredentials(t *testing.T) {
 	}
 }
 
-func TestVIPManifestRefuses(t *testing.T) {
+func TestVIPManifestInvalidFlags(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"--kind pod":                            "--address is required",
@@ -107,7 +107,7 @@ func TestVIPManifestRefuses(t *testing.T) {
 	}
 }
 
-func TestSpeakerImageIsThatOfTheChart(t *testing.T) {
+func TestSpeakerImageMatchesChart(t *testing.T) {
 	t.Parallel()
 	chart, err := os.ReadFile("../../../charts/herald/Chart.yaml")
 	if _, tag, _ := strings.Cut((charts.Build{}).Image("speaker"), ":"); err != nil ||

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"slices"
@@ -51,13 +51,4 @@ func (a Args) index(name string) int {
 		}
 	}
 	return -1
-}
-
-// ShellQuote quotes a word for a POSIX shell, if it needs that.
-func ShellQuote(s string) string {
-	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=./:,@+"
-	if s != "" && strings.Trim(s, safe) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl_test
+package cluster_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 func TestArgsValue(t *testing.T) {
@@ -22,7 +22,7 @@ func TestArgsValue(t *testing.T) {
 		"--class= a":          {"", true},
 		"--classes=a":         {"", false},
 	} {
-		value, found := ctl.Args(strings.Fields(line)).Value("class")
+		value, found := cluster.Args(strings.Fields(line)).Value("class")
 		if value != want.value || found != want.found {
 			t.Errorf("%s: got %q, %t, want %+v", line, value, found, want)
 		}
@@ -42,23 +42,9 @@ func TestArgsBool(t *testing.T) {
 			"--on=maybe":      fallback,
 			"--only":          fallback,
 		} {
-			if got := ctl.Args(strings.Fields(line)).Bool("on", fallback); got != want {
+			if got := cluster.Args(strings.Fields(line)).Bool("on", fallback); got != want {
 				t.Errorf("%s with fallback %t: got %t, want %t", line, fallback, got, want)
 			}
-		}
-	}
-}
-
-func TestShellQuote(t *testing.T) {
-	t.Parallel()
-	for word, want := range map[string]string{
-		"/etc/a.conf": "/etc/a.conf",
-		"":            "''",
-		"a b":         "'a b'",
-		"it's":        `'it'\''s'`,
-	} {
-		if got := ctl.ShellQuote(word); got != want {
-			t.Errorf("ShellQuote(%q) = %s, want %s", word, got, want)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"github.com/heraldlb/herald/api"
@@ -8,7 +8,7 @@ import (
 )
 
 // collectDecodeErrors fills c.DecodeErrors from the objects, whose own field is not part of their JSON.
-func (c *Cluster) collectDecodeErrors() {
+func (c *State) collectDecodeErrors() {
 	for name, obj := range c.customResources() {
 		errs := api.DecodeErrorsOf(obj)
 		if errs == (api.DecodeErrors{}) {
@@ -22,14 +22,14 @@ func (c *Cluster) collectDecodeErrors() {
 }
 
 // restoreDecodeErrors gives the objects of a loaded dump their errors from c.DecodeErrors.
-func (c *Cluster) restoreDecodeErrors() {
+func (c *State) restoreDecodeErrors() {
 	for name, obj := range c.customResources() {
 		api.SetDecodeErrorsOf(obj, c.DecodeErrors[name])
 	}
 }
 
 // customResources returns all custom resources by "Kind namespace/name".
-func (c *Cluster) customResources() map[string]snapshot.Object {
+func (c *State) customResources() map[string]snapshot.Object {
 	all := map[string]snapshot.Object{}
 	addResources(all, snapshot.KindPool, c.Pools)
 	addResources(all, snapshot.KindL2Advertisement, c.L2Advertisements)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"encoding/json"
@@ -11,7 +11,7 @@ import (
 )
 
 // Write writes a dump in the given format, json or yaml.
-func Write(w io.Writer, c *Cluster, format string) error {
+func Write(w io.Writer, c *State, format string) error {
 	var data []byte
 	var err error
 	switch format {
@@ -33,12 +33,12 @@ func Write(w io.Writer, c *Cluster, format string) error {
 }
 
 // Load reads a dump in JSON or YAML. It returns an error if the dump has another format than Format.
-func Load(r io.Reader) (*Cluster, error) {
+func Load(r io.Reader) (*State, error) {
 	data, err := io.ReadAll(r)
 	if err != nil {
 		return nil, fmt.Errorf("read the dump: %w", err)
 	}
-	c := &Cluster{}
+	c := &State{}
 	if err := yaml.Unmarshal(data, c); err != nil {
 		return nil, fmt.Errorf("not a valid dump (create one with heraldctl dump): %w", err)
 	}

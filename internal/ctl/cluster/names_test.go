@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl_test
+package cluster_test
 
 import (
 	"strings"
@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/ctltest"
 )
 
 func TestNames(t *testing.T) {
@@ -27,18 +28,18 @@ func TestNames(t *testing.T) {
 		objects.WriteString("---\n{apiVersion: " + o + "}\n")
 	}
 	for _, tc := range []struct {
-		kind      ctl.Kind
+		kind      cluster.Kind
 		namespace string
 		want      []string
 	}{
-		{ctl.Services, "", []string{"infra/dns", "shop/web"}},
-		{ctl.Services, "shop", []string{"web"}},
-		{ctl.Namespaces, "", []string{"shop"}},
-		{ctl.Nodes, "shop", []string{"node1", "node2"}},
-		{ctl.Pools, "", []string{"main"}},
-		{ctl.Peers, "", []string{"tor"}},
+		{cluster.Services, "", []string{"infra/dns", "shop/web"}},
+		{cluster.Services, "shop", []string{"web"}},
+		{cluster.Namespaces, "", []string{"shop"}},
+		{cluster.Nodes, "shop", []string{"node1", "node2"}},
+		{cluster.Pools, "", []string{"main"}},
+		{cluster.Peers, "", []string{"tor"}},
 	} {
-		got, err := ctl.Names(t.Context(), newFakeServer(t, objects.String()), tc.kind, tc.namespace)
+		got, err := cluster.Names(t.Context(), ctltest.NewServer(t, objects.String()), tc.kind, tc.namespace)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,13 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // readNamespaceAndPools reads the pools. Unless the options name Herald's namespace, it also searches the cluster for
 // Herald, and for pools that were created in the wrong namespace.
 func (r *reader) readNamespaceAndPools() {
-	c := r.cluster
+	c := r.state
 	pools := &v1beta1.IPAddressPoolList{}
 	r.store(pools, r.from.List(r.ctx, pools, client.InNamespace(c.Namespace)))
 	var speakers []appsv1.DaemonSet
@@ -68,7 +66,7 @@ func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
 		chosen = soleOrDefault(withPools)
 		r.noteAssumedNamespace("You are not allowed to list daemonsets", chosen)
 	case len(withSpeakers) > 1:
-		if !withSpeakers.Has(defaultNamespace) {
+		if !withSpeakers.Has(DefaultNamespace) {
 			chosen = soleOrDefault(withSpeakers.Intersection(withPools))
 		}
 		all := strings.Join(sets.List(withSpeakers), ", ")
@@ -82,7 +80,7 @@ func soleOrDefault(namespaces sets.Set[string]) string {
 	if len(namespaces) == 1 {
 		return sets.List(namespaces)[0]
 	}
-	return defaultNamespace
+	return DefaultNamespace
 }
 
 // hasHeraldLabels reports whether an object is from Herald's manifests or chart. The chart's nameOverride value changes
@@ -93,27 +91,4 @@ func hasHeraldLabels(labels map[string]string) bool {
 
 func (r *reader) noteAssumedNamespace(why, namespace string) {
 	r.note("%s. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.", why, namespace)
-}
-
-// checkStrayPools warns about pools that are in the wrong namespace.
-func (s *Status) checkStrayPools(v *View) {
-	for _, pool := range v.cluster.StrayPools {
-		s.warning(named(snapshot.KindPool, pool), "",
-			"it has no effect: recreate it and its advertisements in Herald's namespace, %s", v.cluster.Namespace)
-	}
-}
-
-// adviseOnStrayPools points out the pools in the wrong namespace, if the Service lacks an IP that it requests.
-func (e *explanation) adviseOnStrayPools() {
-	if c := e.view.cluster; len(c.StrayPools) > 0 && !e.decision.Reason.Good() {
-		e.advise(fmt.Sprintf("Herald ignores IPAddressPool %s. Recreate pools and advertisements in the %s namespace.",
-			enumerate(c.StrayPools, 3), c.Namespace))
-	}
-}
-
-// adviseOnNamespace names Herald's namespace if it is not the one that most examples use.
-func (e *explanation) adviseOnNamespace() {
-	if namespace := e.view.cluster.Namespace; namespace != defaultNamespace {
-		e.advise(fmt.Sprintf("Check that your advertisements are in Herald's namespace, %s.", namespace))
-	}
 }

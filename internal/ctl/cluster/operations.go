@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"strings"
@@ -18,7 +18,7 @@ const clockSkew = time.Minute
 
 // readLeader reads from the leader election Lease which controller leads.
 func (r *reader) readLeader() {
-	c := r.cluster
+	c := r.state
 	var lease coordinationv1.Lease
 	if !r.getOptional("Lease", c.Namespace, api.LeaseController, &lease, "which controller is the leader") {
 		return
@@ -56,6 +56,6 @@ func (r *reader) readKubeProxy() {
 		return
 	}
 	if err := yaml.Unmarshal([]byte(text), &config); err == nil {
-		r.cluster.KubeProxy = &KubeProxy{Mode: config.Mode, StrictARP: config.IPVS.StrictARP}
+		r.state.KubeProxy = &KubeProxy{Mode: config.Mode, StrictARP: config.IPVS.StrictARP}
 	}
 }

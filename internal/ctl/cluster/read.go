@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"cmp"
@@ -48,19 +48,19 @@ type ReadOptions struct {
 }
 
 const (
-	defaultNamespace = "metallb-system"
-	labelComponent   = kube.LabelComponent
+	// DefaultNamespace is where Herald is installed unless the user chooses otherwise.
+	DefaultNamespace = "metallb-system"
 	// redactedPassword replaces a password. It is not empty, because a password can make a BGPPeer invalid.
 	redactedPassword = "(removed)"
 )
 
 // Read takes a snapshot of the cluster. The snapshot is not atomic: each kind is listed separately. Optional data that
-// the user may not read gives a note in the Cluster. Any other failure gives an error.
+// the user may not read gives a note in the State. Any other failure gives an error.
 //
 // The client's lists must have the selectors and transforms of kube.ViewSelection, as those of kube.NewViewClient do.
-func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, error) {
-	c := &Cluster{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
-	r := &reader{ctx: ctx, from: from, cluster: c}
+func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, error) {
+	c := &State{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
+	r := &reader{ctx: ctx, from: from, state: c}
 	r.readNamespaceAndPools()
 	r.readLists()
 	r.readServices(opt.Also)
@@ -83,19 +83,32 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, e
 	return c, nil
 }
 
-// reader fills a Cluster. After the first error it sends no more requests.
+// ReadL2Statuses returns a State with only the ServiceL2Statuses of one Service. The namespace is Herald's.
+func ReadL2Statuses(ctx context.Context, from client.Client, namespace string, key model.ServiceKey) (*State, error) {
+	ofService := client.MatchingLabels{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
+	statuses := &v1beta1.ServiceL2StatusList{}
+	r := &reader{ctx: ctx, from: from, state: &State{Namespace: namespace}}
+	r.store(statuses, from.List(ctx, statuses, client.InNamespace(namespace), ofService))
+	if r.err != nil {
+		return nil, r.err
+	}
+	r.state.L2Statuses = r.objs.L2Statuses
+	return r.state, nil
+}
+
+// reader fills a State. After the first error it sends no more requests.
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read
 	from    client.Client
 	objs    snapshot.Objects // the results of the list requests
-	cluster *Cluster
+	state   *State
 	err     error    // the first error
 	denied  []string // resources that the user may not list
 	missing []string // resources whose CustomResourceDefinitions are not installed
 }
 
 func (r *reader) note(format string, args ...any) {
-	r.cluster.Notes = append(r.cluster.Notes, fmt.Sprintf(format, args...))
+	r.state.Notes = append(r.state.Notes, fmt.Sprintf(format, args...))
 }
 
 // readLists lists all kinds other than pools, concurrently.
@@ -103,7 +116,7 @@ func (r *reader) readLists() {
 	if r.err != nil {
 		return
 	}
-	own := client.InNamespace(r.cluster.Namespace)
+	own := client.InNamespace(r.state.Namespace)
 	requests := []struct {
 		list      client.ObjectList
 		namespace client.InNamespace
@@ -134,7 +147,7 @@ func (r *reader) readLists() {
 		r.store(request.list, errs[i])
 	}
 
-	c := r.cluster
+	c := r.state
 	c.Nodes = byName(r.objs.Nodes)
 	c.Namespaces = byName(r.objs.Namespaces)
 	c.ResourceQuotas = byName(r.objs.ResourceQuotas)
@@ -158,7 +171,7 @@ func (r *reader) readLists() {
 // readServices stores the Services of type LoadBalancer, their endpoints, and the endpoints of the API server. Of the
 // other Services it stores also, and those with externalIPs, because no pool assigns these IPs.
 func (r *reader) readServices(also model.ServiceKey) {
-	c := r.cluster
+	c := r.state
 	loadBalancers := map[model.ServiceKey]bool{}
 	for _, s := range byName(r.objs.Services) {
 		isLoadBalancer := s.Spec.Type == corev1.ServiceTypeLoadBalancer
@@ -182,7 +195,7 @@ func (r *reader) readServices(also model.ServiceKey) {
 
 // readJournal reads the IPs that the controller keeps for deleted Services.
 func (r *reader) readJournal() {
-	c := r.cluster
+	c := r.state
 	var stored corev1.ConfigMap
 	if !r.getOptional("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses are held for deleted "+
 		"Services") {
@@ -212,21 +225,21 @@ func (r *reader) readJournal() {
 
 // addPods stores Herald's Pods, and the flags that they run with.
 func (r *reader) addPods() {
-	c := r.cluster
+	c := r.state
 	for _, p := range byName(r.objs.SpeakerPods) {
 		r.addPod(p)
 	}
 	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")
 	if c.Absent {
 		r.note("There are no Herald Pods in namespace %s (label %s), so heraldctl does not know %s.",
-			c.Namespace, labelComponent, unknownWithout("pods"))
+			c.Namespace, kube.LabelComponent, unknownWithout("pods"))
 	}
 }
 
 // addPod stores a Pod if it is Herald's, which means that it has a container named after its component label.
 func (r *reader) addPod(p *corev1.Pod) {
-	c := r.cluster
-	component := p.Labels[labelComponent]
+	c := r.state
+	component := p.Labels[kube.LabelComponent]
 	i := slices.IndexFunc(p.Spec.Containers, func(x corev1.Container) bool { return x.Name == component })
 	if i < 0 {
 		return
@@ -315,6 +328,10 @@ func (r *reader) getOptional(kind, namespace, name string, into client.Object, u
 		r.fail(kind+" "+name, err)
 	}
 	return err == nil
+}
+
+func keyOf(s *corev1.Service) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }
 
 // byName returns the objects sorted by namespace and name, in a new slice.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl_test
+package cluster_test
 
 import (
 	"bytes"
@@ -9,15 +9,19 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/ctltest"
 )
+
+// now is the time of the snapshot.
+var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // secrets is a cluster with "hunter2" in every place where one may be, as far
 // as heraldctl reads the object at all.
@@ -94,22 +98,25 @@ addressType: IPv4
 endpoints: [{addresses: [10.244.0.3], nodeName: node1}]
 `
 
-func TestDumpHasNoSecret(t *testing.T) {
+func TestDumpOmitsSecrets(t *testing.T) {
 	t.Parallel()
-	server := newFakeServer(t, secrets)
-	c, err := ctl.Read(t.Context(), server, ctl.ReadOptions{Now: now})
+	server := ctltest.NewServer(t, secrets)
+	c, err := cluster.Read(t.Context(), server, cluster.ReadOptions{Now: now})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, format := range []string{"yaml", "json"} {
 		var b bytes.Buffer
-		if err := ctl.Write(&b, c, format); err != nil {
+		if err := cluster.Write(&b, c, format); err != nil {
 			t.Fatal(err)
 		}
 		if at := strings.Index(b.String(), "hunter2"); at >= 0 {
 			t.Errorf("the dump in %s has the secret: ...%s", format, b.String()[max(0, at-200):at+7])
 		}
-		loaded := reload(t, c, format)
+		loaded, err := cluster.Load(&b)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if diff := cmp.Diff(c, loaded, cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("a dump in %s loses something (-live +loaded):\n%s", format, diff)
 		}
@@ -124,7 +131,7 @@ func TestDumpHasNoSecret(t *testing.T) {
 	if c.Peers[0].Name != "other" || c.Peers[0].Spec.Password != "" || c.Peers[1].Spec.Password == "" {
 		t.Errorf("whether a peer has a password must stay visible: %+v", c.Peers)
 	}
-	for _, path := range server.requests {
+	for _, path := range server.Requests {
 		if strings.Contains(path, "secrets") {
 			t.Errorf("Secrets are read: %s", path)
 		}
@@ -164,7 +171,8 @@ func TestReadFindsNamespace(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			c, err := ctl.Read(t.Context(), newFakeServer(t, tc.objects), ctl.ReadOptions{Namespace: tc.ask, Now: now})
+			server := ctltest.NewServer(t, tc.objects)
+			c, err := cluster.Read(t.Context(), server, cluster.ReadOptions{Namespace: tc.ask, Now: now})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -234,9 +242,9 @@ func TestReadErrors(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			server := newFakeServer(t, secrets)
-			server.errors[tc.resource] = tc.err
-			c, err := ctl.Read(t.Context(), server, ctl.ReadOptions{Now: now})
+			server := ctltest.NewServer(t, secrets)
+			server.Errors[tc.resource] = tc.err
+			c, err := cluster.Read(t.Context(), server, cluster.ReadOptions{Now: now})
 			hasText := err != nil && strings.Contains(err.Error(), tc.want)
 			keepsReason := apierrors.ReasonForError(err) == apierrors.ReasonForError(tc.err)
 			switch {
@@ -251,28 +259,7 @@ func TestReadErrors(t *testing.T) {
 	}
 }
 
-func TestReadOneMore(t *testing.T) {
-	t.Parallel()
-	const plain = "apiVersion: v1\nkind: Service\nmetadata: {name: db, namespace: shop}\nspec: {type: ClusterIP}\n"
-	for _, also := range []model.ServiceKey{{Namespace: "shop", Name: "db"}, {Namespace: "shop", Name: "nothing"}} {
-		c, err := ctl.Read(t.Context(), newFakeServer(t, plain), ctl.ReadOptions{Also: also, Now: now})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var b bytes.Buffer
-		err = ctl.NewView(c).Explain(&b, also)
-		if also.Name == "db" &&
-			(err != nil || !strings.HasPrefix(b.String(), "Service shop/db is of type ClusterIP: ")) {
-			t.Errorf("%v, %q", err, b.String())
-		}
-		if also.Name == "nothing" &&
-			(err == nil || !strings.Contains(err.Error(), "there is no Service shop/nothing")) {
-			t.Errorf("error %v, want that there is no such Service", err)
-		}
-	}
-}
-
-func TestReadOptionsWin(t *testing.T) {
+func TestReadOptionsOverridePodFlags(t *testing.T) {
 	t.Parallel()
 	const pod = "apiVersion: v1\nkind: Pod\n" +
 		"metadata: {name: x, namespace: lb, labels: {app.kubernetes.io/component: speaker}}\n" +
@@ -280,15 +267,15 @@ func TestReadOptionsWin(t *testing.T) {
 	class := "flag"
 	ignore := false
 	for _, tc := range []struct {
-		opt    ctl.ReadOptions
+		opt    cluster.ReadOptions
 		class  string
 		ignore bool
 	}{
-		{ctl.ReadOptions{}, "pods", true},
-		{ctl.ReadOptions{LBClass: &class, IgnoreExcludeLB: &ignore}, "flag", false},
+		{cluster.ReadOptions{}, "pods", true},
+		{cluster.ReadOptions{LBClass: &class, IgnoreExcludeLB: &ignore}, "flag", false},
 	} {
 		tc.opt.Namespace = "lb"
-		c, err := ctl.Read(t.Context(), newFakeServer(t, pod), tc.opt)
+		c, err := cluster.Read(t.Context(), ctltest.NewServer(t, pod), tc.opt)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +285,7 @@ func TestReadOptionsWin(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadInvalidDump(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                             "the dump has format \"\"",
@@ -306,7 +293,7 @@ func TestLoadRefuses(t *testing.T) {
 		"kind: List\nitems: []":        "use the same heraldctl version",
 		"\tnonsense: [":                "not a valid dump",
 	} {
-		if _, err := ctl.Load(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := cluster.Load(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(%q): %v, want an error with %q", text, err, want)
 		}
 	}

@@ -1,30 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+// Package cluster reads the objects that heraldctl needs, from the API server or from a dump.
+//
+//	API server --Read, Watcher--> State --Write--> dump
+//	      dump --Load-------------^
+//
+// A State holds only what the planners read: no Secrets, passwords or third-party annotations.
+package cluster
 
 import (
-	"cmp"
 	"net/netip"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Format identifies the layout of a dump. It changes when an older heraldctl could misread the file.
 const Format = "heraldlb.io/dump/v1"
 
-// Cluster is a snapshot of a cluster, and the content of a dump. Its lists are sorted by namespace and name.
-type Cluster struct {
+// State is a snapshot of a cluster, and the content of a dump. Its lists are sorted by namespace and name.
+type State struct {
 	Format string      `json:"format"`
 	Taken  metav1.Time `json:"taken"`
 
@@ -99,94 +100,4 @@ type ComponentPod struct {
 type KubeProxy struct {
 	Mode      string `json:"mode,omitempty"`
 	StrictARP bool   `json:"strictARP,omitempty"`
-}
-
-// snapshot returns the planners' input, and the problems of invalid objects. The argument indexes c.Services.
-func (c *Cluster) snapshot(services map[model.ServiceKey]*corev1.Service) (model.Snapshot, []snapshot.Problem) {
-	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
-	s, problems := snapshot.Build(c.objects(), options)
-	for _, m := range c.Remembered {
-		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		// The controller drops the entry of a deleted Service as soon as it has an IP again.
-		if svc := services[key]; m.Displaced || svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
-			s.Remembered = append(s.Remembered,
-				model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
-		}
-	}
-	return s, problems
-}
-
-func (c *Cluster) objects() snapshot.Objects {
-	return snapshot.Objects{
-		Services:          c.Services,
-		EndpointSlices:    c.EndpointSlices,
-		Nodes:             c.Nodes,
-		Namespaces:        c.Namespaces,
-		ResourceQuotas:    c.ResourceQuotas,
-		APIServers:        c.APIServers,
-		Pools:             c.Pools,
-		L2Advertisements:  c.L2Advertisements,
-		BGPAdvertisements: c.BGPAdvertisements,
-		Peers:             c.Peers,
-		BFDProfiles:       c.BFDProfiles,
-		Communities:       c.Communities,
-		L2Statuses:        c.L2Statuses,
-		BGPSessions:       c.Sessions,
-		Reservations:      c.Reservations,
-
-		ConfigurationStates: c.speakerStates(),
-	}
-}
-
-// speakerStates returns the status reports of the speakers in Herald's namespace.
-func (c *Cluster) speakerStates() []*v1beta1.ConfigurationState {
-	return slices.DeleteFunc(slices.Clone(c.States), func(s *v1beta1.ConfigurationState) bool {
-		return s.Namespace != c.Namespace || s.Labels[api.LabelComponentType] != api.ComponentSpeaker
-	})
-}
-
-// owner is a node that reports that it answers ARP and NDP for a Service.
-type owner struct {
-	node       string
-	interfaces []string // sorted
-}
-
-// owners returns the reported owners of each part, sorted by node. During a handover there may be two.
-func (c *Cluster) owners() map[model.Part][]owner {
-	byNode := func(a, b owner) int { return cmp.Compare(a.node, b.node) }
-	out := map[model.Part][]owner{}
-	for _, s := range c.L2Statuses {
-		o := owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
-		if !c.answers(s) || o.node == "" {
-			continue
-		}
-		for _, i := range s.Status.Interfaces {
-			o.interfaces = append(o.interfaces, i.Name)
-		}
-		slices.Sort(o.interfaces)
-		key := partOf(s)
-		if at, found := slices.BinarySearchFunc(out[key], o, byNode); !found {
-			out[key] = slices.Insert(out[key], at, o)
-		}
-	}
-	return out
-}
-
-// answers reports whether a ServiceL2Status is Herald's, and says that its node answers for the Service. A status with
-// a reason and no interfaces only says why the node cannot.
-func (c *Cluster) answers(s *v1beta1.ServiceL2Status) bool {
-	return s.Namespace == c.Namespace && (s.Status.Reason == "" || len(s.Status.Interfaces) > 0)
-}
-
-// partOf returns the part that a ServiceL2Status is about.
-func partOf(s *v1beta1.ServiceL2Status) model.Part {
-	id := snapshot.ReportedPart(s)
-	id.Service.Namespace = cmp.Or(id.Service.Namespace, s.Labels[api.LabelServiceNamespace])
-	id.Service.Name = cmp.Or(id.Service.Name, s.Labels[api.LabelServiceName])
-	return id
-}
-
-// condition returns the Service's condition of that type, or nil.
-func condition(s *corev1.Service, conditionType string) *metav1.Condition {
-	return meta.FindStatusCondition(s.Status.Conditions, conditionType)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl
+package cluster
 
 import (
 	"context"
@@ -32,6 +32,9 @@ type Watcher struct {
 // kube.NewViewClient. changed must not block.
 func NewWatcher(cfg *rest.Config, direct client.Client, changed func()) *Watcher {
 	c := &watchedClient{Client: direct, responses: map[getRequest]getResponse{}}
+	// The timeout covers the whole response, so it would cut off every watch. It still applies to direct.
+	cfg = rest.CopyConfig(cfg)
+	cfg.Timeout = 0
 	return &Watcher{config: cfg, changed: changed, client: c, stopCache: func() {}}
 }
 
@@ -40,7 +43,7 @@ var ErrNotSynced = errors.New("the cache is not synced yet")
 
 // Read is like the function Read. The first call reads from the API server, and starts a cache that runs until ctx
 // ends. So does a call that finds Herald in another namespace than before.
-func (w *Watcher) Read(ctx context.Context, opt ReadOptions) (*Cluster, error) {
+func (w *Watcher) Read(ctx context.Context, opt ReadOptions) (*State, error) {
 	c, err := Read(ctx, w.client, opt)
 	if notSynced, ok := errors.AsType[*kube.NotSyncedError](err); ok && notSynced.Cause == nil {
 		return nil, ErrNotSynced

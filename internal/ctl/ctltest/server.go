@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ctl_test
+// Package ctltest provides a fake API server for heraldctl's tests. It uses no sockets, so it works with synctest.
+package ctltest
 
 import (
 	"encoding/json"
@@ -9,11 +10,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -26,22 +29,27 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// fakeServer is an API server that holds whole objects and answers lists in
-// pages of two, and gets of one object. Client talks to it.
-type fakeServer struct {
+// Server is an in-memory API server. It supports get, list (in pages of two) and merge patch.
+type Server struct {
+	// Client is connected to the server.
 	ctrlclient.Client
-	objects []*unstructured.Unstructured
-	errors  map[string]error // by resource
+	// Objects are the stored objects. While requests are in flight, only OnPatch may use them.
+	Objects []*unstructured.Unstructured
+	// Errors makes all requests for a resource fail.
+	Errors map[string]error
+	// OnPatch, if set, is called with each object that a patch has changed.
+	OnPatch func(*unstructured.Unstructured)
+	// Requests are the paths of all requests so far.
+	Requests []string
 
-	mu       sync.Mutex // guards requests
-	requests []string   // paths, without parameters
+	mu sync.Mutex // serializes requests
 }
 
-// newFakeServer holds the objects of a YAML file of several documents.
-func newFakeServer(t *testing.T, text string) *fakeServer {
+// NewServer returns a Server with the objects of a multi-document YAML text.
+func NewServer(t *testing.T, text string) *Server {
 	t.Helper()
-	s := &fakeServer{errors: map[string]error{}}
-	s.Client = clientOf(t, s.answer)
+	s := &Server{Errors: map[string]error{}}
+	s.Client = NewClient(t, s.Handle)
 	d := utilyaml.NewYAMLOrJSONDecoder(strings.NewReader(text), 4096)
 	for {
 		o := &unstructured.Unstructured{}
@@ -51,21 +59,21 @@ func newFakeServer(t *testing.T, text string) *fakeServer {
 		case err != nil:
 			t.Fatal(err)
 		case len(o.Object) > 0:
-			s.objects = append(s.objects, o)
+			s.Objects = append(s.Objects, o)
 		}
 	}
 }
 
-// server is an API server that is given a request, and returns an object or an error.
-type server func(*http.Request) (any, error)
+// Handler responds to an API request with an object or an error.
+type Handler func(*http.Request) (any, error)
 
 // RoundTrip implements http.RoundTripper.
-func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
-	obj, err := s(r)
+func (h Handler) RoundTrip(r *http.Request) (*http.Response, error) {
+	obj, err := h(r)
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
-	if refusal := new(apierrors.StatusError); errors.As(err, &refusal) {
-		status := refusal.Status()
+	if statusErr := new(apierrors.StatusError); errors.As(err, &statusErr) {
+		status := statusErr.Status()
 		status.Kind = "Status"
 		status.APIVersion = "v1"
 		obj = &status
@@ -77,9 +85,10 @@ func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func clientOf(t *testing.T, s server) ctrlclient.Client {
+// NewClient returns a client like that of heraldctl, whose requests go to a Handler.
+func NewClient(t *testing.T, h Handler) ctrlclient.Client {
 	t.Helper()
-	c, err := kube.NewViewClient(&rest.Config{Host: "http://api", Transport: s, QPS: -1})
+	c, err := kube.NewViewClient(&rest.Config{Host: "http://api", Transport: h, QPS: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,54 +101,96 @@ func resourceOf(kind string) string {
 	return plural.Resource
 }
 
-func (s *fakeServer) answer(r *http.Request) (any, error) {
-	path := r.URL.Path
-	params := r.URL.Query()
-	s.mu.Lock()
-	s.requests = append(s.requests, path)
-	s.mu.Unlock()
+// target is what the path of a request refers to.
+type target struct{ apiVersion, namespace, resource, name string }
+
+func parsePath(path string) target {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
-	version := 2 // api/v1
+	prefix := 2 // api/v1
 	if parts[0] == "apis" {
-		version = 3
+		prefix = 3
 	}
-	api := strings.Join(parts[1:version], "/")
-	rest := parts[version:]
-	namespace := ""
-	name := ""
-	if len(rest) > 2 && rest[0] == "namespaces" {
-		namespace = rest[1]
-		rest = rest[2:]
+	t := target{apiVersion: strings.Join(parts[1:prefix], "/")}
+	parts = parts[prefix:]
+	if len(parts) > 2 && parts[0] == "namespaces" {
+		t.namespace = parts[1]
+		parts = parts[2:]
 	}
-	resource := rest[0]
-	if len(rest) > 1 {
-		name = rest[1]
+	t.resource = parts[0]
+	if len(parts) > 1 {
+		t.name = parts[1]
 	}
-	if err := s.errors[resource]; err != nil {
+	return t
+}
+
+func (t target) matches(o *unstructured.Unstructured) bool {
+	hasKind := o.GetAPIVersion() == t.apiVersion && resourceOf(o.GetKind()) == t.resource
+	inNamespace := t.namespace == "" || o.GetNamespace() == t.namespace
+	hasName := t.name == "" || o.GetName() == t.name
+	return hasKind && inNamespace && hasName
+}
+
+// Handle is the server's Handler.
+func (s *Server) Handle(r *http.Request) (any, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Requests = append(s.Requests, r.URL.Path)
+	t := parsePath(r.URL.Path)
+	if err := s.Errors[t.resource]; err != nil {
 		return nil, err
 	}
+	if t.name == "" {
+		return s.list(t, r.URL.Query())
+	}
+	i := slices.IndexFunc(s.Objects, t.matches)
+	if i < 0 {
+		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: t.resource}, t.name)
+	}
+	found := s.Objects[i]
+	if r.Method == http.MethodPatch {
+		return found, s.patch(found, r.Body)
+	}
+	return found, nil
+}
+
+func (s *Server) list(t target, params url.Values) (any, error) {
 	var found []*unstructured.Unstructured
-	for _, o := range s.objects {
-		hasKind := o.GetAPIVersion() == api && resourceOf(o.GetKind()) == resource
-		inNamespace := namespace == "" || o.GetNamespace() == namespace
-		hasName := name == "" || o.GetName() == name
-		inPath := hasKind && inNamespace && hasName
-		if inPath && selected(o, params) {
+	for _, o := range s.Objects {
+		if t.matches(o) && selected(o, params) {
 			found = append(found, o)
 		}
 	}
-	if name != "" {
-		if len(found) == 0 {
-			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: resource}, name)
-		}
-		return found[0], nil
+	version, err := schema.ParseGroupVersion(t.apiVersion)
+	if err != nil {
+		return nil, err
 	}
-	for gvk := range s.Scheme().AllKnownTypes() {
-		if resourceOf(gvk.Kind) == resource {
-			return page(api, gvk.Kind, found, params)
-		}
+	gvk, err := s.RESTMapper().KindFor(version.WithResource(t.resource))
+	if err != nil {
+		return nil, err
 	}
-	return nil, errors.New("no such kind")
+	return page(t.apiVersion, gvk.Kind, found, params)
+}
+
+func (s *Server) patch(o *unstructured.Unstructured, body io.Reader) error {
+	patch, err := io.ReadAll(body)
+	if err != nil {
+		return err
+	}
+	before, err := o.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	after, err := jsonpatch.MergePatch(before, patch)
+	if err != nil {
+		return err
+	}
+	if err := o.UnmarshalJSON(after); err != nil {
+		return err
+	}
+	if s.OnPatch != nil && !jsonpatch.Equal(before, after) {
+		s.OnPatch(o)
+	}
+	return nil
 }
 
 func selected(o *unstructured.Unstructured, params url.Values) bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
 )
 
@@ -32,7 +33,7 @@ func (l chartLists) deletes(value string, object metav1.Object) bool {
 }
 
 // appliedTo returns the cluster as it will be once the controller has applied the lists.
-func (l chartLists) appliedTo(live *ctl.Cluster) (*ctl.Cluster, error) {
+func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
 	next := *live
 	err := errors.Join(
 		applyList(l, valuePools, &next.Pools, live),
@@ -51,7 +52,7 @@ func (l chartLists) appliedTo(live *ctl.Cluster) (*ctl.Cluster, error) {
 }
 
 // applyList replaces a list of objects with a copy that reflects the named value. Changed objects have no status.
-func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *ctl.Cluster) error {
+func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *cluster.State) error {
 	objects := slices.DeleteFunc(slices.Clone(*list), func(object T) bool { return l.deletes(value, object) })
 	for _, entry := range l[value] {
 		want, err := objectOf[T](entry, value)
@@ -86,7 +87,7 @@ func objectOf[T metav1.Object](entry chartobject.Entry, value string) (object T,
 }
 
 // unlistedRanges returns the ranges of the pools that the values neither define nor delete.
-func (l chartLists) unlistedRanges(live *ctl.Cluster) (ranges []poolRange) {
+func (l chartLists) unlistedRanges(live *cluster.State) (ranges []poolRange) {
 	for _, pool := range live.Pools {
 		if !l.has(valuePools, pool.Name) && !l.deletes(valuePools, pool) {
 			more, _ := parseRanges(pool.Spec.Addresses, false) // an invalid pool assigns no IPs
@@ -97,7 +98,7 @@ func (l chartLists) unlistedRanges(live *ctl.Cluster) (ranges []poolRange) {
 }
 
 // checkDeletions warns about pools, advertisements and peers that earlier values defined, and that the new ones delete.
-func (l chartLists) checkDeletions(live *ctl.Cluster) preflight.Result {
+func (l chartLists) checkDeletions(live *cluster.State) preflight.Result {
 	deleted := slices.Concat(
 		deletedFrom(l, valuePools, "IPAddressPool", live.Pools),
 		deletedFrom(l, "l2Advertisements", "L2Advertisement", live.L2Advertisements),

@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 const clusterWithService = `
@@ -68,7 +69,7 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 		"DHCP pool replaced":     {before: dhcp, since: grant, after: pools(other), drops: true, deletes: true},
 		"range replaced by DHCP": {before: same, after: pools(dhcp), drops: true},
 	} {
-		live := decode[*ctl.Cluster](t, clusterWithService)
+		live := decode[*cluster.State](t, clusterWithService)
 		var err error
 		if live, err = decode[chartLists](t, pools(tt.before)).appliedTo(live); err != nil {
 			t.Fatal(err)
@@ -81,7 +82,7 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := checkRenumbering(live.Renumbering(after))
+		got := checkRenumbering(ctl.PlanRenumbering(live, after))
 		if (got.Severity == preflight.Failure) != tt.drops || !strings.Contains(got.Message, "a/web") {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -111,7 +112,7 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 		"no IP of its family":  {"{}", ipv6, preflight.Failure},
 		"IP was from a pool":   {same, ipv4, preflight.Failure},
 	} {
-		live := decode[*ctl.Cluster](t, clusterWithService)
+		live := decode[*cluster.State](t, clusterWithService)
 		live.Services[0].Annotations = nil
 		var err error
 		if live, err = decode[chartLists](t, tt.before).appliedTo(live); err != nil {
@@ -121,13 +122,13 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := checkRenumbering(live.Renumbering(after)); got.Severity != tt.want {
+		if got := checkRenumbering(ctl.PlanRenumbering(live, after)); got.Severity != tt.want {
 			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
 		}
 	}
 }
 
-func applied(t *testing.T, live *ctl.Cluster, values string) *ctl.Cluster {
+func applied(t *testing.T, live *cluster.State, values string) *cluster.State {
 	t.Helper()
 	next, err := decode[chartLists](t, values).appliedTo(live)
 	if err != nil {
@@ -158,8 +159,8 @@ func TestLosingAdvertisement(t *testing.T) {
 		"other Services":     {l2(""), l2("serviceSelectors: [{matchLabels: {a: b}}]"), true},
 		"no node":            {l2(""), l2("nodeSelectors: [{matchLabels: {a: b}}]"), true},
 	} {
-		live := applied(t, decode[*ctl.Cluster](t, clusterWithService), pool+tt.before)
-		got := checkAdvertisements(live.LosingAdvertisement(applied(t, live, tt.after)))
+		live := applied(t, decode[*cluster.State](t, clusterWithService), pool+tt.before)
+		got := checkAdvertisements(ctl.LosingAdvertisement(live, applied(t, live, tt.after)))
 		if (got.Severity == preflight.Failure) != tt.loses {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -173,10 +174,10 @@ func TestRejectedEditLosesAdvertisement(t *testing.T) {
 		return "ipAddressPools: [{name: " + pool + ", spec: {addresses: [192.0.2.0/28]}}]\n" +
 			"l2Advertisements: [{name: all, spec: {ipAddressPools: [" + selected + "]}}]"
 	}
-	live := applied(t, decode[*ctl.Cluster](t, clusterWithService), values("default", "default"))
+	live := applied(t, decode[*cluster.State](t, clusterWithService), values("default", "default"))
 	live.L2Advertisements[0].Status.Accepted.Spec = `{"ipAddressPools": ["default"]}`
 	for selected, want := range map[string]int{"lan": 0, "lan, typo": 1} {
-		if got := live.LosingAdvertisement(applied(t, live, values("lan", selected))); len(got) != want {
+		if got := ctl.LosingAdvertisement(live, applied(t, live, values("lan", selected))); len(got) != want {
 			t.Errorf("[%s]: got %v, want %d Services", selected, got, want)
 		}
 	}
@@ -189,9 +190,9 @@ func TestUndoIsReported(t *testing.T) {
 	pool := func(ranges string) string {
 		return "ipAddressPools: [{name: default, spec: {addresses: [" + ranges + "]}}]"
 	}
-	live := applied(t, decode[*ctl.Cluster](t, clusterWithService+displaced), pool("192.0.2.0/28"))
+	live := applied(t, decode[*cluster.State](t, clusterWithService+displaced), pool("192.0.2.0/28"))
 	for _, ranges := range []string{"198.51.100.0/28", "198.51.100.0/28, 192.0.2.0/28"} {
-		got := checkRenumbering(live.Renumbering(applied(t, live, pool(ranges))))
+		got := checkRenumbering(ctl.PlanRenumbering(live, applied(t, live, pool(ranges))))
 		if got.Severity != preflight.Warning || !strings.Contains(got.Message, "restore") {
 			t.Errorf("%s: got %+v", ranges, got)
 		}

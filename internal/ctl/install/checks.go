@@ -22,6 +22,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -140,7 +141,7 @@ func identifyAll(namespace string, containers []corev1.Container) (others []othe
 	for _, container := range containers {
 		if other, found := identify(container); found {
 			// Only MetalLB and Herald have this flag. kube-vip and ServiceLB serve the Services without a class.
-			ownClass, _ := ctl.Args(container.Args).Value("lb-class")
+			ownClass, _ := cluster.Args(container.Args).Value("lb-class")
 			other.serves = func(class string) bool { return class == ownClass }
 			other.namespace = namespace
 			others = append(others, other)

@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // inventoryOf parses pairs of a resource and one object in YAML.
@@ -31,11 +32,11 @@ func inventoryOf(t *testing.T, pairs ...string) *inventory {
 			t.Fatal(err)
 		}
 	}
-	live := &ctl.Cluster{}
+	live := &cluster.State{}
 	for i := range inv.pools.Items {
 		live.Pools = append(live.Pools, &inv.pools.Items[i])
 	}
-	inv.poolIPs = live.PoolIPs()
+	inv.poolIPs = ctl.PoolIPs(live)
 	return inv
 }
 

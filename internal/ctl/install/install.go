@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 const labelPodSecurity = "pod-security.kubernetes.io/enforce"
@@ -54,8 +55,8 @@ type Plan struct {
 	workloads *workloads
 	inventory *inventory
 	// live has the objects that the allocator reads, and next is the same cluster with the new values applied.
-	live *ctl.Cluster
-	next *ctl.Cluster
+	live *cluster.State
+	next *cluster.State
 	// ranges are those in the values.
 	ranges      []poolRange
 	createsPool bool
@@ -95,11 +96,11 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.ranges, p.createsPool, err = parsePools(p.release.Values); err != nil {
 		return nil, err
 	}
-	options := ctl.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
-	if p.live, err = ctl.Read(ctx, in.ViewClient, options); err != nil {
+	options := cluster.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
+	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
-	p.inventory.poolIPs = p.live.PoolIPs()
+	p.inventory.poolIPs = ctl.PoolIPs(p.live)
 	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
 		return nil, err
 	}
@@ -150,7 +151,7 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 		in.report(deletionsCheck, deletions)
 	}
 	in.checkAssignedIPs(p)
-	if losing := p.live.LosingAdvertisement(p.next); p.upgrade || len(losing) > 0 {
+	if losing := ctl.LosingAdvertisement(p.live, p.next); p.upgrade || len(losing) > 0 {
 		in.report(advertisementsCheck, checkAdvertisements(losing))
 	}
 	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
@@ -167,7 +168,7 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	if wrongClass {
 		in.report(assignedIPsCheck, class)
 	}
-	r := p.live.Renumbering(p.next)
+	r := ctl.PlanRenumbering(p.live, p.next)
 	renumbering := checkRenumbering(r)
 	showsPass := !wrongClass && (p.upgrade || len(r.Kept) > 0)
 	if renumbering.Severity != preflight.Passed || showsPass {

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -80,7 +80,7 @@ func (in *Installer) requireRemoved(ctx context.Context, class string) error {
 	}
 	for _, set := range sets.Items {
 		speaker := set.Spec.Template.Spec.Containers[0]
-		served, _ := ctl.Args(speaker.Args).Value("lb-class")
+		served, _ := cluster.Args(speaker.Args).Value("lb-class")
 		if isHeraldSpeaker(speaker) && (set.Namespace == in.Namespace || served == class) {
 			return fmt.Errorf("namespace %s has no Helm release named %s, but Herald still runs as DaemonSet %s/%s; "+
 				"check --herald-namespace, --release and --lb-class, "+

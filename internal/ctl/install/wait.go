@@ -15,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
@@ -84,7 +84,7 @@ func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[stri
 		}
 	}
 	for _, pod := range pods {
-		if !ctl.PodReady(&pod) && pod.DeletionTimestamp == nil {
+		if !cluster.PodReady(&pod) && pod.DeletionTimestamp == nil {
 			return fmt.Errorf("%w\nPod %s is not ready: %s", err, pod.Name, c.whyNotReady(ctx, &pod))
 		}
 	}

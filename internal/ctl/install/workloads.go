@@ -15,7 +15,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -49,7 +49,7 @@ func parseWorkloads(rendered []byte) (*workloads, error) {
 	if w.controller.Name == "" || w.speaker.Name == "" {
 		return nil, errors.New("with these values, the chart installs no controller or no speaker")
 	}
-	if lists, ok := ctl.Args(w.controller.Spec.Template.Spec.Containers[0].Args).Value("chart-objects"); ok {
+	if lists, ok := cluster.Args(w.controller.Spec.Template.Spec.Containers[0].Args).Value("chart-objects"); ok {
 		if err := json.Unmarshal([]byte(lists), &w.lists); err != nil {
 			return nil, fmt.Errorf("parse the controller's --chart-objects: %w", err)
 		}
@@ -79,12 +79,12 @@ func (w *workloads) speakerContainer() *corev1.Container {
 
 // class returns the loadBalancerClass that the installation serves.
 func (w *workloads) class() string {
-	class, _ := ctl.Args(w.speakerContainer().Args).Value("lb-class")
+	class, _ := cluster.Args(w.speakerContainer().Args).Value("lb-class")
 	return class
 }
 
 func (w *workloads) ignoresExcludeLabel() bool {
-	return ctl.Args(w.speakerContainer().Args).Bool("ignore-exclude-lb", false)
+	return cluster.Args(w.speakerContainer().Args).Bool("ignore-exclude-lb", false)
 }
 
 // containers returns the main containers of both components.

@@ -11,13 +11,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // settings are the environment and the command line of a container, as its process gets them.
 type settings struct {
 	env  map[string]string
-	args ctl.Args // including the command
+	args cluster.Args // including the command
 	// unread names the sources of variables that could not be read, such as "Secret foo".
 	unread []string
 }

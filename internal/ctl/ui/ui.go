@@ -2,7 +2,7 @@
 
 // Package ui serves the page of heraldctl ui. The page draws a ctl.Overview, and redraws it after every change:
 //
-//	API server --watch--> ctl.Watcher --ctl.Read--> ctl.Overview --server-sent events--> page/page.js
+//	API server --watch--> cluster.Watcher --cluster.Read--> ctl.Overview --server-sent events--> page/page.js
 //
 // The page is read-only, and is served only to a browser that has the random token in its URL.
 package ui

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
 // start serves a cluster with a Service that has that name, and returns the address of the server.
@@ -46,7 +46,7 @@ func show(t *testing.T, s *Server, name string) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1"},
 	}
-	if err := s.Show(ctl.NewView(&ctl.Cluster{Services: []*corev1.Service{svc}}), ""); err != nil {
+	if err := s.Show(ctl.NewView(&cluster.State{Services: []*corev1.Service{svc}}), ""); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -69,7 +69,7 @@ func request(t *testing.T, method, url, host string) *http.Response {
 }
 
 // Only a client with the token gets anything, and only with a loopback Host header.
-func TestWhoGetsIn(t *testing.T) {
+func TestAccessControl(t *testing.T) {
 	t.Parallel()
 	s, at := start(t, "web")
 	for _, tc := range []struct {
