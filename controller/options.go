@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Options are the settings of a controller. cmd/controller fills them in from flags.
+// Options are the settings of a controller. cmd/controller/app fills them in from flags.
 type Options struct {
 	snapshot.Options
 	// MLSecretName names the Secret with the speakers' gossip key. The controller creates it when it is missing. If the

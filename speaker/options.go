@@ -24,7 +24,7 @@ import (
 // NIC merges packets (GRO).
 const DefaultConnectionHandoffRate = 100_000
 
-// Options are the settings of a speaker. cmd/speaker fills them from flags.
+// Options are the settings of a speaker. cmd/speaker/app fills them from flags.
 type Options struct {
 	snapshot.Options
 	// NodeName is the node this speaker runs on. Required.

@@ -3,28 +3,18 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
-// command is what the help of a binary, or of one of its subcommands, says.
-type command struct {
-	name        string // with its parents, such as "heraldctl l2 move"
-	description string
-	// sections are the indented texts below the description, by heading, such as "Usage".
-	sections    map[string]string
-	flags       []flag // also the inherited ones
-	subcommands []command
-}
-
-// flag is one line of the help.
+// flag is a row in a table of flags.
 type flag struct {
 	name     string // with the dashes
 	short    string // with the dash; may be empty
@@ -35,74 +25,32 @@ type flag struct {
 	valueText string
 }
 
-// readCommands builds the binaries, and returns their help by name.
-func readCommands(ctx context.Context) (map[string]command, error) {
-	dir, err := os.MkdirTemp("", "docgen")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", dir, root+"cmd/...")
-	if out, err := build.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build the binaries: %w\n%s", err, out)
-	}
-	commands := map[string]command{}
-	for _, name := range []string{"controller", "speaker", "heraldctl"} {
-		commands[name], err = readCommand(ctx, dir, name)
-		if err != nil {
-			return nil, err
+// defaultInWords matches the part of a flag's help that describes its default, such as " (default: none)".
+var defaultInWords = regexp.MustCompile(` \(default: ([^)]*)\)`)
+
+// flagsOf returns the visible flags of a set, sorted by name.
+func flagsOf(set *pflag.FlagSet) (flags []flag) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			flags = append(flags, describeFlag(f))
 		}
-	}
-	return commands, nil
+	})
+	return flags
 }
 
-// readCommand runs a command of a binary in dir with --help, and then its subcommands.
-func readCommand(ctx context.Context, dir, name string) (command, error) {
-	words := strings.Fields(name + " --help")
-	cmd := exec.CommandContext(ctx, filepath.Join(dir, words[0]), words[1:]...)
-	cmd.Env = []string{} // variables change the defaults of some flags
-	help, err := cmd.Output()
-	if err != nil {
-		return command{}, fmt.Errorf("%s --help: %w", name, err)
+func describeFlag(f *pflag.Flag) flag {
+	argument, help := pflag.UnquoteUsage(f)
+	out := flag{name: "--" + f.Name, argument: argument, help: defaultInWords.ReplaceAllString(help, "")}
+	if f.Shorthand != "" {
+		out.short = "-" + f.Shorthand
 	}
-	c := parseHelp(name, string(help))
-	for line := range strings.Lines(c.sections["Available Commands"]) {
-		word := strings.Fields(line)[0]
-		if slices.Contains([]string{"help", "completion", "version"}, word) {
-			continue
-		}
-		sub, err := readCommand(ctx, dir, name+" "+word)
-		if err != nil {
-			return command{}, err
-		}
-		c.subcommands = append(c.subcommands, sub)
+	isZero := slices.Contains([]string{"0", "0s", "[]"}, f.DefValue)
+	if words := defaultInWords.FindStringSubmatch(help); words != nil {
+		out.valueText = words[1]
+	} else if !isZero {
+		out.value = shortDuration(f.DefValue)
 	}
-	return c, nil
-}
-
-// parseHelp reads the format of cobra.
-func parseHelp(name, help string) command {
-	description, rest, _ := strings.Cut(help, "\n\nUsage:\n")
-	c := command{name: name, description: description, sections: map[string]string{}}
-	for section := range strings.SplitSeq("Usage:\n"+strings.TrimSuffix(rest, "\n"), "\n\n") {
-		heading, text, _ := strings.Cut(section, ":\n")
-		c.sections[heading] = text
-	}
-	line := regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)(?: (\S+))?  +(.*)$`)
-	defaults := regexp.MustCompile(` \(default(?: "?([^)"]*)"?|: ([^)]*))\)`)
-	for _, m := range line.FindAllStringSubmatch(c.sections["Flags"]+"\n"+c.sections["Global Flags"], -1) {
-		f := flag{short: m[1], name: m[2], argument: m[3], help: defaults.ReplaceAllString(m[4], "")}
-		if d := defaults.FindStringSubmatch(m[4]); d != nil {
-			f.value = shortDuration(d[1])
-			f.valueText = d[2]
-		} else if f.argument == "" {
-			f.value = "false"
-		}
-		if f.name != "--help" && f.name != "--version" {
-			c.flags = append(c.flags, f)
-		}
-	}
-	return c
+	return out
 }
 
 // shortDuration turns "1h0m0s" into "1h", and "2m0s" into "2m". Other values stay as they are.
@@ -117,26 +65,25 @@ type commandWriter struct {
 }
 
 // markdown returns a section for the command and for each of its subcommands, for the page with the given file name.
-// It leaves out the global flags, which the section of the binary has. They are nil for the binary itself.
-func (w commandWriter) markdown(file string, c command, global []flag) string {
+// Global flags appear only in the section of the root command.
+func (w commandWriter) markdown(file string, c *cobra.Command) string {
 	var b strings.Builder
-	level := max(2, len(strings.Fields(c.name)))
-	fmt.Fprintf(&b, "\n%s %s\n", strings.Repeat("#", level), c.name)
-	b.WriteString(paragraphs(c.description))
-	b.WriteString(c.synopsis())
-	if _, aliases, ok := strings.Cut(c.sections["Aliases"], ", "); ok {
-		fmt.Fprintf(&b, "\nAliases: %s.\n", aliases)
+	name := c.CommandPath()
+	level := max(2, len(strings.Fields(name)))
+	fmt.Fprintf(&b, "\n%s %s\n", strings.Repeat("#", level), name)
+	b.WriteString(paragraphs(cmp.Or(c.Long, c.Short)))
+	b.WriteString(synopsis(c))
+	if len(c.Aliases) > 0 {
+		fmt.Fprintf(&b, "\nAliases: %s.\n", strings.Join(c.Aliases, ", "))
 	}
-	own := slices.DeleteFunc(slices.Clone(c.flags), func(f flag) bool {
-		return slices.Contains(global, f) && strings.Contains(c.sections["Global Flags"], f.name+" ")
-	})
-	link := fmt.Sprintf("[%s](%s#%s)", c.name, file, strings.ReplaceAll(c.name, " ", "-"))
-	b.WriteString(w.flags(own, link))
-	if global == nil {
-		global = c.flags
-	}
-	for _, sub := range c.subcommands {
-		b.WriteString(w.markdown(file, sub, global))
+	global := flagsOf(c.Root().PersistentFlags())
+	inherited := slices.DeleteFunc(flagsOf(c.InheritedFlags()), func(f flag) bool { return slices.Contains(global, f) })
+	link := fmt.Sprintf("[%s](%s#%s)", name, file, strings.ReplaceAll(name, " ", "-"))
+	b.WriteString(w.flags(slices.Concat(flagsOf(c.LocalFlags()), inherited), link))
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() && sub.Name() != "version" {
+			b.WriteString(w.markdown(file, sub))
+		}
 	}
 	return b.String()
 }
@@ -162,15 +109,13 @@ func (w commandWriter) flags(flags []flag, here string) string {
 }
 
 // synopsis returns a block with the usage and the examples. It omits a usage that only repeats the command's name.
-func (c command) synopsis() string {
+func synopsis(c *cobra.Command) string {
 	var parts []string
-	usage, _, _ := strings.Cut(c.sections["Usage"], "\n")
-	arguments := strings.TrimPrefix(strings.TrimSpace(usage), c.name)
-	if !slices.Contains([]string{"", " [flags]", " [command]"}, arguments) {
-		parts = append(parts, usage)
+	if c.Use != c.Name() {
+		parts = append(parts, "  "+c.UseLine())
 	}
-	if examples := c.sections["Examples"]; examples != "" {
-		parts = append(parts, examples)
+	if c.Example != "" {
+		parts = append(parts, c.Example)
 	}
 	if len(parts) == 0 {
 		return ""

@@ -8,11 +8,15 @@ package main
 //go:generate go run .
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"runtime"
 	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/heraldlb/herald/charts"
+	controller "github.com/heraldlb/herald/cmd/controller/app"
+	"github.com/heraldlb/herald/internal/ctl/cli"
 )
 
 const (
@@ -29,28 +33,26 @@ type page struct {
 }
 
 func main() {
-	if err := run(context.Background()); err != nil {
+	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "docgen:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context) error {
+func run() error {
 	if err := write(sourcePages()); err != nil {
 		return err
 	}
-	if runtime.GOOS != "linux" {
+	os.Clearenv() // variables change the defaults of some flags
+	speaker := speakerCommand()
+	if speaker == nil {
 		fmt.Fprintln(os.Stderr, "docgen: flags, commands and chart values are not updated: the speaker needs Linux")
 		return nil
 	}
-	commands, err := readCommands(ctx)
-	if err != nil {
-		return err
-	}
-	return write(commandPages(commands))
+	return write(commandPages(speaker))
 }
 
-// sourcePages are the pages that need no binary. A test checks that they are current.
+// sourcePages are the pages that need no command tree. A test checks that they are current.
 func sourcePages() []page {
 	return []page{
 		{"docs/reference/api.md", kinds},
@@ -60,19 +62,19 @@ func sourcePages() []page {
 	}
 }
 
-// commandPages are the pages that need the help of the binaries. make verify checks that they are current.
-func commandPages(commands map[string]command) []page {
+// commandPages are the pages that describe commands and flags. make verify checks that they are current.
+func commandPages(speaker *cobra.Command) []page {
 	const published = "https://github.com/heraldlb/herald/blob/main/docs/"
-	speaker := commands["speaker"]
+	speakerFlags := flagsOf(speaker.LocalFlags())
 	w := commandWriter{described: map[flag]string{}}
-	flags := w.markdown("flags.md", commands["controller"], nil)
-	flags += w.markdown("flags.md", speaker, nil)
-	heraldctl := w.markdown("heraldctl.md", commands["heraldctl"], nil)
+	flags := w.markdown("flags.md", controller.New(""))
+	flags += w.markdown("flags.md", speaker)
+	heraldctl := w.markdown("heraldctl.md", cli.New(charts.Build{}))
 	return []page{
 		{"docs/reference/flags.md", func() (string, error) { return flags, nil }},
 		{"docs/reference/heraldctl.md", func() (string, error) { return heraldctl, nil }},
-		{"docs/reference/chart-values.md", func() (string, error) { return chartValues(speaker.flags, "../") }},
-		{"charts/herald/README.md", func() (string, error) { return chartValues(speaker.flags, published) }},
+		{"docs/reference/chart-values.md", func() (string, error) { return chartValues(speakerFlags, "../") }},
+		{"charts/herald/README.md", func() (string, error) { return chartValues(speakerFlags, published) }},
 	}
 }
 

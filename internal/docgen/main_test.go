@@ -12,8 +12,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/pflag"
 )
 
 func TestPagesAreCurrent(t *testing.T) {
@@ -57,24 +59,24 @@ func TestNamesAreDocumented(t *testing.T) {
 	}
 }
 
-// TestDefaultOfFlag: an unset value shows the default of its flag, and a comment with another default is an error.
-func TestDefaultOfFlag(t *testing.T) {
+// TestValueUsesFlagDefault: an unset value shows the default of its flag, and a comment with another default is an error.
+func TestValueUsesFlagDefault(t *testing.T) {
 	t.Parallel()
 	values, err := parseValues("speaker:\n  # -- How long.\n  # Empty: 2m.\n  wait: \"\"\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const template = "{{- with $s.wait }}\n- --l2-wait={{ . }}\n{{- end }}"
-	row := func(flagDefault string) (string, error) {
-		help := "Text.\n\nUsage:\n  speaker\n\nFlags:\n" +
-			"      --l2-wait duration   how long (default " + flagDefault + ")\n"
-		return values[0].row(flagsOfValues(template, parseHelp("speaker", help).flags)["speaker.wait"])
+	row := func(flagDefault time.Duration) (string, error) {
+		set := pflag.NewFlagSet("speaker", pflag.ContinueOnError)
+		set.Duration("l2-wait", flagDefault, "how long")
+		return values[0].row(flagsOfValues(template, flagsOf(set))["speaker.wait"])
 	}
 	const want = "| `speaker.wait` | `2m` | How long. Sets `--l2-wait`. |\n"
-	if got, err := row("2m0s"); got != want {
+	if got, err := row(2 * time.Minute); got != want {
 		t.Errorf("got %q and error %v, want %q", got, err, want)
 	}
-	if _, err := row("3m0s"); err == nil {
+	if _, err := row(3 * time.Minute); err == nil {
 		t.Error("a comment with an outdated default is accepted")
 	}
 	if _, err := parseValues("speaker:\n  wait: 1s\n"); err == nil {

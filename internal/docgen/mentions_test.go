@@ -152,7 +152,7 @@ func readVocabulary(t *testing.T) (v vocabulary) {
 	if err := yaml.Unmarshal([]byte(readFiles(t, "charts/herald/values.yaml")), &v.values); err != nil {
 		t.Fatal(err)
 	}
-	// The flags come from the generated pages, which make verify compares with the binaries. Building those is slow.
+	// The flags come from the generated pages, which make verify keeps up to date.
 	for _, name := range []string{"docs/reference/flags.md", "docs/reference/heraldctl.md"} {
 		_, generated, _ := strings.Cut(readFiles(t, name), marker)
 		v.flags = append(v.flags, captures(flagName, generated)...)

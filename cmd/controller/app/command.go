@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command controller allocates IPs from pools to Services of type
-// LoadBalancer. Several replicas may run; one of them leads.
-package main
+// Package app defines the controller's command line. It is not part of main, so that docgen can import it.
+package app
 
 import (
 	"context"
@@ -17,17 +16,13 @@ import (
 	"github.com/heraldlb/herald/internal/program"
 )
 
-// version is set at build time.
-var version = "dev"
-
 const long = `The controller allocates IPs to LoadBalancer Services, validates the configuration, and reports
 status. Run two or more replicas; they elect a leader.
 
 An environment variable in brackets sets the flag's default.`
 
-func main() { os.Exit(program.Run(context.Background(), command())) }
-
-func command() *cobra.Command {
+// New returns the root command.
+func New(version string) *cobra.Command {
 	var o controller.Options
 	cmd := program.Daemon(&cobra.Command{
 		Use:     "controller",

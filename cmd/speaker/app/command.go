@@ -2,15 +2,14 @@
 
 //go:build linux
 
-// Command speaker runs on every node and announces LoadBalancer IPs with ARP, NDP and BGP.
-package main
+// Package app defines the speaker's command line. It is not part of main, so that docgen can import it.
+package app
 
 import (
 	"context"
 	"log/slog"
 	"net/netip"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,24 +25,13 @@ import (
 	"github.com/heraldlb/herald/speaker"
 )
 
-// version is set at build time.
-var version = "dev"
-
 const long = `The speaker runs on each node, answering ARP and NDP for LoadBalancer IPs and advertising them over BGP.
 It requires host networking and NET_RAW.
 
 An environment variable in brackets sets the flag's default.`
 
-func main() {
-	if os.Getenv("GOGC") == "" {
-		// The speaker is mostly idle and runs on every node: collecting garbage four times as often costs
-		// little, and saves a third of the heap (docs/development/decisions/0026).
-		debug.SetGCPercent(25)
-	}
-	os.Exit(program.Run(context.Background(), command()))
-}
-
-func command() *cobra.Command {
+// New returns the root command.
+func New(version string) *cobra.Command {
 	o := speaker.Options{L2: l2.DefaultConfig()}
 	cmd := program.Daemon(&cobra.Command{
 		Use:     "speaker",
