@@ -33,14 +33,14 @@ func TestRoutedPortFlaps(t *testing.T) {
 		t.Fatalf("a working session was disturbed: %+v", probed)
 	}
 
-	// A longer outage would outlast the router's retransmissions. Instead, let only resets out of the old connection.
+	// A longer outage would outlast the router's retransmissions. Instead, drop the old connection's NOTIFICATION and
+	// FIN. ACKs must pass, or the node may retransmit the KEEPALIVE above forever, and never send the next one.
 	w.router.NFT(t, `table inet flap {
 		set fresh { type inet_service; flags dynamic; }
 		chain out {
 			type filter hook output priority 0;
 			tcp flags syn add @fresh { tcp dport }
-			tcp flags rst accept
-			tcp dport != @fresh drop
+			tcp dport != @fresh tcp flags & (fin | psh) != 0 drop
 		}
 	}`)
 	w.router.Down(t, "eth0")
