@@ -160,7 +160,7 @@ func TestScannerPauses(t *testing.T) {
 // TestUnsupported: the status names the feature that the kernel lacks, and only its rules are left out.
 func TestUnsupported(t *testing.T) {
 	t.Parallel()
-	needRoot(t)
+	netns.RequirePacketRewriting(t)
 	vip := netip.MustParseAddr("192.0.2.128")
 	in := ruleset.Inputs{
 		Egress: []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
@@ -211,7 +211,7 @@ func TestModuleIsLoadedLater(t *testing.T) {
 	in := ruleset.Inputs{
 		Egress: []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
 	}
-	needRoot(t)
+	netns.RequirePacketRewriting(t)
 	_, r := start(t, probe, in, ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}})
 	netns.Eventually(t, func() error {
 		if got := r.Status(); len(got.Unsupported) > 0 || len(got.Egress) == 0 {
@@ -229,12 +229,5 @@ func TestInconclusiveProbe(t *testing.T) {
 		if got := probeAll(before, inconclusive); !slices.Equal(got, before) {
 			t.Errorf("got %v, want %v", got, before)
 		}
-	}
-}
-
-func needRoot(t *testing.T) {
-	t.Helper()
-	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
-		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
 	}
 }

@@ -56,7 +56,7 @@ func nodeIP(family model.Family, node int) netip.Addr { return hostIn(family, no
 // inAllFamilies runs a test with a VIP of each family.
 func inAllFamilies(t *testing.T, test func(*rack)) {
 	t.Helper()
-	needRoot(t)
+	netns.RequirePacketRewriting(t)
 	for _, vip := range []string{"198.51.100.1", "2001:db8::1"} {
 		t.Run(vip, func(t *testing.T) {
 			t.Parallel()
@@ -427,7 +427,7 @@ func TestRewriteLetsNothingPass(t *testing.T) {
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs: one replaces the rules while the other handles a packet")
 	}
-	needRoot(t)
+	netns.RequirePacketRewriting(t)
 	r := newRack(t, netip.MustParseAddr("198.51.100.1"))
 	r.routeTo(2)
 	r.nodes[2].NFT(t, "table ip sink { chain c { type filter hook output priority 0; drop; }; }")

@@ -70,6 +70,7 @@ type host struct {
 
 func newLAN(t *testing.T) *lan {
 	t.Helper()
+	netns.RequirePacketRewriting(t)
 	l := &lan{t: t, ns: netns.New(t)}
 	l.cfg = controlplane.Config{
 		Addresses:     addresses,

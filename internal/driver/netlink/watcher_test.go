@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -165,9 +164,7 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 		"link add bridge0 up type bridge", "link set port0 master bridge0", "address add 198.51.100.2/24 dev bridge0",
 		"route add default via 198.51.100.1",
 	} {
-		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
-			t.Fatalf("ip %s: %v: %s", line, err, out)
-		}
+		host.IP(t, line)
 	}
 	w := running(t)
 	await(t, w, "port0", func(l Interface) bool { return l.NoARP && l.Veth })
@@ -197,7 +194,7 @@ func TestDefaultRouteInterfaces(t *testing.T) {
 		ns.AddAddr(t, "up1", netip.MustParsePrefix("10.1.1.2/24"))
 		ns.AddAddr(t, "up2", netip.MustParsePrefix("10.1.2.2/24"))
 		w := NewWatcher(slog.New(slog.DiscardHandler))
-		ns.Do(t, exec.CommandContext(t.Context(), "ip", strings.Fields(route)...).Run)
+		ns.IP(t, route)
 		netns.Eventually(t, func() (err error) {
 			ns.Do(t, func() error {
 				err = w.refresh() // a change of an interface can interrupt it
@@ -233,9 +230,7 @@ func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are
 		"route add default table 200 via 10.1.1.9",
 		"route add 0.0.0.0/1 via 10.1.1.9",
 	} {
-		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
-			t.Fatalf("ip %s: %v: %s", line, err, out)
-		}
+		host.IP(t, line)
 	}
 	gateways, err := DefaultGateways()
 	if err != nil {

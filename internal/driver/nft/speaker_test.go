@@ -6,7 +6,6 @@ package nft_test
 
 import (
 	"net/netip"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,9 +46,7 @@ func everything(n int) *ruleset.Desired {
 
 func write(t *testing.T, ns *netns.NS, w *ruleset.Desired, tables int) (written nft.Written) {
 	t.Helper()
-	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
-		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
-	}
+	netns.RequirePacketRewriting(t)
 	intact := false
 	ns.Do(t, func() (err error) {
 		written, err = nft.Write(w, nft.Settings{Lease: 150 * time.Second, ForwardRate: 1000})

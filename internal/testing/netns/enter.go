@@ -16,8 +16,8 @@
 //		goleak.VerifyTestMain(m)
 //	}
 //
-// Root is not needed where the kernel lets everybody make user namespaces. Where neither works, the tests that ask
-// for a namespace are skipped with the reason, or fail if the environment says CI=true.
+// Root is not required if the kernel allows unprivileged user namespaces. If no usable namespace can be created, the
+// tests that ask for one are skipped, or fail if CI=true. The other tests run in the original namespace.
 package netns
 
 import (
@@ -27,46 +27,88 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // The environment carries the outcome of Enter to the tests, and into processes they start.
 const (
 	envOutside = "HERALD_NETNS_OUTSIDE" // the namespace that Enter started from
 	envReason  = "HERALD_NETNS_REASON"  // why there is no namespace
+	envProbe   = "HERALD_NETNS_PROBE"   // only check that the namespace is usable
 )
 
-// Enter runs this test binary again in a network namespace of its own. When that second run has ended, done is true and
-// code is what to exit with. Inside the second run, and where no namespace can be made, done is false: go on.
+// Enter reruns this test binary in a new network namespace. After that run, done is true and code is its exit code.
+// Within that run, or if no namespace is available, done is false and the caller runs the tests.
 func Enter() (code int, done bool) {
+	if os.Getenv(envProbe) != "" {
+		if err := checkUsable(); err != nil {
+			fmt.Fprint(os.Stdout, err)
+			return 1, true
+		}
+		return 0, true
+	}
 	outside, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		impossible(err)
 		return 0, false
 	}
-	if came := os.Getenv(envOutside); came != "" && came != outside {
-		// Already inside. Ubuntu lets everybody make a user namespace, but gives no capabilities in it.
+	if came := os.Getenv(envOutside); came != "" && came != outside { // already inside
 		if err := enableLoopback(); err != nil {
 			impossible(err)
 		}
 		return 0, false
 	}
-	code, err = rerun(outside, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET})
-	if errors.Is(err, syscall.EPERM) {
-		code, err = rerun(outside, &syscall.SysProcAttr{
-			Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
-			UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
-			GidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}},
-		})
+	attr, err := chooseNamespaces()
+	if err == nil {
+		code, err = rerun(outside, attr)
 	}
 	if err != nil {
-		impossible(fmt.Errorf("make one as root, or in a user namespace: %w", err))
+		impossible(err)
 		return 0, false
 	}
 	return code, true
+}
+
+// chooseNamespaces returns the attributes for a usable network namespace. It adds a user namespace only if it must.
+func chooseNamespaces() (*syscall.SysProcAttr, error) {
+	privileged := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	if probe(privileged) == nil {
+		return privileged, nil
+	}
+	unprivileged := &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
+		UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}},
+	}
+	if err := probe(unprivileged); err != nil {
+		return nil, fmt.Errorf("needs CAP_SYS_ADMIN and CAP_NET_ADMIN, or user namespaces: %w", err)
+	}
+	return unprivileged, nil
+}
+
+// probe runs checkUsable in a new process with attr. The tests must not run in an unusable namespace, where even
+// loopback may be down.
+func probe(attr *syscall.SysProcAttr) error {
+	cmd := &exec.Cmd{Path: "/proc/self/exe", Env: append(os.Environ(), envProbe+"=1"), SysProcAttr: attr}
+	problem, err := cmd.Output()
+	if len(problem) > 0 {
+		return errors.New(string(problem))
+	}
+	return err
+}
+
+// checkUsable checks that this process can configure its network namespace. Being able to create one is not enough:
+// Ubuntu grants no capabilities in a user namespace, and container runtimes mount /proc/sys read-only.
+func checkUsable() error {
+	if err := unix.Access("/proc/sys/net/ipv4/ip_forward", unix.W_OK); err != nil {
+		return fmt.Errorf("write to /proc/sys: %w", err)
+	}
+	return enableLoopback()
 }
 
 // enableLoopback sets lo up, which tests on 127.0.0.1 need. It fails if this process may not change its namespace.
@@ -126,6 +168,18 @@ func require(tb testing.TB) {
 	}
 	if reason != "" {
 		Skip(tb, "no network namespace: "+reason)
+	}
+}
+
+// RequirePacketRewriting skips the test in a user namespace. There, recent kernels reject nftables rules that write
+// to a packet with EPERM, even though the process has CAP_NET_ADMIN.
+func RequirePacketRewriting(tb testing.TB) {
+	tb.Helper()
+	require(tb)
+	// The initial user namespace maps all user IDs. A kernel without user namespaces has no such file.
+	uidMap, err := os.ReadFile("/proc/self/uid_map")
+	if err == nil && !strings.HasSuffix(string(uidMap), " 4294967295\n") {
+		Skip(tb, "needs root: nftables cannot rewrite packets in a user namespace")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,16 +117,27 @@ func (n *NS) Sysctl(tb testing.TB, path, value string) {
 	n.Do(tb, func() error { return os.WriteFile("/proc/sys/"+path, []byte(value), 0) })
 }
 
-// NFT runs a command of nft(8), and returns what it prints. It skips the test if nft is not installed.
+// NFT runs an nft(8) command and returns its output. It skips the test if nft is not installed.
 func (n *NS) NFT(tb testing.TB, command string) string {
 	tb.Helper()
-	if _, err := exec.LookPath("nft"); err != nil {
-		Skip(tb, "the program nft is missing")
+	return n.run(tb, "nft", command)
+}
+
+// IP runs an ip(8) command and returns its output. It skips the test if ip is not installed.
+func (n *NS) IP(tb testing.TB, command string) string {
+	tb.Helper()
+	return n.run(tb, "ip", strings.Fields(command)...)
+}
+
+func (n *NS) run(tb testing.TB, program string, args ...string) string {
+	tb.Helper()
+	if _, err := exec.LookPath(program); err != nil {
+		Skip(tb, program+" is not in PATH")
 	}
 	var out []byte
 	n.Do(tb, func() (err error) {
-		if out, err = exec.CommandContext(tb.Context(), "nft", command).CombinedOutput(); err != nil {
-			return fmt.Errorf("nft %s: %w: %s", command, err, out)
+		if out, err = exec.CommandContext(tb.Context(), program, args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, out)
 		}
 		return nil
 	})
