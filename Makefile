@@ -47,7 +47,7 @@ lint-go: bin/golangci-lint
 
 lint-shell:
 	@command -v shellcheck >/dev/null || tools/deps.sh shellcheck
-	git ls-files --cached --others --exclude-standard '*.sh' .ci/run | xargs shellcheck
+	git ls-files --cached --others --exclude-standard '*.sh' .ci/run | xargs shellcheck -x -P SCRIPTDIR
 
 lint-workflows: bin/actionlint
 	bin/actionlint
@@ -63,7 +63,7 @@ clean: ## Remove bin/
 
 ##@ Test, as any user
 
-.PHONY: test test-unit test-drivers test-api test-chart test-race test-arm64 test-images sim fuzz
+.PHONY: test test-unit test-drivers test-api test-chart test-race test-ui test-arm64 test-images sim fuzz
 test: driver-programs api-programs ## Run test-unit, test-drivers, test-api and test-chart; list skipped tests
 	@tools/test.sh unit+drivers api+chart
 
@@ -80,7 +80,6 @@ test-race: DEBIAN_PACKAGES += gcc libc6-dev
 test-race: driver-programs ## Run the unit and driver tests with the race detector
 	@tools/test.sh race
 
-.PHONY: test-ui
 test-ui: bin/gotestsum chromium build
 	@tools/test.sh ui
 

@@ -77,9 +77,16 @@ test-kernels: DEBIAN_PACKAGES += xz-utils
 test-kernels: kernel-programs bin/gotestsum
 	@tools/test.sh kernels
 
+# This needs root only to drop privileges. It also checks that make demo names the fix before it builds anything.
+.PHONY: test-unprivileged
+test-unprivileged: check-lab deps bin/gotestsum
+	(! tools/unprivileged.sh user make demo 2>&1) | grep '^Fix: run sudo'
+	(! tools/unprivileged.sh container make demo 2>&1) | grep '^Fix: .* --privileged'
+	@tools/test.sh as-user+as-container
+
 .PHONY: test-all
 test-all: check-lab ## Run every test suite, which takes hours
-	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-race test-lab \
+	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-unprivileged test-race test-lab \
 		'test-scenarios ALL=1' test-everyday test-conformance test-ui test-images test-release test-kernels \
 		test-arm64 test-k3s test-noalpha
 

@@ -12,11 +12,11 @@ for p in "$@"; do
 done
 ((${#missing[@]} > 0)) || exit 0
 
-echo "installing ${missing[*]}"
 if ((EUID != 0)); then
-	echo "not root; run: apt-get install ${missing[*]}" >&2
+	echo "Some packages are missing. Run: sudo apt-get install ${missing[*]}" >&2
 	exit 1
 fi
+echo "installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
 install() { apt-get -qq -y install --no-install-recommends "${missing[@]}" >/dev/null; }
 # Package lists on a fresh machine are absent or old; fetch them only then.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks what a reviewer should not have to: generated files and go.mod files up to date, gofmt, the chart.
+# Checks that generated files and go.mod files are up to date, that the code is formatted, and that the chart renders.
+# shellcheck disable=SC2317,SC2329 # check calls the functions indirectly
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -19,7 +20,7 @@ check() {
 
 sources() { git ls-files -co --exclude-standard; }
 
-# In a copy, so that neither the state of the work tree nor of the index matters, and nothing is changed.
+# This works on a copy, so it allows uncommitted changes and modifies nothing.
 generated() {
 	mkdir "$tmp/before"
 	sources | while read -r f; do [[ ! -e $f ]] || echo "$f"; done | tar -cf - -T - | tar -xf - -C "$tmp/before"

@@ -8,6 +8,7 @@ source ../steps.sh
 say "A kind cluster with three nodes, an FRR router behind another one, and a client behind both"
 deploy_lab
 
+# shellcheck disable=SC2119 # the argument is optional
 install_herald
 
 say "BGP over two hops, and BFD multihop"

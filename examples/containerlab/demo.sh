@@ -8,6 +8,7 @@ source ../steps.sh
 say "A kind cluster with three nodes, two FRR routers, and a client behind both"
 deploy_lab
 
+# shellcheck disable=SC2119 # the argument is optional
 install_herald
 
 say "BGP: each node has a session with each router, and BFD monitors it"

@@ -17,6 +17,7 @@ say "A cluster with three nodes, and a client on the same Docker network"
 run kind create cluster --config cluster.yaml --kubeconfig "$kubeconfig" --wait 5m ${KIND_IMAGE:+--image "$KIND_IMAGE"}
 run docker run --detach --name herald-client --network kind --cap-add NET_ADMIN nicolaka/netshoot:v0.13 sleep infinity
 
+# shellcheck disable=SC2119 # the argument is optional
 install_herald
 
 say "Layer 2: a Service gets an IP from the Docker network, and a node announces it"
