@@ -17,8 +17,9 @@ import (
 
 const (
 	refusingURL = "http://127.0.0.1:1/livez"
-	// unroutableURL is what a ClusterIP is to a node without rules.
-	unroutableURL = "https://203.0.113.1"
+	// unroutableURL stands in for a ClusterIP on a node without rules. The kernel rejects TCP to a multicast address
+	// as unreachable without sending a packet, so the result does not depend on the host's routes.
+	unroutableURL = "https://224.0.0.1"
 )
 
 // firstState runs a DataPlane until its first check has ended.
