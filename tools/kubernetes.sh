@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Fills bin/kubernetes with links to etcd and the programs of Kubernetes, and makes bin/helm a link if helm is among them.
+# Fills bin/kubernetes with links to etcd and the Kubernetes binaries, and makes bin/helm a link if helm is among them.
 # usage: tools/kubernetes.sh [WHICH]
 #   DIRECTORY   the programs in that directory
 #   1.31.4      that version, from conda-forge (needs micromamba), with etcd built from source
 #   source      the version in e2etest/third_party/kube/go.mod, built from source
-#   nothing     the usual version from conda-forge if micromamba is installed, and "source" otherwise
+#   nothing     the default version from conda-forge if micromamba is installed, and "source" otherwise
 set -euo pipefail
 
-usual=1.34.3
+default=1.34.3
 programs="kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl"
 
 which=${1:-}
@@ -28,9 +28,9 @@ fetch() {
 
 case $which in
 "")
-	if ! command -v micromamba >/dev/null || ! fetch $usual; then
+	if ! command -v micromamba >/dev/null || ! fetch $default; then
 		which=source
-		[[ -e bin/kube ]] || echo "Kubernetes is built from source, because there are no ready-made programs. To save 10 minutes," \
+		[[ -e bin/kube ]] || echo "Building Kubernetes from source, because there are no prebuilt binaries. To save 10 minutes," \
 			"install micromamba, or name a directory that has them: make KUBERNETES=DIRECTORY ..."
 	fi
 	;;
@@ -40,12 +40,12 @@ source) ;;
 	command -v micromamba >/dev/null || { echo "KUBERNETES=$which needs micromamba, which is not installed" >&2 && exit 1; }
 	fetch "$which"
 	;;
-*) echo "KUBERNETES=$which: want a directory, a version such as $usual, or source" >&2 && exit 1 ;;
+*) echo "KUBERNETES=$which: want a directory, a version such as $default, or source" >&2 && exit 1 ;;
 esac
 
 if [[ $which == source ]]; then
 	"${MAKE:-make}" --silent bin/kube
-	for p in etcd $programs; do ln -sf ../kube "bin/kubernetes/$p"; done # it looks at the name that it is called by
+	for p in etcd $programs; do ln -sf ../kube "bin/kubernetes/$p"; done # a multi-call binary
 	ln -sf ../kubeadm bin/kubernetes/ # few targets build it
 	exit
 fi

@@ -22,11 +22,12 @@ work=$(mktemp -d /tmp/herald.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/src"
 tar -C "$root" --exclude=./bin --exclude=./.git --exclude=node_modules -c . | tar -C "$work/src" -x
-cp "$(command -v "$2")" "$work"
+cp "$(type -P "$2")" "$work"
 chown -R "$id:$id" "$work"
 cd "$work/src/$(realpath --relative-to="$root" .)"
 
-# Without CI=true, the tests are allowed to skip.
+# Without CI=true, the tests are allowed to skip. The new network namespace keeps them off the host's network.
 env -i PATH="$PATH" HOME="$work" \
+	unshare --net sh -c 'ip link set lo up && exec "$@"' sh \
 	setpriv --reuid "$id" --regid "$id" --clear-groups --inh-caps -all --bounding-set "$capabilities" \
 	"$work/${2##*/}" "${@:3}"

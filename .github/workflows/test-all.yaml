@@ -1,4 +1,4 @@
-# Runs the tests that are too slow for a pull request: kind, containerlab, migrations, the upgrade, a release.
+# Runs every test suite, including those that are too slow for a pull request.
 name: test-all
 on:
   schedule:

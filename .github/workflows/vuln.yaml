@@ -1,4 +1,4 @@
-# Runs govulncheck. Not for pull requests: a new vulnerability would fail those that have nothing to do with it.
+# Runs govulncheck. It does not run on pull requests, because a new vulnerability would block unrelated changes.
 name: vuln
 on:
   schedule:

@@ -1,4 +1,4 @@
-# Tries inputs that the other workflows never see.
+# Runs the simulation with new seeds, the fuzz tests, and the oldest supported Kubernetes version.
 name: weekly
 on:
   schedule:

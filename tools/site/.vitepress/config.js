@@ -12,13 +12,13 @@ const sections = readSections()
 
 export default defineConfig({
   title: 'Herald',
-  description: 'A load balancer for bare-metal Kubernetes clusters, with the API of MetalLB',
+  description: 'A load balancer for bare-metal Kubernetes clusters, compatible with MetalLB',
   // GitHub Pages serves a project under /NAME/.
   base: process.env.SITE_BASE || '/',
   srcDir: docs,
   outDir: '../../bin/site',
   cacheDir: '../../bin/site-cache',
-  rewrites: { 'README.md': 'index.md', ':directory/README.md': ':directory/index.md' },
+  rewrites: (page) => page.replace(/README\.md$/, 'index.md'),
   cleanUrls: true,
   metaChunk: true,
   head: [['link', { rel: 'icon', href: 'data:,' }]],
@@ -42,9 +42,9 @@ export default defineConfig({
             prefix: (term) => term.length > 2,
             fuzzy: (term) => (term.length > 5 ? 0.2 : false),
             boost: { title: 4, titles: 2, text: 1 },
-            // A guide answers more questions than the pages for contributors do. The id is the URL of a section.
+            // Rank guides above the reference and contributor pages. The id is the URL of a section.
             boostDocument: (id, term, section) => {
-              if (/\/(decisions\/|(architecture|protocol|testing)#)/.test(id)) return 0.25
+              if (id.includes('/development/')) return 0.25
               const topOfPage = section.titles.length === 0
               return (id.includes('/reference/') ? 0.8 : 1) * (topOfPage ? 1.6 : 1)
             },
@@ -66,7 +66,7 @@ export default defineConfig({
   },
   buildEnd: ({ outDir, site }) => checkAnchors(outDir, site.base),
   vite: {
-    // The pages are outside this directory, so they do not find its packages by themselves.
+    // The pages are outside this directory, so they cannot resolve its packages.
     resolve: { alias: [{ find: /^vue(?=$|\/server-renderer$)/, replacement: vue }] },
     // The search index is one large file, which is loaded on demand.
     build: { chunkSizeWarningLimit: 2000 },
@@ -78,7 +78,7 @@ function readSections() {
   const texts = readFileSync(join(docs, 'README.md'), 'utf8').split(/^## /m).slice(1)
   const all = texts.map((section) => ({
     text: section.split('\n', 1)[0],
-    collapsed: true, // the section of the current page opens by itself
+    collapsed: true, // the section of the current page expands automatically
     items: [...section.matchAll(/^\* \[(.+?)\]\((.+?)\.md\)/gm)].map(([, text, link]) => ({
       text,
       link: '/' + link.replace(/README$/, ''),
