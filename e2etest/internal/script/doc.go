@@ -17,7 +17,7 @@
 // A line is a command with its arguments. A line that begins with # is a comment, and starts a phase. The language is
 // that of testscript (github.com/rogpeppe/go-internal/testscript). This prints the additional commands:
 //
-//	go test ./scenario -run TestCommands -v -commands
+//	go test ./suites/scenarios -commands -v
 //
 // Each scenario gets an empty cluster, a new installation of Herald with only its own chart values, and a namespace
 // of its own, $ns. Scenarios that ask for the same kind of cluster take turns in one lab, which is reset between them.
