@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package repo locates Herald's source tree.
+package repo
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Root returns the absolute path of the repository root. It searches upward from the working directory, and then from
+// the executable. It cannot use runtime.Caller, because -trimpath strips source paths.
+func Root() (string, error) {
+	var starts []string
+	if dir, err := os.Getwd(); err == nil {
+		starts = append(starts, dir)
+	}
+	if exe, err := os.Executable(); err == nil {
+		starts = append(starts, filepath.Dir(exe))
+	}
+	for _, dir := range starts {
+		for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			data, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+			if err == nil && bytes.HasPrefix(data, []byte("module github.com/heraldlb/herald\n")) {
+				return dir, nil
+			}
+		}
+	}
+	return "", fmt.Errorf("no Herald repository found above %s", strings.Join(starts, " or "))
+}
+
+// Path joins elem to the repository root. It is meant for tests, which always run inside the repository, and panics if
+// Root fails.
+func Path(elem ...string) string {
+	root, err := Root()
+	if err != nil {
+		panic(err)
+	}
+	return filepath.Join(root, filepath.Join(elem...))
+}
