@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -31,9 +33,9 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 	if err := l.Reset(ctx, o); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() (bool, string) {
+	labtest.Eventually(t, func() (bool, string) {
 		// As in the help of the program.
-		cmd := exec.CommandContext(ctx, "../../bin/lab", "--name", l.Name(), "exec", "router1",
+		cmd := exec.CommandContext(ctx, repo.Path("bin/lab"), "--name", l.Name(), "exec", "router1",
 			"birdc", "-s", lab.RouterDir+"/router1/bird.ctl", "show", "protocols")
 		cmd.Env = append(cmd.Environ(), "HERALD_LAB_DIR="+filepath.Dir(filepath.Dir(l.Kubeconfig())))
 		bird, err := cmd.CombinedOutput()
@@ -42,7 +44,7 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 		}
 		return strings.Contains(string(bird), "Established"), string(bird)
 	})
-	eventually(t, func() (bool, string) {
+	labtest.Eventually(t, func() (bool, string) {
 		frr := run(t, l, "router2", "vtysh -N router2 -c 'show bgp neighbors 192.168.2.200'")
 		return strings.Contains(frr, "BGP state = Established"), frr
 	})
@@ -63,7 +65,7 @@ func cables(t *testing.T, l *lab.Lab, o lab.Options) {
 	}
 	ping := func(from string, args ...string) {
 		t.Helper()
-		eventually(t, func() (bool, string) {
+		labtest.Eventually(t, func() (bool, string) {
 			out, err := l.Exec(ctx, from, append([]string{"ping", "-c1", "-W1"}, args...)...)
 			return err == nil, string(out)
 		})

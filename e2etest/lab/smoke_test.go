@@ -15,13 +15,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/heraldlb/herald/e2etest/internal/labtest"
-	"github.com/heraldlb/herald/e2etest/internal/need"
 	"github.com/heraldlb/herald/e2etest/internal/watchlist"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -79,7 +76,7 @@ func streamingLists(t *testing.T, l *lab.Lab, _ lab.Options) {
 
 // runPods: Pods run and are replaced, Services lead to them, and their logs outlive them.
 func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
-	if _, _, err := l.Kubectl(t.Context(), strings.NewReader(workload), "apply", "-f", "-"); err != nil {
+	if err := labtest.Connect(t, l).Apply(t.Context(), workload); err != nil {
 		t.Fatal(err)
 	}
 	run(t, l, "cp", "kubectl rollout status deployment/web --timeout=60s")
@@ -91,7 +88,7 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 		t.Fatalf("Pods: %v, want 2", pods)
 	}
 	run(t, l, "cp", "kubectl delete pod "+pods[0])
-	eventually(t, func() (bool, string) {
+	labtest.Eventually(t, func() (bool, string) {
 		after := podNames(t, l)
 		return len(after) == 2 &&
 				!slices.Contains(after, pods[0]),
@@ -187,7 +184,7 @@ func breakNodes(t *testing.T, l *lab.Lab, _ lab.Options) {
 	for _, s := range []step{{lab.Thaw, "node2", "++"}, {lab.Kill, "node2", "--"}, {lab.Reboot, "node2", "++"}} {
 		t.Run(string(s.action), func(t *testing.T) { take(t, l, s) })
 	}
-	eventually(t, func() (bool, string) { // its Pod runs again
+	labtest.Eventually(t, func() (bool, string) { // its Pod runs again
 		out, err := l.Exec(t.Context(), "node2", "pgrep", "-f", "^/podhelper echo")
 		return err == nil, string(out)
 	})
@@ -218,17 +215,13 @@ func spoil(t *testing.T, l *lab.Lab, o lab.Options) {
 // run runs a shell command that must succeed, and returns its output.
 func run(t *testing.T, l *lab.Lab, where, command string) string {
 	t.Helper()
-	out, err := l.Exec(t.Context(), where, "sh", "-c", command)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return string(out)
+	return labtest.Run(t, l, where, "sh", "-c", command)
 }
 
 // frozen looks for a process of the node that still runs.
 func frozen(t *testing.T, l *lab.Lab) {
 	t.Helper()
-	eventually(t, func() (bool, string) { // a process stops when it runs next
+	labtest.Eventually(t, func() (bool, string) { // a process stops when it runs next
 		out := run(t, l, "lan", "ps -eo stat,args | grep '[n]ode2'")
 		return strings.Count(out, "\n") >= 3 &&
 			!regexp.MustCompile(`(?m)^[^T]`).MatchString(strings.TrimSpace(out)), out
@@ -238,7 +231,7 @@ func frozen(t *testing.T, l *lab.Lab) {
 // TestParentDies starts a lab from a process that is then killed, as a crashed test would be.
 func TestParentDies(t *testing.T) {
 	t.Parallel()
-	need.Lab(t)
+	labtest.Require(t)
 	dir := t.TempDir()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHelperStartsLab$")
 	cmd.Env = append(os.Environ(), "LAB_TEST_HELPER="+dir)
@@ -260,7 +253,7 @@ func TestParentDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait()
-	eventually(t, func() (bool, string) {
+	labtest.Eventually(t, func() (bool, string) {
 		left := machines(t, "test-orphan")
 		return left == "", "still running:\n" + left
 	})
@@ -288,14 +281,14 @@ func TestHelperStartsLab(t *testing.T) {
 // up starts a lab for a test, and makes sure that it ends with it.
 func up(t *testing.T, o lab.Options) *lab.Lab {
 	t.Helper()
-	need.Lab(t)
+	labtest.Require(t)
 	return labtest.Up(t, o)
 }
 
 // answers waits until a server in the lab says which Pod it is: kube-proxy follows the endpoints with a delay.
 func answers(t *testing.T, l *lab.Lab, from, url string) {
 	t.Helper()
-	eventually(t, func() (bool, string) {
+	labtest.Eventually(t, func() (bool, string) {
 		out, err := l.Exec(t.Context(), from, "curl", "-sS", "-m", "2", url)
 		if err != nil {
 			return false, err.Error()
@@ -306,15 +299,7 @@ func answers(t *testing.T, l *lab.Lab, from, url string) {
 
 func podNames(t *testing.T, l *lab.Lab) []string {
 	t.Helper()
-	config, err := l.RESTConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
+	list, err := labtest.Connect(t, l).Kube.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,20 +324,4 @@ func machines(t *testing.T, name string) string {
 		}
 	}
 	return found.String()
-}
-
-func eventually(t *testing.T, ok func() (bool, string)) {
-	t.Helper()
-	const within = time.Minute
-	deadline := time.Now().Add(within)
-	for {
-		done, last := ok()
-		if done {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s; last: %s", within, last)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
 }

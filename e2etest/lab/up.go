@@ -26,6 +26,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // Up starts a lab and waits until the cluster, and what Options install into it, is ready. The lab ends with Down, or
@@ -180,7 +181,7 @@ func (o *Options) complete() error {
 	}
 	o.StateDir = dir
 	if o.Root == "" {
-		if o.Root, err = FindRoot(); err != nil {
+		if o.Root, err = repo.Root(); err != nil {
 			return err
 		}
 	}
@@ -261,26 +262,6 @@ func (o *Options) checkFiles() error {
 		need(filepath.Join(o.Chart, "Chart.yaml"), "the chart to install")
 	}
 	return errors.Join(errs...)
-}
-
-// FindRoot finds the top of the source tree from the working directory, or from where this program lies.
-func FindRoot() (string, error) {
-	var starts []string
-	if dir, err := os.Getwd(); err == nil {
-		starts = append(starts, dir)
-	}
-	if exe, err := os.Executable(); err == nil {
-		starts = append(starts, filepath.Dir(exe))
-	}
-	for _, dir := range starts {
-		for ; dir != "/" && dir != "."; dir = filepath.Dir(dir) {
-			data, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-			if err == nil && bytes.HasPrefix(data, []byte("module github.com/heraldlb/herald\n")) {
-				return dir, nil
-			}
-		}
-	}
-	return "", fmt.Errorf("no source tree of Herald above %s", strings.Join(starts, " or "))
 }
 
 // checkTools looks for the programs that a lab runs, and names the Debian packages of those that are missing.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 
 	"github.com/heraldlb/herald/e2etest/internal/demo"
-	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 func main() {
@@ -54,7 +54,7 @@ func run(root string, keep, vip bool) int {
 
 func findRoot(root string) (string, error) {
 	if root == "" {
-		return lab.FindRoot()
+		return repo.Root()
 	}
 	return filepath.Abs(root)
 }

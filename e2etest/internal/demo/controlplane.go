@@ -39,7 +39,7 @@ func (d *demo) controlPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	outside := func(fn func() error) error { return d.lab.Do(client, fn) }
+	outside := d.cluster.From(client)
 	api := probe.NewAPI(config, netip.AddrFrom4([4]byte{192, 168, 2, 9}), outside)
 	resumed, err := api.Watch(ctx, probe.NewAPI(config, others[0].Addr, outside))
 	if err != nil {

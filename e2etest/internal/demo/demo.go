@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -78,9 +79,10 @@ func Run(ctx context.Context, o Options) (err error) {
 
 type demo struct {
 	*narrator
-	opts  Options
-	lab   *lab.Lab
-	owner string
+	opts    Options
+	lab     *lab.Lab
+	cluster *harness.Cluster
+	owner   string
 }
 
 func (d *demo) start(ctx context.Context) (err error) {
@@ -99,6 +101,9 @@ func (d *demo) start(ctx context.Context) (err error) {
 		ChartValues: values,
 	})
 	if err != nil {
+		return err
+	}
+	if d.cluster, err = harness.Connect(ctx, d.lab); err != nil {
 		return err
 	}
 	if !d.opts.VIP {
@@ -147,9 +152,6 @@ func (d *demo) inspect(ctx context.Context) error {
 	return d.kubectl(ctx, "get", "service", service, "-o", conditions)
 }
 
-// podPattern finds the name of the Pod in its response.
-var podPattern = regexp.MustCompile(`(?m)^pod=(.+)$`)
-
 func (d *demo) reach(ctx context.Context) error {
 	d.step("Reach both Pods from the client, a host outside the cluster that knows nothing but its LAN")
 	seen := map[string]int{}
@@ -158,11 +160,10 @@ func (d *demo) reach(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m := podPattern.FindSubmatch(out)
-		if m == nil {
-			return fmt.Errorf("an answer that names no Pod: %q", out)
+		pod, err := harness.RespondingPod(string(out))
+		if err != nil {
+			return err
 		}
-		pod := string(m[1])
 		seen[pod]++
 		if seen[pod] == 1 {
 			d.command(client, "curl http://"+vip().String()+"/", string(out))
@@ -235,8 +236,7 @@ func (d *demo) downloadDuring(ctx context.Context, event func(context.Context) e
 
 func (d *demo) cut(ctx context.Context) error {
 	d.step("Cut " + d.owner + "'s cable while the client opens a new connection every 5 ms")
-	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip(), 80), 5*time.Millisecond,
-		func(fn func() error) error { return d.lab.Do(client, fn) }))
+	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip(), 80), 5*time.Millisecond, d.cluster.From(client)))
 	defer func() { _ = s.Stop() }()
 	ctx, cancel := context.WithTimeout(ctx, 2*waitLimit)
 	defer cancel()
@@ -294,15 +294,13 @@ func (d *demo) finish(ctx context.Context) error {
 // findOwner waits until exactly one node reports that it announces the Service, apart from old.
 func (d *demo) findOwner(ctx context.Context, old string) error {
 	return poll(ctx, func(ctx context.Context) error {
-		out, _, err := d.lab.Kubectl(
-			ctx, nil, "get", "servicel2statuses", "-n", namespace, "-o", "jsonpath={.items[*].status.node}",
-		)
+		owners, err := d.cluster.Owners(ctx, "default", service)
 		if err != nil {
 			return err
 		}
 		// The report of a dead node stays until the leader of the controllers removes it. The leader may have died with
 		// the node.
-		owners := slices.DeleteFunc(strings.Fields(string(out)), func(node string) bool { return node == old })
+		owners = slices.DeleteFunc(owners, func(node string) bool { return node == old })
 		if len(owners) != 1 {
 			return fmt.Errorf("%s is announced by %q", vip(), owners)
 		}

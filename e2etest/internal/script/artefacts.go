@@ -49,7 +49,7 @@ func (s *session) collect(ctx context.Context) {
 			keep("split-brain.txt", []byte(b.String()), err)
 		}
 	}
-	if s.kube != nil {
+	if s.cluster != nil {
 		s.collectPlans(ctx, keep)
 	}
 	if err := os.CopyFS(filepath.Join(s.dir, "logs"), os.DirFS(s.lab.LogDir())); err != nil {
@@ -60,7 +60,7 @@ func (s *session) collect(ctx context.Context) {
 // collectPlans fetches the last plan of every Pod of Herald. It connects from the Pod's own network namespace:
 // /debug/plan refuses other clients.
 func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, error)) {
-	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{})
+	pods, err := s.cluster.Kube.CoreV1().Pods(s.cluster.Topology.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		keep("plans-incomplete.txt", nil, err)
 		return

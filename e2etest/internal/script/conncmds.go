@@ -185,7 +185,7 @@ func openConnections(_ context.Context, s *session, args []string) (string, erro
 	delete(s.opened, spec.name)
 	var group connectionGroup
 	for _, client := range spec.clients {
-		inClient := func(fn func() error) error { return s.lab.Do(client, fn) }
+		inClient := s.cluster.From(client)
 		for _, target := range spec.targets {
 			conns, err := probe.Connect(s.ctx, target, spec.count, spec.every, inClient)
 			if err != nil {
@@ -247,7 +247,7 @@ func strayACKs(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("target: %w", err)
 	}
-	inClient := func(fn func() error) error { return s.lab.Do(defaultClient, fn) }
+	inClient := s.cluster.From(defaultClient)
 	resets, err := probe.SendStrayACKs(ctx, target, n, inClient)
 	return fmt.Sprintf("resets: %d\n", resets), err
 }

@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
@@ -63,23 +64,19 @@ type monitoredConn struct {
 
 // startMonitor starts the connMonitor of the scenario.
 func (s *session) startMonitor() {
-	dial := func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
+	dial := func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		d := net.Dialer{Timeout: 2 * time.Second, LocalAddr: &net.TCPAddr{Port: s.sourcePort()}}
-		err = s.lab.Do("client1", func() (err error) {
-			conn, err = d.DialContext(ctx, "tcp", to.String())
-			return err
-		})
-		return conn, err
+		return s.cluster.Dial(ctx, defaultClient, &d, to.String())
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	m := &connMonitor{
-		kube:      s.kube,
+		kube:      s.cluster.Kube,
 		namespace: s.name,
 		dial:      dial,
 		cancel:    cancel,
 		conns:     map[netip.Addr]*monitoredConn{},
 	}
-	source := cache.NewListWatchFromClient(s.kube.CoreV1().RESTClient(), "services", s.name, fields.Everything())
+	source := cache.NewListWatchFromClient(s.cluster.Kube.CoreV1().RESTClient(), "services", s.name, fields.Everything())
 	services := cache.NewSharedInformer(source, &corev1.Service{}, 0)
 	m.running.Go(func() { services.RunWithContext(ctx) })
 	m.running.Go(func() {
@@ -98,7 +95,7 @@ func (m *connMonitor) reconcile(ctx context.Context, services []any) {
 	for _, obj := range services {
 		svc := obj.(*corev1.Service)
 		port, hasTCP := firstTCPPort(svc)
-		reachable := hasTCP && meta.IsStatusConditionTrue(svc.Status.Conditions, "heraldlb.io/Announced")
+		reachable := hasTCP && meta.IsStatusConditionTrue(svc.Status.Conditions, harness.AnnouncedCondition)
 		for _, ingress := range svc.Status.LoadBalancer.Ingress {
 			vip, err := netip.ParseAddr(ingress.IP)
 			if err != nil {
@@ -181,9 +178,9 @@ func (m *connMonitor) useConnection(ctx context.Context, c *monitoredConn, to ne
 			return pod, err
 		}
 		body, _ := io.ReadAll(response.Body)
-		match := podLine.FindSubmatch(body)
-		if err := response.Body.Close(); err == nil && match != nil {
-			pod = string(match[1])
+		name, parseErr := harness.RespondingPod(string(body))
+		if err := response.Body.Close(); err == nil && parseErr == nil {
+			pod = name
 		}
 		m.mu.Lock()
 		c.lastSuccess = sent

@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/e2etest/internal/checker"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -284,7 +285,7 @@ func TestBatches(t *testing.T) {
 // TestFewLabs: each further kind of lab costs make test-e2e half a minute, and each strict scenario all of its time.
 func TestFewLabs(t *testing.T) {
 	t.Parallel()
-	all, err := Load("../../suites/scenarios")
+	all, err := Load(repo.Path("e2etest/suites/scenarios"))
 	if err != nil {
 		t.Fatal(err)
 	}

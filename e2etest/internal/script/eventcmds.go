@@ -35,7 +35,7 @@ func events(ctx context.Context, s *session, args []string) (string, error) {
 	if len(args) == 1 {
 		options.FieldSelector = "involvedObject.kind=Service,involvedObject.name=" + args[0]
 	}
-	list, err := s.kube.CoreV1().Events("").List(ctx, options)
+	list, err := s.cluster.Kube.CoreV1().Events("").List(ctx, options)
 	if err != nil {
 		return "", err
 	}

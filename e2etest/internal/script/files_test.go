@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/tools/txtar"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // words splits a line as testscript does, without expanding variables.
@@ -50,8 +52,8 @@ func words(line string) []string {
 // A scenario takes a minute to find out about a typo in its last line; this takes none.
 func TestScenarioFiles(t *testing.T) {
 	t.Parallel()
-	inLab, _ := filepath.Glob("../../suites/scenarios/*.txtar")
-	inRack, _ := filepath.Glob("../../suites/kernels/scenarios/*.txtar")
+	inLab, _ := filepath.Glob(repo.Path("e2etest/suites/scenarios/*.txtar"))
+	inRack, _ := filepath.Glob(repo.Path("e2etest/suites/kernels/scenarios/*.txtar"))
 	if len(inLab) == 0 || len(inRack) == 0 {
 		t.Fatal("no scenarios")
 	}
@@ -118,7 +120,7 @@ func checkLine(argv []string, a *txtar.Archive) string {
 func checkFiles(names []string, a *txtar.Archive) string {
 	for _, name := range names {
 		inArchive := slices.ContainsFunc(a.Files, func(f txtar.File) bool { return f.Name == name })
-		found, _ := filepath.Glob("../../../config/*/" + name) // samples or crd
+		found, _ := filepath.Glob(repo.Path("config", "*", name)) // samples or crd
 		if filepath.Ext(name) == ".yaml" && !inArchive && len(found) == 0 {
 			return name + " is neither in the archive nor in config/samples or config/crd"
 		}
@@ -129,7 +131,7 @@ func checkFiles(names []string, a *txtar.Archive) string {
 // Only make test-all runs the command other-version. This notices sooner if the source that it patches has changed.
 func TestOtherVersionApplies(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join("../../..", wireSchema))
+	text, err := os.ReadFile(repo.Path(wireSchema))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,10 +105,7 @@ func (s *session) serveRegistry(certFile string) error {
 		Config: &http.Server{Handler: handler, ErrorLog: quiet, ReadHeaderTimeout: defaultWait},
 		TLS:    &tls.Config{Certificates: []tls.Certificate{keyPair}},
 	}
-	err = s.lab.Do("cp", func() (err error) {
-		server.Listener, err = new(net.ListenConfig).Listen(s.ctx, "tcp", registryAddress)
-		return err
-	})
+	server.Listener, err = s.cluster.Listen(s.ctx, "cp", registryAddress)
 	if err != nil {
 		return err
 	}
@@ -169,7 +166,7 @@ func waitSynced(ctx context.Context, s *session, args []string) (string, error) 
 	}
 	name := args[0]
 	resource := schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"}
-	applications := s.dynamic.Resource(resource).Namespace("argocd")
+	applications := s.cluster.Dynamic.Resource(resource).Namespace("argocd")
 	refresh := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: "normal"}}}`, annotationRefresh)
 	if _, err := applications.Patch(ctx, name, types.MergePatchType, refresh, metav1.PatchOptions{}); err != nil {
 		return "", err

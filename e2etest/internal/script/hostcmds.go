@@ -10,11 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 )
 
 func hostCommands() map[string]command {
@@ -75,9 +76,6 @@ const (
 	proxyLag    = 3 * time.Second
 )
 
-// podLine is how the lab's echo server names itself.
-var podLine = regexp.MustCompile(`(?m)^pod=(.+)$`)
-
 func expectBackends(ctx context.Context, s *session, args []string) (string, error) {
 	f, rest, err := parseFlags(args, "from")
 	if err != nil || len(rest) != 2 {
@@ -95,11 +93,11 @@ func expectBackends(ctx context.Context, s *session, args []string) (string, err
 		if err != nil {
 			return "", err
 		}
-		m := podLine.FindStringSubmatch(out)
-		if m == nil {
-			return "", fmt.Errorf("the answer names no Pod:\n%s", out)
+		pod, err := harness.RespondingPod(out)
+		if err != nil {
+			return "", err
 		}
-		seen[m[1]]++
+		seen[pod]++
 		if len(seen) == want {
 			return counts(seen), nil
 		}

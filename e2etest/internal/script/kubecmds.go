@@ -16,8 +16,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 )
 
 func kubeCommands() map[string]command {
@@ -131,20 +131,15 @@ func parseFlags(args []string, allowed ...string) (values map[string]string, res
 	return values, args, nil
 }
 
-func resource(group, version, name string) schema.GroupVersionResource {
-	return schema.GroupVersionResource{Group: group, Version: version, Resource: name}
-}
-
 func owner(ctx context.Context, s *session, args []string) (string, error) {
 	f, rest, err := parseFlags(args, "not", "n")
 	if err != nil || len(rest) != 1 {
 		return "", errors.Join(err, fmt.Errorf("want one Service, got %q", rest))
 	}
 	ns := cmp.Or(f["n"], s.name)
-	selector := fmt.Sprintf("metallb.io/service-name=%s,metallb.io/service-namespace=%s", rest[0], ns)
 	var node string
 	err = poll(ctx, defaultWait, func() error {
-		nodes, err := announcing(ctx, s, selector)
+		nodes, err := s.cluster.Owners(ctx, ns, rest[0])
 		if err != nil {
 			return err
 		}
@@ -159,24 +154,6 @@ func owner(ctx context.Context, s *session, args []string) (string, error) {
 	return node + "\n", err
 }
 
-// announcing returns the node of each ServiceL2Status that says that its node announces the Service.
-func announcing(ctx context.Context, s *session, selector string) ([]string, error) {
-	statuses := s.dynamic.Resource(resource("metallb.io", "v1beta1", "servicel2statuses")).Namespace(s.status.Namespace)
-	list, err := statuses.List(ctx, metav1.ListOptions{LabelSelector: selector})
-	if err != nil {
-		return nil, err
-	}
-	var nodes []string
-	for _, item := range list.Items {
-		n, _, _ := unstructured.NestedString(item.Object, "status", "node")
-		// Without any, it reports why not.
-		if on, _, _ := unstructured.NestedSlice(item.Object, "status", "interfaces"); len(on) > 0 {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes, nil
-}
-
 func leader(ctx context.Context, s *session, args []string) (string, error) {
 	f, rest, err := parseFlags(args, "not")
 	if err != nil || len(rest) != 0 {
@@ -184,7 +161,7 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 	}
 	var pod string
 	err = poll(ctx, defaultWait, func() error {
-		leases, err := s.kube.CoordinationV1().Leases(s.status.Namespace).List(ctx, metav1.ListOptions{})
+		leases, err := s.cluster.Kube.CoordinationV1().Leases(s.cluster.Topology.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
@@ -198,7 +175,7 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 			}
 		}
 		return fmt.Errorf("none of %d leases in %s is held by another than %q",
-			len(leases.Items), s.status.Namespace, f["not"])
+			len(leases.Items), s.cluster.Topology.Namespace, f["not"])
 	})
 	s.script.Setenv("leader", pod)
 	return pod + "\n", err
@@ -221,13 +198,12 @@ func speakerReady(ctx context.Context, s *session, nodes []string) (string, erro
 	if len(nodes) == 0 {
 		return "", errors.New("want nodes")
 	}
-	ready := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
 	for _, node := range nodes {
 		pod, err := s.speakerOn(ctx, node)
 		if err != nil {
 			return "", err
 		}
-		if !slices.ContainsFunc(pod.Status.Conditions, ready) {
+		if !harness.PodReady(*pod) {
 			return "", fmt.Errorf("the speaker %s on %s is not ready", pod.Name, node)
 		}
 	}
@@ -236,7 +212,7 @@ func speakerReady(ctx context.Context, s *session, nodes []string) (string, erro
 
 func (s *session) speakerOn(ctx context.Context, node string) (*corev1.Pod, error) {
 	onNode := metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}
-	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, onNode)
+	pods, err := s.cluster.Kube.CoreV1().Pods(s.cluster.Topology.Namespace).List(ctx, onNode)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/txtar"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // cells is how many kinds of sessions are tested with routers: 17 with FRR, 16 with BIRD.
@@ -19,7 +21,7 @@ const cells = 33
 // TestMatrix: every cell of the table of routers in the scenarios' README is a step of the scenario that it names.
 func TestMatrix(t *testing.T) {
 	t.Parallel()
-	const dir = "../../suites/scenarios"
+	dir := repo.Path("e2etest/suites/scenarios")
 	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {
 		t.Fatal(err)

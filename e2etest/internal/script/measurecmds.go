@@ -78,7 +78,7 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 			return "", fmt.Errorf("-every %q: want a time", v)
 		}
 	}
-	inClient := func(fn func() error) error { return s.lab.Do(from, fn) }
+	inClient := s.cluster.From(from)
 	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, inClient, targets[1:]...))
 	return "", s.waitAnswers(ctx, from, defaultWait, firstAnswers)
 }
@@ -100,7 +100,7 @@ func clients(_ context.Context, s *session, args []string) (string, error) {
 		return "", errors.Join(err, fmt.Errorf("want IP:PORT, got %q", rest))
 	}
 	targets, err := parseTargets(rest)
-	inClient := func(fn func() error) error { return s.lab.Do(cmp.Or(f["from"], defaultClient), fn) }
+	inClient := s.cluster.From(cmp.Or(f["from"], defaultClient))
 	for _, target := range targets {
 		probe.Start(s.ctx, probe.NewClients(target, inClient))
 	}

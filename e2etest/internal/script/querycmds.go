@@ -58,9 +58,9 @@ func get(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	objects := s.dynamic.Resource(kind).Namespace("")
+	objects := s.cluster.Dynamic.Resource(kind).Namespace("")
 	if namespaced {
-		objects = s.dynamic.Resource(kind).Namespace(cmp.Or(f["n"], s.name))
+		objects = s.cluster.Dynamic.Resource(kind).Namespace(cmp.Or(f["n"], s.name))
 	}
 	var found runtime.Unstructured
 	if len(rest) == 3 {
@@ -87,7 +87,7 @@ func (s *session) kind(name string) (kind schema.GroupVersionResource, namespace
 				return version.WithResource(list.APIResources[i].Name), list.APIResources[i].Namespaced, err
 			}
 		}
-		s.kinds, err = s.kube.Discovery().ServerPreferredResources()
+		s.kinds, err = s.cluster.Kube.Discovery().ServerPreferredResources()
 	}
 	return kind, false, cmp.Or(err, fmt.Errorf("the API server has no kind %q", name))
 }

@@ -98,11 +98,11 @@ func parseRack(args []string) (spec rackSpec, err error) {
 	return spec, nil
 }
 
-// rackSite makes a rack a site.
-type rackSite struct{ *rack.Rack }
+// rackTestbed adapts a rack to harness.Testbed.
+type rackTestbed struct{ *rack.Rack }
 
-// Kubectl implements site. The error has the standard error in it.
-func (r rackSite) Kubectl(ctx context.Context, _ io.Reader, args ...string) (stdout, stderr []byte, err error) {
+// Kubectl implements harness.Testbed. The error includes stderr.
+func (r rackTestbed) Kubectl(ctx context.Context, _ io.Reader, args ...string) (stdout, stderr []byte, err error) {
 	stdout, err = r.Exec(ctx, "cp", append([]string{"kubectl"}, args...)...)
 	return stdout, nil, err
 }
@@ -125,7 +125,7 @@ func startRack(ctx context.Context, s *session, args []string) (string, error) {
 	if s.rack, err = rack.Build(ctx, spec.Options); err != nil {
 		return "", err
 	}
-	s.lab = rackSite{s.rack}
+	s.lab = rackTestbed{s.rack}
 	s.splitBrain.limit = checker.Limit
 	if err := s.connect(ctx); err != nil {
 		return "", err
@@ -161,7 +161,7 @@ func (s *session) onHosts(args []string, do func(host string, argv []string) err
 		return errors.New("this needs the command rack")
 	}
 	var hosts []string
-	for _, node := range s.status.Nodes {
+	for _, node := range s.cluster.Topology.Nodes {
 		hosts = append(hosts, node.Name)
 	}
 	if list, ok := f["on"]; ok {

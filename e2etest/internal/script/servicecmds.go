@@ -53,7 +53,7 @@ func services(ctx context.Context, s *session, args []string) (string, error) {
 		return "", fmt.Errorf("want create N, wait N or list FILE, got %q", args)
 	}
 	if args[0] == "list" {
-		list, _, err := burst.List(ctx, s.kube)
+		list, _, err := burst.List(ctx, s.cluster.Kube)
 		return "", errors.Join(err, os.WriteFile(s.script.MkAbs(args[1]), []byte(burst.Table(list)), 0o600))
 	}
 	n, err := strconv.Atoi(args[1])
@@ -61,14 +61,14 @@ func services(ctx context.Context, s *session, args []string) (string, error) {
 	case err != nil:
 		return "", err
 	case args[0] == "create":
-		return "", burst.Create(ctx, s.kube, s.name, "burst", "server", n)
+		return "", burst.Create(ctx, s.cluster.Kube, s.name, "burst", "server", n)
 	}
 	return "", waitAllocated(ctx, s, n)
 }
 
 func waitAllocated(ctx context.Context, s *session, n int) error {
 	return poll(ctx, time.Minute, func() error {
-		list, _, err := burst.List(ctx, s.kube)
+		list, _, err := burst.List(ctx, s.cluster.Kube)
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func waitNoWrites(ctx context.Context, s *session, args []string) (string, error
 	if err != nil {
 		return "", err
 	}
-	last, err := probe.Writes(ctx, s.kube)
+	last, err := probe.Writes(ctx, s.cluster.Kube)
 	if err != nil {
 		return "", err
 	}
@@ -98,7 +98,7 @@ func waitNoWrites(ctx context.Context, s *session, args []string) (string, error
 			return err
 		}
 		asked := time.Now()
-		now, err := probe.Writes(ctx, s.kube)
+		now, err := probe.Writes(ctx, s.cluster.Kube)
 		if err != nil {
 			return err
 		}

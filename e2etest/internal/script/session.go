@@ -8,10 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -20,13 +18,11 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/e2etest/internal/browser"
 	"github.com/heraldlb/herald/e2etest/internal/checker"
 	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
@@ -36,20 +32,6 @@ import (
 // relaxedOverlap is for how long two hosts may answer for one VIP, unless the scenario is strict. A busy node is slow
 // to learn that another one has taken over.
 const relaxedOverlap = 2 * time.Second
-
-// site is where a scenario runs: a lab, or a rack. The methods are those of lab.Lab.
-type site interface {
-	Name() string
-	LogDir() string
-	ProcDir() string
-	Status(ctx context.Context) (lab.Status, error)
-	RESTConfig() (*rest.Config, error)
-	Kubectl(ctx context.Context, stdin io.Reader, args ...string) (stdout, stderr []byte, err error)
-	Do(where string, fn func() error) error
-	Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error)
-	Exec(ctx context.Context, where string, argv ...string) ([]byte, error)
-	Act(ctx context.Context, action lab.Action, target string) error
-}
 
 // session is the state of one run of a scenario. It belongs to the scenario's goroutine.
 type session struct {
@@ -69,12 +51,10 @@ type session struct {
 	longestStall   time.Duration
 
 	// The commands lab and rack set these.
-	lab         site
+	lab         harness.Testbed
 	rack        *rack.Rack // the same as lab, or nil
-	status      lab.Status
+	cluster     *harness.Cluster
 	hosts       labHosts
-	kube        kubernetes.Interface
-	dynamic     dynamic.Interface
 	kinds       []*metav1.APIResourceList // cache of the API server's discovery
 	watcher     *checker.Watcher
 	stopWatcher func() error // also ends the capture; returns the watcher's error
@@ -137,25 +117,19 @@ func (s *session) enter(ctx context.Context, w labSpec) error {
 	return s.watch(nil)
 }
 
-// connect learns the hosts of the site, and makes the clients of its API server.
+// connect creates the API clients, and indexes the testbed's hosts.
 func (s *session) connect(ctx context.Context) (err error) {
-	if s.status, err = s.lab.Status(ctx); err != nil {
+	if s.cluster, err = harness.Connect(ctx, s.lab); err != nil {
 		return err
 	}
-	cfg, err := s.lab.RESTConfig()
-	if err != nil {
-		return err
-	}
-	s.hosts = hostsOf(s.status)
-	s.kube = kubernetes.NewForConfigOrDie(cfg)
-	s.dynamic = dynamic.NewForConfigOrDie(cfg)
+	s.hosts = hostsOf(s.cluster.Topology)
 	return nil
 }
 
 // useNamespace makes the namespace of the scenario, and makes it the default of kubectl.
 func (s *session) useNamespace(ctx context.Context) error {
 	namespace := corev1apply.Namespace(s.name)
-	_, err := s.kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
+	_, err := s.cluster.Kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
 	if err != nil {
 		return err
 	}
@@ -169,7 +143,7 @@ func (s *session) watch(hostMAC func(frames.MAC) frames.MAC) error {
 		Interface: "lan",
 		// The hosts' own IPs are not Herald's business, nor are link-local ones.
 		Watch:    func(a netip.Addr) bool { return !s.hosts.own[a] && !a.IsLinkLocalUnicast() },
-		SourceIP: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
+		SourceIP: s.cluster.Topology.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
 		Name:     s.hosts.name,
 		HostMAC:  hostMAC,
 	}

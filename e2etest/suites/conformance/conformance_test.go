@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -25,10 +26,9 @@ var (
 	rollingUpdates = flag.Bool("rolling-updates", false, "also run the two rolling update specs")
 )
 
-const (
-	binDir    = "../../../bin"
-	kubetests = binDir + "/kubetests"
+var kubetests = repo.Path("bin/kubetests")
 
+const (
 	onlyLoadBalancers = "-ginkgo.label-filter=Feature:LoadBalancer"
 
 	specTimeout          = 10 * time.Minute
@@ -56,7 +56,7 @@ func TestLoadBalancers(t *testing.T) {
 	selected := 0
 	for _, mode := range []string{"l2", "bgp"} {
 		t.Run(mode, func(t *testing.T) {
-			logDir := filepath.Join(binDir, "test", "conformance", mode)
+			logDir := repo.Path("bin/test/conformance", mode)
 			l := startLab(t, mode, logDir)
 			for _, name := range specs {
 				t.Run(name, func(t *testing.T) {

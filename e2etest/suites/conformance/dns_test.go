@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -32,12 +33,8 @@ type clusterDNS struct {
 // startClusterDNS serves DNS on the control plane's host until the test ends, as the endpoint of the kube-dns Service.
 func startClusterDNS(t *testing.T, l *lab.Lab) {
 	t.Helper()
-	config, err := l.RESTConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dns := clusterDNS{kube: kubernetes.NewForConfigOrDie(config)}
-	err = l.Do("cp", func() (err error) {
+	dns := clusterDNS{kube: labtest.Connect(t, l).Kube}
+	err := l.Do("cp", func() (err error) {
 		dns.conn, err = net.ListenPacket("udp4", ":53")
 		return err
 	})
@@ -56,7 +53,7 @@ func startClusterDNS(t *testing.T, l *lab.Lab) {
 		dns.conn.Close()
 		server.Wait()
 	})
-	run(t, l, "cp", "kubectl", "apply", "-f", "testdata/dns.yaml")
+	labtest.Run(t, l, "cp", "kubectl", "apply", "-f", "testdata/dns.yaml")
 }
 
 // serveQuery waits for one query, and replies to it.

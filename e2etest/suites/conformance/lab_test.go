@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/labtest"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -36,29 +37,15 @@ func startLab(t *testing.T, mode, logDir string) *lab.Lab {
 		Routers: []lab.Router{router},
 		// Also in L2 mode: the specs assume that a source IP in the nodes' /16 has been masqueraded.
 		Behind: map[string]string{"client1": router.Name},
-		Images: map[string]string{"agnhost": binDir + "/agnhost.tar"},
+		Images: map[string]string{"agnhost": repo.Path("bin/agnhost.tar")},
 	})
-	t.Cleanup(func() {
-		if !t.Failed() {
-			return
-		}
-		if err := os.CopyFS(filepath.Join(logDir, "lab"), os.DirFS(l.LogDir())); err != nil {
-			t.Logf("the saved logs are incomplete: %v", err)
-		}
-	})
+	labtest.SaveLogsOnFailure(t, l, filepath.Join(logDir, "lab"))
 
 	// The specs call the API server from the client.
-	run(t, l, "cp", "ip", "route", "add", lab.BehindRange4, "via", routerIP)
+	labtest.Run(t, l, "cp", "ip", "route", "add", lab.BehindRange4, "via", routerIP)
 	// Each node tracks session affinity separately, so the router must not include ports in its ECMP hash.
-	run(t, l, router.Name, "sysctl", "net.ipv4.fib_multipath_hash_policy=0")
-	run(t, l, "cp", "kubectl", "apply", "-f", "testdata/"+mode+".yaml")
+	labtest.Run(t, l, router.Name, "sysctl", "net.ipv4.fib_multipath_hash_policy=0")
+	labtest.Run(t, l, "cp", "kubectl", "apply", "-f", "testdata/"+mode+".yaml")
 	startClusterDNS(t, l)
 	return l
-}
-
-func run(t *testing.T, l *lab.Lab, host string, argv ...string) {
-	t.Helper()
-	if _, err := l.Exec(t.Context(), host, argv...); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -63,7 +63,7 @@ func portScan(t *trial) {
 		})
 		t.sleep(time.Second)
 	}
-	for _, node := range t.status.Nodes {
+	for _, node := range t.cluster.Topology.Nodes {
 		t.step(func() error {
 			return t.lab.Do("client2", func() error {
 				dialer := net.Dialer{Timeout: time.Second}

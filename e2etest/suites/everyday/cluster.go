@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -61,7 +62,7 @@ func restore(t *trial) {
 				ObjectMeta: metav1.ObjectMeta{Name: s.Name, Annotations: s.Annotations},
 				Spec:       s.Spec,
 			}
-			_, err := t.kube.CoreV1().Services(s.Namespace).Create(t.ctx, restored, metav1.CreateOptions{})
+			_, err := t.cluster.Kube.CoreV1().Services(s.Namespace).Create(t.ctx, restored, metav1.CreateOptions{})
 			return err
 		})
 	}
@@ -83,7 +84,7 @@ spec: {addresses: [%s]}
 // backUp returns a Service as soon as it has an IP.
 func (t *trial) backUp(name string) (s *corev1.Service) {
 	t.await(func() (err error) {
-		s, err = t.kube.CoreV1().Services(metav1.NamespaceDefault).Get(t.ctx, name, metav1.GetOptions{})
+		s, err = t.cluster.Kube.CoreV1().Services(metav1.NamespaceDefault).Get(t.ctx, name, metav1.GetOptions{})
 		if err == nil && len(s.Status.LoadBalancer.Ingress) == 0 {
 			return fmt.Errorf("the %s Service has no IP", name)
 		}
@@ -95,7 +96,7 @@ func (t *trial) backUp(name string) (s *corev1.Service) {
 // chargeRenumbered counts the Services that do not have the IP that they have in a backup.
 func (t *trial) chargeRenumbered(backup []*corev1.Service) {
 	t.step(func() error {
-		current, err := t.serviceIPs()
+		current, err := t.cluster.ServiceIPs(t.ctx, metav1.NamespaceDefault)
 		for _, s := range backup {
 			if !slices.Contains(current[s.Name], s.Status.LoadBalancer.Ingress[0].IP) {
 				t.charge(changedIP, 1)
@@ -151,8 +152,7 @@ func proxyGone(t *trial) {
 // controllerRestart: the load balancer's controller is rolled out.
 func controllerRestart(t *trial) {
 	t.serve()
-	t.kubectl("rollout restart deployment -n " + namespace)
-	t.kubectl("rollout status deployment --timeout=2m -n " + namespace)
+	t.restart(namespace, "deployment", 2*time.Minute)
 }
 
 // apiOutage: the API server is unreachable for the nodes, as during its upgrade.
@@ -180,8 +180,7 @@ func speakerKill(t *trial) {
 // speakerRollout: all speakers are replaced, as in an upgrade.
 func speakerRollout(t *trial) {
 	t.serve()
-	t.kubectl("rollout restart daemonset -n " + namespace)
-	t.kubectl("rollout status daemonset --timeout=3m -n " + namespace)
+	t.restart(namespace, "daemonset", 3*time.Minute)
 }
 
 // lateSpeaker: after a cold start, one speaker starts when the others already serve clients. The router rehashes its
@@ -197,7 +196,7 @@ func lateSpeaker(t *trial) {
 	}
 	t.await(func() error {
 		for node, pod := range t.speakers() {
-			replaced := pod.UID != old[node].UID && ready(pod)
+			replaced := pod.UID != old[node].UID && harness.PodReady(pod)
 			if node != late && !replaced {
 				return fmt.Errorf("the speaker of %s has not been replaced", node)
 			}
@@ -225,7 +224,7 @@ func reboot(t *trial) {
 
 // awaitBoot waits until the speaker and the web Pod of a node run again after a reboot.
 func (t *trial) awaitBoot(node string) {
-	status, _ := t.status.Node(node)
+	status, _ := t.cluster.Topology.Node(node)
 	// An orderly shutdown would have closed the session.
 	t.sh(router, fmt.Sprintf("vtysh -N %s -c 'clear bgp %s'", router, status.IPs[0]))
 	t.await(func() error {

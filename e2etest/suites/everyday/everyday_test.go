@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -26,10 +28,7 @@ func TestEvents(t *testing.T) {
 	if !*inLab {
 		t.Skip("make test-everyday runs this")
 	}
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	root := repo.Path()
 	record := HeraldRecord(root)
 	var defaultCosts, netAdminCosts, fastCosts map[string]Cost
 	t.Run("default", func(t *testing.T) {
@@ -82,29 +81,16 @@ func startSuite(t *testing.T, root string, record Record, chartValues ...string)
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() {
-			keepLogs(t, l, filepath.Join(root, "bin", "everyday", "logs", filepath.Base(t.Name())))
-		}
 		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
 			t.Error(err)
 		}
 	})
+	labtest.SaveLogsOnFailure(t, l, filepath.Join(root, "bin", "everyday", "logs", filepath.Base(t.Name())))
 	suite, err := NewSuite(t.Context(), l, root, record)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return suite
-}
-
-func keepLogs(t *testing.T, l *lab.Lab, dir string) {
-	t.Helper()
-	if err := os.RemoveAll(dir); err != nil {
-		t.Error(err)
-	}
-	if err := os.CopyFS(dir, os.DirFS(l.LogDir())); err != nil {
-		t.Errorf("keep the logs: %v", err)
-	}
-	t.Logf("the logs are in %s", dir)
 }
 
 func TestAvoidable(t *testing.T) {

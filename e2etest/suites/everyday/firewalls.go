@@ -143,7 +143,7 @@ func (t *trial) documented(firewall string) (script string) {
 // expectFirewall checks that another node can connect to memberlist, the kubelet and kube-proxy on a node, but not to
 // the port of the speaker's liveness probe.
 func (t *trial) expectFirewall(node string) {
-	status, _ := t.status.Node(node)
+	status, _ := t.cluster.Topology.Node(node)
 	t.sh(t.bystander(), fmt.Sprintf(`
 		connect() { timeout $2 bash -c ": </dev/tcp/%s/$1"; }
 		for port in 7946 10250 10256; do

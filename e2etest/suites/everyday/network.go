@@ -122,7 +122,7 @@ func (t *trial) filterSwitch(rules string) {
 // owner's speaker is replaced, and meanwhile the client's ARP cache expires.
 func arpInspection(t *trial) {
 	rules := ""
-	for _, node := range t.status.Nodes {
+	for _, node := range t.cluster.Topology.Nodes {
 		rules += fmt.Sprintf("ether saddr %[1]s arp saddr ether != %[1]s drop; ", node.MAC)
 	}
 	t.filterSwitch(rules)

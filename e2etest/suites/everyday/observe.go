@@ -24,6 +24,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
@@ -43,8 +44,6 @@ const (
 	arpLimit = 15
 	// replyWindow is how long a host collects ARP and NDP replies.
 	replyWindow = 200 * time.Millisecond
-	// announcedCondition is the type of Herald's condition on a Service.
-	announcedCondition = "heraldlb.io/Announced"
 )
 
 // serve starts the usual observation: watch, and established and new connections to all VIPs.
@@ -93,8 +92,7 @@ func (t *trial) repeat(every time.Duration, do func() error) {
 func (t *trial) hold(every time.Duration, vips ...vip) {
 	for _, v := range vips {
 		t.step(func() error {
-			connections, err := probe.Connect(t.ctx, v.http(), heldPerVIP, every,
-				func(connect func() error) error { return t.lab.Do(v.client(), connect) })
+			connections, err := probe.Connect(t.ctx, v.http(), heldPerVIP, every, t.cluster.From(v.client()))
 			if err != nil {
 				return fmt.Errorf("connect to %s: %w", v, err)
 			}
@@ -176,11 +174,7 @@ func (t *trial) request(client string, server netip.AddrPort) error {
 
 func (t *trial) requestWithin(timeout time.Duration, client string, server netip.AddrPort) error {
 	deadline := time.Now().Add(timeout)
-	var conn net.Conn
-	err := t.lab.Do(client, func() (err error) {
-		conn, err = (&net.Dialer{Deadline: deadline}).DialContext(t.ctx, "tcp", server.String())
-		return err
-	})
+	conn, err := t.cluster.Dial(t.ctx, client, &net.Dialer{Deadline: deadline}, server.String())
 	if err != nil {
 		return err
 	}
@@ -266,30 +260,15 @@ func (t *trial) watchPaths() {
 	})
 }
 
-// serviceIPs returns the IPs of each Service that has any.
-func (t *trial) serviceIPs() (map[string][]string, error) {
-	services, err := t.kube.CoreV1().Services(metav1.NamespaceDefault).List(t.ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	ips := map[string][]string{}
-	for _, s := range services.Items {
-		for _, ingress := range s.Status.LoadBalancer.Ingress {
-			ips[s.Name] = append(ips[s.Name], ingress.IP)
-		}
-	}
-	return ips, nil
-}
-
 // watchIPs counts the current Services whose IPs change.
 func (t *trial) watchIPs() {
 	var kept map[string][]string
 	t.step(func() (err error) {
-		kept, err = t.serviceIPs()
+		kept, err = t.cluster.ServiceIPs(t.ctx, metav1.NamespaceDefault)
 		return err
 	})
 	t.repeat(requestEvery, func() error {
-		current, err := t.serviceIPs()
+		current, err := t.cluster.ServiceIPs(t.ctx, metav1.NamespaceDefault)
 		for name, ips := range kept {
 			if !slices.Equal(ips, current[name]) {
 				t.charge(changedIP, 1)
@@ -304,7 +283,7 @@ func (t *trial) watchIPs() {
 func (t *trial) watchAlarm(name string) {
 	raised := false
 	t.repeat(requestEvery, func() error {
-		s, err := t.kube.CoreV1().Services(metav1.NamespaceDefault).Get(t.ctx, name, metav1.GetOptions{})
+		s, err := t.cluster.Kube.CoreV1().Services(metav1.NamespaceDefault).Get(t.ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
@@ -317,7 +296,7 @@ func (t *trial) watchAlarm(name string) {
 }
 
 func notAnnounced(s *corev1.Service) bool {
-	return meta.IsStatusConditionFalse(s.Status.Conditions, announcedCondition)
+	return meta.IsStatusConditionFalse(s.Status.Conditions, harness.AnnouncedCondition)
 }
 
 func (t *trial) openSocket(host, nic string) (socket *frames.Socket, err error) {
@@ -411,7 +390,7 @@ func (t *trial) resolveOwners(vips ...vip) (map[vip]string, error) {
 
 // nodeWithMAC returns the name of a node, or the MAC address itself if it belongs to none.
 func (t *trial) nodeWithMAC(mac frames.MAC) string {
-	for _, node := range t.status.Nodes {
+	for _, node := range t.cluster.Topology.Nodes {
 		if node.MAC == mac.String() {
 			return node.Name
 		}

@@ -22,10 +22,9 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -166,25 +165,21 @@ func LabOptions() *lab.Options {
 
 // Suite runs events in one lab, one at a time.
 type Suite struct {
-	lab    *lab.Lab
-	status lab.Status
-	kube   kubernetes.Interface
-	root   string
-	record Record
+	lab     *lab.Lab
+	cluster *harness.Cluster
+	root    string
+	record  Record
 	// firstOwner is the node that the load balancer chose for the l2Cluster VIP when it could choose freely.
 	firstOwner string
 }
 
 // NewSuite creates the Services in a lab that has the LabOptions. root is the absolute path of the source tree.
 func NewSuite(ctx context.Context, l *lab.Lab, root string, record Record) (*Suite, error) {
-	config, err := l.RESTConfig()
+	cluster, err := harness.Connect(ctx, l)
 	if err != nil {
 		return nil, err
 	}
-	s := &Suite{lab: l, kube: kubernetes.NewForConfigOrDie(config), root: root, record: record}
-	if s.status, err = l.Status(ctx); err != nil {
-		return nil, err
-	}
+	s := &Suite{lab: l, cluster: cluster, root: root, record: record}
 	t := s.newTrial(ctx)
 	// The API server calls MetalLB's webhook at a cluster IP.
 	t.sh("cp", "ip route replace "+lab.ServiceRange4+" via 192.168.2.11")
@@ -258,7 +253,7 @@ func (t *trial) settle() {
 }
 
 func (t *trial) podsReady(namespace string) error {
-	pods, err := t.kube.CoreV1().Pods(namespace).List(t.ctx, metav1.ListOptions{})
+	pods, err := t.cluster.Kube.CoreV1().Pods(namespace).List(t.ctx, metav1.ListOptions{})
 	if err != nil {
 		return err
 	}
@@ -266,17 +261,11 @@ func (t *trial) podsReady(namespace string) error {
 		return fmt.Errorf("the %s namespace has only %d Pods", namespace, len(pods.Items))
 	}
 	for _, pod := range pods.Items {
-		if !ready(pod) {
+		if !harness.PodReady(pod) {
 			return fmt.Errorf("the %s Pod is not ready", pod.Name)
 		}
 	}
 	return nil
-}
-
-func ready(pod corev1.Pod) bool {
-	return pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
 }
 
 // ownersStable reads the owners twice, and keeps them for the event if they are the same.

@@ -127,11 +127,12 @@ func (t *trial) kubectl(args string) { t.sh("cp", "kubectl "+args) }
 
 // apply applies manifests. It repeats a failed attempt, because a webhook may not be serving yet.
 func (t *trial) apply(manifests ...string) {
-	t.await(func() error {
-		_, _, err := t.lab.Kubectl(t.ctx, strings.NewReader(strings.Join(manifests, "---")),
-			"apply", "--validate=false", "-f", "-")
-		return err
-	})
+	t.await(func() error { return t.cluster.Apply(t.ctx, strings.Join(manifests, "---"), "--validate=false") })
+}
+
+// restart triggers a rolling restart, and waits for it to complete.
+func (t *trial) restart(namespace, workload string, timeout time.Duration) {
+	t.step(func() error { return t.cluster.Restart(t.ctx, namespace, workload, timeout) })
 }
 
 // addService creates a Service for the duration of the event.
@@ -199,7 +200,7 @@ func (t *trial) speakers() map[string]corev1.Pod { return t.daemonPods(namespace
 func (t *trial) daemonPods(namespace string) map[string]corev1.Pod {
 	byNode := map[string]corev1.Pod{}
 	t.step(func() error {
-		pods, err := t.kube.CoreV1().Pods(namespace).List(t.ctx, metav1.ListOptions{})
+		pods, err := t.cluster.Kube.CoreV1().Pods(namespace).List(t.ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
@@ -216,7 +217,7 @@ func (t *trial) daemonPods(namespace string) map[string]corev1.Pod {
 // deletePod starts the deletion of a Pod.
 func (t *trial) deletePod(pod corev1.Pod) {
 	t.step(func() error {
-		return t.kube.CoreV1().Pods(pod.Namespace).Delete(t.ctx, pod.Name, metav1.DeleteOptions{})
+		return t.cluster.Kube.CoreV1().Pods(pod.Namespace).Delete(t.ctx, pod.Name, metav1.DeleteOptions{})
 	})
 }
 

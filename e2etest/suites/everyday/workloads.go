@@ -78,7 +78,7 @@ func podRateLimit(t *trial) {
 func networkPolicy(t *trial) {
 	const head = 6 * time.Second
 	admitClients := func(node string) {
-		status, _ := t.status.Node(node)
+		status, _ := t.cluster.Topology.Node(node)
 		t.filterPod(node, fmt.Sprintf("ct state established accept; ip saddr { %s, %s, %s } accept; tcp dport 80 drop",
 			status.IPs[0], clientRanges, lab.PodRange4))
 	}
@@ -202,8 +202,7 @@ func shortenBacklog(listener *net.TCPListener) error {
 func podRollout(t *trial) {
 	t.watch()
 	t.dial(allVIPs()...)
-	t.kubectl("rollout restart daemonset/web")
-	t.kubectl("rollout status --timeout=1m daemonset/web")
+	t.restart(metav1.NamespaceDefault, "daemonset/web", time.Minute)
 }
 
 // lingerSeconds is how long a Pod of ingressRollout keeps running after it has closed its port.
@@ -304,15 +303,9 @@ func stuckRollout(t *trial) {
 }
 
 func (t *trial) readyPods(selector string) (pods []corev1.Pod) {
-	t.step(func() error {
-		list, err := t.kube.CoreV1().Pods(metav1.NamespaceDefault).List(t.ctx, metav1.ListOptions{
-			LabelSelector: selector,
-		})
-		if err != nil {
-			return err
-		}
-		pods = slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return !ready(pod) })
-		return nil
+	t.step(func() (err error) {
+		pods, err = t.cluster.ReadyPods(t.ctx, metav1.NamespaceDefault, selector)
+		return err
 	})
 	return pods
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/internal/script"
 )
 
@@ -74,7 +75,7 @@ func TestScenarios(t *testing.T) {
 		t.Skip("NOT TESTED: make test-kernels runs these scenarios, with QEMU and a kernel that it unpacks")
 	}
 	cfg := Config{
-		Root:      realPath(t, "../../.."),
+		Root:      realPath(t, repo.Path()),
 		Kernel:    realPath(t, *kernel),
 		Artefacts: cmp.Or(os.Getenv("HERALD_ARTEFACTS"), filepath.Join(os.TempDir(), "herald-kernels")),
 	}
@@ -98,7 +99,7 @@ func TestARM64(t *testing.T) {
 	if !*arm64 {
 		t.Skip("NOT TESTED: make test-arm64 runs this in QEMU")
 	}
-	root := realPath(t, "../../../bin/arm64")
+	root := realPath(t, repo.Path("bin/arm64"))
 	if err := preload(filepath.Join(root, "bin", "speaker")); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"syscall"
 	"testing"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // docker prepares a command beside a Docker daemon of its own.
@@ -20,7 +22,7 @@ func docker(t *testing.T, argv ...string) *exec.Cmd {
 		t.Context(),
 		"bin/lab",
 		append([]string{"isolate", "e2etest/third_party/kind/docker.sh"}, argv...)...)
-	cmd.Dir = "../../.."
+	cmd.Dir = repo.Path()
 	cmd.Stderr = t.Output()
 	cmd.WaitDelay = waitLimit // what is left may hold its output
 	return cmd

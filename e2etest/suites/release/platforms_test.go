@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -23,7 +24,7 @@ import (
 func TestWithoutRegistry(t *testing.T) {
 	needHost(t)
 	// The lab's registry serves every name. A node that pulls Herald gets a different program, which never gets ready.
-	const wrong = "../../../bin/podhelper"
+	wrong := repo.Path("bin/podhelper")
 	u := newTutorial(t, lab.Options{
 		Nodes:  1,
 		Images: map[string]string{"heraldlb/controller": wrong, "heraldlb/speaker": wrong},
@@ -51,10 +52,7 @@ talosctl() {
 
 // TestTalos validates the patches of the Talos page.
 func TestTalos(t *testing.T) {
-	bin, err := filepath.Abs("../../../bin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := repo.Path("bin")
 	if _, err := os.Stat(filepath.Join(bin, "talosctl")); err != nil {
 		t.Skip("NOT TESTED: make bin/talosctl gets talosctl if micromamba is installed")
 	}

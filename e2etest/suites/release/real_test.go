@@ -17,10 +17,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/labtest"
-	"github.com/heraldlb/herald/e2etest/internal/need"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -68,7 +68,7 @@ func TestNode(t *testing.T) {
 		}
 	}
 	t.Cleanup(down)
-	v := inspector{T: t, Lab: l}
+	v := inspector{T: t, Lab: l, cluster: labtest.Connect(t, l)}
 	v.contains(`containerd://1`, "kubectl", "get", "nodes", "-o", "wide")
 	v.rights()
 	v.service()
@@ -87,12 +87,14 @@ func TestNode(t *testing.T) {
 type inspector struct {
 	*testing.T
 	*lab.Lab
+	cluster *harness.Cluster
 }
 
 // startLab starts a lab in a temporary directory, and stops it when the test ends.
 func startLab(t *testing.T, o lab.Options) inspector {
 	t.Helper()
-	return inspector{T: t, Lab: labtest.Up(t, o)}
+	l := labtest.Up(t, o)
+	return inspector{T: t, Lab: l, cluster: labtest.Connect(t, l)}
 }
 
 // contains repeats a command on the control plane's host, or on the one named in front of a colon, until its output
@@ -105,17 +107,11 @@ func (v inspector) contains(text string, argv ...string) {
 		binary = argv[0]
 	}
 	argv = append([]string{binary}, argv[1:]...)
-	deadline := time.Now().Add(time.Minute)
-	for {
+	labtest.Eventually(v.T, func() (bool, string) {
 		out, err := v.Exec(v.Context(), where, argv...)
-		if err == nil && strings.Contains(string(out), text) {
-			return
-		}
-		if time.Now().After(deadline) {
-			v.Fatalf("%s: want %q, got %v\n%s", strings.Join(argv, " "), text, err, out)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+		ok := err == nil && strings.Contains(string(out), text)
+		return ok, fmt.Sprintf("%s: want %q, got %v\n%s", strings.Join(argv, " "), text, err, out)
+	})
 }
 
 // rights compares the privileges of the running components with those that the chart grants.
@@ -146,7 +142,7 @@ func (v inspector) rights() {
 // service reaches a Pod through the address of its Service, as a client on the network does.
 func (v inspector) service() {
 	v.Helper()
-	if _, _, err := v.Kubectl(v.Context(), strings.NewReader(objects), "apply", "-f", "-"); err != nil {
+	if err := v.cluster.Apply(v.Context(), objects); err != nil {
 		v.Fatal(err)
 	}
 	v.contains("192.168.2.128", "kubectl", "get", "service", "web")
@@ -226,7 +222,7 @@ func TestHelperStartsLab(t *testing.T) {
 
 // options are those of a lab with one node, and with Herald from the images that "make images" has written.
 func options(name, dir string, progress io.Writer) lab.Options {
-	images := "../../../bin/images-" + runtime.GOARCH + ".tar"
+	images := repo.Path("bin", "images-"+runtime.GOARCH+".tar")
 	return lab.Options{
 		Name: name, Nodes: 1, StateDir: dir, Progress: progress,
 		Images: map[string]string{"heraldlb/controller": images, "heraldlb/speaker": images},
@@ -236,8 +232,8 @@ func options(name, dir string, progress io.Writer) lab.Options {
 // needHost skips a test unless the host can run a lab, and has what "make real-programs" builds.
 func needHost(t *testing.T) {
 	t.Helper()
-	need.Lab(t)
-	if _, err := os.Stat("../../../bin/containerlab"); err != nil && os.Getenv("CI") != "true" {
+	labtest.Require(t)
+	if _, err := os.Stat(repo.Path("bin/containerlab")); err != nil && os.Getenv("CI") != "true" {
 		t.Skip("NOT TESTED: make test-real builds what this needs")
 	}
 }

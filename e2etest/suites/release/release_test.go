@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -23,7 +22,9 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -88,7 +89,7 @@ func TestRelease(t *testing.T) {
 func (v inspector) underTraffic(operation func()) {
 	const established = 20
 	target := netip.MustParseAddrPort(releaseVIP + ":80")
-	fromClient := func(f func() error) error { return v.Do("client1", f) }
+	fromClient := v.cluster.From("client1")
 	held, err := probe.Connect(v.Context(), target, established, 200*time.Millisecond, fromClient)
 	if err != nil {
 		v.Fatal(err)
@@ -139,7 +140,7 @@ func release(t *testing.T, host string, variables ...string) string {
 	dir := t.TempDir()
 	args := []string{"release", "REGISTRY=" + host + "/herald", "RELEASE_DIR=" + dir, "ALLOW_VULNERABLE_GO=1", "UPDATE_DOCS=0"}
 	cmd := exec.CommandContext(t.Context(), "make", append(args, variables...)...)
-	cmd.Dir = "../../.."
+	cmd.Dir = repo.Path()
 	cmd.Stdout = t.Output()
 	cmd.Stderr = t.Output()
 	if err := cmd.Run(); err != nil {
@@ -160,11 +161,7 @@ func read(t *testing.T, dir, name string) string {
 // listen serves pages at an address in the lab.
 func (v inspector) listen(where, address string, pages http.Handler) {
 	v.Helper()
-	var l net.Listener
-	err := v.Do(where, func() (err error) {
-		l, err = (&net.ListenConfig{}).Listen(v.Context(), "tcp", address)
-		return err
-	})
+	l, err := v.cluster.Listen(v.Context(), where, address)
 	if err != nil {
 		v.Fatal(err)
 	}
@@ -175,9 +172,7 @@ func (v inspector) listen(where, address string, pages http.Handler) {
 
 func (v inspector) run(where string, argv ...string) {
 	v.Helper()
-	if _, err := v.Exec(v.Context(), where, argv...); err != nil {
-		v.Fatal(err)
-	}
+	labtest.Run(v.T, v.Lab, where, argv...)
 }
 
 // unpackCLI unpacks the heraldctl archive for this host, as krew does, and returns the path of the binary.

@@ -16,16 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
-	"github.com/heraldlb/herald/e2etest/internal/need"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-const (
-	traefikBinary = "../../../bin/traefik"
-	// ingressIP is the IP that the ingress page requests.
-	ingressIP = "192.168.2.150"
-)
+// ingressIP is the IP that the ingress page requests.
+const ingressIP = "192.168.2.150"
 
 // application is an Ingress with one Pod behind it.
 const application = `
@@ -74,11 +72,12 @@ func TestTraefik(t *testing.T) {
 // installTraefik starts a lab with Herald, Traefik and the application. The lab ends with the test.
 func installTraefik(t *testing.T) inspector {
 	t.Helper()
-	need.Lab(t)
+	labtest.Require(t)
+	traefikBinary := repo.Path("bin/traefik")
 	if _, err := os.Stat(traefikBinary); err != nil {
 		t.Skip("NOT TESTED: make bin/traefik gets Traefik if micromamba is installed")
 	}
-	page, err := markdown.Read("../../..", "docs/how-to/ingress.md")
+	page, err := markdown.Read(repo.Path(), "docs/how-to/ingress.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,15 +114,13 @@ func (v inspector) feed(input string, argv ...string) {
 // traefikOwner returns the node that announces the VIP.
 func (v inspector) traefikOwner() string {
 	v.Helper()
-	argv := []string{
-		"kubectl", "get", "servicel2statuses.metallb.io", "-A", "-o", "jsonpath={.items[*].status.node}",
-	}
-	v.contains("node", argv...)
-	out, err := v.Exec(v.Context(), "cp", argv...)
-	if err != nil {
-		v.Fatal(err)
-	}
-	return string(out)
+	var owners []string
+	labtest.Eventually(v.T, func() (bool, string) {
+		var err error
+		owners, err = v.cluster.Owners(v.Context(), "traefik", "traefik")
+		return len(owners) > 0, fmt.Sprintf("no node announces the traefik Service; error: %v", err)
+	})
+	return strings.Join(owners, " ")
 }
 
 // restartTraefik replaces all of Traefik's Pods while two clients send requests, and returns what the clients saw.
@@ -171,12 +168,8 @@ func (s *requestStats) record(err error) {
 
 // sendRequests sends 50 requests a second from client1 until ctx ends, and then waits for the outstanding responses.
 func (v inspector) sendRequests(ctx context.Context, stats *requestStats) {
-	dial := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		err = v.Do("client1", func() (err error) {
-			conn, err = (&net.Dialer{}).DialContext(ctx, network, address)
-			return err
-		})
-		return conn, err
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return v.cluster.Dial(ctx, "client1", &net.Dialer{}, address)
 	}
 	client := &http.Client{
 		Timeout:   5 * time.Second,

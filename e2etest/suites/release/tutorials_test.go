@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -72,7 +73,7 @@ func newTutorial(t *testing.T, o lab.Options) tutorial {
 
 // follow runs the page docs/NAME.md.
 func (u tutorial) follow(name string) {
-	page, err := markdown.Read("../../..", "docs/"+name+".md")
+	page, err := markdown.Read(repo.Path(), "docs/"+name+".md")
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -160,7 +161,7 @@ func (u tutorial) shell(host string) *shell {
 		cmd.Stderr = u.Output()
 		// The routers of a lab share a file system, so vtysh needs the name of one.
 		vtysh := `vtysh() { command vtysh -N ` + host + ` "$@"; }`
-		u.shells[host] = startShell(u.T, cmd, "cd ../../..\n"+helmWithLocalChart+"\n"+vtysh)
+		u.shells[host] = startShell(u.T, cmd, fmt.Sprintf("cd %q\n%s\n%s", repo.Path(), helmWithLocalChart, vtysh))
 	}
 	return u.shells[host]
 }

@@ -13,7 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/e2etest/internal/need"
+	"github.com/heraldlb/herald/e2etest/internal/labtest"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 	"github.com/heraldlb/herald/e2etest/internal/script"
 )
 
@@ -35,13 +36,10 @@ func TestScenarios(t *testing.T) {
 		script.Commands(os.Stdout)
 		t.Skip("only the commands were asked for")
 	}
-	need.Lab(t)
+	labtest.Require(t)
 	// For the hundred programs of the labs: threads that look for work cost a tenth of the time.
 	t.Setenv("GOMAXPROCS", "1")
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	root := repo.Path()
 	artefacts := os.Getenv("HERALD_ARTEFACTS")
 	if artefacts == "" {
 		artefacts = filepath.Join(os.TempDir(), "herald-scenarios")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/internal/browser"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 var shots = flag.String("shots", "", "write a screenshot of each case into this directory")
@@ -133,7 +134,7 @@ func TestKeyboard(t *testing.T) {
 // open shows the dump in a browser.
 func open(t *testing.T, dump string) *browser.Page {
 	t.Helper()
-	ctl := exec.CommandContext(t.Context(), "../../../bin/heraldctl", "ui", "--from", dump)
+	ctl := exec.CommandContext(t.Context(), repo.Path("bin/heraldctl"), "ui", "--from", dump)
 	out, err := ctl.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
