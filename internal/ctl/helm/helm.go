@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package helm runs the helm binary against the same cluster, and with the same identity, as heraldctl's own requests.
+package helm
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Client runs Helm commands for one release.
+type Client struct {
+	Runner             Runner
+	Release, Namespace string
+}
+
+// Run runs Helm in the release's namespace, and returns its standard output.
+func (c Client) Run(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
+	return c.Runner(ctx, stdin, append(slices.Clip(args), "--namespace="+c.Namespace)...)
+}
+
+// Revision is a revision of a release. The zero value means that the release does not exist.
+type Revision struct {
+	Number string `json:"revision"`
+	Status string `json:"status"`
+}
+
+// Exists reports whether Helm has a record of the release.
+func (r Revision) Exists() bool { return r.Status != "" }
+
+// Incomplete reports whether the release exists, but is not fully deployed.
+func (r Revision) Incomplete() bool { return r.Exists() && r.Status != "deployed" }
+
+// Pending reports whether Helm has recorded the start of an operation but not its result, which blocks upgrades.
+func (r Revision) Pending() bool {
+	return strings.HasPrefix(r.Status, "pending-") || r.Status == "uninstalling"
+}
+
+// Latest returns the latest revision of the release.
+func (c Client) Latest(ctx context.Context) (Revision, error) {
+	// Helm 3 lists only some states by default, and Helm 4 has no --all flag.
+	out, err := c.Run(ctx, nil, "list", "--output=json", "--filter=^"+regexp.QuoteMeta(c.Release)+"$",
+		"--deployed", "--failed", "--pending", "--superseded", "--uninstalled", "--uninstalling")
+	if err != nil {
+		return Revision{}, err
+	}
+	var revisions []Revision
+	if err := json.Unmarshal(out, &revisions); err != nil {
+		return Revision{}, fmt.Errorf("parse the output of helm list: %w", err)
+	}
+	if len(revisions) == 0 {
+		return Revision{}, nil
+	}
+	return revisions[0], nil
+}
+
+// Rendered is the result of a dry run.
+type Rendered struct {
+	Manifest string `json:"manifest"`
+	// Values are the user's values, without the chart's defaults.
+	Values json.RawMessage `json:"config"`
+	Info   struct {
+		Notes string `json:"notes"`
+	} `json:"info"`
+}
+
+// Warnings returns the warnings in the chart's notes.
+func (r *Rendered) Warnings() (warnings []string) {
+	for line := range strings.Lines(r.Info.Notes) {
+		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
+			warnings = append(warnings, strings.TrimSpace(warning))
+		}
+	}
+	return warnings
+}
+
+// Upgrade installs or upgrades the release. It does not wait for the rollout.
+func (c Client) Upgrade(ctx context.Context, chart string, stdin io.Reader, flags ...string) error {
+	_, err := c.Run(ctx, stdin, c.upgradeArgs(chart, flags)...)
+	return err
+}
+
+// DryRun renders what Upgrade would apply.
+func (c Client) DryRun(ctx context.Context, chart string, stdin io.Reader, flags ...string) (*Rendered, error) {
+	out, err := c.Run(ctx, stdin, append(c.upgradeArgs(chart, flags), "--dry-run=server", "--output=json")...)
+	if err != nil {
+		return nil, err
+	}
+	start := max(bytes.IndexByte(out, '{'), 0) // Helm may first report that it pulled the chart
+	rendered := &Rendered{Values: json.RawMessage("{}")}
+	if err := json.Unmarshal(out[start:], rendered); err != nil {
+		return nil, fmt.Errorf("parse the output of helm upgrade: %w", err)
+	}
+	return rendered, nil
+}
+
+func (c Client) upgradeArgs(chart string, flags []string) []string {
+	return append([]string{"upgrade", "--install", c.Release, chart}, flags...)
+}
