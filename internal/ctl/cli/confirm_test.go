@@ -12,25 +12,25 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestConfirm: only "y" goes on, and Ctrl-C does not wait for Enter.
+// Only "y" confirms, and Ctrl-C does not wait for Enter.
 func TestConfirm(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
-		s := shell{Command: &cobra.Command{}}
-		s.SetContext(ctx)
-		s.SetOut(io.Discard)
+		cmd := &cobra.Command{}
+		cmd.SetContext(ctx)
+		cmd.SetOut(io.Discard)
 		for typed, want := range map[string]bool{"y\n": true, "n\n": false, "": false} {
-			s.SetIn(strings.NewReader(typed))
-			if got := s.confirm(); got != want {
+			cmd.SetIn(strings.NewReader(typed))
+			if got := confirm(cmd); got != want {
 				t.Errorf("%q: confirmed = %v", typed, got)
 			}
 		}
 		in, keyboard := io.Pipe()
 		defer keyboard.Close()
-		s.SetIn(in)
+		cmd.SetIn(in)
 		interrupt()
-		if s.confirm() {
+		if confirm(cmd) {
 			t.Error("Ctrl-C confirmed")
 		}
 	})

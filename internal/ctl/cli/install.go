@@ -13,9 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
@@ -183,13 +185,9 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 	if err != nil {
 		return nil, err
 	}
-	server, err := discovery.NewDiscoveryClientForConfig(cfg)
+	version, err := kubernetesVersion(cfg)
 	if err != nil {
 		return nil, err
-	}
-	serverVersion, err := server.ServerVersion()
-	if err != nil {
-		return nil, fmt.Errorf("connect to the cluster: %w", err)
 	}
 	api, err := install.NewClient(cfg)
 	if err != nil {
@@ -200,24 +198,41 @@ func (d *deployment) installer(cmd *cobra.Command) (*install.Installer, error) {
 		return nil, err
 	}
 	namespace := cmp.Or(d.source.heraldNamespace, d.source.namespace, "metallb-system")
-	helm := install.Helm{
-		Release:    d.release,
-		Namespace:  namespace,
-		Kubeconfig: *d.source.configFlags.KubeConfig,
-		Context:    *d.source.configFlags.Context,
-		Values:     d.valueFlags(cmd),
-		Stdin:      cmd.InOrStdin(),
+	helmFlags := d.source.printedFlagsFor("helm")
+	if d.dryRun {
+		for _, warning := range helmFlags.warnings {
+			printWarning(cmd, warning)
+		}
+	}
+	release := install.Helm{
+		Client:       helm.Client{Runner: helm.NewRunner(cfg), Release: d.release, Namespace: namespace},
+		HelmFlags:    helmFlags.text,
+		KubectlFlags: d.source.printedFlagsFor("kubectl").text,
+		Values:       d.valueFlags(cmd),
+		Stdin:        cmd.InOrStdin(),
 	}
 	return &install.Installer{
 		Cluster:           install.Cluster{Client: api, Namespace: namespace, Timeout: d.timeout},
 		ViewClient:        view,
-		Helm:              helm,
+		Helm:              release,
 		Build:             d.source.build,
-		KubernetesVersion: serverVersion.GitVersion,
+		KubernetesVersion: version,
 		Out:               cmd.OutOrStdout(),
-		Confirm:           func() bool { return d.yes || shell{Command: cmd}.confirm() },
+		Confirm:           func() bool { return d.yes || confirm(cmd) },
 		IgnoredChecks:     d.ignored,
 	}, nil
+}
+
+func kubernetesVersion(cfg *rest.Config) (string, error) {
+	server, err := discovery.NewDiscoveryClientForConfig(cfg)
+	if err != nil {
+		return "", err
+	}
+	version, err := server.ServerVersion()
+	if err != nil {
+		return "", fmt.Errorf("connect to the cluster: %w", err)
+	}
+	return version.GitVersion, nil
 }
 
 // valueFlags translates heraldctl's flags to Helm's.

@@ -6,42 +6,27 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
-	"syscall"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 )
 
-// Helm runs the helm binary on the PATH for one release.
+// Helm is the release that an Installer manages, with its chart and values.
 type Helm struct {
-	// Release is the name of the release.
-	Release string
-	// Namespace, Kubeconfig and Context locate the release. The last two may be empty.
-	Namespace, Kubeconfig, Context string
+	helm.Client
+	// HelmFlags and KubectlFlags select the cluster in commands that are printed for the user. Each flag is preceded by
+	// a space.
+	HelmFlags, KubectlFlags string
 	// Chart is the directory of the chart.
 	Chart string
 	// Values has the user's --values and --set flags.
 	Values []string
 	// Stdin is what "--values -" reads.
 	Stdin io.Reader
-}
-
-// release has the fields of "helm install --output json" that heraldctl reads.
-type release struct {
-	Manifest string `json:"manifest"`
-	// Values are those of the user, without the chart's defaults.
-	Values json.RawMessage `json:"config"`
-	Info   struct {
-		Notes string `json:"notes"`
-	} `json:"info"`
 }
 
 // installed has the fields of "helm get metadata --output json" that heraldctl reads.
@@ -58,43 +43,13 @@ func (i installed) mayReinstall() bool {
 	return i.Status == "uninstalled" || (i.Status == "failed" && i.Revision == 1)
 }
 
-// run returns Helm's standard output. Once started, Helm is shielded from Ctrl-C: it needs only seconds, and an
-// interrupted release cannot be upgraded.
-func (h *Helm) run(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	// An empty flag overrides $HELM_KUBECONTEXT, so that Helm uses the cluster that was checked.
-	target := []string{"--namespace=" + h.Namespace, "--kubeconfig=" + h.Kubeconfig, "--kube-context=" + h.Context}
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), "helm", slices.Concat(args, target)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	cmd.Stdin = stdin
-	out, err := cmd.Output()
-	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("helm is not on the PATH; see https://helm.sh/docs/intro/install/")
-	}
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		message := bytes.TrimPrefix(bytes.TrimSpace(exit.Stderr), []byte("Error: "))
-		return nil, fmt.Errorf("helm %s: %s", args[0], message)
-	}
-	return out, err
-}
-
-// exists reports whether Helm has a record of the release. It names each state, because Helm 3 lists only some of them
-// by default, and Helm 4 has no --all flag.
-func (h *Helm) exists(ctx context.Context) (bool, error) {
-	out, err := h.run(ctx, nil, "list", "--short", "--filter=^"+regexp.QuoteMeta(h.Release)+"$",
-		"--deployed", "--failed", "--pending", "--superseded", "--uninstalled", "--uninstalling")
-	return slices.Contains(strings.Fields(string(out)), h.Release), err
-}
-
 // find returns the installed release, or the zero value if there is none. It fails for a release
 // of another chart, such as one that has Herald as a subchart: an upgrade would delete everything else in it.
 func (h *Helm) find(ctx context.Context) (installed, error) {
-	if exists, err := h.exists(ctx); err != nil || !exists {
+	if latest, err := h.Latest(ctx); err != nil || !latest.Exists() {
 		return installed{}, err
 	}
-	out, err := h.run(ctx, nil, "get", "metadata", h.Release, "--output=json")
+	out, err := h.Run(ctx, nil, "get", "metadata", h.Release, "--output=json")
 	if err != nil {
 		return installed{}, err
 	}
@@ -110,7 +65,7 @@ func (h *Helm) find(ctx context.Context) (installed, error) {
 
 // installedClass returns the loadBalancerClass in the values of the installed release.
 func (h *Helm) installedClass(ctx context.Context) (string, error) {
-	out, err := h.run(ctx, nil, "get", "values", h.Release, "--output=json")
+	out, err := h.Run(ctx, nil, "get", "values", h.Release, "--output=json")
 	if err != nil {
 		return "", err
 	}
@@ -125,19 +80,8 @@ func (h *Helm) installedClass(ctx context.Context) (string, error) {
 
 // plan renders the release against the cluster without changing anything. An upgrade keeps the user's earlier values,
 // and takes the defaults from the new chart.
-func (h *Helm) plan(ctx context.Context) (*release, error) {
-	args := []string{
-		"upgrade", "--install", h.Release, h.Chart, "--reset-then-reuse-values", "--dry-run=server", "--output=json",
-	}
-	out, err := h.run(ctx, h.Stdin, append(args, h.Values...)...)
-	if err != nil {
-		return nil, err
-	}
-	planned := &release{Values: json.RawMessage("{}")}
-	if err := json.Unmarshal(out, planned); err != nil {
-		return nil, fmt.Errorf("parse the output of helm: %w", err)
-	}
-	return planned, nil
+func (h *Helm) plan(ctx context.Context) (*helm.Rendered, error) {
+	return h.DryRun(ctx, h.Chart, h.Stdin, append([]string{"--reset-then-reuse-values"}, h.Values...)...)
 }
 
 // mergedValues returns the values that plan uses, even if the chart rejects them: it plans a chart without templates.
@@ -165,24 +109,11 @@ func (h *Helm) mergedValues(ctx context.Context) (values []byte, ok bool) {
 }
 
 // apply installs or upgrades the release with exactly the values that were checked.
-func (h *Helm) apply(ctx context.Context, planned *release) error {
-	values := bytes.NewReader(planned.Values)
-	_, err := h.run(ctx, values, "upgrade", "--install", h.Release, h.Chart, "--reset-values", "--values=-")
-	return err
+func (h *Helm) apply(ctx context.Context, planned *helm.Rendered) error {
+	return h.Upgrade(ctx, h.Chart, bytes.NewReader(planned.Values), "--reset-values", "--values=-")
 }
 
 // printed returns a Helm command for the user to run on the release.
 func (h *Helm) printed(verb string) string {
-	return fmt.Sprintf("helm %s %s --namespace %s%s", verb, h.Release, h.Namespace, h.clusterFlags("--kube-context"))
-}
-
-// clusterFlags returns the flags that select the cluster, quoted for a shell. Helm and kubectl name one differently.
-func (h *Helm) clusterFlags(contextFlag string) (flags string) {
-	if h.Kubeconfig != "" {
-		flags += " --kubeconfig " + ctl.ShellQuote(h.Kubeconfig)
-	}
-	if h.Context != "" {
-		flags += " " + contextFlag + " " + ctl.ShellQuote(h.Context)
-	}
-	return flags
+	return fmt.Sprintf("helm %s %s --namespace %s%s", verb, h.Release, h.Namespace, h.HelmFlags)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 )
 
 const labelPodSecurity = "pod-security.kubernetes.io/enforce"
@@ -51,7 +52,7 @@ type Installer struct {
 // Plan is a rendered release, with the state of the cluster before it is applied.
 type Plan struct {
 	upgrade   bool
-	release   *release
+	release   *helm.Rendered
 	workloads *workloads
 	inventory *inventory
 	// live has the objects that the allocator reads, and next is the same cluster with the new values applied.
@@ -133,10 +134,8 @@ func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error)
 func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	fmt.Fprintln(in.Out, "Checking the cluster")
 	in.report(kubernetesCheck, preflight.Pass("%s", in.KubernetesVersion))
-	for line := range strings.Lines(p.release.Info.Notes) {
-		if warning, ok := strings.CutPrefix(line, "WARNING: "); ok {
-			in.report(valuesCheck, preflight.Result{Severity: preflight.Warning, Message: warning})
-		}
+	for _, warning := range p.release.Warnings() {
+		in.report(valuesCheck, preflight.Result{Severity: preflight.Warning, Message: warning})
 	}
 	if len(p.ranges) > 0 {
 		in.report(rangesCheck, checkOverlap(p.ranges, p.workloads.lists.unlistedRanges(p.live)))
@@ -200,7 +199,7 @@ func (in *Installer) WriteScript(w io.Writer, p *Plan) error {
 	}
 	fmt.Fprintln(in.Out, "A dry run does not check the images, the ports, the data plane or the network.")
 	if !p.upgrade {
-		kubectl := "kubectl" + in.Helm.clusterFlags("--context")
+		kubectl := "kubectl" + in.Helm.KubectlFlags
 		fmt.Fprintf(w, "%s create namespace %s &&\n", kubectl, in.Namespace)
 		fmt.Fprintf(w, "  %s label namespace %s %s=privileged\n", kubectl, in.Namespace, labelPodSecurity)
 	}

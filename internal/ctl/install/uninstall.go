@@ -67,7 +67,7 @@ func (in *Installer) removeRelease(ctx context.Context, version string) error {
 	if !in.Confirm() {
 		return errCanceled
 	}
-	_, err := in.Helm.run(ctx, nil, "uninstall", in.Helm.Release, "--wait", "--timeout="+in.Timeout.String())
+	_, err := in.Helm.Run(ctx, nil, "uninstall", in.Helm.Release, "--wait", "--timeout="+in.Timeout.String())
 	return err
 }
 

@@ -4,6 +4,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -49,10 +50,10 @@ type ciliumObject struct {
 }
 
 // convertCilium converts Cilium's LB-IPAM, which assigns IPs, and its L2 announcements.
-func (c *converter) convertCilium() error {
+func (c *converter) convertCilium(ctx context.Context) error {
 	var config map[string]string
-	for _, namespace := range c.namespaces(" cilium-operator$") {
-		config = dataOf(read[object](c, "configmaps", "-n", namespace), "cilium-config")
+	for _, namespace := range c.namespaces(ctx, " cilium-operator$") {
+		config = dataOf(read[object](ctx, c, namespace, kindConfigMap), "cilium-config")
 		if config != nil {
 			c.Namespace = namespace
 			break
@@ -66,17 +67,19 @@ func (c *converter) convertCilium() error {
 		return fmt.Errorf("the ConfigMap %s/cilium-config has no key enable-lb-ipam, "+
 			"so LB-IPAM cannot be switched off: upgrade Cilium first", c.Namespace)
 	}
-	c.stopCommands = []string{
-		kubectlIn(c.Namespace, `patch configmap/cilium-config --type=merge -p '{"data":{"enable-lb-ipam":"false"}}'`),
-		kubectlIn(c.Namespace, "rollout restart deployment/cilium-operator"),
-		kubectlIn(c.Namespace, "rollout status deployment/cilium-operator --timeout=5m"),
+	configMap := ref{kindConfigMap, c.Namespace, "cilium-config"}
+	operator := ref{kindDeployment, c.Namespace, "cilium-operator"}
+	c.stopActions = []action{
+		setField("set enable-lb-ipam to false in "+configMap.String(), configMap, "false", "data", "enable-lb-ipam"),
+		restart(operator),
+		awaitRollout(operator, defaultTimeout),
 	}
 	c.addSwitchOff("Set enableLBIPAM: false and defaultLBServiceIPAM: none in the Helm values of Cilium. " +
 		"Otherwise the next upgrade starts LB-IPAM again. " +
 		"Only then delete the CiliumLoadBalancerIPPools: LB-IPAM would take their IPs from the Services.")
 
 	c.convertCiliumServices()
-	pools := read[ciliumObject](c, "ciliumloadbalancerippool.cilium.io")
+	pools := read[ciliumObject](ctx, c, allNamespaces, kindCiliumPool)
 	slices.SortStableFunc(pools, func(a, b ciliumObject) int { // of two pools that overlap, Cilium uses the older one
 		return a.Metadata.CreationTimestamp.Compare(b.Metadata.CreationTimestamp.Time)
 	})
@@ -87,17 +90,17 @@ func (c *converter) convertCilium() error {
 		c.note("Cilium's L2 announcements are off, so no advertisement is made. Its BGP is not converted, and goes on.")
 		return nil
 	}
-	for _, o := range read[ciliumObject](c, "ciliuml2announcementpolicy.cilium.io") {
+	for _, o := range read[ciliumObject](ctx, c, allNamespaces, kindCiliumPolicy) {
 		c.convertCiliumPolicy(&o)
 	}
-	c.readCiliumAnnouncers()
+	c.readCiliumAnnouncers(ctx)
 	return nil
 }
 
 // readCiliumAnnouncers finds the node that announces each Service: it holds the Service's Lease.
-func (c *converter) readCiliumAnnouncers() {
+func (c *converter) readCiliumAnnouncers(ctx context.Context) {
 	holders := map[string]string{}
-	for _, o := range read[object](c, "leases.coordination.k8s.io", "-n", c.Namespace) {
+	for _, o := range read[object](ctx, c, c.Namespace, kindLease) {
 		holders[o.Metadata.Name] = o.Spec.HolderIdentity
 	}
 	for _, s := range c.services {
@@ -220,8 +223,8 @@ func (c *converter) convertCiliumPolicy(o *ciliumObject) {
 	}
 	spec.Interfaces = c.interfaceNames(name, o.Spec.Interfaces)
 	c.addAdvertisement(c.Name+"-"+name, spec)
-	c.addSwitchOff("Stop the announcements of policy "+name+":",
-		"kubectl patch ciliuml2announcementpolicy/"+name+` --type=merge -p '{"spec":{"loadBalancerIPs":false}}'`)
+	patch := "patch ciliuml2announcementpolicy/" + name + ` --type=merge -p '{"spec":{"loadBalancerIPs":false}}'`
+	c.addSwitchOff("Stop the announcements of policy "+name+":", c.suggestKubectl("", patch))
 }
 
 // labelSelectedServices labels the Services that a policy selects, and returns the selectors for that label. An

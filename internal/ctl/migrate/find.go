@@ -4,6 +4,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,8 +14,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	k8slabels "k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 )
 
 // Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
@@ -44,26 +47,38 @@ type Found struct {
 	FRR Workload
 	// OwnFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
 	OwnFRR, OtherFRR []string
-	// Webhooks names MetalLB's ValidatingWebhookConfigurations.
-	Webhooks []string
 	// Definitions names the CustomResourceDefinitions of the group metallb.io.
 	Definitions []string
 	// OwnDefinitions is true if the CustomResourceDefinition of IPAddressPool is Herald's already.
 	OwnDefinitions bool
 	// Herald is the DaemonSet of Herald's speakers.
 	Herald Workload
-	// Leftovers are the namespaced objects of MetalLB's installation, and ClusterLeftovers the cluster-scoped ones, as
-	// arguments for kubectl delete. Pools, peers and advertisements are not among them.
-	Leftovers, ClusterLeftovers []string
+	// HeraldRelease is the latest revision of Herald's Helm release.
+	HeraldRelease helm.Revision
 	// Deleting is true once the last step has begun. Then MetalLB cannot be started again.
 	Deleting bool
+
+	// webhooks are MetalLB's ValidatingWebhookConfigurations. webhooksRelaxed is true if any has annotationRelaxed.
+	webhooks        []ref
+	webhooksRelaxed bool
+	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements.
+	leftovers []ref
+	// poolCRDUID is the UID of the IPAddressPool CRD. It ties a rollback file to its cluster.
+	poolCRDUID types.UID
+}
+
+func (f *Found) heraldDeployed() bool { return f.Herald.Ready && !f.HeraldRelease.Incomplete() }
+
+func (f *Found) heraldOnDefaultPorts() bool {
+	return f.Herald.exists() && f.Herald.Port != sideBySidePort
 }
 
 // Workload is a Deployment or a DaemonSet. The zero value means that there is none.
 type Workload struct {
-	Namespace, Name string
-	// Selector is a label selector for its Pods.
-	Selector string
+	ref
+	PodLabels k8slabels.Set
+	// HasPods is true until all Pods of a DaemonSet are gone.
+	HasPods bool
 	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date.
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
@@ -72,17 +87,20 @@ type Workload struct {
 	Port int
 }
 
-func (w Workload) exists() bool { return w.Name != "" }
+func (w Workload) exists() bool { return w.name != "" }
 
-// ErrNone means that the cluster has no MetalLB, not even a stopped one.
-var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, " +
+// errNone means that the cluster has no MetalLB, not even a stopped one.
+var errNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, " +
 	"and a ClusterRoleBinding of MetalLB for its namespace")
 
-// ErrSeveral means that several namespaces have workloads with MetalLB's labels.
-var ErrSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
+// errFinished replaces errNone if the cluster has Herald, as it does after the last step.
+var errFinished = errors.New("MetalLB was not found, and Herald is installed")
 
-// ErrTooOld means that MetalLB has no CustomResourceDefinitions, because it is configured by a ConfigMap.
-var ErrTooOld = errors.New("this MetalLB has no kind IPAddressPool, and Herald does not read its ConfigMap: " +
+// errSeveral means that several namespaces have workloads with MetalLB's labels.
+var errSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
+
+// errTooOld means that MetalLB has no CustomResourceDefinitions, because it is configured by a ConfigMap.
+var errTooOld = errors.New("this MetalLB has no kind IPAddressPool, and Herald does not read its ConfigMap: " +
 	"upgrade MetalLB to 0.13.2 or newer first")
 
 // The names of CustomResourceDefinitions.
@@ -92,15 +110,15 @@ const (
 	addressPools      = "addresspools.metallb.io" // until MetalLB 0.13
 )
 
-// Find inspects a cluster. It returns ErrNone or ErrSeveral unless there is exactly one MetalLB, and
-// ErrTooOld if that cannot be migrated.
-func Find(kubectl Kubectl) (Found, error) {
+// find inspects a cluster. It fails unless there is exactly one MetalLB, and that can be migrated.
+func find(ctx context.Context, c Cluster) (Found, error) {
+	api := c.Client
 	var f Found
-	workloads, err := list[object](kubectl, "deployments,daemonsets", "-A")
+	workloads, err := list[object](ctx, api, allNamespaces, kindDeployment, kindDaemonSet)
 	if err != nil {
 		return f, err
 	}
-	trusted, err := trustedNamespaces(kubectl, "(metallb|herald).*(controller|speaker|operator)|frr-k8s")
+	trusted, err := trustedNamespaces(ctx, api, "(metallb|herald).*(controller|speaker|operator)|frr-k8s")
 	if err != nil {
 		return f, err
 	}
@@ -111,24 +129,33 @@ func Find(kubectl Kubectl) (Found, error) {
 		}
 	}
 	if !f.Controller.exists() && !f.Speaker.exists() {
-		return f, ErrNone
+		if slices.ContainsFunc(workloads, func(o object) bool { return o.isHeraldSpeaker() }) {
+			return f, errFinished
+		}
+		return f, errNone
 	}
 	for i := range workloads {
 		f.addHeraldOrFRR(&workloads[i])
 	}
-	if err := f.findDefinitions(kubectl); err != nil {
+	if err := f.findDefinitions(ctx, api); err != nil {
 		return f, err
 	}
-	f.findUnsetLocalPref(kubectl)
-	err = f.findLeftovers(kubectl)
+	// Reading BGPPeers can require MetalLB's conversion webhook, and a rollback must work while that is down.
+	if err := f.findUnsetLocalPref(ctx, api); err != nil {
+		c.Warn("cannot check whether the BGP local preference changes: " + err.Error())
+	}
+	if f.HeraldRelease, err = c.helmClient(f.Namespace).Latest(ctx); err != nil {
+		return f, err
+	}
+	err = f.findLeftovers(ctx, api)
 	return f, err
 }
 
 // trustedNamespaces returns the namespaces of the subjects of the ClusterRoleBindings that match a regular
 // expression, by their labels followed by their name. Any tenant can make a Deployment that looks like a load balancer,
 // but only an administrator can make such a binding.
-func trustedNamespaces(kubectl Kubectl, pattern string) (map[string]bool, error) {
-	bindings, err := list[object](kubectl, "clusterrolebindings")
+func trustedNamespaces(ctx context.Context, api client.Client, pattern string) (map[string]bool, error) {
+	bindings, err := list[object](ctx, api, allNamespaces, kindClusterRoleBinding)
 	ours := regexp.MustCompile(pattern)
 	out := map[string]bool{}
 	for _, o := range bindings {
@@ -165,7 +192,7 @@ func (f *Found) addMetalLB(o *object) error {
 	}
 	if f.Namespace != "" && f.Namespace != o.Metadata.Namespace {
 		return fmt.Errorf("%w: in namespace %s and in namespace %s. Remove the labels of those that are not MetalLB's",
-			ErrSeveral, f.Namespace, o.Metadata.Namespace)
+			errSeveral, f.Namespace, o.Metadata.Namespace)
 	}
 	f.Namespace = o.Metadata.Namespace
 	return nil
@@ -194,9 +221,9 @@ func workloadOf(o *object) Workload {
 	allReady := st.NumberReady > 0 && st.NumberReady == st.DesiredNumberScheduled
 	upToDate := st.ObservedGeneration == o.Metadata.Generation && st.NumberReady == st.UpdatedNumberScheduled
 	w := Workload{
-		Namespace: o.Metadata.Namespace,
-		Name:      o.Metadata.Name,
-		Selector:  k8slabels.Set(o.Spec.Template.Labels).String(),
+		ref:       o.ref(),
+		PodLabels: o.Spec.Template.Labels,
+		HasPods:   !o.hasNoPods(),
 		Ready:     allReady && upToDate,
 		Stopped:   selectsNoNode || scaledToZero,
 	}
@@ -247,8 +274,8 @@ func placementValues(pod *corev1.PodSpec) (values []string) {
 
 // findDefinitions records the CustomResourceDefinitions of metallb.io and whose they are, and the FRRConfigurations if
 // that kind exists.
-func (f *Found) findDefinitions(kubectl Kubectl) error {
-	definitions, err := list[object](kubectl, "customresourcedefinitions")
+func (f *Found) findDefinitions(ctx context.Context, api client.Client) error {
+	definitions, err := list[object](ctx, api, allNamespaces, kindCRD)
 	if err != nil {
 		return err
 	}
@@ -258,28 +285,29 @@ func (f *Found) findDefinitions(kubectl Kubectl) error {
 			f.Definitions = append(f.Definitions, name)
 		}
 		if name == frrConfigurations && f.FRR.exists() {
-			if err := f.findFRRConfigurations(kubectl); err != nil {
+			if err := f.findFRRConfigurations(ctx, api); err != nil {
 				return err
 			}
 		}
 	}
 	if !slices.Contains(f.Definitions, ipAddressPools) {
-		return ErrTooOld
+		return errTooOld
 	}
-	pools, err := kubectl("get", "customresourcedefinition", ipAddressPools, "-o", "json")
+	pools, err := get[*crd](ctx, api, ref{kind: kindCRD, name: ipAddressPools})
 	if err != nil {
-		return err
+		return fmt.Errorf("read the %s CRD: %w", ipAddressPools, err)
 	}
-	f.OwnDefinitions = strings.Contains(string(pools), `"quotas"`) // only Herald's pools have this field
-	return f.findAddressPools(kubectl)
+	f.OwnDefinitions = isHeraldPoolCRD(pools)
+	f.poolCRDUID = pools.GetUID()
+	return f.findAddressPools(ctx, api)
 }
 
 // findAddressPools records the objects of the old kind AddressPool, if that kind exists.
-func (f *Found) findAddressPools(kubectl Kubectl) error {
+func (f *Found) findAddressPools(ctx context.Context, api client.Client) error {
 	if !slices.Contains(f.Definitions, addressPools) {
 		return nil
 	}
-	pools, err := list[object](kubectl, addressPools, "-n", f.Namespace)
+	pools, err := list[object](ctx, api, f.Namespace, kindLegacyPool)
 	for _, o := range pools {
 		f.AddressPools = append(f.AddressPools, o.Metadata.Name)
 	}
@@ -287,12 +315,12 @@ func (f *Found) findAddressPools(kubectl Kubectl) error {
 }
 
 // findFRRConfigurations sorts the FRRConfigurations into MetalLB's and those of other users of frr-k8s.
-func (f *Found) findFRRConfigurations(kubectl Kubectl) error {
+func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) error {
 	// All namespaces count: older versions of frr-k8s read them all, and deleting the CustomResourceDefinition would
 	// delete the objects everywhere.
-	configurations, err := list[object](kubectl, frrConfigurations, "-A")
+	configurations, err := list[object](ctx, api, allNamespaces, kindFRRConfiguration)
 	for _, o := range configurations {
-		if o.Metadata.Namespace == f.FRR.Namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
+		if o.Metadata.Namespace == f.FRR.namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
 			f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
 		} else {
 			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
@@ -303,34 +331,30 @@ func (f *Found) findFRRConfigurations(kubectl Kubectl) error {
 
 // findLeftovers records the objects of MetalLB's installation, except for the CustomResourceDefinitions that Herald
 // takes over.
-func (f *Found) findLeftovers(kubectl Kubectl) error {
-	// The workloads are deleted last: without them, Find would not find the rest after an interruption.
-	const namespacedKinds = "services,configmaps,secrets,serviceaccounts,roles,rolebindings,networkpolicies," +
-		"deployments,daemonsets"
-	const clusterKinds = "clusterroles,clusterrolebindings,validatingwebhookconfigurations,customresourcedefinitions"
-	namespaced, err := list[object](kubectl, namespacedKinds, "-n", f.Namespace)
+func (f *Found) findLeftovers(ctx context.Context, api client.Client) error {
+	// This is also the order of deletion. DaemonSets come last: isLeftover needs that of frr-k8s to find its objects.
+	namespaced, err := list[object](ctx, api, f.Namespace, kindService, kindConfigMap, kindSecret, kindServiceAccount,
+		kindRole, kindRoleBinding, kindNetworkPolicy, kindDeployment, kindDaemonSet)
 	if err != nil {
 		return err
 	}
-	clusterScoped, err := list[object](kubectl, clusterKinds)
+	clusterScoped, err := list[object](ctx, api, allNamespaces,
+		kindClusterRole, kindClusterRoleBinding, kindWebhooks, kindCRD)
 	if err != nil {
 		return err
 	}
 	f.Subchart = slices.ContainsFunc(namespaced, func(o object) bool {
 		return o.isHelmRecordOf(f.Release) && !o.recordsMetalLBChart()
 	})
-	for _, o := range namespaced {
-		if f.isLeftover(&o) {
-			f.Leftovers = append(f.Leftovers, ctl.ShellQuote(o.ref())) // the name of a role may contain any character
-		}
-	}
-	for _, o := range clusterScoped {
+	for _, o := range slices.Concat(clusterScoped, namespaced) {
 		if !f.isLeftover(&o) {
 			continue
 		}
-		f.ClusterLeftovers = append(f.ClusterLeftovers, ctl.ShellQuote(o.ref()))
+		f.leftovers = append(f.leftovers, o.ref())
 		if o.Kind == "ValidatingWebhookConfiguration" && !strings.Contains(o.Metadata.Name, "frr-k8s") {
-			f.Webhooks = append(f.Webhooks, o.Metadata.Name)
+			f.webhooks = append(f.webhooks, o.ref())
+			_, relaxed := o.Metadata.Annotations[annotationRelaxed]
+			f.webhooksRelaxed = f.webhooksRelaxed || relaxed
 		}
 	}
 	return nil
@@ -344,7 +368,7 @@ func (f *Found) isLeftover(o *object) bool {
 		return false
 	}
 	if isPartOfFRR(o) {
-		return len(f.OtherFRR) == 0 && f.FRR.exists() && f.FRR.Namespace == f.Namespace
+		return len(f.OtherFRR) == 0 && f.FRR.exists() && f.FRR.namespace == f.Namespace
 	}
 	if o.isHelmRecordOf(f.Release) {
 		return !f.Subchart
@@ -383,7 +407,7 @@ func (f Found) String() string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "MetalLB %s in namespace %s, installed %s. BGP: %s.", f.Version, f.Namespace, how, f.BGP)
-	if len(f.Webhooks) > 0 {
+	if len(f.webhooks) > 0 {
 		b.WriteString(" A webhook checks its objects.")
 	}
 	if f.Subchart {

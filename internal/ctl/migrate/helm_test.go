@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package migrate_test
+package migrate
 
 import (
 	"bytes"
@@ -10,12 +10,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-
-	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
 
-// TestHelmRecord: the last step deletes Helm's record of a release only if the release is nothing but MetalLB.
-func TestHelmRecord(t *testing.T) {
+// The last step deletes Helm's record of a release only if the release is nothing but MetalLB.
+func TestHelmRecordOfParentChartIsKept(t *testing.T) {
 	t.Parallel()
 	const cluster = `
 - {kind: ClusterRoleBinding, metadata: {name: "metallb:speaker"}, subjects: [{namespace: lb}]}
@@ -40,11 +38,11 @@ func TestHelmRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		record := base64.StdEncoding.AppendEncode(nil, compressed.Bytes())
-		found, err := migrate.Find(kubectl(t, fmt.Appendf(nil, cluster, base64.StdEncoding.EncodeToString(record))))
+		found, err := findIn(t, fmt.Sprintf(cluster, base64.StdEncoding.EncodeToString(record)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := slices.Contains(found.Leftovers, "secret/record"); got != want {
+		if got := slices.Contains(found.leftovers, ref{kindSecret, "lb", "record"}); got != want {
 			t.Errorf("chart %s: the record is deleted: %v, want %v", chart, got, want)
 		}
 	}

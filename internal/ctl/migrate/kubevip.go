@@ -4,6 +4,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -30,18 +31,13 @@ type kubeVIPContainer struct {
 	workload object // or the static Pod
 }
 
-// kubectl returns a kubectl command line for the container's namespace.
-func (x *kubeVIPContainer) kubectl(format string, args ...any) string {
-	return kubectlIn(x.workload.Metadata.Namespace, format, args...)
-}
-
 func (x *kubeVIPContainer) servesServices() bool     { return x.enables("svc_enable", "services") }
 func (x *kubeVIPContainer) servesControlPlane() bool { return x.enables("cp_enable", "controlplane") }
 
 // convertKubeVIP converts kube-vip, which announces IPs, and its cloud provider, which assigns them. Either may be
 // missing.
-func (c *converter) convertKubeVIP() error {
-	instances, providers := c.findKubeVIP()
+func (c *converter) convertKubeVIP(ctx context.Context) error {
+	instances, providers := c.findKubeVIP(ctx)
 	if len(instances)+len(providers) == 0 {
 		return fmt.Errorf("nothing in namespace %s has an image of kube-vip or of its cloud provider: "+
 			"name their namespace with --namespace", c.Namespace)
@@ -53,10 +49,14 @@ func (c *converter) convertKubeVIP() error {
 		announcesWithARP = announcesWithARP || (x.servesServices() && x.enables("vip_arp", "arp"))
 	}
 	for _, x := range providers {
-		c.stopCommands = append(c.stopCommands, x.kubectl("scale %s --replicas=0", x.workload.ref()))
-		c.addSwitchOff("Remove the cloud provider of kube-vip:", x.kubectl("delete %s", x.workload.ref()))
+		if x.workload.Kind == "DaemonSet" || x.workload.Kind == "Pod" {
+			return fmt.Errorf("cannot scale down the cloud provider, %s: run it as a Deployment", x.workload.ref())
+		}
+		c.stopActions = append(c.stopActions, scale(x.workload.ref(), 0))
+		c.addSwitchOff("Remove the cloud provider of kube-vip:",
+			c.suggestKubectl(x.workload.Metadata.Namespace, "delete "+x.workload.kubectlName()))
 		c.noteUnreadSettings(x)
-		c.convertKubeVIPPools(x)
+		c.convertKubeVIPPools(ctx, x)
 	}
 	if announcesWithARP {
 		c.addAdvertisement(c.Name, v1beta1.L2AdvertisementSpec{})
@@ -74,10 +74,10 @@ func (c *converter) convertKubeVIP() error {
 }
 
 // findKubeVIP returns the containers of kube-vip and of its cloud provider, which may be in different namespaces.
-func (c *converter) findKubeVIP() (instances, providers []*kubeVIPContainer) {
-	for _, namespace := range c.namespaces("kube-vip(-binding|-cloud-[a-z-]+)?$") {
-		configMaps := read[object](c, "configmaps", "-n", namespace)
-		for _, o := range read[object](c, "deployments,statefulsets,daemonsets,pods", "-n", namespace) {
+func (c *converter) findKubeVIP(ctx context.Context) (instances, providers []*kubeVIPContainer) {
+	for _, namespace := range c.namespaces(ctx, "kube-vip(-binding|-cloud-[a-z-]+)?$") {
+		configMaps := read[object](ctx, c, namespace, kindConfigMap)
+		for _, o := range read[object](ctx, c, namespace, kindDeployment, kindStatefulSet, kindDaemonSet, kindPod) {
 			for _, spec := range o.definedContainers() {
 				x := &kubeVIPContainer{settings: settingsOf(&spec, namespace, configMaps), workload: o}
 				// Mirrors put the original path in front of the name, as in mirrored-kube-vip-kube-vip-iptables.
@@ -128,7 +128,7 @@ func (c *converter) noteUnreadSettings(x *kubeVIPContainer) {
 	for _, source := range sources {
 		c.note("%s has settings in the %s, which is not read. If they switch ARP, Services or the control plane on, "+
 			"or name a VIP or a ConfigMap, this plan is wrong: set them as environment variables first.",
-			x.workload.ref(), source)
+			x.workload.kubectlName(), source)
 	}
 }
 
@@ -192,18 +192,18 @@ func (c *converter) switchInstanceOff(x *kubeVIPContainer) {
 		// The workload's own update strategy decides the order, so that the control-plane VIP always has a Pod.
 		c.addSwitchOff("Let kube-vip serve only the control plane. While its Pods restart, it may move VIPs, which "+
 			"breaks their connections. With the update strategy OnDelete, then delete its Pods one at a time:",
-			x.kubectl("set env %s svc_enable=false", o.ref()))
+			c.suggestKubectl(o.Metadata.Namespace, "set env "+o.kubectlName()+" svc_enable=false"))
 	default:
-		c.addSwitchOff("Remove kube-vip:", x.kubectl("delete %s", o.ref()))
+		c.addSwitchOff("Remove kube-vip:", c.suggestKubectl(o.Metadata.Namespace, "delete "+o.kubectlName()))
 	}
 }
 
 // convertKubeVIPPools converts the ConfigMap of the cloud provider. The keys of pools are cidr-NAMESPACE and
 // range-NAMESPACE, where the namespace "global" stands for all.
-func (c *converter) convertKubeVIPPools(provider *kubeVIPContainer) {
+func (c *converter) convertKubeVIPPools(ctx context.Context, provider *kubeVIPContainer) {
 	namespace := cmp.Or(provider.env["KUBEVIP_NAMESPACE"], "kube-system")
 	name := cmp.Or(provider.env["KUBEVIP_CONFIG_MAP"], "kubevip")
-	data := dataOf(read[object](c, "configmaps", "-n", namespace), name)
+	data := dataOf(read[object](ctx, c, namespace, kindConfigMap), name)
 	if len(data) == 0 {
 		c.note("The cloud provider's ConfigMap %s/%s is missing or empty. "+
 			"Name IPs for new Services with --addresses.", namespace, name)

@@ -2,7 +2,12 @@
 
 package migrate
 
-import "slices"
+import (
+	"context"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
 
 // bgpPeer has the fields of a BGPPeer that tell iBGP from eBGP in MetalLB's native mode.
 type bgpPeer struct {
@@ -19,14 +24,19 @@ type bgpAdvertisement struct {
 	}
 }
 
-// findUnsetLocalPref fills in f.UnsetLocalPref, unless the migration has already begun. It ignores errors: reading
-// BGPPeers can require MetalLB's conversion webhook, and a warning must not block a rollback while that is down.
-func (f *Found) findUnsetLocalPref(kubectl Kubectl) {
+// findUnsetLocalPref fills in f.UnsetLocalPref, unless the migration has already begun.
+func (f *Found) findUnsetLocalPref(ctx context.Context, api client.Client) error {
 	if f.BGP != "native" || f.Controller.Stopped {
-		return
+		return nil
 	}
-	ads, _ := list[bgpAdvertisement](kubectl, "bgpadvertisements.metallb.io", "-n", f.Namespace)
-	peers, _ := list[bgpPeer](kubectl, "bgppeers.metallb.io", "-n", f.Namespace)
+	ads, err := list[bgpAdvertisement](ctx, api, f.Namespace, kindBGPAdvertisement)
+	if err != nil {
+		return err
+	}
+	peers, err := list[bgpPeer](ctx, api, f.Namespace, kindBGPPeer)
+	if err != nil {
+		return err
+	}
 	for _, ad := range ads {
 		getsLocalPref := func(p bgpPeer) bool {
 			selected := len(ad.Spec.Peers) == 0 || slices.Contains(ad.Spec.Peers, p.Metadata.Name)
@@ -36,4 +46,5 @@ func (f *Found) findUnsetLocalPref(kubectl Kubectl) {
 			f.UnsetLocalPref = append(f.UnsetLocalPref, ad.Metadata.Name)
 		}
 	}
+	return nil
 }

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package migrate_test
+package migrate
 
 import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
 
 func TestUnsetLocalPref(t *testing.T) {
@@ -31,7 +29,7 @@ func TestUnsetLocalPref(t *testing.T) {
 		{"native", "localPref: 0", false},
 		{"frr", "", false},
 	} {
-		found, err := migrate.Find(kubectl(t, fmt.Appendf(nil, cluster, tt.mode, tt.spec)))
+		found, err := findIn(t, fmt.Sprintf(cluster, tt.mode, tt.spec))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,30 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package migrate_test
+package migrate
 
 import (
-	"encoding/json"
 	"errors"
 	"flag"
+	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
-	"sigs.k8s.io/yaml"
-
-	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
 
-var update = flag.Bool("update", false, "write what the files in testdata expect")
+var updateGolden = flag.Bool("update", false, "update the golden files in testdata")
 
 // bytesAsText makes diffs of files readable.
 var bytesAsText = cmp.Transformer("text", func(b []byte) string { return string(b) })
 
-// TestSteps: testdata has clusters, and what there is to do in each: forwards, to the end, and back.
+// Each golden file contains a cluster, and the dry runs of migrate, migrate --finish and migrate --back.
 func TestSteps(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txtar")
@@ -38,20 +34,20 @@ func TestSteps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, err := migrate.Find(kubectl(t, file.Files[0].Data))
+			found, err := findIn(t, string(file.Files[0].Data))
 			if err != nil {
 				t.Fatal(err)
 			}
-			o := migrate.Options{
+			o := Options{
 				Chart:       "herald.tgz",
 				KubeVersion: "v1.34.3",
 				Saved:       "saved.yaml",
 				HelmArgs:    []string{"-f", "my values.yaml"},
 			}
-			forwards := migrate.Remaining(migrate.Steps(found, o), false)
-			back := migrate.Remaining(migrate.Steps(found, o), true)
-			o.Finish = true
-			finish := migrate.Remaining(migrate.Steps(found, o), false)[len(forwards):]
+			forwards := remaining(allSteps(found, o, false))
+			back := rollback(allSteps(found, o, false))
+			o.Goal = Finish
+			finish := remaining(allSteps(found, o, false))[len(forwards):]
 			got := []txtar.File{
 				file.Files[0], {Name: "found", Data: []byte(found.String() + "\n")},
 				{
@@ -59,7 +55,7 @@ func TestSteps(t *testing.T) {
 					Data: text(forwards),
 				}, {Name: "finish", Data: text(finish)}, {Name: "back", Data: text(back)},
 			}
-			if *update {
+			if *updateGolden {
 				file.Files = got
 				if err := os.WriteFile(path, txtar.Format(file), 0o600); err != nil {
 					t.Fatal(err)
@@ -72,43 +68,48 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-func text(steps []migrate.Step) []byte {
+func text(steps []Step) []byte {
 	var b strings.Builder
-	for _, s := range steps {
-		b.WriteString("# " + s.Title + "\n" + strings.Join(s.Do, "\n") + "\n")
-	}
-	return []byte(b.String())
+	Describe(&b, steps)
+	return []byte(strings.TrimPrefix(b.String(), "\n"))
 }
 
-// kubectl answers from a list of objects.
-func kubectl(t *testing.T, cluster []byte) migrate.Kubectl {
+func findIn(t *testing.T, manifest string) (Found, error) {
 	t.Helper()
-	var objects []map[string]any
-	if err := yaml.Unmarshal(cluster, &objects); err != nil {
-		t.Fatal(err)
+	return find(t.Context(), newFakeCluster(t, manifest).cluster())
+}
+
+func TestHelmValuePrecedence(t *testing.T) {
+	t.Parallel()
+	r := newRelease(Found{LBClass: "example.com/lb"}, Options{HelmArgs: []string{"-f", "my values.yaml"}})
+	want := []string{
+		"--take-ownership", "--reset-values", "--set=loadBalancerClass=example.com/lb", "-f", "my values.yaml",
+		"--set=nameOverride=", "--set=fullnameOverride=", "--set=speaker.noBFD=true",
 	}
-	return func(args ...string) ([]byte, error) {
-		kinds := strings.Split(args[1], ",")
-		var items []map[string]any
-		for _, o := range objects {
-			meta := o["metadata"].(map[string]any)
-			kind := strings.ToLower(o["kind"].(string))
-			if args[1] == "customresourcedefinition" && meta["name"] == args[2] {
-				return json.Marshal(o)
-			}
-			i := slices.Index(args, "-n")
-			inNamespace := i < 0 || meta["namespace"] == args[i+1]
-			isKind := func(k string) bool { return strings.TrimSuffix(strings.Split(k, ".")[0], "s") == kind }
-			if slices.ContainsFunc(kinds, isKind) && inNamespace {
-				items = append(items, o)
-			}
-		}
-		return json.Marshal(map[string]any{"items": items})
+	if diff := cmp.Diff(want, r.upgradeFlags(resetValues, []string{"speaker.noBFD=true"})); diff != "" {
+		t.Errorf("flags (-want +got):\n%s", diff)
 	}
 }
 
-// TestForeignLabels: a workload of a tenant does not decide where Herald is installed, or whether it runs.
-func TestForeignLabels(t *testing.T) {
+func TestPlanRejectsHelmConnectionFlags(t *testing.T) {
+	t.Parallel()
+	m := MetalLB{Options: Options{HelmArgs: []string{"--kube-token=secret"}}}
+	_, err := m.Plan(t.Context(), io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "cannot pass --kube-token to Helm") {
+		t.Errorf("error = %v, want one that names the flag but not its value", err)
+	}
+}
+
+func TestFinishWithoutSpeakers(t *testing.T) {
+	t.Parallel()
+	found := Found{Controller: Workload{ref: ref{kindDeployment, "lb", "controller"}}}
+	if got := string(text([]Step{deleteMetalLB(found, release{})})); strings.Contains(got, "DaemonSet") {
+		t.Errorf("the step refers to a DaemonSet:\n%s", got)
+	}
+}
+
+// A workload of a tenant does not decide where Herald is installed, or whether it runs.
+func TestFindIgnoresTenantWorkloads(t *testing.T) {
 	t.Parallel()
 	const metallb = `
 - {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: metallb-system}]}
@@ -116,37 +117,37 @@ func TestForeignLabels(t *testing.T) {
 	const tenant = `
 - {kind: ClusterRoleBinding, metadata: {name: metallb-viewer}, subjects: [{namespace: tenant}]}
 - {kind: Deployment, metadata: {name: x, namespace: tenant, labels: {app: metallb, component: controller}}}`
-	if _, err := migrate.Find(kubectl(t, []byte(tenant))); !errors.Is(err, migrate.ErrNone) {
+	if _, err := findIn(t, tenant); !errors.Is(err, errNone) {
 		t.Errorf("only a tenant has the labels of MetalLB: error %v", err)
 	}
 	second := strings.Replace(tenant, "metallb-viewer", "other-metallb-controller", 1)
-	if _, err := migrate.Find(kubectl(t, []byte(metallb+second))); !errors.Is(err, migrate.ErrSeveral) {
+	if _, err := findIn(t, metallb+second); !errors.Is(err, errSeveral) {
 		t.Errorf("two namespaces have MetalLB: error %v", err)
 	}
-	found, err := migrate.Find(kubectl(t, []byte(metallb+tenant+`
+	found, err := findIn(t, metallb+tenant+`
 - {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
 - {kind: DaemonSet, metadata: {name: x, namespace: tenant,
    labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
-- {kind: DaemonSet, metadata: {name: frr, namespace: tenant, labels: {app.kubernetes.io/component: frr-k8s}}}`)))
-	trustsTenant := found.Herald.Name != "" || found.FRR.Name != "" || found.Controller.Name != ""
+- {kind: DaemonSet, metadata: {name: frr, namespace: tenant, labels: {app.kubernetes.io/component: frr-k8s}}}`)
+	trustsTenant := found.Herald.exists() || found.FRR.exists() || found.Controller.exists()
 	if err != nil || trustsTenant {
 		t.Errorf("found %+v, error %v", found, err)
 	}
 }
 
-func TestTooOld(t *testing.T) {
+func TestFindRejectsMetalLBWithoutCRDs(t *testing.T) {
 	t.Parallel()
-	_, err := migrate.Find(kubectl(t, []byte(`
+	_, err := findIn(t, `
 - {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: lb}]}
-- {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`)))
-	if !errors.Is(err, migrate.ErrTooOld) {
+- {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`)
+	if !errors.Is(err, errTooOld) {
 		t.Errorf("error: %v", err)
 	}
 }
 
-func TestNone(t *testing.T) {
+func TestFindWithoutMetalLB(t *testing.T) {
 	t.Parallel()
-	if _, err := migrate.Find(kubectl(t, []byte("[]"))); !errors.Is(err, migrate.ErrNone) {
+	if _, err := findIn(t, "[]"); !errors.Is(err, errNone) {
 		t.Errorf("error: %v", err)
 	}
 }

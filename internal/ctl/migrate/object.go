@@ -4,17 +4,12 @@ package migrate
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
-
-// Kubectl runs kubectl with these arguments, and returns its standard output.
-type Kubectl func(args ...string) ([]byte, error)
 
 const (
 	// labelName is the recommended label with the name of an application.
@@ -25,8 +20,9 @@ const (
 
 // object has the fields that a migration reads from objects of any kind. Those that a kind lacks stay empty.
 type object struct {
-	Kind     string
-	Metadata struct {
+	APIVersion string
+	Kind       string
+	Metadata   struct {
 		Name, Namespace string
 		Labels          map[string]string
 		Annotations     map[string]string
@@ -47,29 +43,43 @@ type object struct {
 		HolderIdentity string
 	}
 	Status struct {
-		ObservedGeneration     int64
-		NumberReady            int
-		DesiredNumberScheduled int
-		UpdatedNumberScheduled int
+		ObservedGeneration int64
+
+		// Fields of a Deployment.
+		Replicas, UpdatedReplicas, AvailableReplicas int
+
+		// Fields of a DaemonSet.
+		DesiredNumberScheduled, CurrentNumberScheduled, UpdatedNumberScheduled int
+		NumberReady, NumberAvailable, NumberMisscheduled                       int
 	}
 }
 
-// list runs kubectl get, and decodes the items of the list that it prints. The first argument names the resources.
-func list[T any](kubectl Kubectl, args ...string) ([]T, error) {
-	out, err := kubectl(slices.Concat([]string{"get"}, args, []string{"-o", "json", "--ignore-not-found"})...)
-	if err != nil || len(out) == 0 {
-		return nil, err
-	}
-	var l struct{ Items []T }
-	if err := json.Unmarshal(out, &l); err != nil {
-		return nil, fmt.Errorf("kubectl get %s: %w", args[0], err)
-	}
-	return l.Items, nil
+func (o *object) ref() ref {
+	return ref{kind(o.APIVersion + "/" + o.Kind), o.Metadata.Namespace, o.Metadata.Name}
 }
 
-// ref names the object as kubectl does, for example "daemonset/speaker".
-func (o *object) ref() string {
+// kubectlName names the object as kubectl does, for example "daemonset/speaker".
+func (o *object) kubectlName() string {
 	return strings.ToLower(o.Kind) + "/" + o.Metadata.Name
+}
+
+// rolledOut reports whether all Pods of a Deployment or DaemonSet are up to date and available.
+func (o *object) rolledOut() bool {
+	s := o.Status
+	if s.ObservedGeneration < o.Metadata.Generation {
+		return false
+	}
+	if o.Kind == "DaemonSet" {
+		return min(s.UpdatedNumberScheduled, s.NumberAvailable) >= s.DesiredNumberScheduled
+	}
+	noOldPods := s.Replicas == s.UpdatedReplicas
+	return noOldPods && min(s.UpdatedReplicas, s.AvailableReplicas) >= ptr.Deref(o.Spec.Replicas, 1)
+}
+
+// hasNoPods reports whether all Pods of a DaemonSet are gone.
+func (o *object) hasNoPods() bool {
+	s := o.Status
+	return s.ObservedGeneration >= o.Metadata.Generation && s.CurrentNumberScheduled+s.NumberMisscheduled == 0
 }
 
 // component returns the component label: MetalLB's chart uses the recommended label, and its manifests a short one.
@@ -86,9 +96,4 @@ func (o *object) hasMetalLBLabel() bool {
 
 func (o *object) isHeraldSpeaker() bool {
 	return o.component() == "speaker" && o.Metadata.Labels[labelName] == "herald"
-}
-
-// kubectlIn returns a kubectl command line for a namespace.
-func kubectlIn(namespace, format string, args ...any) string {
-	return "kubectl -n " + namespace + " " + fmt.Sprintf(format, args...)
 }

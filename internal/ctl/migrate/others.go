@@ -4,6 +4,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -23,7 +25,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -37,6 +38,8 @@ type Other struct {
 	HeraldNamespace string
 	// Addresses are CIDRs or ranges for one more pool. Optional.
 	Addresses []string
+	// KubectlFlags select the cluster in the commands of Conversion.SwitchOff. Each is preceded by a space.
+	KubectlFlags string
 }
 
 // Conversion is the plan for a migration from an Other to Herald.
@@ -55,8 +58,8 @@ type Conversion struct {
 // planners on that copy to predict the result.
 type converter struct {
 	Other
-	kubectl Kubectl
-	err     error // the first error of kubectl; after it, nothing more is read
+	client client.Client
+	err    error // the first failed read; after it, nothing more is read
 
 	// The cluster.
 	options   snapshot.Options
@@ -77,22 +80,22 @@ type converter struct {
 	lost         map[netip.Addr]string // IPs that their Services cannot keep, and why
 
 	// The parts of the Conversion.
-	markCommands []string // add annotations and labels to Services
-	stopCommands []string // stop the other load balancer from assigning IPs
-	notes        []string
-	switchOff    []string
+	markActions []action // add annotations and labels to Services
+	stopActions []action // stop the other load balancer from assigning IPs
+	notes       []string
+	switchOff   []string
 }
 
 // From inspects a cluster, and plans how Herald takes over from another load balancer. It changes nothing. It returns
 // an error if the cluster cannot be read completely, or if the load balancer is not found or cannot be converted.
-func From(kubectl Kubectl, o Other) (Conversion, error) {
+func From(ctx context.Context, apiClient client.Client, o Other) (Conversion, error) {
 	c := &converter{
 		Other:      o,
-		kubectl:    kubectl,
+		client:     apiClient,
 		announcers: map[model.ServiceKey]model.NodeName{},
 		lost:       map[netip.Addr]string{},
 	}
-	var convert func() error
+	var convert func(context.Context) error
 	switch o.Name {
 	case "kube-vip":
 		convert = c.convertKubeVIP
@@ -103,8 +106,8 @@ func From(kubectl Kubectl, o Other) (Conversion, error) {
 	default:
 		return Conversion{}, fmt.Errorf("%q is not known: write kube-vip, cilium or servicelb", o.Name)
 	}
-	c.readCluster()
-	if err := convert(); c.err != nil || err != nil {
+	c.readCluster(ctx)
+	if err := convert(ctx); c.err != nil || err != nil {
 		return Conversion{}, cmp.Or(c.err, err) // a failed read is the cause of whatever convert misses
 	}
 	added, err := parseRanges(o.Addresses)
@@ -115,43 +118,43 @@ func From(kubectl Kubectl, o Other) (Conversion, error) {
 	c.addPoolOfKeptIPs()
 	c.addSharingKeys()
 	c.adviseOnFinalizers()
-	create, err := c.createCommands()
+	create, err := c.createActions()
 	steps := []Step{
-		{Title: "Mark Services for Herald", Do: c.markCommands},
-		{Title: "Stop " + o.Name + " from allocating IPs. It goes on announcing them", Do: c.stopCommands},
-		{Title: "Create pools and advertisements", Do: create},
+		{Title: "Mark Services for Herald", do: c.markActions},
+		{Title: "Stop " + o.Name + " from allocating IPs. It goes on announcing them", do: c.stopActions},
+		{Title: "Create pools and advertisements", do: create},
 	}
 	return Conversion{
 		Report:    c.report(),
-		Steps:     Remaining(steps, false),
+		Steps:     remaining(steps),
 		SwitchOff: strings.Join(c.switchOff, "\n"),
 		Installed: c.installed,
 	}, err
 }
 
-// read lists objects with kubectl get. It records an error in c.err, and does nothing if there is one already.
-func read[T any](c *converter, args ...string) (out []T) {
+// read lists objects. It records an error in c.err, and does nothing if there is one already.
+func read[T any](ctx context.Context, c *converter, namespace string, kinds ...kind) (out []T) {
 	if c.err == nil {
-		out, c.err = list[T](c.kubectl, args...)
+		out, c.err = list[T](ctx, c.client, namespace, kinds...)
 	}
 	return out
 }
 
 // namespaces returns the namespaces in which to look for the other load balancer: c.Namespace, and then those of the
 // ClusterRoleBindings that match a regular expression.
-func (c *converter) namespaces(bindings string) []string {
+func (c *converter) namespaces(ctx context.Context, bindings string) []string {
 	var trusted map[string]bool
 	if c.err == nil {
-		trusted, c.err = trustedNamespaces(c.kubectl, bindings)
+		trusted, c.err = trustedNamespaces(ctx, c.client, bindings)
 	}
 	delete(trusted, c.Namespace)
 	return append([]string{c.Namespace}, slices.Sorted(maps.Keys(trusted))...)
 }
 
 // readCluster reads what the planners need.
-func (c *converter) readCluster() {
+func (c *converter) readCluster(ctx context.Context) {
 	var herald Found
-	for _, o := range read[object](c, "daemonsets,pods", "-n", c.HeraldNamespace) {
+	for _, o := range read[object](ctx, c, c.HeraldNamespace, kindDaemonSet, kindPod) {
 		switch {
 		case !o.isHeraldSpeaker():
 		case o.Kind == "Pod":
@@ -167,15 +170,15 @@ func (c *converter) readCluster() {
 		IgnoreExcludeLB: herald.IgnoreExcludeLB,
 	}
 	o := &c.cluster
-	o.Services = read[*corev1.Service](c, "services", "-A")
-	o.EndpointSlices = read[*discoveryv1.EndpointSlice](c, "endpointslices", "-A")
-	o.Nodes = read[*corev1.Node](c, "nodes")
-	o.Namespaces = read[*corev1.Namespace](c, "namespaces")
+	o.Services = read[*corev1.Service](ctx, c, allNamespaces, kindService)
+	o.EndpointSlices = read[*discoveryv1.EndpointSlice](ctx, c, allNamespaces, kindEndpointSlice)
+	o.Nodes = read[*corev1.Node](ctx, c, allNamespaces, kindNode)
+	o.Namespaces = read[*corev1.Namespace](ctx, c, allNamespaces, kindNamespace)
 	o.APIServers = slices.DeleteFunc(slices.Clone(o.EndpointSlices), func(s *discoveryv1.EndpointSlice) bool {
 		return s.Namespace != "default" || s.Labels[discoveryv1.LabelServiceName] != "kubernetes"
 	})
 	if c.installed {
-		c.readHeraldConfiguration()
+		c.readHeraldConfiguration(ctx)
 	} else {
 		c.note("Herald is not installed in namespace %s. Install it first, without pools.", c.HeraldNamespace)
 	}
@@ -183,15 +186,15 @@ func (c *converter) readCluster() {
 }
 
 // readHeraldConfiguration reads the pools, advertisements and peers that exist already.
-func (c *converter) readHeraldConfiguration() {
+func (c *converter) readHeraldConfiguration(ctx context.Context) {
 	o := &c.cluster
-	o.Pools = read[*v1beta1.IPAddressPool](c, "ipaddresspools.metallb.io", "-A")
+	o.Pools = read[*v1beta1.IPAddressPool](ctx, c, allNamespaces, kindPool)
 	isGuardPool := sameName(c.guardPool())
 	c.hasGuardPool = slices.ContainsFunc(o.Pools, isGuardPool) // an earlier run was interrupted
 	o.Pools = slices.DeleteFunc(o.Pools, isGuardPool)
-	o.L2Advertisements = read[*v1beta1.L2Advertisement](c, "l2advertisements.metallb.io", "-A")
-	o.BGPAdvertisements = read[*v1beta1.BGPAdvertisement](c, "bgpadvertisements.metallb.io", "-A")
-	o.Peers = read[*v1beta2.BGPPeer](c, "bgppeers.metallb.io", "-A")
+	o.L2Advertisements = read[*v1beta1.L2Advertisement](ctx, c, allNamespaces, kindL2Advertisement)
+	o.BGPAdvertisements = read[*v1beta1.BGPAdvertisement](ctx, c, allNamespaces, kindBGPAdvertisement)
+	o.Peers = read[*v1beta2.BGPPeer](ctx, c, allNamespaces, kindBGPPeer)
 }
 
 // selectServices finds the Services that Herald will serve, and keeps the IPs of all others out of the new pools.
@@ -254,25 +257,28 @@ func (c *converter) addSwitchOff(text string, commands ...string) {
 	c.switchOff = append(c.switchOff, strings.Join(append([]string{text}, commands...), "\n    "))
 }
 
-// annotate sets an annotation on the copy of a Service, and adds the command that does the same in the cluster.
+// annotate sets an annotation on the copy of a Service, and adds the action that does the same in the cluster.
 func (c *converter) annotate(s *corev1.Service, key, value string) {
 	if s.Annotations[key] != value {
 		metav1.SetMetaDataAnnotation(&s.ObjectMeta, key, value)
-		c.addMarkCommand(s, "annotate", key, value)
+		c.markActions = append(c.markActions, annotate(ref{kindService, s.Namespace, s.Name}, key, value))
 	}
 }
 
-// label sets a label on the copy of a Service, and adds the command that does the same in the cluster.
+// label sets a label on the copy of a Service, and adds the action that does the same in the cluster.
 func (c *converter) label(s *corev1.Service, key, value string) {
 	if s.Labels[key] != value {
 		metav1.SetMetaDataLabel(&s.ObjectMeta, key, value)
-		c.addMarkCommand(s, "label", key, value)
+		c.markActions = append(c.markActions, label(ref{kindService, s.Namespace, s.Name}, key, value))
 	}
 }
 
-func (c *converter) addMarkCommand(s *corev1.Service, verb, key, value string) {
-	command := kubectlIn(s.Namespace, "%s --overwrite service/%s %s", verb, s.Name, ctl.ShellQuote(key+"="+value))
-	c.markCommands = append(c.markCommands, command)
+// suggestKubectl formats a kubectl command for the switch-off instructions. heraldctl only prints it.
+func (c *converter) suggestKubectl(namespace, args string) string {
+	if namespace != "" {
+		args = "-n " + namespace + " " + args
+	}
+	return "kubectl" + c.KubectlFlags + " " + args
 }
 
 // keepableIPs returns the IPs that a Service could keep: those that it requests, or else the first one of each family.
@@ -329,7 +335,7 @@ func (c *converter) adviseOnFinalizers() {
 	var commands []string
 	for _, s := range c.services {
 		if slices.Contains(s.Finalizers, finalizer) {
-			commands = append(commands, kubectlIn(s.Namespace, "patch service/%s -p '%s'", s.Name, patch))
+			commands = append(commands, c.suggestKubectl(s.Namespace, "patch service/"+s.Name+" -p '"+patch+"'"))
 		}
 	}
 	if commands != nil && c.Name != "cilium" {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package migrate_test
+package migrate
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,14 +10,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
-
-	"github.com/heraldlb/herald/internal/ctl/migrate"
 )
 
 // other reads the name of a load balancer, and then ranges for --addresses.
-func other(args string) migrate.Other {
+func other(args string) Other {
 	words := strings.Fields(args)
-	return migrate.Other{
+	return Other{
 		Name:            words[0],
 		Addresses:       words[1:],
 		Namespace:       "kube-system",
@@ -26,8 +23,7 @@ func other(args string) migrate.Other {
 	}
 }
 
-// TestFrom: testdata/others has clusters with objects as other load balancers write them. The name of the first section
-// is what the user types.
+// Each golden file begins with a cluster. The name of that section is the command line.
 func TestFrom(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/others/*.txtar")
@@ -41,7 +37,7 @@ func TestFrom(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c, err := migrate.From(kubectl(t, file.Files[0].Data), other(file.Files[0].Name))
+			c, err := From(t.Context(), newFakeCluster(t, string(file.Files[0].Data)), other(file.Files[0].Name))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -49,7 +45,7 @@ func TestFrom(t *testing.T) {
 				file.Files[0], {Name: "report", Data: []byte(c.Report + "\n")},
 				{Name: "steps", Data: text(c.Steps)}, {Name: "switch off", Data: []byte(c.SwitchOff + "\n")},
 			}
-			if *update {
+			if *updateGolden {
 				file.Files = got
 				if err := os.WriteFile(path, txtar.Format(file), 0o600); err != nil {
 					t.Fatal(err)
@@ -62,7 +58,7 @@ func TestFrom(t *testing.T) {
 	}
 }
 
-func TestFromRefuses(t *testing.T) {
+func TestFromErrors(t *testing.T) {
 	t.Parallel()
 	const cluster = `
 - {kind: Node, metadata: {name: node1}}
@@ -77,26 +73,10 @@ func TestFromRefuses(t *testing.T) {
 		"servicelb":              "name free IPs with --addresses",
 		"servicelb 192.0.2.0/33": `--addresses: "192.0.2.0/33": it is neither a CIDR nor a range`,
 	} {
-		if _, err := migrate.From(kubectl(t, []byte(cluster)), other(args)); err == nil ||
+		if _, err := From(t.Context(), newFakeCluster(t, cluster), other(args)); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want an error with %q, got %v", args, want, err)
 		}
-	}
-}
-
-// A cluster that is only partly read must not be converted: the pools would lack addresses.
-func TestFromUnreadable(t *testing.T) {
-	t.Parallel()
-	forbidden := errors.New("forbidden")
-	answer := kubectl(t, []byte("- {kind: Node, metadata: {name: node1}}"))
-	_, err := migrate.From(func(args ...string) ([]byte, error) {
-		if args[1] == "services" {
-			return nil, forbidden
-		}
-		return answer(args...)
-	}, other("servicelb 192.0.2.0/28"))
-	if !errors.Is(err, forbidden) {
-		t.Errorf("error: %v", err)
 	}
 }
 
@@ -109,7 +89,7 @@ func TestFromWithDHCP(t *testing.T) {
 - {kind: IPAddressPool, metadata: {name: dhcp, namespace: metallb-system}, spec: {dhcp: {}}}
 - {kind: Service, metadata: {name: web, namespace: shop},
    spec: {type: LoadBalancer, clusterIPs: [10.96.0.1], ports: [{port: 80, protocol: TCP}]}}`
-	c, err := migrate.From(kubectl(t, []byte(cluster)), other("servicelb"))
+	c, err := From(t.Context(), newFakeCluster(t, cluster), other("servicelb"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"go4.org/netipx"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -207,8 +206,8 @@ func (c *converter) ipsToGuard() *netipx.IPSetBuilder {
 	return ips
 }
 
-// createCommands returns the commands that create the pools and advertisements.
-func (c *converter) createCommands() ([]string, error) {
+// createActions returns the actions that create the pools and advertisements.
+func (c *converter) createActions() ([]action, error) {
 	pools := c.newPools()
 	guard := c.guardPool()
 	guard.Spec.Addresses = formatRanges(c.ipsToGuard())
@@ -216,34 +215,23 @@ func (c *converter) createCommands() ([]string, error) {
 		pools = slices.Insert(pools, 0, guard)
 		c.hasGuardPool = true
 	}
-	var commands []string
+	var actions []action
 	for _, p := range pools {
-		command, err := applyCommand(snapshot.KindPool, &p.ObjectMeta, p.Spec)
+		a, err := apply(kindPool, &p.ObjectMeta, p.Spec)
 		if err != nil {
 			return nil, err
 		}
-		commands = append(commands, command)
+		actions = append(actions, a)
 	}
 	if c.hasGuardPool {
-		commands = append(commands, kubectlIn(guard.Namespace, "delete ipaddresspools.metallb.io %s", guard.Name))
+		actions = append(actions, remove(ref{kindPool, guard.Namespace, guard.Name}))
 	}
 	for _, ad := range c.newAds() {
-		command, err := applyCommand(snapshot.KindL2Advertisement, &ad.ObjectMeta, ad.Spec)
+		a, err := apply(kindL2Advertisement, &ad.ObjectMeta, ad.Spec)
 		if err != nil {
 			return nil, err
 		}
-		commands = append(commands, command)
+		actions = append(actions, a)
 	}
-	return commands, nil
-}
-
-// applyCommand returns the command that applies an object of metallb.io/v1beta1, from a here-document.
-func applyCommand(kind string, meta *metav1.ObjectMeta, spec any) (string, error) {
-	text, err := yaml.Marshal(map[string]any{
-		"apiVersion": api.GroupMetalLB + "/v1beta1",
-		"kind":       kind,
-		"metadata":   meta,
-		"spec":       spec,
-	})
-	return "kubectl apply -f - <<'EOF'\n" + string(text) + "EOF", err
+	return actions, nil
 }

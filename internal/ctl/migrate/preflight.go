@@ -4,6 +4,8 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,25 +17,24 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// Shell runs a command line with sh, and returns its standard output. An error contains its standard error.
-type Shell func(line string, stdin []byte) ([]byte, error)
-
-// CheckTools verifies that the programs that the steps run are installed.
-func CheckTools(sh Shell) error {
-	for _, name := range []string{"kubectl", "helm", "grep", "sed"} {
-		if _, err := sh("command -v "+name, nil); err != nil {
-			return fmt.Errorf("%s was not found: install it, or add it to your PATH", name)
+// checkHelm verifies that Helm is recent enough, and that the user's arguments do not point it at another cluster.
+func (m *MetalLB) checkHelm(ctx context.Context) error {
+	for _, arg := range m.HelmArgs {
+		if flag, _, _ := strings.Cut(arg, "="); strings.HasPrefix(flag, "--kube") {
+			return fmt.Errorf("cannot pass %s to Helm: use heraldctl's connection flags, such as --context", flag)
 		}
 	}
-	help, err := sh("helm upgrade --help", nil)
+	help, err := m.Helm(ctx, nil, "upgrade", "--help")
 	if err != nil {
-		return fmt.Errorf("run helm: %w", err)
+		return err
 	}
 	if !bytes.Contains(help, []byte("--take-ownership")) {
 		return errors.New("helm does not support --take-ownership: install Helm 3.17 or later")
@@ -41,89 +42,66 @@ func CheckTools(sh Shell) error {
 	return nil
 }
 
-// KubeVersion returns the version of the API server.
-func KubeVersion(kubectl Kubectl) (string, error) {
-	out, err := kubectl("get", "--raw", "/version")
+// preflight returns all the problems that would make one of the steps fail, or break a Service.
+func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
+	r := newRelease(f, m.Options)
+	rendered, err := r.render(ctx, m.Cluster)
 	if err != nil {
-		return "", err
+		return fmt.Errorf("helm cannot install Herald: %w", err)
 	}
-	var version struct{ GitVersion string }
-	if err := json.Unmarshal(out, &version); err != nil {
-		return "", fmt.Errorf("read the Kubernetes version: %w", err)
+	for _, warning := range rendered.Warnings() {
+		m.Warn(warning)
 	}
-	return version.GitVersion, nil
-}
-
-// Preflight checks whether a migration from MetalLB can succeed. It changes nothing in the cluster.
-type Preflight struct {
-	Found   Found
-	Options Options
-	Shell   Shell
-	Kubectl Kubectl
-}
-
-// Render returns the manifest of Herald's release as it will be after the migration. Helm validates the values, the
-// Kubernetes version and the state of any earlier release.
-func (p *Preflight) Render() ([]byte, error) {
-	out, err := p.Shell(helmUpgrade(p.Found, p.Options, "")+" --dry-run=server -o json", nil)
-	if err != nil {
-		return nil, fmt.Errorf("helm cannot install Herald: %w", err)
-	}
-	start := max(bytes.IndexByte(out, '{'), 0) // Helm may first report that it pulled the chart
-	var release struct{ Manifest string }
-	if err := json.Unmarshal(out[start:], &release); err != nil {
-		return nil, fmt.Errorf("parse the output of helm: %w", err)
-	}
-	return []byte(release.Manifest), nil
-}
-
-// Check returns all the problems that it finds. The manifest is the result of Render.
-func (p *Preflight) Check(manifest []byte) error {
-	release, err := parseManifest(manifest)
+	objects, err := parseManifest([]byte(rendered.Manifest))
 	if err != nil {
 		return err
 	}
-	return errors.Join(
-		p.checkAddressPools(),
-		p.checkValues(release),
-		p.checkSaved(),
-		p.checkNodes(),
-		p.rehearseSteps(),
-		p.rehearseDefinitions(),
-		p.rehearseRelease(release),
+	dryRun := m.Cluster
+	dryRun.Client = client.NewDryRunClient(m.Client)
+	problems := errors.Join(
+		m.CheckServices(ctx, f),
+		checkAddressPools(f),
+		checkValues(f, objects),
+		checkSaved(f, m.Saved),
+		checkNodes(ctx, m.Client),
+		rehearseSteps(ctx, dryRun, steps),
+		rehearseCRDs(ctx, dryRun, r),
+		rehearseRelease(ctx, dryRun, f.Namespace, objects),
 	)
+	if m.CheckImages == nil || (problems != nil && !m.Force) {
+		return problems
+	}
+	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, []byte(rendered.Manifest)))
 }
 
-// renderedObject is an object that Helm has rendered.
-type renderedObject struct {
-	object
-	APIVersion string
-	raw        json.RawMessage
-}
-
-func parseManifest(manifest []byte) ([]renderedObject, error) {
-	var objects []renderedObject
+func parseManifest(manifest []byte) ([]*unstructured.Unstructured, error) {
+	var objects []*unstructured.Unstructured
 	decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(manifest))
 	for {
-		var o renderedObject
-		err := decoder.Decode(&o.raw)
+		u := &unstructured.Unstructured{}
+		err := decoder.Decode(&u.Object)
 		if errors.Is(err, io.EOF) {
 			return objects, nil
 		}
 		if err != nil {
 			return nil, fmt.Errorf("parse the rendered chart: %w", err)
 		}
-		// A custom resource may use a field name of object with another type. Unmarshal skips only that field.
-		_ = json.Unmarshal(o.raw, &o)
-		if o.Kind != "" {
-			objects = append(objects, o)
+		if u.GetKind() != "" {
+			objects = append(objects, u)
 		}
 	}
 }
 
-func (p *Preflight) checkAddressPools() error {
+// fieldsOf decodes a rendered object. A custom resource may use a field name of object with another type; only that
+// field is skipped.
+func fieldsOf(u *unstructured.Unstructured) *object {
+	o, _ := convert[object](u)
+	return &o
+}
+
+func checkAddressPools(f Found) error {
 	var errs []error
-	for _, name := range p.Found.AddressPools {
+	for _, name := range f.AddressPools {
 		errs = append(errs, fmt.Errorf("legacy AddressPool %s is not supported: "+
 			"replace it with an IPAddressPool and an advertisement", name))
 	}
@@ -131,12 +109,12 @@ func (p *Preflight) checkAddressPools() error {
 }
 
 // checkValues finds values that are valid for a new installation, but not for one that replaces this MetalLB.
-func (p *Preflight) checkValues(release []renderedObject) error {
+func checkValues(f Found, rendered []*unstructured.Unstructured) error {
 	var errs []error
-	taken := slices.Concat(p.Found.Leftovers, p.Found.ClusterLeftovers)
-	for _, o := range release {
+	for _, u := range rendered {
+		o := fieldsOf(u)
 		// Helm would take the object away from the running MetalLB, and a rollback would delete it.
-		if slices.Contains(taken, ctl.ShellQuote(o.ref())) {
+		if slices.Contains(f.leftovers, o.ref()) {
 			errs = append(errs, fmt.Errorf("%s belongs to MetalLB: remove this name from your values", o.ref()))
 		}
 		if o.Kind != "DaemonSet" || !o.isHeraldSpeaker() {
@@ -144,17 +122,16 @@ func (p *Preflight) checkValues(release []renderedObject) error {
 		}
 		var herald Found
 		herald.addSpeakerSettings(o.Spec.Template.Spec.Containers)
-		if herald.LBClass != p.Found.LBClass {
+		if herald.LBClass != f.LBClass {
 			errs = append(errs, fmt.Errorf("loadBalancerClass is %q, but MetalLB uses %q: remove it from your values",
-				herald.LBClass, p.Found.LBClass))
+				herald.LBClass, f.LBClass))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// checkSaved verifies that MetalLB's CRDs can be saved, and that a rollback could use a file from an earlier run.
-func (p *Preflight) checkSaved() error {
-	saved := p.Options.Saved
+// checkSaved verifies that MetalLB's CRDs can be saved.
+func checkSaved(f Found, saved string) error {
 	probe, err := os.CreateTemp(filepath.Dir(saved), ".heraldctl-")
 	if err != nil {
 		return fmt.Errorf("cannot write %s; choose another file with --saved: %w", saved, err)
@@ -162,22 +139,12 @@ func (p *Preflight) checkSaved() error {
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
 		return err
 	}
-	if !p.Options.HasSaved {
-		return nil
-	}
-	content, err := os.ReadFile(saved)
-	if err != nil {
-		return fmt.Errorf("--saved: %w", err)
-	}
-	if !bytes.Contains(content, []byte("name: "+ipAddressPools)) {
-		return fmt.Errorf("%s exists, but does not contain MetalLB's CRDs: choose another file with --saved", saved)
-	}
-	return nil
+	return checkReplaceable(f, saved)
 }
 
 // checkNodes finds nodes on which speakers can be neither started nor stopped.
-func (p *Preflight) checkNodes() error {
-	nodes, err := list[corev1.Node](p.Kubectl, "nodes")
+func checkNodes(ctx context.Context, api client.Client) error {
+	nodes, err := list[corev1.Node](ctx, api, allNamespaces, kindNode)
 	errs := []error{err}
 	isReady := func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
@@ -192,91 +159,76 @@ func (p *Preflight) checkNodes() error {
 }
 
 // rehearseSteps verifies that the API server allows the user to stop MetalLB.
-func (p *Preflight) rehearseSteps() error {
+func rehearseSteps(ctx context.Context, dryRun Cluster, steps []Step) error {
 	var errs []error
-	for _, step := range Remaining(Steps(p.Found, p.Options), false) {
-		for _, line := range step.Rehearse {
-			if _, err := p.Shell(line+" --dry-run=server", nil); err != nil {
-				errs = append(errs, fmt.Errorf("cannot stop MetalLB: %w", err))
+	for _, step := range steps {
+		for _, a := range step.rehearse {
+			if err := a.run(ctx, dryRun); err != nil {
+				errs = append(errs, fmt.Errorf("cannot stop MetalLB: %s: %w", a.description, err))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// rehearseDefinitions verifies that the API server accepts Herald's CRDs in place of MetalLB's.
-func (p *Preflight) rehearseDefinitions() error {
-	manifest, err := p.Shell(renderDefinitions(p.Found, p.Options), nil)
-	if err != nil {
-		return fmt.Errorf("cannot render Herald's CRDs: %w", err)
-	}
-	definitions, err := parseManifest(manifest)
-	if err != nil {
-		return err
-	}
-	var replaced, added []any
-	for _, o := range definitions {
-		if slices.Contains(p.Found.Definitions, o.Metadata.Name) {
-			replaced = append(replaced, o.raw)
-		} else {
-			added = append(added, o.raw)
-		}
-	}
-	if err := errors.Join(p.dryRun("replace", replaced), p.dryRun(applyVerb, added)); err != nil {
+// rehearseCRDs verifies that the API server accepts Herald's CRDs in place of MetalLB's.
+func rehearseCRDs(ctx context.Context, dryRun Cluster, r release) error {
+	if err := installCRDs(r).run(ctx, dryRun); err != nil {
 		return fmt.Errorf("cannot replace the CRDs: %w", err)
 	}
 	return nil
 }
 
 // rehearseRelease submits Herald's objects and Pods to authorization and admission, which Helm's dry run does not do.
-func (p *Preflight) rehearseRelease(release []renderedObject) error {
-	helmRecord := corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: "sh.helm.release.v1.herald.v0", Namespace: p.Found.Namespace},
+func rehearseRelease(
+	ctx context.Context, dryRun Cluster, namespace string, rendered []*unstructured.Unstructured,
+) error {
+	var errs []error
+	submit := func(r ref, obj any) {
+		if err := serverSideApply(ctx, dryRun.Client, r, obj); err != nil {
+			errs = append(errs, fmt.Errorf("cannot install Herald: %s: %w", r, err))
+		}
 	}
-	objects := []any{helmRecord}
-	for _, o := range release {
-		group, _, _ := strings.Cut(o.APIVersion, "/")
+	helmRecord := ref{kindSecret, namespace, "sh.helm.release.v1.herald.v0"}
+	submit(helmRecord, helmRecord.stub())
+	for _, u := range rendered {
+		group := u.GroupVersionKind().Group
 		needsHeraldCRDs := group == api.GroupMetalLB || group == api.GroupHerald
-		if needsHeraldCRDs || o.Kind == "CustomResourceDefinition" {
+		if needsHeraldCRDs || u.GroupVersionKind() == kindCRD.gvk() {
 			continue
 		}
-		objects = append(objects, o.raw)
+		o := fieldsOf(u)
+		target := o.ref()
+		if namespaced, _ := dryRun.Client.IsObjectNamespaced(u); namespaced { // submit reports an unknown kind
+			target.namespace = cmp.Or(target.namespace, namespace)
+		}
+		submit(target, u)
 		if o.Kind == "Deployment" || o.Kind == "DaemonSet" {
-			objects = append(objects, p.podOf(&o.object))
+			pod := podOf(o)
+			submit(ref{kindPod, namespace, pod.Name}, pod)
 		}
 	}
-	if err := p.dryRun(applyVerb, objects); err != nil {
-		return fmt.Errorf("cannot install Herald: %w", err)
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // podOf returns a Pod like those of a workload.
-func (p *Preflight) podOf(workload *object) corev1.Pod {
+func podOf(workload *object) corev1.Pod {
 	pod := corev1.Pod{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
 		ObjectMeta: workload.Spec.Template.ObjectMeta,
 		Spec:       workload.Spec.Template.Spec,
 	}
 	pod.Name = workload.Metadata.Name + "-preflight"
-	pod.Namespace = p.Found.Namespace
 	pod.Spec.ServiceAccountName = "" // Herald's do not exist yet
 	return pod
 }
 
-// applyVerb creates an object, or updates one that an earlier attempt has left.
-const applyVerb = "apply --server-side --force-conflicts"
-
-// dryRun runs a kubectl verb on the objects as a server-side dry run.
-func (p *Preflight) dryRun(verb string, objects []any) error {
-	if len(objects) == 0 {
-		return nil
-	}
-	input, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "List", "items": objects})
+// serverSideApply creates an object, or updates one that an earlier attempt left behind.
+func serverSideApply(ctx context.Context, c client.Client, r ref, obj any) error {
+	data, err := json.Marshal(obj)
 	if err != nil {
 		return err
 	}
-	_, err = p.Shell("kubectl "+verb+" --dry-run=server --validate=false -f -", input)
-	return err
+	patch := client.RawPatch(types.ApplyPatchType, data)
+	return c.Patch(ctx, r.stub(), patch, client.FieldOwner("heraldctl"), client.ForceOwnership)
 }

@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // convertServiceLB converts ServiceLB of k3s. It has no pools: each Service has the IPs of the nodes.
-func (c *converter) convertServiceLB() error {
+func (c *converter) convertServiceLB(context.Context) error {
 	// If any node has this label, ServiceLB uses only the nodes on which it is true.
 	const labelEnable = "svccontroller.k3s.cattle.io/enablelb"
 	var spec v1beta1.L2AdvertisementSpec

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/internal/sleep"
+)
+
+const (
+	pollInterval   = 250 * time.Millisecond
+	defaultTimeout = 5 * time.Minute
+)
+
+var errTimeout = errors.New("timed out")
+
+// poll waits until a condition is true or fails.
+func poll(ctx context.Context, timeout time.Duration, condition func() (bool, error)) error {
+	deadline := time.Now().Add(timeout)
+	for {
+		if done, err := condition(); err != nil || done {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w after %s", errTimeout, timeout)
+		}
+		if !sleep.For(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// setField sets the field at a path with a merge patch. A nil value removes the field.
+func setField(description string, r ref, value any, path ...string) action {
+	patch := value
+	for _, name := range slices.Backward(path) {
+		patch = map[string]any{name: patch}
+	}
+	return action{
+		description: description,
+		run: func(ctx context.Context, c Cluster) error {
+			return mergePatch(ctx, c.Client, r, patch)
+		},
+	}
+}
+
+func mergePatch(ctx context.Context, api client.Client, r ref, patch any) error {
+	data, err := json.Marshal(patch)
+	if err != nil {
+		return err
+	}
+	return api.Patch(ctx, r.stub(), client.RawPatch(types.MergePatchType, data))
+}
+
+func annotate(r ref, key, value string) action {
+	return setField(fmt.Sprintf("annotate %s with %s=%s", r, key, value), r, value, "metadata", "annotations", key)
+}
+
+func label(r ref, key, value string) action {
+	return setField(fmt.Sprintf("label %s with %s=%s", r, key, value), r, value, "metadata", "labels", key)
+}
+
+func scale(r ref, replicas int) action {
+	return setField(fmt.Sprintf("scale %s to %d", r, replicas), r, replicas, "spec", "replicas")
+}
+
+// restart replaces a workload's Pods in the same way as kubectl rollout restart.
+func restart(r ref) action {
+	return setField("restart "+r.String(), r, time.Now().Format(time.RFC3339),
+		"spec", "template", "metadata", "annotations", "kubectl.kubernetes.io/restartedAt")
+}
+
+func stopDaemonSet(r ref) action {
+	return setField(fmt.Sprintf("stop %s by adding the %s node selector", r, labelStopped), r, "true",
+		"spec", "template", "spec", "nodeSelector", labelStopped)
+}
+
+func startDaemonSet(r ref) action {
+	return setField(fmt.Sprintf("start %s by removing the %s node selector", r, labelStopped), r, nil,
+		"spec", "template", "spec", "nodeSelector", labelStopped)
+}
+
+// apply creates an object, or merges it into the existing one.
+func apply(k kind, meta *metav1.ObjectMeta, spec any) (action, error) {
+	r := ref{k, meta.Namespace, meta.Name}
+	apiVersion, kindName := k.gvk().ToAPIVersionAndKind()
+	fields := map[string]any{"apiVersion": apiVersion, "kind": kindName, "metadata": meta, "spec": spec}
+	manifest, err := yaml.Marshal(fields)
+	return action{
+		description: "apply " + r.String(),
+		manifest:    string(manifest),
+		run: func(ctx context.Context, c Cluster) error {
+			obj, err := convert[*unstructured.Unstructured](fields)
+			if err != nil {
+				return err
+			}
+			api := client.WithFieldValidation(c.Client, metav1.FieldValidationStrict)
+			err = api.Create(ctx, obj)
+			if apierrors.IsAlreadyExists(err) {
+				return mergePatch(ctx, api, r, fields)
+			}
+			return err
+		},
+	}, err
+}
+
+// remove deletes an object if it exists, and waits for its finalizers.
+func remove(r ref) action {
+	return action{
+		description: "delete " + r.String(),
+		run: func(ctx context.Context, c Cluster) error {
+			if err := c.Client.Delete(ctx, r.stub()); err != nil {
+				return client.IgnoreNotFound(err)
+			}
+			err := poll(ctx, defaultTimeout, func() (bool, error) {
+				o, err := get[metav1.PartialObjectMetadata](ctx, c.Client, r)
+				return o.DeletionTimestamp == nil, err
+			})
+			return client.IgnoreNotFound(err)
+		},
+	}
+}
+
+func awaitRollout(r ref, timeout time.Duration) action {
+	return awaitWorkload("wait for the rollout of "+r.String(), r, timeout, (*object).rolledOut)
+}
+
+func awaitNoPods(r ref) action {
+	return awaitWorkload(fmt.Sprintf("wait until %s has no Pods", r), r, defaultTimeout, (*object).hasNoPods)
+}
+
+func awaitWorkload(description string, r ref, timeout time.Duration, condition func(*object) bool) action {
+	return action{
+		description: description,
+		run: func(ctx context.Context, c Cluster) error {
+			err := poll(ctx, timeout, func() (bool, error) {
+				o, err := get[object](ctx, c.Client, r)
+				return condition(&o), err
+			})
+			if errors.Is(err, errTimeout) {
+				return fmt.Errorf("%w; check its Pods and their nodes", err)
+			}
+			return err
+		},
+	}
+}
+
+func pause(d time.Duration, purpose string) action {
+	return action{
+		description: fmt.Sprintf("wait %s %s", d, purpose),
+		run: func(ctx context.Context, _ Cluster) error {
+			sleep.For(ctx, d)
+			return ctx.Err()
+		},
+	}
+}

@@ -1,0 +1,326 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+)
+
+var errInjected = errors.New("injected failure")
+
+// fault makes one request fail.
+type fault struct {
+	request int // counted from 1
+	// responseLost is true if the request takes effect, and false if it is refused.
+	responseLost bool
+}
+
+// objectKey omits the API group, so that test data needs no apiVersion.
+type objectKey struct{ Kind, Namespace, Name string }
+
+// fakeCluster simulates the API server, the workload controllers and Helm. Unlike controller-runtime's fake client, it
+// is cheap to copy, which the fault injection tests do for every request.
+type fakeCluster struct {
+	client.Client // nil: a migration uses only the methods below
+
+	t             *testing.T
+	objects       map[objectKey]string // JSON
+	releaseStatus string
+
+	fault    fault
+	requests []string
+	warnings []string
+}
+
+// newFakeCluster returns a cluster with the objects in a YAML list.
+func newFakeCluster(t *testing.T, manifest string) *fakeCluster {
+	t.Helper()
+	c := &fakeCluster{t: t, objects: map[objectKey]string{}}
+	var objects []map[string]any
+	c.must(yaml.Unmarshal([]byte(manifest), &objects))
+	for _, o := range objects {
+		c.store(&unstructured.Unstructured{Object: o})
+	}
+	return c
+}
+
+func (c *fakeCluster) clone() *fakeCluster {
+	return &fakeCluster{t: c.t, objects: maps.Clone(c.objects), releaseStatus: c.releaseStatus}
+}
+
+func (c *fakeCluster) cluster() Cluster {
+	warn := func(message string) { c.warnings = append(c.warnings, message) }
+	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn}
+}
+
+func (c *fakeCluster) must(err error) {
+	if err != nil {
+		c.t.Helper()
+		c.t.Fatal(err)
+	}
+}
+
+// serve records a request and handles it, subject to the fault.
+func (c *fakeCluster) serve(request string, handle func() error) error {
+	c.requests = append(c.requests, request)
+	if len(c.requests) != c.fault.request {
+		return handle()
+	}
+	if c.fault.responseLost {
+		_ = handle()
+	}
+	return errInjected
+}
+
+// serveReadOnly is serve for a request that has no effect.
+func (c *fakeCluster) serveReadOnly(request string) error {
+	return c.serve(request, func() error { return nil })
+}
+
+// serveObject is serve for a request that names an object, which must exist unless the request creates it.
+func (c *fakeCluster) serveObject(verb string, obj client.Object, dryRun []string, handle func(objectKey)) error {
+	key := keyFor(obj)
+	return c.serve(fmt.Sprint(verb, " ", key, dryRun), func() error {
+		_, exists := c.objects[key]
+		switch {
+		case len(dryRun) > 0:
+		case verb == "create" && exists:
+			return apierrors.NewAlreadyExists(schema.GroupResource{Resource: key.Kind}, key.Name)
+		case verb != "create" && !exists:
+			return apierrors.NewNotFound(schema.GroupResource{Resource: key.Kind}, key.Name)
+		default:
+			handle(key)
+		}
+		return nil
+	})
+}
+
+func keyFor(obj client.Object) objectKey {
+	return objectKey{obj.GetObjectKind().GroupVersionKind().Kind, obj.GetNamespace(), obj.GetName()}
+}
+
+func (c *fakeCluster) store(obj client.Object) {
+	data, err := json.Marshal(obj)
+	c.must(err)
+	c.objects[keyFor(obj)] = string(data)
+}
+
+func (c *fakeCluster) load(key objectKey, apiVersion string) (u unstructured.Unstructured) {
+	c.must(json.Unmarshal([]byte(c.objects[key]), &u.Object))
+	u.SetAPIVersion(apiVersion)
+	return u
+}
+
+func (c *fakeCluster) fields(key objectKey) (o *object) {
+	c.must(json.Unmarshal([]byte(c.objects[key]), &o))
+	return o
+}
+
+func (c *fakeCluster) merge(key objectKey, patch string) {
+	merged, err := jsonpatch.MergePatch([]byte(c.objects[key]), []byte(patch))
+	c.must(err)
+	c.objects[key] = string(merged)
+}
+
+func (k objectKey) isWorkload() bool { return k.Kind == "Deployment" || k.Kind == "DaemonSet" }
+
+// finishRollout brings a workload's status up to date.
+func (c *fakeCluster) finishRollout(key objectKey) {
+	o := c.fields(key)
+	pods := 1
+	if workloadOf(o).Stopped {
+		pods = 0
+	}
+	c.merge(key, fmt.Sprintf(`{"status": {"observedGeneration": %d,
+		"replicas": %[2]d, "updatedReplicas": %[2]d, "availableReplicas": %[2]d,
+		"desiredNumberScheduled": %[2]d, "currentNumberScheduled": %[2]d, "updatedNumberScheduled": %[2]d,
+		"numberReady": %[2]d, "numberAvailable": %[2]d}}`, o.Metadata.Generation, pods))
+}
+
+// Get finishes a rollout only after it has been polled, so that a missing wait is noticed.
+func (c *fakeCluster) Get(_ context.Context, _ client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
+	u := obj.(*unstructured.Unstructured)
+	return c.serveObject("get", obj, nil, func(key objectKey) {
+		*u = c.load(key, u.GetAPIVersion())
+		if key.isWorkload() {
+			c.finishRollout(key)
+		}
+	})
+}
+
+func (c *fakeCluster) List(_ context.Context, into client.ObjectList, opts ...client.ListOption) error {
+	l := into.(*unstructured.UnstructuredList)
+	itemKind := strings.TrimSuffix(l.GetKind(), "List")
+	namespace := new(client.ListOptions).ApplyOptions(opts).Namespace
+	return c.serve("list "+itemKind, func() error {
+		if itemKind == "FRRConfiguration" && c.objects[crdKey(frrConfigurations)] == "" {
+			return &meta.NoKindMatchError{GroupKind: kindFRRConfiguration.gvk().GroupKind()}
+		}
+		for key := range c.objects {
+			if key.Kind == itemKind && (namespace == allNamespaces || key.Namespace == namespace) {
+				l.Items = append(l.Items, c.load(key, l.GetAPIVersion()))
+			}
+		}
+		slices.SortFunc(l.Items, func(a, b unstructured.Unstructured) int {
+			return strings.Compare(a.GetNamespace()+"/"+a.GetName(), b.GetNamespace()+"/"+b.GetName())
+		})
+		return nil
+	})
+}
+
+func crdKey(name string) objectKey { return objectKey{Kind: "CustomResourceDefinition", Name: name} }
+
+func (c *fakeCluster) Create(_ context.Context, obj client.Object, opts ...client.CreateOption) error {
+	dryRun := new(client.CreateOptions).ApplyOptions(opts).DryRun
+	return c.serveObject("create", obj, dryRun, func(objectKey) { c.store(obj) })
+}
+
+func (c *fakeCluster) Update(_ context.Context, obj client.Object, opts ...client.UpdateOption) error {
+	dryRun := new(client.UpdateOptions).ApplyOptions(opts).DryRun
+	return c.serveObject("update", obj, dryRun, func(objectKey) { c.store(obj) })
+}
+
+func (c *fakeCluster) Delete(_ context.Context, obj client.Object, opts ...client.DeleteOption) error {
+	dryRun := new(client.DeleteOptions).ApplyOptions(opts).DryRun
+	return c.serveObject("delete", obj, dryRun, func(key objectKey) { delete(c.objects, key) })
+}
+
+func (c *fakeCluster) Patch(_ context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
+	dryRun := new(client.PatchOptions).ApplyOptions(opts).DryRun
+	return c.serveObject("patch", obj, dryRun, func(key objectKey) {
+		data, err := patch.Data(obj)
+		c.must(err)
+		c.merge(key, string(data))
+		if key.isWorkload() {
+			c.merge(key, `{"metadata": {"generation": 1}, "status": {"observedGeneration": 0}}`)
+		}
+	})
+}
+
+func (*fakeCluster) IsObjectNamespaced(runtime.Object) (bool, error) { return true, nil }
+
+func (*fakeCluster) RESTMapper() meta.RESTMapper {
+	cilium := schema.GroupVersion{Group: "cilium.io", Version: "v2"}
+	mapper := meta.NewDefaultRESTMapper([]schema.GroupVersion{cilium})
+	mapper.Add(cilium.WithKind("CiliumLoadBalancerIPPool"), meta.RESTScopeRoot)
+	mapper.Add(cilium.WithKind("CiliumL2AnnouncementPolicy"), meta.RESTScopeRoot)
+	return mapper
+}
+
+func (c *fakeCluster) exec(_ context.Context, pod client.ObjectKey, _ string, command ...string) (string, error) {
+	const failedSessions = `Neighbor  EstdCnt DropCnt ResetTime Reason
+192.0.2.1       0       0     never Notification received (Cease/Connection Collision Resolution)
+192.0.2.2       0       0     never Waiting for peer OPEN
+`
+	return failedSessions, c.serveReadOnly(fmt.Sprint("exec ", pod, command))
+}
+
+// The fake chart's objects. They are always in the lb namespace.
+const (
+	heraldCRDs = `
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: bgpsessions.heraldlb.io}, spec: {}}
+---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: bgppeers.metallb.io}, spec: {from: herald}}
+---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}, spec: {quotas: {}}}`
+	heraldBinding    = `{"kind": "ClusterRoleBinding", "metadata": {"name": "herald-speaker"}, "subjects": [{"namespace": "lb"}]}`
+	heraldController = `{"kind": "Deployment", "metadata": {"name": "herald-controller", "namespace": "lb", "generation": 1}}`
+	heraldSpeaker    = `{"apiVersion": "apps/v1", "kind": "DaemonSet",
+  "metadata": {"name": "herald-speaker", "namespace": "lb", "generation": 1,
+    "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
+  "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-udp", "containerPort": %d}]}]}}}}`
+)
+
+const defaultPort = 7946
+
+var (
+	heraldSpeakerKey  = objectKey{"DaemonSet", "lb", "herald-speaker"}
+	metallbSpeakerKey = objectKey{"DaemonSet", "lb", "speaker"}
+)
+
+func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]byte, error) {
+	verb := args[0]
+	blocked := c.releaseStatus == "pending-upgrade" || c.releaseStatus == "uninstalling"
+	var out string
+	switch {
+	case slices.Contains(args, "--help"):
+		out = "--take-ownership"
+	case verb == "template":
+		out = heraldCRDs
+	case verb == "list" && c.releaseStatus == "":
+		out = "[]"
+	case verb == "list":
+		out = fmt.Sprintf(`[{"revision": "1", "status": %q}]`, c.releaseStatus)
+	case verb == "rollback":
+		c.releaseStatus = "deployed"
+	case verb == "uninstall":
+		return nil, c.changeRelease("uninstalling", "", func(u client.Object) { delete(c.objects, keyFor(u)) }, 0)
+	case blocked:
+		return nil, errors.New("another operation is in progress")
+	case slices.Contains(args, "--dry-run=server"):
+		out = fmt.Sprintf(`{"manifest": %q}`, fmt.Sprintf(heraldSpeaker, defaultPort))
+	case slices.Contains(args, "--set=speaker.memberlist.mlBindPort=7956"):
+		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort)
+	default:
+		if c.objects[metallbSpeakerKey] != "" && !c.fields(metallbSpeakerKey).hasNoPods() {
+			return nil, errors.New("MetalLB's speakers still use the default ports")
+		}
+		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, defaultPort)
+	}
+	return []byte(out), c.serveReadOnly("helm " + verb)
+}
+
+// changeRelease takes several requests, like Helm, so a fault can leave the release pending and partly applied.
+func (c *fakeCluster) changeRelease(during, after string, change func(client.Object), port int) error {
+	setStatus := func(status string) error {
+		return c.serve(fmt.Sprintf("helm: set status %q", status), func() error {
+			c.releaseStatus = status
+			return nil
+		})
+	}
+	if err := setStatus(during); err != nil {
+		return err
+	}
+	for _, manifest := range []string{heraldBinding, fmt.Sprintf(heraldSpeaker, port), heraldController} {
+		u := &unstructured.Unstructured{}
+		c.must(json.Unmarshal([]byte(manifest), &u.Object))
+		err := c.serve("helm: write "+u.GetKind(), func() error {
+			change(u)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return setStatus(after)
+}
+
+// desiredState returns the release's status and all objects, without the fields that rollouts change.
+func (c *fakeCluster) desiredState() map[objectKey]string {
+	state := map[objectKey]string{{Kind: "Helm release"}: c.releaseStatus}
+	for key := range c.objects {
+		u := c.load(key, "")
+		u.SetGeneration(0)
+		delete(u.Object, "status")
+		unstructured.RemoveNestedField(u.Object, "spec", "template", "metadata", "annotations")
+		state[key] = fmt.Sprint(u.Object)
+	}
+	return state
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// reconnectFRR makes FRR reconnect immediately to the routers that refused it while Herald held the session. FRR would
+// do that by itself within a minute, so an unreachable Pod only causes a warning.
+func reconnectFRR(frr Workload) action {
+	return action{
+		description: "reset the refused BGP sessions in the Pods of " + frr.String(),
+		run: func(ctx context.Context, c Cluster) error {
+			pods, err := list[object](ctx, c.Client, frr.namespace, kindPod)
+			if err != nil {
+				return err
+			}
+			for _, pod := range pods {
+				if !frr.PodLabels.AsSelector().Matches(labels.Set(pod.Metadata.Labels)) {
+					continue
+				}
+				key := client.ObjectKey{Namespace: frr.namespace, Name: pod.Metadata.Name}
+				if err := resetRefusedSessions(ctx, c.Exec, key); err != nil {
+					c.Warn(fmt.Sprintf("FRR in Pod %s may take a minute to reconnect: %v", key, err))
+				}
+			}
+			return nil
+		},
+	}
+}
+
+func resetRefusedSessions(ctx context.Context, exec Executor, pod client.ObjectKey) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	summary, err := exec(ctx, pod, "frr", "vtysh", "-c", "show bgp summary failed")
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(summary) {
+		if !strings.Contains(strings.ToLower(line), "collision") {
+			continue
+		}
+		neighbor := strings.Fields(line)[0]
+		if _, err := exec(ctx, pod, "frr", "vtysh", "-c", "clear bgp "+neighbor); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// Goal is the state that a migration from MetalLB should reach.
+type Goal int
+
+const (
+	// Takeover leaves Herald running, and MetalLB stopped.
+	Takeover Goal = iota
+	// Finish also deletes MetalLB. It cannot be rolled back.
+	Finish
+	// Rollback leaves MetalLB running, and removes Herald.
+	Rollback
+)
+
+// Options are the user's choices for a migration from MetalLB.
+type Options struct {
+	Goal Goal
+	// Chart is Herald's chart in any form that Helm accepts: a directory, an archive or an OCI reference.
+	Chart string
+	// KubeVersion is the version of the API server, which helm template does not look up.
+	KubeVersion string
+	// HelmArgs are added to each helm upgrade, for example --set controller.image.repository=...
+	HelmArgs []string
+	// Saved is the path of the rollback file, which holds MetalLB's CRDs.
+	Saved string
+	// Force turns failed preflight checks into a warning.
+	Force bool
+}
+
+// MetalLB plans a migration from MetalLB.
+type MetalLB struct {
+	Cluster
+	Options
+	// CheckServices is the preflight check that Herald accepts MetalLB's configuration and keeps the IPs.
+	CheckServices func(ctx context.Context, f Found) error
+	// CheckImages is the preflight check that the nodes can run the rendered chart's images. It is the only check that
+	// creates objects, and the only slow one. A dry run leaves it nil.
+	CheckImages func(ctx context.Context, namespace string, manifest []byte) error
+}
+
+// Plan inspects the cluster, prints what it finds, and returns the steps that remain to reach the goal.
+func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
+	if err := m.checkHelm(ctx); err != nil {
+		return nil, err
+	}
+	f, err := find(ctx, m.Cluster)
+	if errors.Is(err, errFinished) && m.Goal == Finish {
+		fmt.Fprintf(out, "%v.\n", err)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(out, f)
+	_, backupErr := readBackup(f, m.Saved)
+	steps := allSteps(f, m.Options, backupErr == nil)
+	if m.Goal == Rollback {
+		if err := m.checkRollback(ctx, f, backupErr); err != nil {
+			return nil, err
+		}
+		return rollback(steps), nil
+	}
+	if f.OwnDefinitions && backupErr != nil && m.Goal == Takeover {
+		m.Warn("the CRDs are already replaced, and --back needs the file that the first run saved: " +
+			backupErr.Error())
+	}
+	steps = remaining(steps)
+	if f.Herald.exists() || (f.OwnDefinitions && f.HeraldRelease.Pending()) {
+		return steps, nil // an earlier run passed the checks
+	}
+	fmt.Fprintln(out, "Running preflight checks.")
+	if err := m.preflight(ctx, f, steps); err != nil {
+		if !m.Force {
+			return nil, fmt.Errorf("preflight checks failed, and nothing was changed:\n%w", err)
+		}
+		m.Warn("ignoring failed preflight checks:\n" + err.Error())
+	}
+	return steps, nil
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Step is one step of a migration.
+type Step struct {
+	Title string
+	// done is true if the step is complete.
+	done bool
+	// begun is true if the step may be partly done, so that a rollback must undo it.
+	begun    bool
+	do, undo []action
+	// rehearse lists the actions of do that the preflight checks send as server-side dry runs.
+	rehearse []action
+}
+
+// action is an idempotent part of a step.
+type action struct {
+	// description is in the imperative, and names the object. Plans, progress and errors all show it.
+	description string
+	// manifest is the YAML that the action applies, if the user should review it.
+	manifest string
+	run      func(ctx context.Context, c Cluster) error
+}
+
+// remaining returns the steps that are not done yet.
+func remaining(steps []Step) []Step {
+	return slices.DeleteFunc(slices.Clone(steps), func(s Step) bool { return s.done || len(s.do) == 0 })
+}
+
+// rollback returns the steps that undo whatever is done or begun.
+func rollback(steps []Step) []Step {
+	var out []Step
+	for _, s := range slices.Backward(steps) {
+		if (s.done || s.begun) && len(s.undo) > 0 {
+			out = append(out, Step{Title: "Undo: " + s.Title, do: s.undo})
+		}
+	}
+	return out
+}
+
+// Describe prints what Run would do.
+func Describe(out io.Writer, steps []Step) {
+	for i, step := range steps {
+		fmt.Fprintf(out, "\n%d. %s.\n", i+1, step.Title)
+		for _, a := range step.do {
+			fmt.Fprintln(out, "   -", a.description)
+			for line := range strings.Lines(a.manifest) {
+				fmt.Fprint(out, "       ", line)
+			}
+		}
+	}
+}
+
+// Run performs the steps and prints its progress. It stops at the first error.
+func (c Cluster) Run(ctx context.Context, out io.Writer, steps []Step) error {
+	for i, step := range steps {
+		fmt.Fprintf(out, "\n%d. %s.\n", i+1, step.Title)
+		for _, a := range step.do {
+			fmt.Fprintln(out, "   -", a.description)
+			if err := a.run(ctx, c); err != nil {
+				return fmt.Errorf("step %d failed: %s: %w", i+1, a.description, err)
+			}
+		}
+	}
+	return nil
+}
