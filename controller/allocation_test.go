@@ -146,7 +146,7 @@ func TestReconcileChangesNothingWithoutACompleteSnapshot(t *testing.T) {
 		t.Errorf("written: %v", got)
 	}
 
-	// A missing kind is worth saying so, once, in the ConfigurationState.
+	// A missing CRD is reported once, in the ConfigurationState.
 	f.err = &kube.NotSyncedError{Missing: []string{"IPAddressPool.metallb.io"}}
 	for range 3 {
 		_, _ = reconcileOnce(t, c)
@@ -159,9 +159,8 @@ func TestReconcileChangesNothingWithoutACompleteSnapshot(t *testing.T) {
 	}
 }
 
-// TestReconcileSaysWhyItCannotTakeOver: no Service gets an address then, and users do not read the log of the
-// controller.
-func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
+// A failed takeover blocks all allocation, so it must be visible outside the controller's log.
+func TestReconcileReportsTakeoverFailure(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{
 		fail: map[string]error{"take over": errors.New("write to ConfigMap herald/herald-allocations: forbidden")},
@@ -169,13 +168,13 @@ func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
 	c := newController(f)
 	for range 3 {
 		if _, err := reconcileOnce(t, c); err == nil {
-			t.Error("no error, so it would not be tried again")
+			t.Error("want an error, so that the reconcile is retried")
 		}
 	}
 	if diff := cmp.Diff([]string{"controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
 	}
-	// A leader that cannot look after its writes tries again, and that is all.
+	// A leader that cannot resolve its in-flight writes only retries.
 	f.fail = nil
 	_, _ = reconcileOnce(t, c)
 	f.take()
@@ -185,7 +184,7 @@ func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
 	}
 }
 
-func TestReconcileGoesOnWhenAWriteFails(t *testing.T) {
+func TestReconcileContinuesAfterWriteFailure(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
 	c := newController(f)
@@ -195,7 +194,7 @@ func TestReconcileGoesOnWhenAWriteFails(t *testing.T) {
 	}
 }
 
-// fakeDefinitions gives one answer.
+// fakeDefinitions returns a fixed response.
 type fakeDefinitions struct {
 	back  time.Duration // until the missing pools may come back
 	err   error
@@ -245,7 +244,7 @@ func TestGuard(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			// It has not just gone: see TestGuardWaitsForMore.
+			// It has not just gone: see TestGuardWaitsForFurtherDeletions.
 			g := &guard{definitions: &tt.answer, existing: map[string]bool{"main": true}}
 			frozen, again, err := g.check(t.Context(), snapshot.Objects{
 				Pools:    tt.pools,
@@ -261,9 +260,8 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// Users can write any names of pools into the annotation. Few of them count, and none
-// without an address.
-func TestGuardIgnoresInventedPools(t *testing.T) {
+// Users can put arbitrary pool names in the annotation. Only a few are honoured, and none on a Service without an IP.
+func TestGuardIgnoresForgedPoolNames(t *testing.T) {
 	t.Parallel()
 	without := service("none", "x")
 	without.Status.LoadBalancer.Ingress = nil
@@ -291,9 +289,8 @@ func TestGuardIgnoresChangingAnnotation(t *testing.T) {
 	}
 }
 
-// kubectl delete ipaddresspools --all deletes one after the other. Until no more
-// of them go, none counts as removed.
-func TestGuardWaitsForMore(t *testing.T) {
+// kubectl delete ipaddresspools --all deletes pools one at a time. None counts as removed until the deletions stop.
+func TestGuardWaitsForFurtherDeletions(t *testing.T) {
 	t.Parallel()
 	services := []*corev1.Service{service("1", "a"), service("2", "b"), service("3", "c")}
 	type answer struct {
@@ -353,7 +350,7 @@ func TestGuardWaitsForMore(t *testing.T) {
 	}
 }
 
-func TestReconcileKeepsAddressesWhileThePoolsComeBack(t *testing.T) {
+func TestReconcileKeepsIPsWhilePoolsAreRecreated(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{
 		objs: snapshot.Objects{
@@ -392,7 +389,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// A pool that was made after its definition, and is gone, was deleted: also in the first minute.
+// A missing pool that was created after its CRD counts as deleted, even in the first minute.
 func TestGuardInFirstMinute(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

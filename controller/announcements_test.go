@@ -23,8 +23,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// stage is a cluster with one Service, as the leader reads it. What the leader writes is carried out.
-type stage struct {
+// announceFixture is the leader's view of a cluster with one Service. It applies the leader's writes.
+type announceFixture struct {
 	t     *testing.T
 	a     announcementReconciler
 	objs  snapshot.Objects
@@ -32,8 +32,8 @@ type stage struct {
 	again time.Duration
 }
 
-func newStage(t *testing.T, nodes ...string) *stage {
-	s := &stage{
+func newStage(t *testing.T, nodes ...string) *announceFixture {
+	s := &announceFixture{
 		t: t,
 		a: announcementReconciler{
 			opts:       Options{Options: snapshot.Options{Namespace: ns}},
@@ -55,7 +55,7 @@ func newStage(t *testing.T, nodes ...string) *stage {
 }
 
 // reports sets the status that the speaker of a node reports.
-func (s *stage) reports(node string, unreachable ...string) {
+func (s *announceFixture) reports(node string, unreachable ...string) {
 	s.objs.ConfigurationStates = slices.DeleteFunc(slices.Clone(s.objs.ConfigurationStates),
 		func(x *v1beta1.ConfigurationState) bool { return x.Name == node })
 	s.objs.ConfigurationStates = append(s.objs.ConfigurationStates, &v1beta1.ConfigurationState{
@@ -64,7 +64,7 @@ func (s *stage) reports(node string, unreachable ...string) {
 	})
 }
 
-func (s *stage) endpoint() {
+func (s *announceFixture) endpoint() {
 	s.objs.EndpointSlices = []*discoveryv1.EndpointSlice{{
 		AddressType: discoveryv1.AddressTypeIPv4,
 		ObjectMeta: metav1.ObjectMeta{
@@ -77,7 +77,7 @@ func (s *stage) endpoint() {
 }
 
 // answers has a node report that it answers for the Service.
-func (s *stage) answers(node string) {
+func (s *announceFixture) answers(node string) {
 	s.objs.L2Statuses = append(slices.Clone(s.objs.L2Statuses), &v1beta1.ServiceL2Status{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:         ns,
@@ -96,7 +96,7 @@ func (s *stage) answers(node string) {
 
 // after lets time pass, and returns what the leader writes then: the message of the condition, events, and what it
 // deletes.
-func (s *stage) after(d time.Duration) []string {
+func (s *announceFixture) after(d time.Duration) []string {
 	s.t.Helper()
 	s.now = s.now.Add(d)
 	writes, again := s.a.decide(s.objs, s.now)
@@ -123,7 +123,7 @@ func (s *stage) after(d time.Duration) []string {
 	return out
 }
 
-func (s *stage) want(what string, got []string, want ...string) {
+func (s *announceFixture) want(what string, got []string, want ...string) {
 	s.t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		s.t.Errorf("%s: written (-want +got):\n%s", what, diff)
@@ -135,14 +135,14 @@ const (
 	fromB = `True Announcing: announcing from node "b" with protocol "layer2"`
 )
 
-// TestAnnouncedOnce: while a Service comes up nothing is written, and then one thing.
+// TestAnnouncedOnce checks that a new Service causes a single write, once it is announced.
 func TestAnnouncedOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b")
 	s.want("no endpoints", s.after(0))
 	s.want("still none", s.after(announce.Debounce-time.Millisecond))
 	if s.again != time.Millisecond {
-		t.Errorf("it looks again after %v", s.again)
+		t.Errorf("requeued after %v", s.again)
 	}
 	s.endpoint()
 	s.want("nobody has it yet", s.after(time.Second))
@@ -157,8 +157,8 @@ func TestAnnouncedOnce(t *testing.T) {
 		"False NoEndpoints: the Service has no serving endpoints", "announceFailed")
 }
 
-// TestTakeOver: a takeover is written at once, also before the old owner or somebody else has said that it is over.
-// What a dead node has left is deleted when it has been dead for a while.
+// TestTakeOver checks that a takeover is recorded immediately, even while the old owner's report still exists. The
+// reports of a dead node are deleted after a delay.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b", "c")
@@ -253,9 +253,9 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")
 }
 
-// TestRewordingsAreRateLimited: in a large cluster, only a few Services at a time get a new explanation why nobody
-// announces them. That does not hold up the news that one is announced.
-func TestRewordingsAreRateLimited(t *testing.T) {
+// TestMessageUpdatesAreRateLimited checks that in a large cluster, only a few unannounced Services at a time get a new
+// message. The limit does not delay a transition to Announced.
+func TestMessageUpdatesAreRateLimited(t *testing.T) {
 	t.Parallel()
 	nodes := []string{"a"}
 	for i := range 99 {
@@ -283,7 +283,7 @@ func TestRewordingsAreRateLimited(t *testing.T) {
 }
 
 // answersFor has a node report that it answers for one IP of the Service.
-func (s *stage) answersFor(node, ip string) {
+func (s *announceFixture) answersFor(node, ip string) {
 	s.answers(node)
 	report := s.objs.L2Statuses[len(s.objs.L2Statuses)-1]
 	report.Name += "-" + ip

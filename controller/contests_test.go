@@ -118,10 +118,10 @@ func TestNoContest(t *testing.T) {
 }
 
 // Another controller writes a used IP on an older Service, which Herald has recorded too.
-func TestOverwriteEvictsNobody(t *testing.T) {
+func TestOverwriteEvictsNoService(t *testing.T) {
 	t.Parallel()
 	const held = "192.0.2.1"
-	for name, intrude := range map[string]func(*contestCluster){
+	for name, overwrite := range map[string]func(*contestCluster){
 		"while there is no pool": func(c *contestCluster) {
 			pools := c.objs.Pools
 			c.objs.Pools = nil
@@ -142,7 +142,7 @@ func TestOverwriteEvictsNobody(t *testing.T) {
 		c := &contestCluster{recordCluster: newRecordCluster(t), now: time.Unix(1_800_001_000, 0)}
 		c.objs.Services[youngService].Annotations = map[string]string{api.AnnotationLoadBalancerIPs: held}
 		c.step()
-		intrude(c)
+		overwrite(c)
 		c.step()
 		if got, want := c.results(), "[192.0.2.0@ 192.0.2.1@]"; got != want {
 			t.Errorf("%s: the Services have %s, want %s", name, got, want)

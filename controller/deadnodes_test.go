@@ -41,7 +41,7 @@ type deadNodeFixture struct {
 	*deadNodeReconciler
 	record.EventRecorder // nil: only Event is used
 
-	stage       *stage
+	stage       *announceFixture
 	unreachable []string
 	hung        string // only the kernel of this node answers
 	refuses     error
@@ -246,7 +246,7 @@ func TestDeadNode(t *testing.T) {
 			var got []string
 			if m.refuses != nil {
 				if _, err := reconcileOnce(t, m); err == nil {
-					t.Errorf("%s: no error, so it would not be tried again", s.name)
+					t.Errorf("%s: want an error, so that the reconcile is retried", s.name)
 				}
 			} else {
 				got = m.reconcileOnce(t)

@@ -14,8 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// TestManyEvents: in a burst, not every Service has an event that all is well, but every one
-// has its warning.
+// TestManyEvents checks that a burst may drop Normal events, but not warnings.
 func TestManyEvents(t *testing.T) {
 	t.Parallel()
 	c := record.NewEventCorrelatorWithOptions(eventLimits())

@@ -70,8 +70,8 @@ func reconcileOnce(t *testing.T, r reconcile.Reconciler) (requeueAfter time.Dura
 	return result.RequeueAfter, err
 }
 
-// TestCacheHasWhatIsRead: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
-func TestCacheHasWhatIsRead(t *testing.T) {
+// TestCachedKindsMatchReadKinds: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
+func TestCachedKindsMatchReadKinds(t *testing.T) {
 	t.Parallel()
 	names := func(objs []client.Object) (out []string) {
 		for _, obj := range objs {

@@ -18,8 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// ownedByA returns a stage on which node a has announced the Service for a while.
-func ownedByA(t *testing.T) *stage {
+// ownedByA returns a fixture in which node a has announced the Service for a while.
+func ownedByA(t *testing.T) *announceFixture {
 	s := newStage(t, "a", "b")
 	s.endpoint()
 	s.answers("a")
@@ -29,13 +29,13 @@ func ownedByA(t *testing.T) *stage {
 }
 
 // state returns the status of a node's speaker, to change it.
-func (s *stage) state(node string) *v1beta1.ConfigurationStateStatus {
+func (s *announceFixture) state(node string) *v1beta1.ConfigurationStateStatus {
 	isNode := func(x *v1beta1.ConfigurationState) bool { return x.Name == node }
 	return &s.objs.ConfigurationStates[slices.IndexFunc(s.objs.ConfigurationStates, isNode)].Status
 }
 
 // healthEvents returns the object, the type and the reason of the events since the last call.
-func (s *stage) healthEvents() (out []string) {
+func (s *announceFixture) healthEvents() (out []string) {
 	for _, e := range s.a.health.takeEvents() {
 		out = append(out, e.about.GetName()+" "+e.Type+" "+e.Reason)
 	}
@@ -43,7 +43,7 @@ func (s *stage) healthEvents() (out []string) {
 }
 
 // A fault that the owner reports causes events on its Node, and does not change the Service.
-func TestHealthOfOwner(t *testing.T) {
+func TestOwnerHealthEvents(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string
@@ -110,7 +110,7 @@ func TestUnansweredClients(t *testing.T) {
 
 // wantFailure expects that the condition becomes False with a reason after a delay, or stays if that is empty. The
 // record of the Service must stay in any case.
-func (s *stage) wantFailure(code string) {
+func (s *announceFixture) wantFailure(code string) {
 	s.t.Helper()
 	announcer := snapshot.RecordOf(s.objs.Services[0]).Announcer
 	s.want("the VIP may still move", s.after(0))

@@ -39,7 +39,7 @@ func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
 		}
 		f.steps = nil
 	}
-	// Whatever fails, there is no plan, and it begins anew.
+	// After any failure, no plan is made and the takeover starts over.
 	for what, before := range map[string][]string{
 		"take over": {"take over"},
 		"catch up":  {"take over", "catch up"},
@@ -61,7 +61,7 @@ func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
 	}
 }
 
-func TestLeadEndsWhenTheJournalIsLost(t *testing.T) {
+func TestLeaderStopsAfterLosingJournal(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{outcome: kube.Outcome{Err: fmt.Errorf("write: %w", journal.ErrLost)}}
 	c := newController(f)
@@ -82,6 +82,6 @@ func TestHolder(t *testing.T) {
 	a := holderIdentity()
 	b := holderIdentity()
 	if a == b || !strings.Contains(a, "_") {
-		t.Errorf("two starts are called %q and %q", a, b)
+		t.Errorf("two starts have the holder identities %q and %q", a, b)
 	}
 }

@@ -65,9 +65,9 @@ func TestMemory(t *testing.T) {
 	remembered(t, update(web, api, none))
 	remembered(t, update(web, api, none))
 	if s.sets != 0 {
-		t.Errorf("stored %d times though nothing has gone", s.sets)
+		t.Errorf("stored %d times without a deletion", s.sets)
 	}
-	// One is deleted, the other one is no load balancer any more.
+	// One Service is deleted, and the other stops being a LoadBalancer.
 	other := having("api", 2)
 	other.Spec.Type = corev1.ServiceTypeClusterIP
 	remembered(t, update(other), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
@@ -76,7 +76,7 @@ func TestMemory(t *testing.T) {
 	if s.sets != 1 {
 		t.Errorf("stored %d times, want once", s.sets)
 	}
-	// It comes back, and has no address yet; then it has.
+	// The Service is recreated, and later gets an IP.
 	remembered(t, update(having("web", 4)), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
 	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
 
@@ -90,7 +90,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-func TestMemoryOfDisplaced(t *testing.T) {
+func TestMemoryOfDisplacedServices(t *testing.T) {
 	t.Parallel()
 	const original, mistyped = "192.0.2.1", "198.51.100.1"
 	now := time.Now()
@@ -138,7 +138,7 @@ func TestMemoryLimits(t *testing.T) {
 		many = append(many, having(fmt.Sprintf("a-name-of-some-length-%05d", i), i, a.String()))
 	}
 	m.update(many, now)
-	// All are remembered, as many stored as there is room for.
+	// All are remembered, but only as many as fit are persisted.
 	if out := m.update(nil, now); len(out) != 20_000 {
 		t.Errorf("remembers %d, want all", len(out))
 	}

@@ -64,7 +64,7 @@ func TestInvalid(t *testing.T) {
 	t.Parallel()
 	got := invalidObjects([]snapshot.Problem{
 		{Kind: snapshot.KindPool, Name: "main", Reason: reason.New(reason.PoolOverlap, "")},
-		// good to know, but no error
+		// informational, not an error
 		{Kind: snapshot.KindPool, Name: "far", Reason: reason.New(reason.OutsideNodeSubnets, "")},
 	})
 	if diff := cmp.Diff([]telemetry.Invalid{{Kind: "IPAddressPool", Name: "main", Reason: "PoolOverlap"}},

@@ -23,27 +23,24 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// The API server of the model: objects with resource versions, one log of
-// events for each kind, optimistic concurrency, and the part of the status
-// subresource that the controller relies on.
+// The model's API server has resource versions, an event log per kind, optimistic concurrency, and as much of the
+// status subresource as the controller uses.
 //
-// An object once stored is never changed; a change stores a new one. So caches
-// and plans can hold on to what they have read.
+// Stored objects are immutable: an update stores a new one. Caches and plans can therefore keep references to them.
 
 // Errors of the API server.
 var (
-	errConflict = errors.New("conflict")
-	errNotFound = errors.New("not found")
-	errRefused  = errors.New("refused")
-	errUnknown  = errors.New("there is no answer")
+	errConflict   = errors.New("conflict")
+	errNotFound   = errors.New("not found")
+	errRefused    = errors.New("refused")
+	errNoResponse = errors.New("no response")
 )
 
-// stored is an object together with what the user meant by it. The oracle
-// reads the intent, never the object's spec, so that it shares no parser with
-// what it judges.
+// stored pairs an object with the intent that it was generated from. The oracle reads the intent instead of the spec,
+// so that it shares no parser with the code under test.
 type stored[O metav1.Object, I any] struct {
-	obj O
-	in  *I
+	obj    O
+	intent *I
 }
 
 func (s stored[O, I]) uid() types.UID { return s.obj.GetUID() }
@@ -57,28 +54,28 @@ func (s stored[O, I]) version() int {
 }
 
 type (
-	svc  = stored[*corev1.Service, svcIntent]
-	pool = stored[*v1beta1.IPAddressPool, poolIntent]
-	nsp  = stored[*corev1.Namespace, nsIntent]
-	stat = stored[*v1beta1.ConfigurationState, struct{}]
+	svc             = stored[*corev1.Service, svcIntent]
+	pool            = stored[*v1beta1.IPAddressPool, poolIntent]
+	storedNamespace = stored[*corev1.Namespace, nsIntent]
+	storedState     = stored[*v1beta1.ConfigurationState, struct{}]
 )
 
-// versioned is what tables and caches need to know of an object.
+// versioned is an object that a table or cache can hold.
 type versioned interface {
 	uid() types.UID
 	version() int
 }
 
-// table is one kind in the API server.
+// table stores the objects of one kind.
 type table[T versioned] struct {
 	live map[string]T // by namespace/name
 	log  []event[T]
 }
 
 type event[T versioned] struct {
-	key  string
-	val  T
-	gone bool
+	key     string
+	val     T
+	deleted bool
 }
 
 func (t *table[T]) put(key string, val T) {
@@ -90,7 +87,7 @@ func (t *table[T]) put(key string, val T) {
 }
 
 func (t *table[T]) remove(key string) {
-	t.log = append(t.log, event[T]{key: key, val: t.live[key], gone: true})
+	t.log = append(t.log, event[T]{key: key, val: t.live[key], deleted: true})
 	delete(t.live, key)
 }
 
@@ -107,27 +104,27 @@ func values[T any](m map[string]T) []T {
 type apiServer struct {
 	rev  int
 	uids int
-	now  time.Time // in seconds, as creation times are
+	now  time.Time // whole seconds, like creation timestamps
 
 	services   table[svc]
 	pools      table[pool]
-	namespaces table[nsp]
-	states     table[stat]
+	namespaces table[storedNamespace]
+	states     table[storedState]
 
-	reservations table[resv]
+	reservations table[storedReservation]
 
-	patches int // carried out, for the comparison with the real merge
+	patches int // applied so far; a sample is passed to checkMerge
 
 	journals map[string]*corev1.ConfigMap
-	// requests are in flight, and nobody waits for their answers.
-	requests []func()
-	// bases are the views that patches were decided on.
-	bases map[string]*view
-	// gifts are the views on which Services last got an address, by key and address.
-	gifts map[string]*view
+	// delayedRequests are still in flight, but their clients have given up on them.
+	delayedRequests []func()
+	// patchedFrom maps each patch to the view that it was computed from.
+	patchedFrom map[string]*view
+	// assignedFrom maps a Service key and an IP to the view from which that IP was last assigned to the Service.
+	assignedFrom map[string]*view
 }
 
-// stamp fills in what the API server says of a new or changed object.
+// stamp sets the server-managed metadata of a new or updated object.
 func (a *apiServer) stamp(m *metav1.ObjectMeta) {
 	a.rev++
 	m.ResourceVersion = strconv.Itoa(a.rev)
@@ -152,7 +149,7 @@ func (a *apiServer) putService(in *svcIntent) {
 		next.Labels = in.labels()
 		next.Generation++
 		if next.Spec.Type != corev1.ServiceTypeLoadBalancer {
-			next.Status.LoadBalancer = corev1.LoadBalancerStatus{} // as the real one does
+			next.Status.LoadBalancer = corev1.LoadBalancerStatus{} // like the real API server
 		}
 		if in.deleting && next.DeletionTimestamp == nil {
 			next.DeletionTimestamp = &metav1.Time{Time: a.now}
@@ -163,7 +160,7 @@ func (a *apiServer) putService(in *svcIntent) {
 
 func (a *apiServer) storeService(s svc) {
 	a.stamp(&s.obj.ObjectMeta)
-	a.services.put(s.in.key(), s)
+	a.services.put(s.intent.key(), s)
 }
 
 func (a *apiServer) putPool(in *poolIntent) {
@@ -187,13 +184,13 @@ func (a *apiServer) putNamespace(in *nsIntent) {
 		next.Labels = in.object().Labels
 	}
 	a.stamp(&next.ObjectMeta)
-	a.namespaces.put(in.name, nsp{next, in})
+	a.namespaces.put(in.name, storedNamespace{next, in})
 }
 
-// announced is the condition that speakers write while the controller works.
+// announced is a condition that another writer updates concurrently with the allocator.
 const announced = "heraldlb.io/Announced"
 
-// announce stores a Service as a speaker's status patch would.
+// announce updates the Announced condition of a Service.
 func (a *apiServer) announce(s svc) {
 	next := s.obj.DeepCopy()
 	c := metav1.Condition{
@@ -205,12 +202,11 @@ func (a *apiServer) announce(s svc) {
 	next.Status.Conditions = append(slices.DeleteFunc(next.Status.Conditions, func(c metav1.Condition) bool {
 		return c.Type == announced
 	}), c)
-	a.storeService(svc{next, s.in})
+	a.storeService(svc{next, s.intent})
 }
 
-// wire is every field that a patch of the controller may have. Anything else
-// fails the test, because the model would not know what to do with it.
-type wire struct {
+// patchBody lists the fields that the model supports in a patch. Any other field fails the test.
+type patchBody struct {
 	Metadata struct {
 		ResourceVersion string
 		UID             string
@@ -229,28 +225,28 @@ type serviceStatus struct {
 	}
 }
 
-func strict(data []byte, into any) error {
+func decodeStrict(data []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	return d.Decode(into)
 }
 
-// patchService carries out a patch of services/status.
+// patchService applies a patch to services/status.
 func (a *apiServer) patchService(key string, w *status.Write) (svc, error) {
 	old, ok := a.services.live[key]
 	if !ok {
 		return svc{}, errNotFound
 	}
 	if w.Revokes {
-		return a.takeFrom(old, w)
+		return a.revokeIPs(old, w)
 	}
-	var p wire
+	var p patchBody
 	var st serviceStatus
-	if err := errors.Join(strict(w.Patch, &p), strict(cmpOr(p.Status, []byte("{}")), &st)); err != nil {
+	if err := errors.Join(decodeStrict(w.Patch, &p), decodeStrict(orDefault(p.Status, []byte("{}")), &st)); err != nil {
 		return svc{}, fmt.Errorf("patch %s of %s: %w", w.Patch, key, err)
 	}
 	if p.Metadata.ResourceVersion == "" || p.Metadata.UID == "" {
-		return svc{}, fmt.Errorf("patch %s of %s is not bound to what was read", w.Patch, key)
+		return svc{}, fmt.Errorf("patch %s of %s lacks a resourceVersion or UID precondition", w.Patch, key)
 	}
 	if p.Metadata.ResourceVersion != old.obj.ResourceVersion || p.Metadata.UID != string(old.uid()) {
 		return svc{}, errConflict
@@ -269,24 +265,23 @@ func (a *apiServer) patchService(key string, w *status.Write) (svc, error) {
 	next.Status.Conditions = patchConditions(next.Status.Conditions, &st)
 	a.patches++
 	if a.patches%200 == 1 {
-		if err := sameAsReal(old.obj, next, w.Patch); err != nil {
+		if err := checkMerge(old.obj, next, w.Patch); err != nil {
 			return svc{}, err
 		}
 	}
 	for i := range next.Status.LoadBalancer.Ingress {
 		if in := &next.Status.LoadBalancer.Ingress[i]; in.IPMode == nil {
-			vip := corev1.LoadBalancerIPModeVIP // the real one's default
+			vip := corev1.LoadBalancerIPModeVIP // the real API server's default
 			in.IPMode = &vip
 		}
 	}
-	s := svc{next, old.in}
+	s := svc{next, old.intent}
 	a.storeService(s)
 	return s, nil
 }
 
-// takeFrom carries out a patch that takes addresses away. It is bound to them, and to
-// no version.
-func (a *apiServer) takeFrom(old svc, w *status.Write) (svc, error) {
+// revokeIPs applies a patch that removes IPs. Its precondition is the list of IPs, not the resource version.
+func (a *apiServer) revokeIPs(old svc, w *status.Write) (svc, error) {
 	p, err := jsonpatch.DecodePatch(w.Patch)
 	if err != nil {
 		return svc{}, err
@@ -303,14 +298,13 @@ func (a *apiServer) takeFrom(old svc, w *status.Write) (svc, error) {
 	if err := json.Unmarshal(after, &next); err != nil {
 		return svc{}, err
 	}
-	s := svc{&next, old.in}
+	s := svc{&next, old.intent}
 	a.storeService(s)
 	return s, nil
 }
 
-// sameAsReal compares the model's merge with that of Kubernetes, which is too
-// slow to be used every time.
-func sameAsReal(old, got *corev1.Service, patch []byte) error {
+// checkMerge compares the model's result with a real strategic merge patch, which is too slow to use for every write.
+func checkMerge(old, got *corev1.Service, patch []byte) error {
 	before, err := json.Marshal(old)
 	if err != nil {
 		return err
@@ -335,7 +329,7 @@ func sameAsReal(old, got *corev1.Service, patch []byte) error {
 	slices.SortFunc(want.Status.Conditions, byType)
 	slices.SortFunc(have.Status.Conditions, byType)
 	if len(want.Status.Conditions) == 0 {
-		want.Status.Conditions = nil // an empty list is none
+		want.Status.Conditions = nil // treat an empty list as nil
 	}
 	if !reflect.DeepEqual(want.Status, have.Status) || !maps.Equal(want.Annotations, have.Annotations) {
 		return fmt.Errorf("the model's merge of %s differs from the real one: %+v, want %+v",
@@ -354,15 +348,15 @@ func (a *apiServer) patchPool(w *status.Write) (pool, error) {
 		return pool{}, err
 	}
 	a.stamp(&next.ObjectMeta)
-	p := pool{next, old.in}
+	p := pool{next, old.intent}
 	a.pools.put(next.Name, p)
 	return p, nil
 }
 
-func (a *apiServer) patchState(w *status.Write) (stat, error) {
+func (a *apiServer) patchState(w *status.Write) (storedState, error) {
 	old, ok := a.states.live[w.Object.GetName()]
 	if ok == w.Create {
-		return stat{}, errConflict // exists already, or is gone
+		return storedState{}, errConflict // exists already, or is gone
 	}
 	var next *v1beta1.ConfigurationState
 	if w.Create {
@@ -371,19 +365,19 @@ func (a *apiServer) patchState(w *status.Write) (stat, error) {
 		next = old.obj.DeepCopy()
 	}
 	if err := mergeStatus(w, next.ResourceVersion, &next.Status); err != nil {
-		return stat{}, err
+		return storedState{}, err
 	}
 	a.stamp(&next.ObjectMeta)
-	s := stat{next, nil}
+	s := storedState{next, nil}
 	a.states.put(next.Name, s)
 	return s, nil
 }
 
-// mergeStatus is a JSON merge patch, which is what the controller sends for its own
-// kinds. into points to a status.
+// mergeStatus applies a JSON merge patch, which the controller uses for custom resources, to the status that into
+// points to.
 func mergeStatus(w *status.Write, version string, into any) error {
-	var p wire
-	if err := strict(w.Patch, &p); err != nil {
+	var p patchBody
+	if err := decodeStrict(w.Patch, &p); err != nil {
 		return fmt.Errorf("patch %s: %w", w.Patch, err)
 	}
 	if p.Metadata.ResourceVersion != version {
@@ -398,7 +392,7 @@ func mergeStatus(w *status.Write, version string, into any) error {
 		return err
 	}
 	reflect.ValueOf(into).Elem().SetZero()
-	return strict(after, into)
+	return decodeStrict(after, into)
 }
 
 func merged(into, add map[string]string) map[string]string {
@@ -409,7 +403,7 @@ func merged(into, add map[string]string) map[string]string {
 	return into
 }
 
-func cmpOr(b, other []byte) []byte {
+func orDefault(b, other []byte) []byte {
 	if len(b) == 0 {
 		return other
 	}

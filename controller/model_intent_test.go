@@ -16,41 +16,40 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// What users mean by their objects, and the objects that say so.
+// Intents are simplified specs, from which the model generates API objects.
 
-// home is Herald's namespace in the model.
-const home = "herald"
+// heraldNamespace is Herald's namespace in the model.
+const heraldNamespace = "herald"
 
-// svcIntent is what a user wants of a Service. Intents are never changed after
-// the API server has them.
+// svcIntent describes a Service. Intents are immutable once stored.
 type svcIntent struct {
-	ns, name string
-	tier     string // label
-	families []model.Family
-	policy   model.FamilyPolicy
-	headless bool
-	ports    []model.Port
-	local    bool
-	selector string
-	sharing  string
+	ns, name   string
+	tier       string // label
+	families   []model.Family
+	policy     model.FamilyPolicy
+	headless   bool
+	ports      []model.Port
+	local      bool
+	selector   string
+	sharingKey string
 
-	askAddrs []netip.Addr
-	askPool  string
-	invalid  bool // asks for something that is no address
-	legacy   bool // by annotations with the old prefix
-	viaSpec  bool // by spec.loadBalancerIP where that is possible
+	requestedIPs  []netip.Addr
+	requestedPool string
+	invalid       bool // requests a malformed IP
+	legacy        bool // uses the legacy annotation prefix
+	viaSpec       bool // uses spec.loadBalancerIP where possible
 
-	listed []string // in spec.externalIPs, of a Service that Herald never serves
+	externalIPs []string // set only on Services that Herald does not manage
 
-	balancer bool // type LoadBalancer
-	foreign  bool // of another class
-	deleting bool // only a finalizer holds it
+	loadBalancer bool // type LoadBalancer
+	otherClass   bool // has another loadBalancerClass
+	deleting     bool // terminating, but blocked by a finalizer
 }
 
 func (in *svcIntent) key() string { return in.ns + "/" + in.name }
 
-// wants returns the families that the Service should have addresses of.
-func (in *svcIntent) wants() []model.Family {
+// wantedFamilies returns the families in which the Service needs an IP.
+func (in *svcIntent) wantedFamilies() []model.Family {
 	switch {
 	case in.headless:
 		return nil
@@ -71,7 +70,9 @@ func inputAnnotations() []string {
 	}
 }
 
-func (in *svcIntent) asksInSpec() bool { return in.viaSpec && len(in.askAddrs) == 1 && !in.invalid }
+func (in *svcIntent) requestsInSpec() bool {
+	return in.viaSpec && len(in.requestedIPs) == 1 && !in.invalid
+}
 
 func (in *svcIntent) annotations() map[string]string {
 	out := map[string]string{}
@@ -85,17 +86,17 @@ func (in *svcIntent) annotations() map[string]string {
 		}
 	}
 	var ips []string
-	for _, a := range in.askAddrs {
+	for _, a := range in.requestedIPs {
 		ips = append(ips, a.String())
 	}
 	if in.invalid {
 		ips = append(ips, "nonsense")
 	}
-	if !in.asksInSpec() {
+	if !in.requestsInSpec() {
 		set(api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy, strings.Join(ips, ","))
 	}
-	set(api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy, in.askPool)
-	set(api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy, in.sharing)
+	set(api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy, in.requestedPool)
+	set(api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy, in.sharingKey)
 	return out
 }
 
@@ -126,19 +127,19 @@ func (in *svcIntent) object() *corev1.Service {
 		Selector:              map[string]string{"app": in.selector},
 		ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
 	}
-	s.Spec.ExternalIPs = in.listed
-	if in.balancer {
+	s.Spec.ExternalIPs = in.externalIPs
+	if in.loadBalancer {
 		s.Spec.Type = corev1.ServiceTypeLoadBalancer
 	}
-	if in.foreign {
+	if in.otherClass {
 		class := "other/class"
 		s.Spec.LoadBalancerClass = &class
 	}
 	if in.local {
 		s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 	}
-	if in.asksInSpec() {
-		s.Spec.LoadBalancerIP = in.askAddrs[0].String()
+	if in.requestsInSpec() {
+		s.Spec.LoadBalancerIP = in.requestedIPs[0].String()
 	}
 	if !in.headless {
 		s.Spec.ClusterIPs = nil
@@ -159,28 +160,27 @@ func (in *svcIntent) object() *corev1.Service {
 	return s
 }
 
-// poolIntent is what a user wants of a pool.
+// poolIntent describes an IPAddressPool.
 type poolIntent struct {
-	name     string
-	segments []segment
-	typo     bool // one more entry that is no range
-	manual   bool // autoAssign: false
-	avoid    bool // avoidBuggyIPs
-	pin      *pinIntent
-	quotas   []quotaIntent
-	deleting bool
+	name          string
+	ranges        []ipRange
+	malformed     bool // has an additional range that cannot be parsed
+	manual        bool // autoAssign: false
+	avoidBuggyIPs bool // skips .0
+	allocateTo    *allocationIntent
+	quotas        []quotaIntent
+	deleting      bool
 }
 
-type pinIntent struct {
+type allocationIntent struct {
 	priority   int
 	namespaces []string
-	nsTiers    []string // selected by this label
-	tiers      []string // of Services
+	nsTiers    []string // namespace selectors on the tier label
+	tiers      []string // Service selectors on the tier label
 }
 
-// segment is a range of the model's small world: the last bytes of addresses
-// of one family.
-type segment struct {
+// ipRange is a range of IPs in one family, identified by their last byte.
+type ipRange struct {
 	family   model.Family
 	from, to int
 	cidr     bool // written as a prefix, with host bits
@@ -194,21 +194,21 @@ func address(f model.Family, n int) netip.Addr {
 	return netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 15: byte(n)})
 }
 
-// number is the n of address.
-func number(a netip.Addr) int {
+// hostNumber is the inverse of address.
+func hostNumber(a netip.Addr) int {
 	b := a.As16()
 	return int(b[15])
 }
 
-func (s segment) contains(a netip.Addr) bool {
-	return model.FamilyOf(a) == s.family && s.from <= number(a) && number(a) <= s.to
+func (s ipRange) contains(a netip.Addr) bool {
+	return model.FamilyOf(a) == s.family && s.from <= hostNumber(a) && hostNumber(a) <= s.to
 }
 
-func (s segment) overlaps(o segment) bool {
+func (s ipRange) overlaps(o ipRange) bool {
 	return s.family == o.family && s.from <= o.to && o.from <= s.to
 }
 
-func (s segment) String() string {
+func (s ipRange) String() string {
 	if !s.cidr {
 		return fmt.Sprintf("%s - %s", address(s.family, s.from), address(s.family, s.to))
 	}
@@ -220,48 +220,48 @@ func (s segment) String() string {
 }
 
 func (in *poolIntent) contains(a netip.Addr) bool {
-	return slices.ContainsFunc(in.segments, func(s segment) bool { return s.contains(a) })
+	return slices.ContainsFunc(in.ranges, func(s ipRange) bool { return s.contains(a) })
 }
 
-// gives reports whether a is one of the addresses that the pool hands out.
-func (in *poolIntent) gives(a netip.Addr) bool {
-	buggy := a.Is4() && number(a) == 0 // the model has no .255
-	return in.contains(a) && !(in.avoid && buggy)
+// provides reports whether the pool can allocate a.
+func (in *poolIntent) provides(a netip.Addr) bool {
+	buggy := a.Is4() && hostNumber(a) == 0 // the model has no .255
+	return in.contains(a) && !(in.avoidBuggyIPs && buggy)
 }
 
-// admits reports whether the pool is for Services with this label in a
-// namespace (nil: not known).
+// admits reports whether the pool's serviceAllocation matches s. ns is nil if the namespace is not cached.
 func (in *poolIntent) admits(s *svcIntent, ns *nsIntent) bool {
-	if in.pin == nil {
+	if in.allocateTo == nil {
 		return true
 	}
-	p := in.pin
-	here := len(p.namespaces)+len(p.nsTiers) == 0 || slices.Contains(p.namespaces, s.ns) ||
+	p := in.allocateTo
+	namespaceMatches := len(p.namespaces)+len(p.nsTiers) == 0 || slices.Contains(p.namespaces, s.ns) ||
 		(ns != nil && ns.tier != "" && slices.Contains(p.nsTiers, ns.tier))
-	return here && p.selects(s)
+	return namespaceMatches && p.selects(s)
 }
 
-func (p *pinIntent) selects(s *svcIntent) bool {
+func (p *allocationIntent) selects(s *svcIntent) bool {
 	return len(p.tiers) == 0 || (s.tier != "" && slices.Contains(p.tiers, s.tier))
 }
 
 func (in *poolIntent) object() *v1beta1.IPAddressPool {
 	auto := !in.manual
-	p := &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Namespace: home, Name: in.name}}
-	p.Spec = v1beta1.IPAddressPoolSpec{AutoAssign: &auto, AvoidBuggyIPs: in.avoid}
-	for _, s := range in.segments {
+	p := &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Namespace: heraldNamespace, Name: in.name}}
+	p.Spec = v1beta1.IPAddressPoolSpec{AutoAssign: &auto, AvoidBuggyIPs: in.avoidBuggyIPs}
+	for _, s := range in.ranges {
 		p.Spec.Addresses = append(p.Spec.Addresses, s.String())
 	}
-	if in.typo {
+	if in.malformed {
 		p.Spec.Addresses = append(p.Spec.Addresses, "203.0.113.300/28")
 	}
 	for i := range in.quotas {
 		p.Spec.Quotas = append(p.Spec.Quotas, in.quotas[i].object())
 	}
-	if in.pin != nil {
+	if in.allocateTo != nil {
 		p.Spec.AllocateTo = &v1beta1.ServiceAllocation{
-			Priority: in.pin.priority, Namespaces: in.pin.namespaces,
-			NamespaceSelectors: tierSelectors(in.pin.nsTiers), ServiceSelectors: tierSelectors(in.pin.tiers),
+			Priority: in.allocateTo.priority, Namespaces: in.allocateTo.namespaces,
+			NamespaceSelectors: tierSelectors(in.allocateTo.nsTiers),
+			ServiceSelectors:   tierSelectors(in.allocateTo.tiers),
 		}
 	}
 	return p
@@ -275,7 +275,7 @@ func tierSelectors(tiers []string) []v1beta1.LabelSelector {
 	return out
 }
 
-// nsIntent is what a user wants of a namespace.
+// nsIntent describes a Namespace.
 type nsIntent struct{ name, tier string }
 
 func (in *nsIntent) object() *corev1.Namespace {

@@ -17,16 +17,16 @@ type journalStore struct {
 	client.Client // nil: a Journal needs only the methods below
 
 	*world
-	where    string
-	fate     fate // of the next request that changes something
-	requests int
+	keyPrefix string
+	delivery  delivery // applies to the next write
+	requests  int
 }
 
 var configMaps = schema.GroupResource{Resource: "configmaps"}
 
 // Get implements journal.Client.
 func (s *journalStore) Get(_ context.Context, name client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
-	have := s.journals[s.where+name.Name]
+	have := s.journals[s.keyPrefix+name.Name]
 	if have == nil {
 		return apierrors.NewNotFound(configMaps, name.Name)
 	}
@@ -37,7 +37,7 @@ func (s *journalStore) Get(_ context.Context, name client.ObjectKey, obj client.
 // Create implements journal.Client.
 func (s *journalStore) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
 	return s.request(obj.(*corev1.ConfigMap), func(next *corev1.ConfigMap) error {
-		if s.journals[s.where+next.Name] != nil {
+		if s.journals[s.keyPrefix+next.Name] != nil {
 			return apierrors.NewAlreadyExists(configMaps, next.Name)
 		}
 		return nil
@@ -47,7 +47,7 @@ func (s *journalStore) Create(_ context.Context, obj client.Object, _ ...client.
 // Update implements journal.Client.
 func (s *journalStore) Update(_ context.Context, obj client.Object, _ ...client.UpdateOption) error {
 	return s.request(obj.(*corev1.ConfigMap), func(next *corev1.ConfigMap) error {
-		switch have := s.journals[s.where+next.Name]; {
+		switch have := s.journals[s.keyPrefix+next.Name]; {
 		case have == nil:
 			return apierrors.NewNotFound(configMaps, next.Name)
 		case have.ResourceVersion != next.ResourceVersion:
@@ -57,33 +57,33 @@ func (s *journalStore) Update(_ context.Context, obj client.Object, _ ...client.
 	})
 }
 
-// Delete implements journal.Client. Nobody makes the journal immutable here.
+// Delete implements journal.Client. It is needed only for an immutable journal, which the model never creates.
 func (s *journalStore) Delete(context.Context, client.Object, ...client.DeleteOption) error {
-	return errUnknown
+	return errNoResponse
 }
 
 func (s *journalStore) request(obj *corev1.ConfigMap, check func(*corev1.ConfigMap) error) error {
 	s.requests++
-	f := s.fate
-	s.fate = arrives
+	f := s.delivery
+	s.delivery = delivered
 	do := func(next *corev1.ConfigMap) error {
 		if err := check(next); err != nil {
 			return err
 		}
 		s.rev++
 		next.ResourceVersion = strconv.Itoa(s.rev)
-		s.journals[s.where+next.Name] = next.DeepCopy()
+		s.journals[s.keyPrefix+next.Name] = next.DeepCopy()
 		return nil
 	}
 	switch f {
-	case arrives:
+	case delivered:
 		return do(obj)
-	case lost:
+	case responseLost:
 		_ = do(obj.DeepCopy())
 	case delayed:
 		later := obj.DeepCopy()
-		s.world.requests = append(s.world.requests, func() { _ = do(later) })
+		s.world.delayedRequests = append(s.world.delayedRequests, func() { _ = do(later) })
 	case refused, dropped:
 	}
-	return errUnknown
+	return errNoResponse
 }

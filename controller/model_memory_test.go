@@ -14,14 +14,14 @@ import (
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
 
-// What replicas know of Services that are gone. The model keeps its own record
-// of that: what a replica has seen go, and what the last leader has stored.
+// The model tracks deleted Services independently of the controller: the deletions that each replica has observed, and
+// those that the last leader persisted.
 
-// window is how long the controller remembers a Service that is gone.
-const window = time.Minute
+// retention is how long the controller remembers the IPs of a deleted Service.
+const retention = time.Minute
 
-// departure is a Service that has gone.
-type departure struct {
+// deletion records the IPs of a deleted Service.
+type deletion struct {
 	addrs []netip.Addr
 	at    time.Time // when the replica saw it
 }
@@ -32,131 +32,129 @@ type nullStore struct{}
 func (nullStore) Remembered() []journal.Memo   { return nil }
 func (nullStore) SetRemembered([]journal.Memo) {}
 
-// departed notes what has gone since the last view.
-func (r *replica) departed(w *world, now map[string]svc) {
-	for key, s := range r.before {
+// recordDeletions records the Services that were deleted since the previous view.
+func (r *replica) recordDeletions(w *world, now map[string]svc) {
+	for key, s := range r.previous {
 		t, ok := now[key]
 		gone := !ok || t.uid() != s.uid() || t.obj.Spec.Type != s.obj.Spec.Type
 		if gone && len(assigned(s)) > 0 {
-			r.departures[key] = departure{assigned(s), w.now}
+			r.deletions[key] = deletion{assigned(s), w.now}
 		}
 	}
-	r.before = now
+	r.previous = now
 }
 
-// inherits: r has become the holder of the journal, with what is stored in it.
-func (r *replica) inherits(w *world) {
-	if w.fence {
-		return // it is not the same journal
+// inheritDeletions loads the persisted deletions after r has acquired the journal.
+func (r *replica) inheritDeletions(w *world) {
+	if w.privateJournals {
+		return // each leader has its own journal
 	}
-	for key, d := range w.stored {
-		if _, ok := r.departures[key]; !ok {
-			r.departures[key] = d
+	for key, d := range w.persisted {
+		if _, ok := r.deletions[key]; !ok {
+			r.deletions[key] = d
 		}
 	}
 }
 
-// knows returns what r knows of Services that are gone, and forgets those that
-// are back and have an address.
-func (r *replica) knows(services map[string]svc) map[string]departure {
+// knownDeletions returns the deletions that r knows about, after dropping Services that have an IP again.
+func (r *replica) knownDeletions(services map[string]svc) map[string]deletion {
 	for key, s := range services {
 		if len(assigned(s)) > 0 {
-			delete(r.departures, key)
+			delete(r.deletions, key)
 		}
 	}
-	return maps.Clone(r.departures)
+	return maps.Clone(r.deletions)
 }
 
-// fresh reports whether a departure is certainly remembered: one that is told
-// twice may be dated back by half of the window.
-func (d departure) fresh(now time.Time) bool { return now.Before(d.at.Add(window / 2)) }
+// fresh reports whether the controller must still remember a deletion. One that is recorded twice may be backdated by
+// half the retention period.
+func (d deletion) fresh(now time.Time) bool { return now.Before(d.at.Add(retention / 2)) }
 
-// checkComeback: a Service that is back has its address back, unless somebody
-// else has needed it.
-func (w *world) checkComeback(o *oracle) {
-	for _, s := range o.ages {
-		d, was := o.known[s.in.key()]
-		needsIP := o.decisions[s.in.key()] != nil && !s.in.deleting && len(assigned(s)) == 0
-		if !was || !d.fresh(w.now) || !needsIP || o.mayReturn(s.in) {
+// checkRecreated checks that a recreated Service gets its former IP back, unless another Service needed it.
+func (w *world) checkRecreated(o *oracle) {
+	for _, s := range o.servicesByAge {
+		d, wasDeleted := o.deletions[s.intent.key()]
+		needsIP := o.decisions[s.intent.key()] != nil && !s.intent.deleting && len(assigned(s)) == 0
+		if !wasDeleted || !d.fresh(w.now) || !needsIP || o.mayReturn(s.intent) {
 			continue
 		}
-		got := o.decisions[s.in.key()].Addresses
+		got := o.decisions[s.intent.key()].Addresses
 		for _, a := range d.addrs {
 			switch {
 			case slices.Contains(got, a):
-				w.seen["came back"]++
-				if o.lower(s, a) {
-					w.seen["came back although others were lower"]++
+				w.covered["former IP regained"]++
+				if o.hasLowerFreeIP(s, a) {
+					w.covered["former IP preferred to a lower one"]++
 				}
-			case o.denied(s, a, got):
-				w.fail("%s does not get %s back, but %v", s.in.key(), a, got)
+			case o.deniedFormerIP(s, a, got):
+				w.fail("%s did not get %s back: got %v", s.intent.key(), a, got)
 			}
 		}
 	}
-	for _, s := range o.ages {
-		w.checkNeed(o, s)
+	for _, s := range o.servicesByAge {
+		w.checkRetainedIPsUsedLast(o, s)
 	}
 }
 
-// denied: s could have a, which it had, but has got something else.
-func (o *oracle) denied(s svc, a netip.Addr, got []netip.Addr) bool {
+// deniedFormerIP reports whether s was assigned another IP although its former IP, a, was available.
+func (o *oracle) deniedFormerIP(s svc, a netip.Addr, got []netip.Addr) bool {
 	f := model.FamilyOf(a)
 	sibling := slices.IndexFunc(got, func(b netip.Addr) bool { return model.FamilyOf(b) == f })
 	if sibling < 0 {
-		return false // it has got nothing, and checkPlan looks why
+		return false // checkPlan covers Services without an IP
 	}
-	if o.mine(s.in, got[sibling]) || !o.offered(s.in, a) || o.holder(a) != nil {
+	if o.reservedFor(s.intent, got[sibling]) || !o.eligible(s.intent, a) || o.holder(a) != nil {
 		return false
 	}
 	others := func(t svc, _ netip.Addr) bool { return t.uid() != s.uid() }
-	return o.room(s.in.ns, a, others) && o.compatible(s, a, everybody) && !o.excluded(s, a, everybody)
+	return o.withinQuota(s.intent.ns, a, others) && o.compatible(s, a, allServices) && !o.excluded(s, a, allServices)
 }
 
-// lower reports whether s could have had a lower address of the same pool.
-func (o *oracle) lower(s svc, a netip.Addr) bool {
-	p, _ := o.valid(a)
-	for n := range number(a) {
+// hasLowerFreeIP reports whether s could have had a lower address of the same pool.
+func (o *oracle) hasLowerFreeIP(s svc, a netip.Addr) bool {
+	p, _ := o.validPoolOf(a)
+	for n := range hostNumber(a) {
 		b := address(model.FamilyOf(a), n)
-		if q, _ := o.valid(b); q == p && o.plainly(s.in, b) && o.free(b) {
+		if q, _ := o.validPoolOf(b); q == p && o.eligibleUnreserved(s.intent, b) && o.free(b) {
 			return true
 		}
 	}
 	return false
 }
 
-// checkNeed: who takes what somebody else may come back for has no choice in
-// that pool.
-func (w *world) checkNeed(o *oracle, s svc) {
-	d := o.decisions[s.in.key()]
-	if d == nil || len(s.in.askAddrs) > 0 {
+// checkRetainedIPsUsedLast checks that s is assigned a deleted Service's IP only if the pool has no other free IP.
+func (w *world) checkRetainedIPsUsedLast(o *oracle, s svc) {
+	d := o.decisions[s.intent.key()]
+	if d == nil || len(s.intent.requestedIPs) > 0 {
 		return
 	}
 	for _, a := range d.Added {
-		p, _ := o.valid(a)
-		if o.holder(a) != nil || slices.Contains(o.known[s.in.key()].addrs, a) ||
+		p, _ := o.validPoolOf(a)
+		if o.holder(a) != nil || slices.Contains(o.deletions[s.intent.key()].addrs, a) ||
 			slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
-				return m.Key == keyOf(s.in) && slices.Contains(m.Addresses, a)
+				return m.Key == keyOf(s.intent) && slices.Contains(m.Addresses, a)
 			}) {
 			continue
 		}
-		if !slices.ContainsFunc(values(o.known), func(d departure) bool {
+		if !slices.ContainsFunc(values(o.deletions), func(d deletion) bool {
 			return d.fresh(w.now) && slices.Contains(d.addrs, a)
 		}) {
 			continue
 		}
-		if slices.ContainsFunc(o.ages, func(t svc) bool { return t.uid() != s.uid() && o.decided(t, a) }) {
+		if slices.ContainsFunc(o.servicesByAge, func(t svc) bool { return t.uid() != s.uid() && o.planAssigns(t, a) }) {
 			continue // shared
 		}
-		w.seen["needed by another"]++
-		for n := range last + 1 {
+		w.covered["retained IP reassigned"]++
+		for n := range maxHost + 1 {
 			b := address(model.FamilyOf(a), n)
-			if o.freeIn(p, b) && !o.mayComeBack(b) {
-				w.fail("%s takes %s, which somebody may come back for, although %s is free", s.in.key(), a, b)
+			if o.freeIn(p, b) && !o.isRemembered(b) {
+				w.fail("%s was assigned %s, which a deleted Service may need back, although %s is free",
+					s.intent.key(), a, b)
 			}
 		}
 	}
 }
 
-func conditionOf(kind string) func(metav1.Condition) bool {
+func hasType(kind string) func(metav1.Condition) bool {
 	return func(c metav1.Condition) bool { return c.Type == kind }
 }

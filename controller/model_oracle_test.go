@@ -12,64 +12,69 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// The oracle: the contract said again, dumbly, about intents. It answers
-// questions about a view (what a replica saw, or what is true now); it
-// never makes a plan.
+// The oracle is a naive reimplementation of the allocation rules in terms of intents. It answers questions about a
+// view, but never makes a plan.
 
-// oracle is the configuration of a view.
+// oracle evaluates the allocation rules for one view.
 type oracle struct {
 	*view
-	frozen map[string]bool // pools that hand out nothing
-	ages   []svc           // oldest first
-	list   []pool          // oldest first
-	owners [2][last + 1]*pool
+	frozen        map[string]bool // pools that allocate no new IPs
+	servicesByAge []svc           // oldest first
+	poolsByAge    []pool          // oldest first
+	poolByIP      [2][maxHost + 1]*pool
 
-	holders map[netip.Addr]*resvIntent // who keeps an address after the plan
+	holders map[netip.Addr]*reservationIntent // the reservation of each IP, according to the plan
 }
 
 func newOracle(r *view) *oracle {
-	o := &oracle{view: r, frozen: map[string]bool{}, ages: values(r.services), holders: map[netip.Addr]*resvIntent{}}
-	slices.SortFunc(o.ages, older)
-	o.list = values(r.pools)
-	slices.SortFunc(o.list, func(a, b pool) int {
+	o := &oracle{
+		view:          r,
+		frozen:        map[string]bool{},
+		servicesByAge: values(r.services),
+		holders:       map[netip.Addr]*reservationIntent{},
+	}
+	slices.SortFunc(o.servicesByAge, compareAge)
+	o.poolsByAge = values(r.pools)
+	slices.SortFunc(o.poolsByAge, func(a, b pool) int {
 		return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time),
-			strings.Compare(a.in.name, b.in.name))
+			strings.Compare(a.intent.name, b.intent.name))
 	})
 	for _, h := range r.plan.Reservations {
 		for _, a := range h.Addresses {
-			o.holders[a.Address] = r.reservations[h.Key.String()].in
+			o.holders[a.Address] = r.reservations[h.Key.String()].intent
 		}
 	}
-	var claimed []segment
-	for i := range o.list {
-		p := &o.list[i]
-		clash := slices.ContainsFunc(p.in.segments, func(s segment) bool {
+	var claimed []ipRange
+	for i := range o.poolsByAge {
+		p := &o.poolsByAge[i]
+		overlaps := slices.ContainsFunc(p.intent.ranges, func(s ipRange) bool {
 			return slices.ContainsFunc(claimed, s.overlaps)
 		})
-		if !clash && !p.in.typo {
-			claimed = append(claimed, p.in.segments...)
+		if !overlaps && !p.intent.malformed {
+			claimed = append(claimed, p.intent.ranges...)
 		}
-		o.frozen[p.in.name] = clash || p.in.typo || p.in.deleting
-		if o.frozen[p.in.name] {
+		o.frozen[p.intent.name] = overlaps || p.intent.malformed || p.intent.deleting
+		if o.frozen[p.intent.name] {
 			continue
 		}
-		for _, s := range p.in.segments {
+		for _, s := range p.intent.ranges {
 			for n := s.from; n <= s.to; n++ {
-				o.owners[row(s.family)][n] = p
+				o.poolByIP[familyIndex(s.family)][n] = p
 			}
 		}
 	}
 	return o
 }
 
-// row is the position of a family in owners.
-func row(f model.Family) int { return int(f) }
+// familyIndex returns the index of a family in per-family arrays.
+func familyIndex(f model.Family) int { return int(f) }
 
-func older(a, b svc) int {
-	return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time), keyOf(a.in).Compare(keyOf(b.in)))
+func compareAge(a, b svc) int {
+	return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time),
+		keyOf(a.intent).Compare(keyOf(b.intent)))
 }
 
-// assigned is what a Service shows.
+// assigned returns the IPs in the status of a Service.
 func assigned(s svc) []netip.Addr {
 	if s.obj == nil {
 		return nil
@@ -81,43 +86,45 @@ func assigned(s svc) []netip.Addr {
 	return out
 }
 
-func (o *oracle) namespace(s *svcIntent) *nsIntent { return o.namespaces[s.ns].in }
+func (o *oracle) namespace(s *svcIntent) *nsIntent { return o.namespaces[s.ns].intent }
 
 func (o *oracle) admits(p *poolIntent, s *svcIntent) bool { return p.admits(s, o.namespace(s)) }
 
-// valid returns the pool in use that contains a.
-func (o *oracle) valid(a netip.Addr) (*poolIntent, bool) {
-	p := o.owners[row(model.FamilyOf(a))][number(a)]
+// validPoolOf returns the pool that contains a, ignoring frozen pools.
+func (o *oracle) validPoolOf(a netip.Addr) (*poolIntent, bool) {
+	p := o.poolByIP[familyIndex(model.FamilyOf(a))][hostNumber(a)]
 	if p == nil {
 		return nil, false
 	}
-	return p.in, true
+	return p.intent, true
 }
 
-// frozenAt returns a frozen pool that contains a.
-func (o *oracle) frozenAt(a netip.Addr) bool {
-	return slices.ContainsFunc(o.list, func(p pool) bool { return o.frozen[p.in.name] && p.in.contains(a) })
+// inFrozenPool reports whether a frozen pool contains a.
+func (o *oracle) inFrozenPool(a netip.Addr) bool {
+	return slices.ContainsFunc(o.poolsByAge, func(p pool) bool {
+		return o.frozen[p.intent.name] && p.intent.contains(a)
+	})
 }
 
-// shields reports whether a Service keeps a because the configuration cannot
-// be read properly: a frozen pool, or a namespace that is not known.
-func (o *oracle) shields(s svc, a netip.Addr) bool {
+// retains reports whether s keeps a because the configuration is incomplete: there are no pools, its pool is frozen, or
+// its namespace is not cached.
+func (o *oracle) retains(s svc, a netip.Addr) bool {
 	if len(o.pools) == 0 {
 		return true
 	}
-	if o.unsure(s.in, a) {
+	if o.admissionUnknown(s.intent, a) {
 		return true
 	}
-	if _, ok := o.valid(a); ok {
+	if _, ok := o.validPoolOf(a); ok {
 		return false
 	}
-	named := from(s, a)
+	named := sourcePools(s, a)
 	fromFrozen := slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
-	return o.frozenAt(a) || fromFrozen
+	return o.inFrozenPool(a) || fromFrozen
 }
 
-// from returns the pools that a came from, by the annotation of s.
-func from(s svc, a netip.Addr) []string {
+// sourcePools returns the pools that a may have come from, according to the annotation on s.
+func sourcePools(s svc, a netip.Addr) []string {
 	var named []string
 	for name := range strings.SplitSeq(s.obj.Annotations[api.AnnotationAllocatedFromPool], ",") {
 		if name != "" {
@@ -131,48 +138,46 @@ func from(s svc, a netip.Addr) []string {
 	return named
 }
 
-// unsure reports whether the pool of a might be for s, depending on labels of
-// a namespace that is not known.
-func (o *oracle) unsure(s *svcIntent, a netip.Addr) bool {
-	p, ok := o.valid(a)
-	if !ok || !p.gives(a) || p.pin == nil {
+// admissionUnknown reports whether the pool of a might admit s, depending on the labels of an uncached namespace.
+func (o *oracle) admissionUnknown(s *svcIntent, a netip.Addr) bool {
+	p, ok := o.validPoolOf(a)
+	if !ok || !p.provides(a) || p.allocateTo == nil {
 		return false
 	}
-	return o.namespace(s) == nil && len(p.pin.nsTiers) > 0 && p.pin.selects(s)
+	return o.namespace(s) == nil && len(p.allocateTo.nsTiers) > 0 && p.allocateTo.selects(s)
 }
 
-// allows reports whether the configuration allows s to have a, whoever else
-// has it.
+// allows reports whether the configuration allows s to have a, regardless of other Services.
 func (o *oracle) allows(s *svcIntent, a netip.Addr) bool {
-	p, ok := o.valid(a)
-	if !ok || !p.gives(a) {
+	p, ok := o.validPoolOf(a)
+	if !ok || !p.provides(a) {
 		return false
 	}
-	return o.admits(p, s) && slices.Contains(s.wants(), model.FamilyOf(a))
+	return o.admits(p, s) && slices.Contains(s.wantedFamilies(), model.FamilyOf(a))
 }
 
-// feasible reports whether the request can be met if nobody else is served.
+// feasible reports whether the request could be met if there were no other Services.
 func (o *oracle) feasible(s *svcIntent) bool {
 	if s.invalid {
 		return false
 	}
-	wants := s.wants()
-	if s.askPool != "" {
-		p, ok := o.pools[s.askPool]
-		if !ok || o.frozen[s.askPool] || !o.admits(p.in, s) {
+	wants := s.wantedFamilies()
+	if s.requestedPool != "" {
+		p, ok := o.pools[s.requestedPool]
+		if !ok || o.frozen[s.requestedPool] || !o.admits(p.intent, s) {
 			return false
 		}
-		if len(s.askAddrs) == 0 && len(wants) > 0 {
-			return hasFamiliesFor(p.in, s)
+		if len(s.requestedIPs) == 0 && len(wants) > 0 {
+			return hasFamiliesFor(p.intent, s)
 		}
 	}
-	if len(s.askAddrs) == 0 || len(wants) == 0 {
+	if len(s.requestedIPs) == 0 || len(wants) == 0 {
 		return true
 	}
-	if s.asksForWrongNumber() {
+	if s.requestsWrongCount() {
 		return false
 	}
-	for _, a := range s.askAddrs {
+	for _, a := range s.requestedIPs {
 		if !slices.Contains(wants, model.FamilyOf(a)) || !o.allows(s, a) || !o.inRequestedPool(s, a) {
 			return false
 		}
@@ -180,106 +185,106 @@ func (o *oracle) feasible(s *svcIntent) bool {
 	return true
 }
 
-// asksForWrongNumber reports whether the Service asks for more or fewer IPs than it has families. With
-// PreferDualStack, one is enough.
-func (in *svcIntent) asksForWrongNumber() bool {
-	return len(in.askAddrs) != len(in.wants()) && (in.policy != model.PreferDualStack || len(in.askAddrs) > 1)
+// requestsWrongCount reports whether the Service requests more or fewer IPs than it has families. With PreferDualStack,
+// one is enough.
+func (in *svcIntent) requestsWrongCount() bool {
+	return len(in.requestedIPs) != len(in.wantedFamilies()) &&
+		(in.policy != model.PreferDualStack || len(in.requestedIPs) > 1)
 }
 
 // hasFamiliesFor reports whether a pool has one of the families of s or, with RequireDualStack, all of them.
 func hasFamiliesFor(p *poolIntent, s *svcIntent) bool {
 	lacks := 0
-	for _, f := range s.wants() {
-		if !hasAny(p, f) {
+	for _, f := range s.wantedFamilies() {
+		if !hasFamily(p, f) {
 			lacks++
 		}
 	}
-	return lacks < len(s.wants()) && (lacks == 0 || s.policy != model.RequireDualStack)
+	return lacks < len(s.wantedFamilies()) && (lacks == 0 || s.policy != model.RequireDualStack)
 }
 
-// hasAny reports whether the pool has addresses of the family at all.
-func hasAny(p *poolIntent, f model.Family) bool {
-	for n := range last + 1 {
-		if p.gives(address(f, n)) {
+// hasFamily reports whether the pool has addresses of the family at all.
+func hasFamily(p *poolIntent, f model.Family) bool {
+	for n := range maxHost + 1 {
+		if p.provides(address(f, n)) {
 			return true
 		}
 	}
 	return false
 }
 
-// last is the highest number of an address in the model.
-const last = 19
+// maxHost is the highest host number in the model.
+const maxHost = 19
 
-// offered reports whether s could be given a if nobody had it.
-func (o *oracle) offered(s *svcIntent, a netip.Addr) bool {
-	if o.plainly(s, a) {
+// eligible reports whether s could be assigned a if it were free.
+func (o *oracle) eligible(s *svcIntent, a netip.Addr) bool {
+	if o.eligibleUnreserved(s, a) {
 		return true
 	}
-	takesReserved := o.mine(s, a) && !s.asks(a) && s.askPool == ""
+	takesReserved := o.reservedFor(s, a) && !s.requestsFamilyOf(a) && s.requestedPool == ""
 	return takesReserved && o.feasible(s) && o.allows(s, a)
 }
 
-// asks reports whether the Service asks for an address of the family of a.
-func (in *svcIntent) asks(a netip.Addr) bool {
-	return slices.ContainsFunc(in.askAddrs, func(b netip.Addr) bool { return b.Is4() == a.Is4() })
+// requestsFamilyOf reports whether the Service requests an IP in the same family as a.
+func (in *svcIntent) requestsFamilyOf(a netip.Addr) bool {
+	return slices.ContainsFunc(in.requestedIPs, func(b netip.Addr) bool { return b.Is4() == a.Is4() })
 }
 
-// plainly is offered without reservations.
-func (o *oracle) plainly(s *svcIntent, a netip.Addr) bool {
+// eligibleUnreserved is like eligible, but ignores reservations.
+func (o *oracle) eligibleUnreserved(s *svcIntent, a netip.Addr) bool {
 	if !o.allows(s, a) || !o.feasible(s) {
 		return false
 	}
-	p, _ := o.valid(a)
+	p, _ := o.validPoolOf(a)
 	switch {
-	case s.asks(a):
-		return slices.Contains(s.askAddrs, a)
-	case s.askPool != "":
-		return p.name == s.askPool
+	case s.requestsFamilyOf(a):
+		return slices.Contains(s.requestedIPs, a)
+	case s.requestedPool != "":
+		return p.name == s.requestedPool
 	}
 	return !p.manual
 }
 
-// mayTake reports whether a decision that takes a from s is right.
-func (o *oracle) mayTake(s svc, a netip.Addr) bool {
+// mayRevoke reports whether the controller is allowed to remove a from s.
+func (o *oracle) mayRevoke(s svc, a netip.Addr) bool {
 	have := assigned(s)
-	twin := slices.ContainsFunc(have, func(b netip.Addr) bool { return b != a && b.Is4() == a.Is4() })
+	duplicateFamily := slices.ContainsFunc(have, func(b netip.Addr) bool { return b != a && b.Is4() == a.Is4() })
 	switch {
 	case len(o.pools) == 0:
 		return false
-	case !slices.Contains(s.in.wants(), model.FamilyOf(a)) || twin || o.exchanges(s, a):
+	case !slices.Contains(s.intent.wantedFamilies(), model.FamilyOf(a)) || duplicateFamily || o.swapsForFormerIP(s, a):
 		return true
-	case !o.allows(s.in, a) && !o.shields(s, a):
+	case !o.allows(s.intent, a) && !o.retains(s, a):
 		return true
-	case o.feasible(s.in) && s.in.asks(a) && !slices.Contains(s.in.askAddrs, a):
+	case o.feasible(s.intent) && s.intent.requestsFamilyOf(a) && !slices.Contains(s.intent.requestedIPs, a):
 		return true
-	case o.feasible(s.in) && s.in.askPool != "" && !o.pools[s.in.askPool].in.gives(a):
-		return true
-	}
-	if changed(s) && !o.compatible(s, a, everybody) {
+	case o.feasible(s.intent) && s.intent.requestedPool != "" && !o.pools[s.intent.requestedPool].intent.provides(a):
 		return true
 	}
-	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		keeps := o.decided(t, a) && slices.Contains(assigned(t), a)
-		return first(t, s) && keeps && !mayShare(t.in, s.in)
+	if sharingChanged(s) && !o.compatible(s, a, allServices) {
+		return true
+	}
+	return slices.ContainsFunc(o.servicesByAge, func(t svc) bool {
+		keeps := o.planAssigns(t, a) && slices.Contains(assigned(t), a)
+		return takesPrecedence(t, s) && keeps && !mayShare(t.intent, s.intent)
 	})
 }
 
-// decided reports whether the plan lets t have a.
-func (o *oracle) decided(t svc, a netip.Addr) bool {
-	d := o.decisions[t.in.key()]
+// planAssigns reports whether the plan assigns a to t.
+func (o *oracle) planAssigns(t svc, a netip.Addr) bool {
+	d := o.decisions[t.intent.key()]
 	return d != nil && slices.Contains(d.Addresses, a)
 }
 
-// could lists the addresses of the family that s could be given, if only the
-// Services that satisfy before had what the plan lets them have.
-func (o *oracle) could(s svc, f model.Family, before func(t svc, a netip.Addr) bool) []netip.Addr {
-	if !slices.Contains(s.in.wants(), f) || !o.feasible(s.in) {
+// availableIPs lists the IPs of a family that s could get, counting only the planned assignments that satisfy before.
+func (o *oracle) availableIPs(s svc, f model.Family, before func(t svc, a netip.Addr) bool) []netip.Addr {
+	if !slices.Contains(s.intent.wantedFamilies(), f) || !o.feasible(s.intent) {
 		return nil
 	}
 	var out []netip.Addr
-	for n := range last + 1 {
+	for n := range maxHost + 1 {
 		a := address(f, n)
-		allowed := o.offered(s.in, a) && !o.promised(s.in, a) && o.room(s.in.ns, a, before)
+		allowed := o.eligible(s.intent, a) && !o.reservedForOthers(s.intent, a) && o.withinQuota(s.intent.ns, a, before)
 		if allowed && o.compatible(s, a, before) && !o.excluded(s, a, before) {
 			out = append(out, a)
 		}
@@ -287,15 +292,15 @@ func (o *oracle) could(s svc, f model.Family, before func(t svc, a netip.Addr) b
 	return out
 }
 
-// excluded reports whether the plan gives a to another Service that satisfies counts, and that s may not join.
+// excluded reports whether the plan assigns a to another Service that satisfies counts and cannot share with s.
 func (o *oracle) excluded(s svc, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
-	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		otherHasIt := t.uid() != s.uid() && o.decided(t, a) && counts(t, a)
-		return otherHasIt && (!mayShare(t.in, s.in) || o.onlyKept(t, a))
+	return slices.ContainsFunc(o.servicesByAge, func(t svc) bool {
+		otherHasIt := t.uid() != s.uid() && o.planAssigns(t, a) && counts(t, a)
+		return otherHasIt && (!mayShare(t.intent, s.intent) || o.retainedFromFrozenPool(t, a))
 	})
 }
 
-// onlyKept reports whether t has a because of a frozen pool: nobody may join.
-func (o *oracle) onlyKept(t svc, a netip.Addr) bool {
-	return !o.allows(t.in, a) && !o.unsure(t.in, a)
+// retainedFromFrozenPool reports whether t has a only because its pool is frozen. No other Service may join such an IP.
+func (o *oracle) retainedFromFrozenPool(t svc, a netip.Addr) bool {
+	return !o.allows(t.intent, a) && !o.admissionUnknown(t.intent, a)
 }

@@ -13,29 +13,28 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// What must hold of reservations and quotas. Whoever asks here what a namespace
-// holds of a pool gets one of two answers, because an address may be kept from
-// one pool while another one contains it: all that may count, to say that there
-// certainly is room; or only what certainly counts, to say that there is none.
+// Invariants of reservations and quotas. A Service may retain an IP from one pool while another pool contains it, so
+// quota usage has two bounds. The upper bound proves that a namespace is within its quota, and the lower bound (certain
+// = true) proves that the quota is exhausted.
 
 // holder returns the reservation that holds a after the plan.
-func (o *oracle) holder(a netip.Addr) *resvIntent { return o.holders[a] }
+func (o *oracle) holder(a netip.Addr) *reservationIntent { return o.holders[a] }
 
-// mine reports whether a is reserved for s.
-func (o *oracle) mine(s *svcIntent, a netip.Addr) bool {
+// reservedFor reports whether a is reserved for s.
+func (o *oracle) reservedFor(s *svcIntent, a netip.Addr) bool {
 	in := o.holder(a)
 	return in != nil && in.admits(s)
 }
 
-// promised reports whether a is reserved for others than s.
-func (o *oracle) promised(s *svcIntent, a netip.Addr) bool {
+// reservedForOthers reports whether a is reserved, but not for s.
+func (o *oracle) reservedForOthers(s *svcIntent, a netip.Addr) bool {
 	in := o.holder(a)
 	return in != nil && !in.admits(s)
 }
 
-// count returns what a namespace holds of a pool after the plan, its Services
-// only as far as they satisfy counts.
-func (o *oracle) count(
+// quotaUsage returns the IPs of a pool that the plan reserves for a namespace, or assigns to those of its Services that
+// satisfy counts.
+func (o *oracle) quotaUsage(
 	ns string,
 	p *poolIntent,
 	f model.Family,
@@ -43,9 +42,9 @@ func (o *oracle) count(
 	counts func(t svc, a netip.Addr) bool,
 ) map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
-	for _, t := range o.ages {
-		d := o.decisions[t.in.key()]
-		if d == nil || t.in.ns != ns {
+	for _, t := range o.servicesByAge {
+		d := o.decisions[t.intent.key()]
+		if d == nil || t.intent.ns != ns {
 			continue
 		}
 		for i, a := range d.Addresses {
@@ -55,7 +54,7 @@ func (o *oracle) count(
 		}
 	}
 	for a, in := range o.holders {
-		q, ok := o.valid(a)
+		q, ok := o.validPoolOf(a)
 		inPool := ok && q == p
 		if inPool && in.ns == ns && model.FamilyOf(a) == f {
 			out[a] = true
@@ -64,9 +63,9 @@ func (o *oracle) count(
 	return out
 }
 
-// isFrom reports whether the i-th IP of a decision is from the pool for certain, or may be.
+// isFrom reports whether the i-th IP of a decision may be from the pool or, if certain is set, definitely is.
 func (o *oracle) isFrom(p *poolIntent, d *ipam.Decision, i int, certain bool) bool {
-	containing, _ := o.valid(d.Addresses[i])
+	containing, _ := o.validPoolOf(d.Addresses[i])
 	pools := d.Pools
 	if len(pools) == len(d.Addresses) {
 		pools = pools[i : i+1]
@@ -78,86 +77,85 @@ func (o *oracle) isFrom(p *poolIntent, d *ipam.Decision, i int, certain bool) bo
 	return containing == p || named
 }
 
-func everybody(svc, netip.Addr) bool { return true }
+func allServices(svc, netip.Addr) bool { return true }
 
-// room reports whether a namespace certainly may hold a.
-func (o *oracle) room(ns string, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
-	p, _ := o.valid(a)
-	limit := p.limit(ns, o.namespaces[ns].in, model.FamilyOf(a))
+// withinQuota reports whether the namespace's quota definitely allows it to hold a.
+func (o *oracle) withinQuota(ns string, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
+	p, _ := o.validPoolOf(a)
+	limit := p.limit(ns, o.namespaces[ns].intent, model.FamilyOf(a))
 	if limit < 0 {
 		return true
 	}
-	return o.count(ns, p, model.FamilyOf(a), true, counts)[a] ||
-		len(o.count(ns, p, model.FamilyOf(a), false, counts)) < limit
+	return o.quotaUsage(ns, p, model.FamilyOf(a), true, counts)[a] ||
+		len(o.quotaUsage(ns, p, model.FamilyOf(a), false, counts)) < limit
 }
 
-// spent reports whether the quota for addresses of the pool may have no room, or
-// has none for certain.
-func (o *oracle) spent(ns string, p *poolIntent, f model.Family, certain bool) bool {
-	limit := p.limit(ns, o.namespaces[ns].in, f)
-	return limit >= 0 && len(o.count(ns, p, f, certain, everybody)) >= limit
+// quotaExhausted reports whether the quota may be exhausted or, if certain is set, definitely is.
+func (o *oracle) quotaExhausted(ns string, p *poolIntent, f model.Family, certain bool) bool {
+	limit := p.limit(ns, o.namespaces[ns].intent, f)
+	return limit >= 0 && len(o.quotaUsage(ns, p, f, certain, allServices)) >= limit
 }
 
-// open reports whether the namespace may have a of the pool reserved. One that
-// is not known may have any labels.
-func (o *oracle) open(p *poolIntent, in *resvIntent, a netip.Addr) bool {
-	return p.gives(a) && (o.namespaces[in.ns].in == nil || o.openTo(p, in.ns))
+// reservable reports whether the reservation may hold a from the pool. An uncached namespace might match any selector.
+func (o *oracle) reservable(p *poolIntent, in *reservationIntent, a netip.Addr) bool {
+	return p.provides(a) && (o.namespaces[in.ns].intent == nil || o.admitsNamespace(p, in.ns))
 }
 
-func (o *oracle) openTo(p *poolIntent, ns string) bool {
-	if p.pin == nil {
+func (o *oracle) admitsNamespace(p *poolIntent, ns string) bool {
+	if p.allocateTo == nil {
 		return true
 	}
-	namespacesOnly := &poolIntent{pin: &pinIntent{namespaces: p.pin.namespaces, nsTiers: p.pin.nsTiers}}
-	return namespacesOnly.admits(&svcIntent{ns: ns}, o.namespaces[ns].in)
+	namespacesOnly := &poolIntent{allocateTo: &allocationIntent{namespaces: p.allocateTo.namespaces,
+		nsTiers: p.allocateTo.nsTiers}}
+	return namespacesOnly.admits(&svcIntent{ns: ns}, o.namespaces[ns].intent)
 }
 
 // stillAllowed reports whether the configuration allows the reservation to hold
 // on to a.
-func (o *oracle) stillAllowed(v resv, a netip.Addr) bool {
-	in := v.in
-	p, ok := o.valid(a)
+func (o *oracle) stillAllowed(v storedReservation, a netip.Addr) bool {
+	in := v.intent
+	p, ok := o.validPoolOf(a)
 	if in.pool == "" {
-		return slices.Contains(in.addrs, a) && (!ok || o.open(p, in, a))
+		return slices.Contains(in.addrs, a) && (!ok || o.reservable(p, in, a))
 	}
 	n := 0
-	for _, b := range recorded(v) {
+	for _, b := range reservedIPs(v) {
 		if model.FamilyOf(b) == model.FamilyOf(a) {
 			n++
 		}
 	}
-	if n > in.n[row(model.FamilyOf(a))] {
-		return false // some have to go
+	if n > in.counts[familyIndex(model.FamilyOf(a))] {
+		return false // it must release some IPs
 	}
-	named := o.pools[in.pool].in
+	named := o.pools[in.pool].intent
 	if named == nil || o.frozen[in.pool] {
 		return true
 	}
-	return ok && p == named && o.open(p, in, a)
+	return ok && p == named && o.reservable(p, in, a)
 }
 
-// free reports whether nobody has a or keeps it.
+// free reports whether a is neither assigned nor reserved.
 func (o *oracle) free(a netip.Addr) bool {
-	return o.holder(a) == nil && !slices.ContainsFunc(o.ages, func(t svc) bool { return o.decided(t, a) })
+	return o.holder(a) == nil && !slices.ContainsFunc(o.servicesByAge, func(t svc) bool { return o.planAssigns(t, a) })
 }
 
-// freeIn reports whether the pool gives out a, and nobody has it or keeps it.
+// freeIn reports whether a is a free IP of the pool.
 func (o *oracle) freeIn(p *poolIntent, a netip.Addr) bool {
-	containing, _ := o.valid(a)
-	return containing == p && p.gives(a) && o.free(a)
+	containing, _ := o.validPoolOf(a)
+	return containing == p && p.provides(a) && o.free(a)
 }
 
-// abroad reports whether a Service of another namespace has a, or had it and may come back.
-func (o *oracle) abroad(ns string, a netip.Addr) bool {
-	return slices.ContainsFunc(o.ages, func(t svc) bool { return t.in.ns != ns && o.decided(t, a) }) ||
+// usedByOtherNamespace reports whether a is assigned to, or remembered for, a Service in another namespace.
+func (o *oracle) usedByOtherNamespace(ns string, a netip.Addr) bool {
+	return slices.ContainsFunc(o.servicesByAge, func(t svc) bool { return t.intent.ns != ns && o.planAssigns(t, a) }) ||
 		slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
 			return m.Key.Namespace != ns && slices.Contains(m.Addresses, a)
 		})
 }
 
-// checkReserving: a reservation keeps what it has, and gets what it can, but nothing that
+// checkPlannedReservations checks that each reservation keeps its IPs and acquires the available ones, but none that
 // another namespace uses.
-func (w *world) checkReserving(o *oracle) {
+func (w *world) checkPlannedReservations(o *oracle) {
 	seen := map[netip.Addr]bool{}
 	for _, h := range o.plan.Reservations {
 		for _, a := range h.Addresses {
@@ -171,59 +169,59 @@ func (w *world) checkReserving(o *oracle) {
 		return
 	}
 	for _, v := range values(o.reservations) {
-		w.checkHolding(o, v)
-		w.checkShort(o, v.in)
+		w.checkReservedIPs(o, v)
+		w.checkReservationFilled(o, v.intent)
 	}
 }
 
-// checkHolding is checkReserving for one reservation.
-func (w *world) checkHolding(o *oracle, v resv) {
-	for _, a := range recorded(v) {
-		if o.holder(a) == nil && o.stillAllowed(v, a) && !o.abroad(v.in.ns, a) {
-			w.fail("reservation %s does not hold %s any longer", v.in.key(), a)
+// checkReservedIPs checks the IPs that the plan reserves for v.
+func (w *world) checkReservedIPs(o *oracle, v storedReservation) {
+	for _, a := range reservedIPs(v) {
+		if o.holder(a) == nil && o.stillAllowed(v, a) && !o.usedByOtherNamespace(v.intent.ns, a) {
+			w.fail("reservation %s no longer holds %s", v.intent.key(), a)
 		}
 	}
-	for _, a := range v.in.addrs {
-		p, ok := o.valid(a)
-		available := ok && o.holder(a) == nil && o.open(p, v.in, a)
-		if available && o.room(v.in.ns, a, everybody) &&
-			!o.abroad(v.in.ns, a) {
-			w.fail("reservation %s does not hold %s", v.in.key(), a)
+	for _, a := range v.intent.addrs {
+		p, ok := o.validPoolOf(a)
+		available := ok && o.holder(a) == nil && o.reservable(p, v.intent, a)
+		if available && o.withinQuota(v.intent.ns, a, allServices) &&
+			!o.usedByOtherNamespace(v.intent.ns, a) {
+			w.fail("reservation %s does not hold %s", v.intent.key(), a)
 		}
 	}
 	for a, in := range o.holders {
-		if in == v.in && o.abroad(in.ns, a) && !slices.Contains(recorded(v), a) {
+		if in == v.intent && o.usedByOtherNamespace(in.ns, a) && !slices.Contains(reservedIPs(v), a) {
 			w.fail("reservation %s holds %s, which another namespace uses", in.key(), a)
 		}
 	}
 }
 
-// checkShort: a reservation does not go short while there are free addresses.
-func (w *world) checkShort(o *oracle, in *resvIntent) {
-	p := o.pools[in.pool].in
-	if p == nil || o.frozen[in.pool] || !o.openTo(p, in.ns) {
+// checkReservationFilled checks that a reservation gets as many IPs as it requests while the pool has free ones.
+func (w *world) checkReservationFilled(o *oracle, in *reservationIntent) {
+	p := o.pools[in.pool].intent
+	if p == nil || o.frozen[in.pool] || !o.admitsNamespace(p, in.ns) {
 		return
 	}
 	for _, f := range []model.Family{model.IPv4, model.IPv6} {
-		if o.holding(in, f) >= in.n[row(f)] {
+		if o.reservedCount(in, f) >= in.counts[familyIndex(f)] {
 			continue
 		}
-		for n := range last + 1 {
+		for n := range maxHost + 1 {
 			a := address(f, n)
-			if o.freeIn(p, a) && o.room(in.ns, a, everybody) && !o.mayComeBack(a) {
-				w.fail("reservation %s is short, although %s is free", in.key(), a)
+			if o.freeIn(p, a) && o.withinQuota(in.ns, a, allServices) && !o.isRemembered(a) {
+				w.fail("reservation %s holds too few IPs, although %s is free", in.key(), a)
 			}
 		}
 	}
 }
 
-// mayComeBack reports whether a Service that is gone may come back for a.
-func (o *oracle) mayComeBack(a netip.Addr) bool {
+// isRemembered reports whether a is remembered for a deleted or displaced Service.
+func (o *oracle) isRemembered(a netip.Addr) bool {
 	return slices.ContainsFunc(o.remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) })
 }
 
-// holding counts what a reservation holds after the plan.
-func (o *oracle) holding(in *resvIntent, f model.Family) int {
+// reservedCount returns how many IPs of a family the plan reserves for a reservation.
+func (o *oracle) reservedCount(in *reservationIntent, f model.Family) int {
 	n := 0
 	for a, r := range o.holders {
 		if r == in && model.FamilyOf(a) == f {
@@ -233,10 +231,10 @@ func (o *oracle) holding(in *resvIntent, f model.Family) int {
 	return n
 }
 
-// checkQuotas: no plan exceeds a quota by something new.
+// checkQuotas checks that no new assignment or reservation exceeds a quota.
 func (w *world) checkQuotas(o *oracle) {
-	for i := range o.list {
-		p := o.list[i].in
+	for i := range o.poolsByAge {
+		p := o.poolsByAge[i].intent
 		if o.frozen[p.name] || len(p.quotas) == 0 {
 			continue
 		}
@@ -250,112 +248,117 @@ func (w *world) checkQuotas(o *oracle) {
 
 // checkQuota is checkQuotas for one namespace, pool and family.
 func (w *world) checkQuota(o *oracle, ns string, p *poolIntent, f model.Family) {
-	limit := p.limit(ns, o.namespaces[ns].in, f)
-	has := o.count(ns, p, f, true, everybody)
+	limit := p.limit(ns, o.namespaces[ns].intent, f)
+	has := o.quotaUsage(ns, p, f, true, allServices)
 	if limit < 0 || len(has) <= limit {
 		return
 	}
 	for a := range has {
-		if !o.had(ns, a) {
-			w.fail("quota exceeded: %s gets %s, and holds %d of pool %s, more than %d", ns, a, len(has),
+		if !o.heldBefore(ns, a) {
+			w.fail("quota exceeded: %s was assigned %s and holds %d IPs of pool %s, want at most %d", ns, a, len(has),
 				p.name, limit)
 		}
 	}
 }
 
-// had reports whether the namespace held a before the plan.
-func (o *oracle) had(ns string, a netip.Addr) bool {
-	return slices.ContainsFunc(o.ages, func(t svc) bool { return t.in.ns == ns && slices.Contains(assigned(t), a) }) ||
+// heldBefore reports whether the namespace held a before the plan.
+func (o *oracle) heldBefore(ns string, a netip.Addr) bool {
+	return slices.ContainsFunc(o.servicesByAge, func(t svc) bool {
+		return t.intent.ns == ns && slices.Contains(assigned(t), a)
+	}) ||
 		o.wasReserved(ns, a)
 }
 
 func (o *oracle) wasReserved(ns string, a netip.Addr) bool {
-	return slices.ContainsFunc(values(o.reservations), func(v resv) bool {
-		return v.in.ns == ns && slices.Contains(recorded(v), a)
+	return slices.ContainsFunc(values(o.reservations), func(v storedReservation) bool {
+		return v.intent.ns == ns && slices.Contains(reservedIPs(v), a)
 	})
 }
 
-// checkPromises judges that a has been given to s, decided on o, by what the
-// API server has now.
-func (w *world) checkPromises(o *oracle, s svc, a netip.Addr) {
-	if o.promised(s.in, a) {
-		w.fail("%s gets %s, which is reserved for others", s.in.key(), a)
+// checkReservationsRespected checks the assignment of a to s, planned from o, against the current reservations in the
+// API server.
+func (w *world) checkReservationsRespected(o *oracle, s svc, a netip.Addr) {
+	if o.reservedForOthers(s.intent, a) {
+		w.fail("%s was assigned %s, which is reserved for others", s.intent.key(), a)
 	}
 	for _, v := range w.reservations.sorted() {
-		seen := o.reservations[v.in.key()]
-		if in := o.holder(a); in != nil && in != seen.in {
-			continue // it was about to give it up when its user changed his mind
+		seen := o.reservations[v.intent.key()]
+		if in := o.holder(a); in != nil && in != seen.intent {
+			continue // the reservation was about to release the IP when the user reverted the edit
 		}
-		knownAndRecorded := seen.in == v.in && slices.Contains(recorded(v), a) && slices.Contains(recorded(seen), a)
-		if knownAndRecorded && o.stillAllowed(seen, a) && !v.in.admits(s.in) {
-			w.fail("%s gets %s, which reservation %s has recorded", s.in.key(), a, v.in.key())
+		knownAndRecorded := seen.intent == v.intent && slices.Contains(reservedIPs(v), a) &&
+			slices.Contains(reservedIPs(seen), a)
+		if knownAndRecorded && o.stillAllowed(seen, a) && !v.intent.admits(s.intent) {
+			w.fail("%s was assigned %s, which is in the status of reservation %s", s.intent.key(), a, v.intent.key())
 		}
 	}
 }
 
-// countSpent counts quotas that are used up.
-func (w *world) countSpent(o *oracle) {
-	for i := range o.list {
+// countExhaustedQuotas counts quotas that are used up.
+func (w *world) countExhaustedQuotas(o *oracle) {
+	for i := range o.poolsByAge {
 		for _, ns := range nsNames() {
 			for _, f := range []model.Family{model.IPv4, model.IPv6} {
-				p := o.list[i].in
-				if n := len(o.count(ns, p, f, true, everybody)); n > 0 && n == p.limit(ns, o.namespaces[ns].in, f) {
-					w.seen["converged at the limit of a quota"]++
+				p := o.poolsByAge[i].intent
+				if n := len(o.quotaUsage(ns, p, f, true, allServices)); n > 0 &&
+					n == p.limit(ns, o.namespaces[ns].intent, f) {
+					w.covered["converged at the limit of a quota"]++
 				}
 			}
 		}
 	}
 }
 
-// checkReservation judges a reservation in a converged cluster.
-func (w *world) checkReservation(o *oracle, v resv) {
-	seen, ok := o.reservations[v.in.key()]
+// checkReservationStatus checks the status of a reservation in a converged cluster.
+func (w *world) checkReservationStatus(o *oracle, v storedReservation) {
+	seen, ok := o.reservations[v.intent.key()]
 	if !ok || seen.version() != v.version() {
-		w.fail("reservation %s has not been seen as it is", v.in.key())
+		w.fail("the leader has not observed the latest version of reservation %s", v.intent.key())
 		return
 	}
 	waits := false
 	held := v.obj.Status.Addresses
 	for i := range held {
 		a := netip.MustParseAddr(held[i].Address)
-		if o.holder(a) != seen.in {
-			w.fail("reservation %s says that it holds %s", v.in.key(), a)
+		if o.holder(a) != seen.intent {
+			w.fail("reservation %s reports %s, which it does not hold", v.intent.key(), a)
 		}
 		state, users := w.usageOf(v, a)
 		waits = waits || state == v1alpha1.ReservedWaiting
 		if state == v1alpha1.ReservedInUse {
-			w.seen["reserved and in use"]++
+			w.covered["reserved and in use"]++
 		}
 		if held[i].State != state || !slices.Equal(held[i].UsedBy, users) {
-			w.fail("reservation %s: %s is %s by %v, but says %s by %v", v.in.key(), a, state, users, held[i].State,
+			w.fail("reservation %s: %s is %s by %v, but the status reports %s by %v",
+				v.intent.key(), a, state, users, held[i].State,
 				held[i].UsedBy)
 		}
 	}
-	if n := o.holding(v.in, model.IPv4) + o.holding(v.in, model.IPv6); n != len(held) {
-		w.fail("reservation %s holds %d addresses, and says %d", v.in.key(), n, len(held))
+	if n := o.reservedCount(v.intent, model.IPv4) + o.reservedCount(v.intent, model.IPv6); n != len(held) {
+		w.fail("reservation %s holds %d IPs, but reports %d", v.intent.key(), n, len(held))
 	}
 	i := slices.IndexFunc(v.obj.Status.Conditions, isValid)
 	if i < 0 || v.obj.Status.Conditions[i].Message == "" {
-		w.fail("reservation %s has no reason", v.in.key())
+		w.fail("reservation %s has no reason", v.intent.key())
 		return
 	}
 	c := v.obj.Status.Conditions[i]
-	w.seen[c.Reason]++
-	if len(o.pools) > 0 && !o.holdsFor(v.in, reason.Code(c.Reason), len(held), waits) {
-		w.fail("reservation %s: the reason %s is not true: %s", v.in.key(), c.Reason, c.Message)
+	w.covered[c.Reason]++
+	if len(o.pools) > 0 && !o.reservationReasonApplies(v.intent, reason.Code(c.Reason), len(held), waits) {
+		w.fail("reservation %s: reason %s does not apply: %s", v.intent.key(), c.Reason, c.Message)
 	}
 }
 
 // usageOf returns the state that a reserved IP should have, and the Services that use it.
-func (w *world) usageOf(v resv, a netip.Addr) (v1alpha1.ReservedState, []string) {
+func (w *world) usageOf(v storedReservation, a netip.Addr) (v1alpha1.ReservedState, []string) {
 	var users []string
 	state := v1alpha1.ReservedFree
 	for _, t := range w.services.sorted() {
 		if !slices.Contains(assigned(t), a) {
 			continue
 		}
-		users = append(users, t.in.key())
-		if v.in.admits(t.in) {
+		users = append(users, t.intent.key())
+		if v.intent.admits(t.intent) {
 			state = v1alpha1.ReservedInUse
 		} else if state == v1alpha1.ReservedFree {
 			state = v1alpha1.ReservedWaiting
@@ -364,13 +367,13 @@ func (w *world) usageOf(v resv, a netip.Addr) (v1alpha1.ReservedState, []string)
 	return state, users
 }
 
-// holdsFor reports whether what the reason of a reservation says is so.
-func (o *oracle) holdsFor(in *resvIntent, code reason.Code, held int, waits bool) bool {
-	p := o.pools[in.pool].in
+// reservationReasonApplies reports whether a reason is accurate for a reservation.
+func (o *oracle) reservationReasonApplies(in *reservationIntent, code reason.Code, held int, waits bool) bool {
+	p := o.pools[in.pool].intent
 	anyNamed := func(ok func(a netip.Addr) bool) bool { return slices.ContainsFunc(in.addrs, ok) }
 	short := func(ok func(f model.Family) bool) bool {
 		return slices.ContainsFunc([]model.Family{model.IPv4, model.IPv6}, func(f model.Family) bool {
-			return p != nil && o.holding(in, f) < in.n[row(f)] && ok(f)
+			return p != nil && o.reservedCount(in, f) < in.counts[familyIndex(f)] && ok(f)
 		})
 	}
 	switch code {
@@ -381,38 +384,38 @@ func (o *oracle) holdsFor(in *resvIntent, code reason.Code, held int, waits bool
 	case reason.UnknownReference:
 		return in.pool != "" && p == nil
 	case reason.AddressOutsidePool:
-		poolClosed := p != nil && (o.frozen[in.pool] || !o.openTo(p, in.ns))
+		poolClosed := p != nil && (o.frozen[in.pool] || !o.admitsNamespace(p, in.ns))
 		return poolClosed || anyNamed(func(a netip.Addr) bool {
-			q, ok := o.valid(a)
-			return !ok || !o.open(q, in, a)
+			q, ok := o.validPoolOf(a)
+			return !ok || !o.reservable(q, in, a)
 		})
 	case reason.ReservedByOther:
 		return anyNamed(func(a netip.Addr) bool { return o.holder(a) != nil && o.holder(a) != in })
 	case reason.UsedByOther:
-		return anyNamed(func(a netip.Addr) bool { return o.abroad(in.ns, a) })
+		return anyNamed(func(a netip.Addr) bool { return o.usedByOtherNamespace(in.ns, a) })
 	case reason.ReservationQuota:
-		return short(func(f model.Family) bool { return o.spent(in.ns, p, f, false) }) ||
+		return short(func(f model.Family) bool { return o.quotaExhausted(in.ns, p, f, false) }) ||
 			anyNamed(func(a netip.Addr) bool {
-				q, ok := o.valid(a)
-				return ok && o.spent(in.ns, q, model.FamilyOf(a), false)
+				q, ok := o.validPoolOf(a)
+				return ok && o.quotaExhausted(in.ns, q, model.FamilyOf(a), false)
 			})
 	case reason.ReservationShort:
-		return short(func(f model.Family) bool { return !o.spent(in.ns, p, f, true) })
+		return short(func(f model.Family) bool { return !o.quotaExhausted(in.ns, p, f, true) })
 	}
 	return false
 }
 
-// overQuota: s lacks an address of the family that only the quota keeps it from.
+// overQuota reports whether a quota may be all that prevents s from getting an IP of the family.
 func (o *oracle) overQuota(s *svcIntent, f model.Family) bool {
-	for n := range last + 1 {
+	for n := range maxHost + 1 {
 		a := address(f, n)
-		p, ok := o.valid(a)
-		available := ok && o.plainly(s, a) && !o.promised(s, a)
-		if available && o.spent(s.ns, p, f, false) {
+		p, ok := o.validPoolOf(a)
+		available := ok && o.eligibleUnreserved(s, a) && !o.reservedForOthers(s, a)
+		if available && o.quotaExhausted(s.ns, p, f, false) {
 			return true
 		}
 	}
 	return false
 }
 
-var isValid = conditionOf(api.ConditionValid)
+var isValid = hasType(api.ConditionValid)

@@ -22,59 +22,58 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// A replica of the controller in the model: the pure chain of the product
-// between a cache that lags and a writer that is slow and meets errors.
+// A model replica runs the controller's real planning code between a lagging cache and a slow, unreliable writer.
 
-// cache is one kind as a replica sees it: some prefix of the events, which has
-// all that the replica has written (kube.Cache.List).
+// cache is a replica's copy of one kind. It reflects a prefix of the event log that includes the replica's own writes,
+// like kube.Cache.List.
 type cache[T versioned] struct {
-	at   int // events seen
-	have map[string]T
+	position int // number of events applied
+	objects  map[string]T
 }
 
-// see takes up to n more events.
-func (c *cache[T]) see(t *table[T], n int) {
-	if c.have == nil {
-		c.have = map[string]T{}
+// advance applies up to n more events.
+func (c *cache[T]) advance(t *table[T], n int) {
+	if c.objects == nil {
+		c.objects = map[string]T{}
 	}
-	for ; n > 0 && c.at < len(t.log); n-- {
-		e := t.log[c.at]
-		c.at++
-		if e.gone {
-			delete(c.have, e.key)
+	for ; n > 0 && c.position < len(t.log); n-- {
+		e := t.log[c.position]
+		c.position++
+		if e.deleted {
+			delete(c.objects, e.key)
 		} else {
-			c.have[e.key] = e.val
+			c.objects[e.key] = e.val
 		}
 	}
 }
 
-func (c *cache[T]) behind(t *table[T]) int { return len(t.log) - c.at }
+func (c *cache[T]) lag(t *table[T]) int { return len(t.log) - c.position }
 
-// wait takes events until it has seen this version.
-func (c *cache[T]) wait(t *table[T], v T) {
-	for c.at < len(t.log) && (c.at == 0 || t.log[c.at-1].val.version() < v.version()) {
-		c.see(t, 1)
+// advanceTo applies events until the cache has reached the version of v.
+func (c *cache[T]) advanceTo(t *table[T], v T) {
+	for c.position < len(t.log) && (c.position == 0 || t.log[c.position-1].val.version() < v.version()) {
+		c.advance(t, 1)
 	}
 }
 
-func (c *cache[T]) read() map[string]T { return maps.Clone(c.have) }
+func (c *cache[T]) read() map[string]T { return maps.Clone(c.objects) }
 
-// view is what a plan was made from, and the plan.
+// view is a plan together with its inputs.
 type view struct {
 	services   map[string]svc
 	pools      map[string]pool
-	namespaces map[string]nsp
-	// reservations and what follows is about Services that are not there.
-	reservations map[string]resv
+	namespaces map[string]storedNamespace
+	// These set IPs aside for Services that may not exist.
+	reservations map[string]storedReservation
 	remembered   []model.Remembered
-	known        map[string]departure
+	deletions    map[string]deletion
 
 	decisions map[string]*ipam.Decision
 	plan      ipam.Result
 	oracle    *oracle
 }
 
-func (r *view) objects(states map[string]stat) snapshot.Objects {
+func (r *view) objects(states map[string]storedState) snapshot.Objects {
 	var o snapshot.Objects
 	for _, s := range values(r.services) {
 		o.Services = append(o.Services, s.obj)
@@ -98,74 +97,74 @@ type replica struct {
 	name       string
 	services   cache[svc]
 	pools      cache[pool]
-	namespaces cache[nsp]
-	states     cache[stat]
+	namespaces cache[storedNamespace]
+	states     cache[storedState]
 
-	reservations cache[resv]
+	reservations cache[storedReservation]
 	memory       controller.Memory
-	before       map[string]svc       // what it read the last time
-	departures   map[string]departure // Services that it knows to be gone
-	told         map[string]departure // what it would store
+	previous     map[string]svc      // the Services of the previous view
+	deletions    map[string]deletion // observed or inherited
+	toPersist    map[string]deletion // the deletions that the next journal commit stores
 
-	leads    bool // as far as it knows
+	leading  bool // it believes that it is the leader
 	journal  *journal.Journal
 	store    *journalStore
 	caughtUp bool
-	lost     bool // it does not lead any more, and knows
+	deposed  bool // it has detected that another replica holds the journal
 
-	basis    *view
-	pending  []status.Write
-	recorded bool           // the journal knows of pending
-	waiting  map[string]int // reconciles that an object is left alone after an error
+	lastView  *view
+	pending   []status.Write
+	journaled bool           // the pending writes are in the journal
+	backoff   map[string]int // reconciles to skip for each object after an error
 }
 
-// parallel is how many writes are in flight at once.
-const parallel = 16
+// maxInFlight is how many writes are in flight at once.
+const maxInFlight = 16
 
-// newReplica is a started process: its first lists are complete.
+// newReplica returns a newly started replica with synced caches.
 func newReplica(name string, w *world) *replica {
-	r := &replica{name: name, waiting: map[string]int{}}
-	r.store = &journalStore{world: w, where: "everybody's "}
-	if w.fence {
-		r.store.where = fmt.Sprint("start ", w.starts, " ")
+	r := &replica{name: name, backoff: map[string]int{}}
+	r.store = &journalStore{world: w, keyPrefix: "shared "}
+	if w.privateJournals {
+		r.store.keyPrefix = fmt.Sprint("start ", w.starts, " ")
 	}
-	r.journal = journal.New(r.store, home, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
-	r.memory = controller.NewMemory(window, r.journal)
-	r.departures = map[string]departure{}
-	if w.store {
-		r.memory = controller.NewMemory(window, nullStore{})
+	r.journal = journal.New(r.store, heraldNamespace, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
+	r.memory = controller.NewMemory(retention, r.journal)
+	r.deletions = map[string]deletion{}
+	if w.skipPersistDeleted {
+		r.memory = controller.NewMemory(retention, nullStore{})
 	}
 	r.catchUp(&w.apiServer)
 	return r
 }
 
 func (r *replica) catchUp(a *apiServer) {
-	r.services.see(&a.services, r.services.behind(&a.services))
-	r.pools.see(&a.pools, r.pools.behind(&a.pools))
-	r.namespaces.see(&a.namespaces, r.namespaces.behind(&a.namespaces))
-	r.states.see(&a.states, r.states.behind(&a.states))
-	r.reservations.see(&a.reservations, r.reservations.behind(&a.reservations))
+	r.services.advance(&a.services, r.services.lag(&a.services))
+	r.pools.advance(&a.pools, r.pools.lag(&a.pools))
+	r.namespaces.advance(&a.namespaces, r.namespaces.lag(&a.namespaces))
+	r.states.advance(&a.states, r.states.lag(&a.states))
+	r.reservations.advance(&a.reservations, r.reservations.lag(&a.reservations))
 }
 
-// takeOver makes one step on the way to the first plan, as kube.Writer.TakeOver
-// and kube.Cache.CatchUp do, and reports whether there was one.
-func (r *replica) takeOver(w *world, d dice) bool {
+// takeOver performs one step of becoming the leader, like kube.Writer.TakeOver and kube.Cache.CatchUp. It returns false
+// if no step was left.
+func (r *replica) takeOver(w *world, d randomizer) bool {
 	switch {
 	case r.caughtUp:
 		return false
 	case !r.journal.Taken():
-		r.store.fate = w.fate(d)
+		r.store.delivery = w.randomDelivery(d)
 		if err := r.journal.Take(context.Background()); err == nil {
-			w.tell("%s has the journal, with %d writes", r.name, len(r.journal.Open()))
-			r.inherits(w)
+			w.tracef("%s acquires the journal, with %d open writes", r.name, len(r.journal.Open()))
+			r.inheritDeletions(w)
 			for _, e := range r.journal.Open() {
-				if w.forget {
+				if w.ignoreJournal {
 					r.journal.Close(e.UID, e.Version)
 				}
 			}
 		}
 	default:
-		if !w.without.catchUp {
+		if !w.mutations.skipCacheSync {
 			r.catchUp(&w.apiServer)
 		}
 		r.caughtUp = true
@@ -173,11 +172,10 @@ func (r *replica) takeOver(w *world, d dice) bool {
 	return true
 }
 
-// look finds out what has become of writes that were not answered, as
-// kube.Writer.ResolveInFlight does.
-func (r *replica) look(w *world) {
+// resolveInFlight determines the outcome of writes that got no response, like kube.Writer.ResolveInFlight.
+func (r *replica) resolveInFlight(w *world) {
 	for _, e := range r.journal.Open() {
-		if w.without.look {
+		if w.mutations.skipResolveInFlight {
 			r.journal.Close(e.UID, e.Version)
 			continue
 		}
@@ -187,19 +185,19 @@ func (r *replica) look(w *world) {
 		}
 		r.journal.Close(e.UID, e.Version)
 		if ok && live.uid() == e.UID {
-			r.services.wait(&w.services, live)
+			r.services.advanceTo(&w.services, live)
 		}
 	}
 }
 
-// decide plans from what the replica sees. most bounds the writes of a reconcile.
-func (r *replica) decide(w *world, most int, d dice) {
-	if len(r.pending) > 0 || r.lost || r.takeOver(w, d) {
+// plan makes a plan from the replica's caches, and queues up to maxWrites writes.
+func (r *replica) plan(w *world, maxWrites int, d randomizer) {
+	if len(r.pending) > 0 || r.deposed || r.takeOver(w, d) {
 		return // a reconcile ends before the next one begins
 	}
 	var open []status.InFlight
 	if r.journal != nil {
-		r.look(w)
+		r.resolveInFlight(w)
 		for _, e := range r.journal.Open() {
 			open = append(open, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 		}
@@ -212,15 +210,15 @@ func (r *replica) decide(w *world, most int, d dice) {
 		decisions:    map[string]*ipam.Decision{},
 	}
 	states := r.states.read()
-	r.departed(w, b.services)
+	r.recordDeletions(w, b.services)
 	objs := b.objects(states)
 	b.remembered = r.memory.Update(objs.Services, w.now)
-	b.known = r.knows(b.services)
-	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: home})
+	b.deletions = r.knownDeletions(b.services)
+	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: heraldNamespace})
 	snap.Remembered = b.remembered
-	w.spoil(&snap)
+	w.mutateSnapshot(&snap)
 	b.plan = ipam.Plan(snap)
-	if !w.undo {
+	if !w.forgetDisplaced {
 		r.memory.Follow(snap.Services, &b.plan, w.now)
 	}
 	for i := range b.plan.Services {
@@ -228,50 +226,50 @@ func (r *replica) decide(w *world, most int, d dice) {
 		b.decisions[d.Key.String()] = d
 	}
 	w.checkPlan(b)
-	w.checkReserving(b.oracle)
+	w.checkPlannedReservations(b.oracle)
 	w.checkQuotas(b.oracle)
-	w.checkComeback(b.oracle)
-	opt := status.ControllerOptions{Namespace: home, Now: w.now, InFlight: open, Pools: snap.Pools}
+	w.checkRecreated(b.oracle)
+	opt := status.ControllerOptions{Namespace: heraldNamespace, Now: w.now, InFlight: open, Pools: snap.Pools}
 	writes := status.Controller(objs, b.plan, problems, opt)
 	for _, write := range writes {
 		id := objectID(&write)
-		if r.waiting[id] > 0 {
-			r.waiting[id]--
+		if r.backoff[id] > 0 {
+			r.backoff[id]--
 			continue
 		}
 		r.pending = append(r.pending, write)
 	}
-	r.pending = r.pending[:min(most, len(r.pending))]
-	r.basis = b
-	r.recorded = false
-	r.told = maps.Clone(b.known)
+	r.pending = r.pending[:min(maxWrites, len(r.pending))]
+	r.lastView = b
+	r.journaled = false
+	r.toPersist = maps.Clone(b.deletions)
 	if len(r.pending) == 0 && r.journal != nil {
-		r.record(w, w.fate(d)) // what is to be remembered
+		r.commitJournal(w, w.randomDelivery(d)) // persist the deletions
 	}
 	for i := range r.pending {
-		w.bases[string(r.pending[i].Patch)] = b
+		w.patchedFrom[string(r.pending[i].Patch)] = b
 	}
 }
 
-// spoil takes from a snapshot what the planner shall not know.
-func (w *world) spoil(snap *model.Snapshot) {
-	if w.memory {
+// mutateSnapshot removes the inputs that the active mutations hide from the planner.
+func (w *world) mutateSnapshot(snap *model.Snapshot) {
+	if w.forgetDeleted {
 		snap.Remembered = nil
 	}
-	if w.reserve {
+	if w.ignoreReservations {
 		snap.Reservations = nil
 	}
 	for i := range snap.Reservations {
-		if w.record {
+		if w.ignoreReservationStatus {
 			snap.Reservations[i].Held = nil
 		}
-		if w.whom {
+		if w.ignoreReservationSelectors {
 			snap.Reservations[i].Services = nil
 			snap.Reservations[i].ServiceSelectors = nil
 		}
 	}
 	for i := range snap.Pools {
-		if w.quotas {
+		if w.ignoreQuotas {
 			snap.Pools[i].Quotas = nil
 		}
 	}
@@ -281,25 +279,24 @@ func objectID(w *status.Write) string {
 	return fmt.Sprintf("%T %s/%s", w.Object, w.Object.GetNamespace(), w.Object.GetName())
 }
 
-// record puts the reconcile into the journal and reports whether that took a
-// request.
-func (r *replica) record(w *world, f fate) bool {
-	r.recorded = true
+// commitJournal records the pending writes in the journal, and reports whether that required a request.
+func (r *replica) commitJournal(w *world, f delivery) bool {
+	r.journaled = true
 	before := r.store.requests
-	r.store.fate = f
+	r.store.delivery = f
 	err := r.journal.Commit(context.Background(), r.pending)
 	switch {
 	case err == nil:
-		w.stored = maps.Clone(r.told)
+		w.persisted = maps.Clone(r.toPersist)
 	case !errors.Is(err, journal.ErrLost):
-		// Whether it is stored or what was before, nobody knows.
-		maps.DeleteFunc(w.stored, func(key string, d departure) bool { return !r.told[key].at.Equal(d.at) })
+		// The commit may or may not have been applied.
+		maps.DeleteFunc(w.persisted, func(key string, d deletion) bool { return !r.toPersist[key].at.Equal(d.at) })
 	}
-	r.store.fate = arrives
+	r.store.delivery = delivered
 	switch {
 	case err == nil:
 	case errors.Is(err, journal.ErrLost):
-		r.lost = true
+		r.deposed = true
 		r.pending = nil
 	default:
 		r.pending = slices.DeleteFunc(r.pending, func(x status.Write) bool { return x.ChangesIPs })
@@ -307,25 +304,25 @@ func (r *replica) record(w *world, f fate) bool {
 	return r.store.requests > before
 }
 
-// write carries out one of the requests in flight.
-func (r *replica) write(w *world, pick int, f fate) {
+// write sends one of the pending writes.
+func (r *replica) write(w *world, pick int, f delivery) {
 	if len(r.pending) == 0 {
 		return
 	}
-	if !r.recorded && r.record(w, f) {
-		return // that was the request of this step
+	if !r.journaled && r.commitJournal(w, f) {
+		return // each step sends only one request
 	}
 	if len(r.pending) == 0 {
 		return // the journal has failed, and the writes were dropped
 	}
-	i := pick % min(parallel, len(r.pending))
+	i := pick % min(maxInFlight, len(r.pending))
 	write := r.pending[i]
 	r.pending = slices.Delete(slices.Clone(r.pending), i, i+1)
 	switch obj := write.Object.(type) {
 	case *corev1.Service:
-		after, err := w.carryOut(r, &write, f)
+		after, err := w.writeService(r, &write, f)
 		if err == nil {
-			r.services.wait(&w.services, after)
+			r.services.advanceTo(&w.services, after)
 		}
 		switch { // as kube.Writer does
 		case !write.ChangesIPs:
@@ -334,22 +331,22 @@ func (r *replica) write(w *world, pick int, f fate) {
 		case errors.Is(err, errRefused):
 			r.journal.Refused(&write)
 		}
-		r.answered(w, &write, pick, err)
+		r.handleResponse(w, &write, pick, err)
 	case *v1beta1.IPAddressPool:
-		r.answered(w, &write, pick, unimportant(f, func() error {
+		r.handleResponse(w, &write, pick, sendStatusOnly(f, func() error {
 			after, err := w.patchPool(&write)
-			if err == nil && f == arrives {
-				r.pools.wait(&w.pools, after)
+			if err == nil && f == delivered {
+				r.pools.advanceTo(&w.pools, after)
 			}
 			return err
 		}))
 	case *v1alpha1.IPReservation:
-		r.answered(w, &write, pick, r.writeReservation(w, &write, f))
+		r.handleResponse(w, &write, pick, r.writeReservation(w, &write, f))
 	case *v1beta1.ConfigurationState:
-		r.answered(w, &write, pick, unimportant(f, func() error {
+		r.handleResponse(w, &write, pick, sendStatusOnly(f, func() error {
 			after, err := w.patchState(&write)
-			if err == nil && f == arrives {
-				r.states.wait(&w.states, after)
+			if err == nil && f == delivered {
+				r.states.advanceTo(&w.states, after)
 			}
 			return err
 		}))
@@ -358,24 +355,24 @@ func (r *replica) write(w *world, pick int, f fate) {
 	}
 }
 
-// unimportant is a request that moves no address.
-func unimportant(f fate, do func() error) error {
+// sendStatusOnly sends a request that changes no IPs.
+func sendStatusOnly(f delivery, do func() error) error {
 	switch f {
-	case arrives:
+	case delivered:
 		return do()
-	case lost:
+	case responseLost:
 		_ = do()
-		return errUnknown
+		return errNoResponse
 	}
 	return errRefused
 }
 
-func (r *replica) answered(w *world, write *status.Write, pick int, err error) {
+func (r *replica) handleResponse(w *world, write *status.Write, pick int, err error) {
 	switch {
 	case err == nil:
 	case errors.Is(err,
-		errConflict), errors.Is(err, errNotFound), errors.Is(err, errRefused), errors.Is(err, errUnknown):
-		r.waiting[objectID(write)] = pick % 4
+		errConflict), errors.Is(err, errNotFound), errors.Is(err, errRefused), errors.Is(err, errNoResponse):
+		r.backoff[objectID(write)] = pick % 4
 	default:
 		w.fail("%s: %v", r.name, err)
 	}

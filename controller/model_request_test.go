@@ -10,14 +10,14 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Requests on their way to the API server of the model.
+// Delivery of requests to the model's API server.
 
-// abandon is the end of a replica with requests in flight.
-func (r *replica) abandon(w *world) {
-	if !r.recorded {
+// abandonWrites is called when a replica exits. Its in-flight writes may still arrive later.
+func (r *replica) abandonWrites(w *world) {
+	if !r.journaled {
 		return
 	}
-	for i := range r.pending[:min(parallel, len(r.pending))] {
+	for i := range r.pending[:min(maxInFlight, len(r.pending))] {
 		if write := r.pending[i]; write.ChangesIPs || isReservation(&write) {
 			w.delay(r, &write)
 		}
@@ -29,27 +29,27 @@ func isReservation(write *status.Write) bool {
 	return ok
 }
 
-// delay lets a write arrive later.
+// delay queues a write for later delivery.
 func (w *world) delay(r *replica, write *status.Write) {
-	w.requests = append(w.requests, func() {
+	w.delayedRequests = append(w.delayedRequests, func() {
 		if isReservation(write) {
-			_ = r.writeReservation(w, write, lost)
+			_ = r.writeReservation(w, write, responseLost)
 			return
 		}
-		_, _ = w.carryOut(r, write, arrives)
+		_, _ = w.writeService(r, write, delivered)
 	})
 }
 
-// carryOut is a write to a Service on its way, and its answer.
-func (w *world) carryOut(r *replica, write *status.Write, f fate) (svc, error) {
+// writeService sends a write to a Service, and returns the response that the replica receives.
+func (w *world) writeService(r *replica, write *status.Write, f delivery) (svc, error) {
 	switch f {
 	case refused:
 		return svc{}, errRefused
 	case dropped:
-		return svc{}, errUnknown
+		return svc{}, errNoResponse
 	case delayed:
 		w.delay(r, write)
-		return svc{}, errUnknown
+		return svc{}, errNoResponse
 	}
 	key := write.Object.GetNamespace() + "/" + write.Object.GetName()
 	before := w.services.live[key]
@@ -60,10 +60,10 @@ func (w *world) carryOut(r *replica, write *status.Write, f fate) (svc, error) {
 		}
 		return after, err
 	}
-	w.tell("%s writes %s: %v, was %v", r.name, key, assigned(after), assigned(before))
-	w.checkWrite(w.bases[string(write.Patch)], before, after)
-	if f == lost {
-		return svc{}, errUnknown
+	w.tracef("%s writes %s: %v, was %v", r.name, key, assigned(after), assigned(before))
+	w.checkWrite(w.patchedFrom[string(write.Patch)], before, after)
+	if f == responseLost {
+		return svc{}, errNoResponse
 	}
 	return after, nil
 }

@@ -14,48 +14,47 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Reservations and quotas: what users mean, and the objects that say so.
+// Intents and operations for reservations and quotas.
 
-type resv = stored[*v1alpha1.IPReservation, resvIntent]
+type storedReservation = stored[*v1alpha1.IPReservation, reservationIntent]
 
-// resvIntent is what a user wants of a reservation: either addresses, or a
-// number of a pool's.
-type resvIntent struct {
+// reservationIntent describes an IPReservation: either specific IPs, or a number of IPs from a pool.
+type reservationIntent struct {
 	ns, name string
 	addrs    []netip.Addr
 	pool     string
-	n        [2]int // by row
+	counts   [2]int // by familyIndex
 
 	services, tiers []string
 }
 
-func (in *resvIntent) key() string { return in.ns + "/" + in.name }
+func (in *reservationIntent) key() string { return in.ns + "/" + in.name }
 
 // admits reports whether the reservation is for a Service.
-func (in *resvIntent) admits(s *svcIntent) bool {
+func (in *reservationIntent) admits(s *svcIntent) bool {
 	return in.ns == s.ns &&
 		(len(in.services)+len(in.tiers) == 0 || slices.Contains(in.services, s.name) ||
 			(s.tier != "" && slices.Contains(in.tiers, s.tier)))
 }
 
-// desired is how many addresses it wants.
-func (in *resvIntent) desired() int { return len(in.addrs) + in.n[0] + in.n[1] }
+// desired returns the number of IPs that the reservation requests.
+func (in *reservationIntent) desired() int { return len(in.addrs) + in.counts[0] + in.counts[1] }
 
-func (in *resvIntent) object() *v1alpha1.IPReservation {
+func (in *reservationIntent) object() *v1alpha1.IPReservation {
 	r := &v1alpha1.IPReservation{ObjectMeta: metav1.ObjectMeta{Namespace: in.ns, Name: in.name}}
 	r.Spec = v1alpha1.IPReservationSpec{Services: in.services, ServiceSelectors: tierSelectors(in.tiers), Pool: in.pool}
 	for _, a := range in.addrs {
 		r.Spec.Addresses = append(r.Spec.Addresses, a.String())
 	}
 	if in.pool != "" {
-		r.Spec.IPv4 = new(int32(in.n[0]))
-		r.Spec.IPv6 = new(int32(in.n[1]))
+		r.Spec.IPv4 = new(int32(in.counts[0]))
+		r.Spec.IPv6 = new(int32(in.counts[1]))
 	}
 	return r
 }
 
-// recorded is what the status of a reservation says that it holds.
-func recorded(v resv) []netip.Addr {
+// reservedIPs returns the IPs in the status of a reservation.
+func reservedIPs(v storedReservation) []netip.Addr {
 	var out []netip.Addr
 	for _, a := range v.obj.Status.Addresses {
 		out = append(out, netip.MustParseAddr(a.Address))
@@ -63,11 +62,11 @@ func recorded(v resv) []netip.Addr {
 	return out
 }
 
-// quotaIntent is a limit for each namespace that it is for; -1 is none.
+// quotaIntent describes a per-namespace quota. A limit of -1 means unlimited.
 type quotaIntent struct {
 	namespaces []string
-	tiers      []string // of namespaces
-	limit      [2]int   // by row
+	tiers      []string // namespace selectors on the tier label
+	limit      [2]int   // by familyIndex
 }
 
 func (q *quotaIntent) object() v1beta1.NamespaceQuota {
@@ -80,16 +79,16 @@ func (q *quotaIntent) object() v1beta1.NamespaceQuota {
 	return out
 }
 
-// limit returns how many addresses a namespace may hold, -1 for any number;
-// labels are nil as long as they are not known.
+// limit returns how many IPs a namespace may hold, or -1 if it is unlimited. labels is nil if the namespace is not
+// cached.
 func (in *poolIntent) limit(ns string, labels *nsIntent, f model.Family) int {
 	if labels == nil && len(in.quotas) > 0 {
-		return 0 // until it is known
+		return 0 // until the namespace is cached
 	}
 	limits := [3]int{-1, -1, -1} // by name, by labels, for all
 	for i := range in.quotas {
 		q := &in.quotas[i]
-		n := q.limit[row(f)]
+		n := q.limit[familyIndex(f)]
 		if n < 0 {
 			continue
 		}
@@ -111,7 +110,7 @@ func (in *poolIntent) limit(ns string, labels *nsIntent, f model.Family) int {
 	return -1
 }
 
-func (a *apiServer) putReservation(in *resvIntent) {
+func (a *apiServer) putReservation(in *reservationIntent) {
 	next := in.object()
 	if old, ok := a.reservations.live[in.key()]; ok {
 		next.ObjectMeta = *old.obj.ObjectMeta.DeepCopy()
@@ -119,116 +118,116 @@ func (a *apiServer) putReservation(in *resvIntent) {
 		next.Generation++
 	}
 	a.stamp(&next.ObjectMeta)
-	a.reservations.put(in.key(), resv{next, in})
+	a.reservations.put(in.key(), storedReservation{next, in})
 }
 
-// patchReservation carries out a patch of the status.
-func (a *apiServer) patchReservation(w *status.Write) (resv, error) {
+// patchReservation applies a status patch.
+func (a *apiServer) patchReservation(w *status.Write) (storedReservation, error) {
 	key := w.Object.GetNamespace() + "/" + w.Object.GetName()
 	old, ok := a.reservations.live[key]
 	if !ok {
-		return resv{}, errNotFound
+		return storedReservation{}, errNotFound
 	}
-	var p wire
-	if err := strict(w.Patch, &p); err != nil {
-		return resv{}, err
+	var p patchBody
+	if err := decodeStrict(w.Patch, &p); err != nil {
+		return storedReservation{}, err
 	}
 	if p.Metadata.UID != string(old.uid()) {
-		return resv{}, errConflict
+		return storedReservation{}, errConflict
 	}
 	next := old.obj.DeepCopy()
 	if err := mergeStatus(w, next.ResourceVersion, &next.Status); err != nil {
-		return resv{}, err
+		return storedReservation{}, err
 	}
 	a.stamp(&next.ObjectMeta)
-	v := resv{next, old.in}
+	v := storedReservation{next, old.intent}
 	a.reservations.put(key, v)
 	return v, nil
 }
 
-// writeReservation is a write to a reservation on its way, and its answer.
-func (r *replica) writeReservation(w *world, write *status.Write, f fate) error {
+// writeReservation sends a write to a reservation, and returns the error that the replica receives.
+func (r *replica) writeReservation(w *world, write *status.Write, f delivery) error {
 	switch f {
 	case refused:
 		return errRefused
 	case dropped:
-		return errUnknown
+		return errNoResponse
 	case delayed:
 		w.delay(r, write)
-		return errUnknown
+		return errNoResponse
 	}
 	after, err := w.patchReservation(write)
 	if err != nil {
 		return err
 	}
-	w.tell("%s writes reservation %s: holds %v", r.name, after.in.key(), recorded(after))
-	if f == lost {
-		return errUnknown
+	w.tracef("%s writes reservation %s: holds %v", r.name, after.intent.key(), reservedIPs(after))
+	if f == responseLost {
+		return errNoResponse
 	}
-	r.reservations.wait(&w.reservations, after)
+	r.reservations.advanceTo(&w.reservations, after)
 	return nil
 }
 
-// What users do with them.
+// User operations.
 
-func (w *world) promises(do string, r dice) {
+func (w *world) doReservationOp(action string, r randomizer) {
 	ns := pick(r, nsNames())
 	name := pick(r, []string{"r0", "r1"})
 	pool := pick(r, poolNames())
 	v, exists := w.reservations.live[ns+"/"+name]
 	p, has := w.pools.live[pool]
 	switch {
-	case do == "return":
-		w.comeback(r)
-	case do == "reserve":
-		in := resvIntent{ns: ns, name: name}
+	case action == "return":
+		w.recreateDeleted(r)
+	case action == "reserve":
+		in := reservationIntent{ns: ns, name: name}
 		if exists {
-			in = *v.in
+			in = *v.intent
 		}
-		if !exists || r.one(2) {
-			in.setWhat(r)
+		if !exists || r.oneIn(2) {
+			in.setAddresses(r)
 		}
-		if !exists || r.one(2) {
-			in.setWhom(r)
+		if !exists || r.oneIn(2) {
+			in.setSelectors(r)
 		}
-		w.tell("reservation %s: %+v", in.key(), in)
+		w.tracef("reservation %s: %+v", in.key(), in)
 		w.putReservation(&in)
-	case do == "drop reservation" && exists:
-		w.tell("reservation %s is deleted", v.in.key())
-		w.reservations.remove(v.in.key())
-	case do == "quota" && has:
-		in := *p.in
+	case action == "drop reservation" && exists:
+		w.tracef("reservation %s is deleted", v.intent.key())
+		w.reservations.remove(v.intent.key())
+	case action == "quota" && has:
+		in := *p.intent
 		in.setQuotas(r)
-		w.tell("pool %s: quotas %+v", in.name, in.quotas)
+		w.tracef("pool %s: quotas %+v", in.name, in.quotas)
 		w.putPool(&in)
 	}
 }
 
-// comeback creates a Service as it was before it was deleted.
-func (w *world) comeback(r dice) {
-	gone := values(w.gone)
+// recreateDeleted recreates a deleted Service with its last spec.
+func (w *world) recreateDeleted(r randomizer) {
+	gone := values(w.deleted)
 	if len(gone) == 0 {
 		return
 	}
 	in := *pick(r, gone)
-	delete(w.gone, in.key())
+	delete(w.deleted, in.key())
 	if _, exists := w.services.live[in.key()]; !exists {
 		in.deleting = false
-		w.tell("Service %s comes back: %+v", in.key(), in)
+		w.tracef("Service %s is recreated: %+v", in.key(), in)
 		w.putService(&in)
 	}
 }
 
-func (in *resvIntent) setWhat(r dice) {
+func (in *reservationIntent) setAddresses(r randomizer) {
 	in.addrs = nil
 	in.pool = ""
-	in.n = [2]int{}
-	if r.one(2) {
+	in.counts = [2]int{}
+	if r.oneIn(2) {
 		in.pool = pick(r, poolNames())
-		in.n[0] = r.IntN(3)
-		in.n[1] = r.IntN(2)
-		if in.n[0]+in.n[1] == 0 {
-			in.n[r.IntN(2)] = 1
+		in.counts[0] = r.IntN(3)
+		in.counts[1] = r.IntN(2)
+		if in.counts[0]+in.counts[1] == 0 {
+			in.counts[r.IntN(2)] = 1
 		}
 		return
 	}
@@ -239,18 +238,18 @@ func (in *resvIntent) setWhat(r dice) {
 	}
 }
 
-func (in *resvIntent) setWhom(r dice) {
+func (in *reservationIntent) setSelectors(r randomizer) {
 	in.services = nil
 	in.tiers = nil
-	if !r.one(3) {
-		in.services = some(r, serviceNames())
+	if !r.oneIn(3) {
+		in.services = subset(r, serviceNames())
 	}
-	if r.one(4) {
-		in.tiers = some(r, []string{"web", "db"})
+	if r.oneIn(4) {
+		in.tiers = subset(r, []string{"web", "db"})
 	}
 }
 
-func (in *poolIntent) setQuotas(r dice) {
+func (in *poolIntent) setQuotas(r randomizer) {
 	in.quotas = nil
 	for range r.IntN(3) {
 		q := quotaIntent{limit: [2]int{r.IntN(4), r.IntN(4)}}
@@ -259,9 +258,9 @@ func (in *poolIntent) setQuotas(r dice) {
 		}
 		switch r.IntN(3) {
 		case 0:
-			q.namespaces = some(r, nsNames())
+			q.namespaces = subset(r, nsNames())
 		case 1:
-			q.tiers = some(r, []string{"web", "db"})
+			q.tiers = subset(r, []string{"web", "db"})
 		}
 		in.quotas = append(in.quotas, q)
 	}

@@ -14,22 +14,21 @@ import (
 )
 
 var (
-	ops  = flag.Int("ops", 100_000, "operations of the model-based test")
-	seed = flag.Uint64("seed", 0, "repeat the history of the model-based test with this seed")
+	ops  = flag.Int("ops", 100_000, "number of operations in TestModel")
+	seed = flag.Uint64("seed", 0, "replay the TestModel history with this seed")
 )
 
-// perHistory is how many operations start from an empty cluster.
-const perHistory = 500
+// opsPerHistory is the length of a history. Each history starts from an empty cluster.
+const opsPerHistory = 500
 
-// TestModel makes random histories: users edit Services, pools, quotas,
-// reservations and namespaces, delete Services and create them again, caches lag, replicas are restarted between a
-// decision and its writes, writes meet conflicts and errors, answers are lost, requests arrive long after everybody has
-// given them up, finalizers hold Services that are deleted, leaders change, and old leaders go on as if nothing had
-// happened. What must hold is in model_check_test.go.
+// TestModel runs random histories against the allocator. Users edit, delete and recreate Services, pools, quotas,
+// reservations and namespaces, and finalizers delay deletions. Meanwhile caches lag, replicas restart between planning
+// and writing, requests fail or arrive late, responses are lost, and deposed leaders keep writing. The invariants are
+// in model_invariants_test.go and model_quota_test.go.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	first := uint64(time.Now().UnixNano())
-	n := (*ops + perHistory - 1) / perHistory
+	n := (*ops + opsPerHistory - 1) / opsPerHistory
 	if testing.Short() {
 		n = 1 + n/50
 	}
@@ -37,42 +36,41 @@ func TestModel(t *testing.T) {
 		first = *seed
 		n = 1
 	}
-	seen := occurrences{}
-	play := func(count int) {
-		if s, bad := search(without{}, first, count, seen); bad != nil {
+	seen := coverage{}
+	run := func(count int) {
+		if s, failed := findFailure(mutations{}, first, count, seen); failed != nil {
 			t.Fatalf("%v\nrepeat with: go test ./controller -run '^%s$' -seed %d\n%s",
-				bad.err, t.Name(), s, bad.story(without{}))
+				failed.err, t.Name(), s, failed.minimalTrace(mutations{}))
 		}
 		first += uint64(count)
 	}
-	play(n)
-	if n*perHistory >= 100_000 {
-		// Some things occur in only a few of these histories. There are more of them until all has occurred: ten times
-		// as many at most.
+	run(n)
+	if n*opsPerHistory >= 100_000 {
+		// Some cases are rare. Run up to ten times as many histories until all are covered.
 		more := 100
-		for _, what := range mustOccur() {
+		for _, what := range requiredCoverage() {
 			for ; seen[what] == 0 && more > 0; more-- {
-				play(n / 10)
+				run(n / 10)
 			}
 			if seen[what] == 0 {
-				t.Errorf("%q never occurred: the histories are poor: %v", what, seen)
+				t.Errorf("no history covered %q: %v", what, seen)
 			}
 		}
 	}
 	t.Log(seen)
 }
 
-// occurrences counts what histories have come across.
-type occurrences map[string]int
+// coverage counts how often each case occurred.
+type coverage map[string]int
 
-// mustOccur lists what a history has to lead to now and then, or what is said
-// about it is empty. AddressReleasing never stays.
-func mustOccur() []string {
+// requiredCoverage lists the cases that must occur, or their invariants would hold vacuously. AddressReleasing is
+// omitted because it is transient.
+func requiredCoverage() []string {
 	out := []string{
-		"came back",
+		"former IP regained",
 		"returned after an undo",
-		"came back although others were lower",
-		"needed by another",
+		"former IP preferred to a lower one",
+		"retained IP reassigned",
 		"reserved and in use",
 		"converged at the limit of a quota",
 	}
@@ -101,44 +99,43 @@ func mustOccur() []string {
 	return out
 }
 
-// search runs n histories and returns the seed and the end of the first that
-// fails.
-func search(x without, first uint64, n int, seen occurrences) (uint64, *failure) {
+// findFailure runs n histories, and returns the first failure and its seed.
+func findFailure(m mutations, first uint64, n int, seen coverage) (uint64, *failure) {
 	for i := range uint64(n) {
-		ops := history(first+i, perHistory)
-		w := newWorld(x)
+		ops := history(first+i, opsPerHistory)
+		w := newWorld(m)
 		if err := w.run(ops); err != nil {
 			return first + i, &failure{ops, err}
 		}
-		for what, n := range w.seen {
+		for what, n := range w.covered {
 			seen[what] += n
 		}
 	}
 	return 0, nil
 }
 
-// failure is a history and what is wrong with it.
+// failure is a history that violates an invariant.
 type failure struct {
 	ops []op
 	err error
 }
 
-// story tells the history, without what does not matter for its failure.
-func (f *failure) story(x without) string {
-	short := shrink(f.ops, f.err, func(ops []op) error { return newWorld(x).run(ops) })
-	w := newWorld(x)
+// minimalTrace shrinks the history, and returns its trace.
+func (f *failure) minimalTrace(m mutations) string {
+	short := shrink(f.ops, f.err, func(ops []op) error { return newWorld(m).run(ops) })
+	w := newWorld(m)
 	w.tracing = true
 	err := w.run(short)
-	return fmt.Sprintf("%d operations are enough: %v\n%s", len(short), err, strings.Join(w.trace, "\n"))
+	return fmt.Sprintf("reduced to %d operations: %v\n%s", len(short), err, strings.Join(w.trace, "\n"))
 }
 
-// shrink leaves out operations as long as the history fails in the same way.
+// shrink removes operations for as long as the history fails in the same way.
 func shrink(ops []op, failure error, try func([]op) error) []op {
-	want := kind(failure)
+	want := failureSignature(failure)
 	for size := len(ops) / 2; size > 0; size /= 2 {
 		for at := 0; at+size <= len(ops); {
 			fewer := slices.Concat(ops[:at], ops[at+size:])
-			if kind(try(fewer)) == want {
+			if failureSignature(try(fewer)) == want {
 				ops = fewer
 			} else {
 				at += size
@@ -148,8 +145,8 @@ func shrink(ops []op, failure error, try func([]op) error) []op {
 	return ops
 }
 
-// kind is a failure without names and numbers.
-func kind(err error) string {
+// failureSignature strips names and numbers from an error, so that failures can be compared.
+func failureSignature(err error) string {
 	if err == nil {
 		return ""
 	}

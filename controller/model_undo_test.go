@@ -12,66 +12,68 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// listExternalIPs has a ClusterIP Service list IPs. The oracle ignores it, because it must not cost anybody an IP.
-func (w *world) listExternalIPs(r dice) {
+// listExternalIPs sets spec.externalIPs on a ClusterIP Service. The oracle ignores it, because it must not affect any
+// allocation.
+func (w *world) listExternalIPs(r randomizer) {
 	in := newService(pick(r, nsNames()), "lister", r)
-	in.balancer = false
-	in.foreign = false
-	for range r.IntN(last) {
-		in.listed = append(in.listed, r.address(r.family()).String())
+	in.loadBalancer = false
+	in.otherClass = false
+	for range r.IntN(maxHost) {
+		in.externalIPs = append(in.externalIPs, r.address(r.family()).String())
 	}
-	w.tell("Service %s lists %v", in.key(), in.listed)
+	w.tracef("Service %s lists %v", in.key(), in.externalIPs)
 	w.putService(in)
 }
 
 // mistakeAndUndo edits a pool once or twice and reverts that, possibly under a new leader. Each Service must then have
 // its IPs again, if they are available.
-func (w *world) mistakeAndUndo(r dice) {
+func (w *world) mistakeAndUndo(r randomizer) {
 	original, exists := w.pools.live[pick(r, poolNames())]
 	if !exists {
 		return
 	}
 	w.converge(r)
-	w.now = w.now.Add(window) // earlier edits are forgotten
+	w.now = w.now.Add(retention) // earlier edits are forgotten
 	w.converge(r)
 	before := maps.Clone(w.services.live)
 	for range 1 + r.IntN(2) {
-		w.editPool(original.in.name, r)
+		w.editPool(original.intent.name, r)
 		w.converge(r)
 	}
-	if r.one(2) && !w.fence {
-		w.lead(r)
+	if r.oneIn(2) && !w.privateJournals {
+		w.switchLeader(r)
 	}
-	w.tell("the edit of pool %s is undone", original.in.name)
+	w.tracef("the edit of pool %s is undone", original.intent.name)
 	displaced := maps.Clone(w.services.live)
-	w.putPool(original.in)
+	w.putPool(original.intent)
 	w.converge(r)
 	if w.err != nil {
 		return
 	}
-	o := w.replicas[w.leader].basis.oracle
-	for _, s := range o.ages {
-		for _, a := range assigned(before[s.in.key()]) {
+	o := w.replicas[w.leader].lastView.oracle
+	for _, s := range o.servicesByAge {
+		for _, a := range assigned(before[s.intent.key()]) {
 			switch {
-			case slices.Contains(assigned(displaced[s.in.key()]), a):
+			case slices.Contains(assigned(displaced[s.intent.key()]), a):
 			case slices.Contains(assigned(s), a):
-				w.seen["returned after an undo"]++
+				w.covered["returned after an undo"]++
 			case o.couldReturn(s, a):
-				w.fail("the undo leaves %s with %v instead of %s", s.in.key(), assigned(s), a)
+				w.fail("the undo leaves %s with %v instead of %s", s.intent.key(), assigned(s), a)
 			}
 		}
 	}
 }
 
-// couldReturn reports whether nothing keeps s from having a. With RequireDualStack, it may lack a partner for it.
+// couldReturn reports whether a is available to s. A Service without IPs is exempt, because with RequireDualStack the
+// other family may be unavailable.
 func (o *oracle) couldReturn(s svc, a netip.Addr) bool {
-	if s.in.deleting {
+	if s.intent.deleting {
 		return false // it gets no new IPs
 	}
-	if len(assigned(s)) == 0 || !o.plainly(s.in, a) || !o.free(a) {
+	if len(assigned(s)) == 0 || !o.eligibleUnreserved(s.intent, a) || !o.free(a) {
 		return false
 	}
-	return o.room(s.in.ns, a, everybody) && o.compatible(s, a, everybody)
+	return o.withinQuota(s.intent.ns, a, allServices) && o.compatible(s, a, allServices)
 }
 
 // mayReturnTo reports whether s was displaced from a, and the configuration allows it again.
@@ -91,17 +93,17 @@ func (o *oracle) mayReturn(s *svcIntent) bool {
 	})
 }
 
-// exchanges reports whether the plan gives s a former IP in place of a.
-func (o *oracle) exchanges(s svc, a netip.Addr) bool {
-	d := o.decisions[s.in.key()]
+// swapsForFormerIP reports whether the plan gives s a former IP in place of a.
+func (o *oracle) swapsForFormerIP(s svc, a netip.Addr) bool {
+	d := o.decisions[s.intent.key()]
 	return d != nil && slices.ContainsFunc(d.Added, func(b netip.Addr) bool {
-		return b.Is4() == a.Is4() && o.mayReturnTo(s.in, b)
+		return b.Is4() == a.Is4() && o.mayReturnTo(s.intent, b)
 	})
 }
 
-func TestModelNoticesMissingUndo(t *testing.T) {
+func TestModelDetectsMissingUndo(t *testing.T) {
 	t.Parallel()
-	_, bad := search(without{undo: true}, 1, 500, occurrences{})
+	_, bad := findFailure(mutations{forgetDisplaced: true}, 1, 500, coverage{})
 	if bad == nil {
 		t.Fatal("all histories pass, although displaced Services are not remembered")
 	}

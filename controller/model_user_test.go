@@ -8,53 +8,53 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// What users do.
+// User operations on Services, pools and namespaces.
 
-func (w *world) user(do string, r dice) {
+func (w *world) doUserOp(action string, r randomizer) {
 	ns := pick(r, nsNames())
 	name := pick(r, serviceNames())
 	pool := pick(r, poolNames())
 	key := ns + "/" + name
 	s, exists := w.services.live[key]
 	switch {
-	case do == "pool":
+	case action == "pool":
 		w.editPool(pool, r)
-	case do == "drop pool":
-		w.dropPool(pool, r)
-	case do == "wipe":
-		w.tell("all pools are deleted")
+	case action == "drop pool":
+		w.deletePool(pool, r)
+	case action == "wipe":
+		w.tracef("all pools are deleted")
 		for _, p := range w.pools.sorted() {
-			w.pools.remove(p.in.name)
+			w.pools.remove(p.intent.name)
 		}
-	case do == "namespace":
+	case action == "namespace":
 		in := &nsIntent{ns, pick(r, tiers())}
-		w.tell("namespace %+v", *in)
+		w.tracef("namespace %+v", *in)
 		w.putNamespace(in)
-	case do == "drop namespace" && w.namespaces.live[ns].in != nil:
-		w.tell("namespace %s is deleted", ns)
+	case action == "drop namespace" && w.namespaces.live[ns].intent != nil:
+		w.tracef("namespace %s is deleted", ns)
 		w.namespaces.remove(ns)
-	case do == "edit" && exists:
-		w.editService(s.in, r)
-	case do == "edit", do == "recreate" && exists:
+	case action == "edit" && exists:
+		w.editService(s.intent, r)
+	case action == "edit", action == "recreate" && exists:
 		if exists {
 			w.services.remove(key)
 		}
 		in := newService(ns, name, r)
-		w.tell("Service %s is created: %+v", key, *in)
+		w.tracef("Service %s is created: %+v", key, *in)
 		w.putService(in)
-	case do == "delete" && exists:
+	case action == "delete" && exists:
 		w.deleteService(s, r)
-	case do == "retype" && exists:
-		in := *s.in
-		in.balancer = !in.balancer
-		in.foreign = false
-		w.tell("Service %s: load balancer %v", key, in.balancer)
+	case action == "retype" && exists:
+		in := *s.intent
+		in.loadBalancer = !in.loadBalancer
+		in.otherClass = false
+		w.tracef("Service %s: load balancer %v", key, in.loadBalancer)
 		w.putService(&in)
-	case do == "announce" && exists && s.in.isHeralds():
-		w.tell("a speaker writes to %s", key)
+	case action == "announce" && exists && s.intent.managed():
+		w.tracef("the Announced condition of %s is updated", key)
 		w.announce(s)
 	default:
-		w.promises(do, r)
+		w.doReservationOp(action, r)
 	}
 }
 
@@ -64,42 +64,42 @@ func nsNames() []string   { return []string{"blue", "green", "red"} }
 func poolNames() []string { return []string{"p0", "p1", "p2", "p3", "p4"} }
 func tiers() []string     { return []string{"", "web", "db"} }
 
-func newService(ns, name string, r dice) *svcIntent {
+func newService(ns, name string, r randomizer) *svcIntent {
 	in := &svcIntent{
-		ns:       ns,
-		name:     name,
-		balancer: !r.one(12),
-		families: []model.Family{r.family()},
-		policy:   model.SingleStack,
-		selector: "x",
+		ns:           ns,
+		name:         name,
+		loadBalancer: !r.oneIn(12),
+		families:     []model.Family{r.family()},
+		policy:       model.SingleStack,
+		selector:     "x",
 	}
-	in.foreign = in.balancer && r.one(25)
-	in.headless = r.one(25)
+	in.otherClass = in.loadBalancer && r.oneIn(25)
+	in.headless = r.oneIn(25)
 	in.tier = pick(r, tiers())
 	in.setPorts(r)
-	if r.one(3) {
+	if r.oneIn(3) {
 		in.setSharing(r)
 	}
-	if r.one(3) {
+	if r.oneIn(3) {
 		in.setPolicy(r)
 	}
-	if r.one(4) {
+	if r.oneIn(4) {
 		in.setRequest(r)
 	}
-	in.local = r.one(3)
+	in.local = r.oneIn(3)
 	in.selector = pick(r, []string{"x", "y"})
 	return in
 }
 
 // editService changes one thing.
-func (w *world) editService(old *svcIntent, r dice) {
+func (w *world) editService(old *svcIntent, r randomizer) {
 	in := *old
 	switch r.IntN(8) {
 	case 0, 1:
 		in.setRequest(r)
 	case 2:
-		in.askAddrs = nil
-		in.askPool = ""
+		in.requestedIPs = nil
+		in.requestedPool = ""
 		in.invalid = false
 	case 3:
 		in.setPolicy(r)
@@ -110,15 +110,15 @@ func (w *world) editService(old *svcIntent, r dice) {
 	case 6:
 		in.tier = pick(r, tiers())
 	case 7:
-		in.local = r.one(2)
+		in.local = r.oneIn(2)
 		in.selector = pick(r, []string{"x", "y"})
 	}
-	w.tell("Service %s is edited: %+v", in.key(), in)
+	w.tracef("Service %s is edited: %+v", in.key(), in)
 	w.putService(&in)
 }
 
-func (in *svcIntent) setPorts(r dice) {
-	in.ports = some(r, []model.Port{
+func (in *svcIntent) setPorts(r randomizer) {
+	in.ports = subset(r, []model.Port{
 		{Protocol: "TCP", Number: 80},
 		{Protocol: "TCP", Number: 443},
 		{Protocol: "UDP", Number: 53},
@@ -128,137 +128,139 @@ func (in *svcIntent) setPorts(r dice) {
 	}
 }
 
-func (in *svcIntent) setSharing(r dice) { in.sharing = pick(r, []string{"", "k1", "k1", "k2"}) }
+func (in *svcIntent) setSharing(r randomizer) {
+	in.sharingKey = pick(r, []string{"", "k1", "k1", "k2"})
+}
 
 // setPolicy upgrades or downgrades. The first family stays, as in Kubernetes.
-func (in *svcIntent) setPolicy(r dice) {
+func (in *svcIntent) setPolicy(r randomizer) {
 	in.policy = pick(r, []model.FamilyPolicy{model.SingleStack, model.PreferDualStack, model.RequireDualStack})
 	in.families = in.families[:1:1]
-	if in.policy == model.RequireDualStack || (in.policy == model.PreferDualStack && !r.one(4)) {
+	if in.policy == model.RequireDualStack || (in.policy == model.PreferDualStack && !r.oneIn(4)) {
 		in.families = append(in.families, model.IPv4+model.IPv6-in.families[0])
 	}
 }
 
-func (in *svcIntent) setRequest(r dice) {
-	in.askAddrs = nil
-	in.askPool = ""
-	in.invalid = r.one(12)
-	in.legacy = r.one(4)
-	in.viaSpec = r.one(2)
-	if r.one(3) {
-		in.askPool = pick(r, poolNames())
+func (in *svcIntent) setRequest(r randomizer) {
+	in.requestedIPs = nil
+	in.requestedPool = ""
+	in.invalid = r.oneIn(12)
+	in.legacy = r.oneIn(4)
+	in.viaSpec = r.oneIn(2)
+	if r.oneIn(3) {
+		in.requestedPool = pick(r, poolNames())
 	}
-	if in.askPool != "" && !r.one(3) {
+	if in.requestedPool != "" && !r.oneIn(3) {
 		return
 	}
 	for _, f := range in.families {
-		if !r.one(10) {
-			in.askAddrs = append(in.askAddrs, r.address(f))
+		if !r.oneIn(10) {
+			in.requestedIPs = append(in.requestedIPs, r.address(f))
 		}
 	}
 }
 
-func (w *world) deleteService(s svc, r dice) {
-	if !s.in.deleting && r.one(4) {
-		in := *s.in
+func (w *world) deleteService(s svc, r randomizer) {
+	if !s.intent.deleting && r.oneIn(4) {
+		in := *s.intent
 		in.deleting = true
-		w.tell("Service %s is being deleted", s.in.key())
+		w.tracef("Service %s is being deleted", s.intent.key())
 		w.putService(&in)
 		return
 	}
-	w.tell("Service %s is deleted", s.in.key())
-	w.gone[s.in.key()] = s.in
-	w.services.remove(s.in.key())
+	w.tracef("Service %s is deleted", s.intent.key())
+	w.deleted[s.intent.key()] = s.intent
+	w.services.remove(s.intent.key())
 }
 
-func (w *world) dropPool(name string, r dice) {
+func (w *world) deletePool(name string, r randomizer) {
 	p, ok := w.pools.live[name]
 	if !ok {
 		return
 	}
-	if !p.in.deleting && r.one(4) {
-		in := *p.in
+	if !p.intent.deleting && r.oneIn(4) {
+		in := *p.intent
 		in.deleting = true
-		w.tell("pool %s is being deleted", name)
+		w.tracef("pool %s is being deleted", name)
 		w.putPool(&in)
 		return
 	}
-	w.tell("pool %s is deleted", name)
+	w.tracef("pool %s is deleted", name)
 	w.pools.remove(name)
 }
 
-func (w *world) editPool(name string, r dice) {
+func (w *world) editPool(name string, r randomizer) {
 	p, ok := w.pools.live[name]
 	in := poolIntent{name: name}
 	if ok {
-		in = *p.in
+		in = *p.intent
 	} else {
-		in.setSegments(r)
-		in.manual = r.one(5)
-		in.avoid = r.one(3)
-		if r.one(3) {
+		in.setRanges(r)
+		in.manual = r.oneIn(5)
+		in.avoidBuggyIPs = r.oneIn(3)
+		if r.oneIn(3) {
 			in.setQuotas(r)
 		}
 	}
 	switch x := r.IntN(10); {
 	case !ok && x > 4:
 	case x < 2: // other addresses
-		in.setSegments(r)
+		in.setRanges(r)
 	case x == 2: // grows
-		in.segments = slices.Clone(in.segments)
-		in.addSegment(r)
-	case x == 3 && len(in.segments) > 1: // shrinks
-		in.segments = in.segments[1:]
+		in.ranges = slices.Clone(in.ranges)
+		in.addRange(r)
+	case x == 3 && len(in.ranges) > 1: // shrinks
+		in.ranges = in.ranges[1:]
 	case x == 4:
-		in.setPin(r)
+		in.setAllocateTo(r)
 	case x == 5:
-		in.pin = nil
+		in.allocateTo = nil
 	case x == 6:
 		in.manual = !in.manual
 	case x == 7:
-		in.avoid = !in.avoid
+		in.avoidBuggyIPs = !in.avoidBuggyIPs
 	default:
-		in.typo = !in.typo && r.one(2)
+		in.malformed = !in.malformed && r.oneIn(2)
 	}
-	w.tell("pool %s: %v %+v, pin %+v", name, in.segments, in, in.pin)
+	w.tracef("pool %s: %v %+v, serviceAllocation %+v", name, in.ranges, in, in.allocateTo)
 	w.putPool(&in)
 }
 
-func (in *poolIntent) setSegments(r dice) {
-	in.segments = nil
+func (in *poolIntent) setRanges(r randomizer) {
+	in.ranges = nil
 	for range 1 + r.IntN(3) {
-		in.addSegment(r)
+		in.addRange(r)
 	}
 }
 
-// addSegment adds a range of one to four addresses, if it overlaps none of the
-// pool: that the API server would not accept.
-func (in *poolIntent) addSegment(r dice) {
-	s := segment{family: r.family(), cidr: r.one(2)}
+// addRange adds a range of one to four IPs, unless it overlaps another range of the pool, which the API server would
+// reject.
+func (in *poolIntent) addRange(r randomizer) {
+	s := ipRange{family: r.family(), cidr: r.oneIn(2)}
 	size := 1 + r.IntN(4)
-	s.from = r.IntN(last - 3)
+	s.from = r.IntN(maxHost - 3)
 	if s.cidr {
 		size = 1 << r.IntN(3)
 		s.from -= s.from % size
 	}
 	s.to = s.from + size - 1
-	if !slices.ContainsFunc(in.segments, s.overlaps) {
-		in.segments = append(in.segments, s)
+	if !slices.ContainsFunc(in.ranges, s.overlaps) {
+		in.ranges = append(in.ranges, s)
 	}
 }
 
-func (in *poolIntent) setPin(r dice) {
-	in.pin = &pinIntent{priority: r.IntN(3)}
-	if r.one(2) {
-		in.pin.namespaces = some(r, nsNames())
+func (in *poolIntent) setAllocateTo(r randomizer) {
+	in.allocateTo = &allocationIntent{priority: r.IntN(3)}
+	if r.oneIn(2) {
+		in.allocateTo.namespaces = subset(r, nsNames())
 	}
-	if r.one(2) {
-		in.pin.nsTiers = some(r, []string{"web", "db"})
+	if r.oneIn(2) {
+		in.allocateTo.nsTiers = subset(r, []string{"web", "db"})
 	}
-	if r.one(2) {
-		in.pin.tiers = some(r, []string{"web", "db"})
+	if r.oneIn(2) {
+		in.allocateTo.tiers = subset(r, []string{"web", "db"})
 	}
 }
 
-// isHeralds reports whether the Service is a load balancer of Herald's class.
-func (in *svcIntent) isHeralds() bool { return in.balancer && !in.foreign }
+// managed reports whether the Service is a load balancer of Herald's class.
+func (in *svcIntent) managed() bool { return in.loadBalancer && !in.otherClass }

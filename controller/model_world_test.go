@@ -14,36 +14,35 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// A history is a list of operations. Each carries its own seed and finds its
-// object by name, so that it means the same when others are left out.
+// A history is a list of operations. Each has its own seed and looks up its object by name, so it behaves the same
+// after shrinking has removed others.
 
 // op is one operation.
 type op struct {
-	do   string
-	seed uint64
+	action string
+	seed   uint64
 }
 
-// without switches off what keeps addresses apart, to see that the model
-// notices.
-type without struct {
-	fence   bool // every leader has a journal of its own
-	forget  bool // a new leader does not mind what the old one has recorded
-	catchUp bool // a new leader plans from the caches as they are
-	look    bool // nobody looks what has become of a lost request
+// mutations disable the controller's safeguards, to verify that the model detects the resulting bugs.
+type mutations struct {
+	privateJournals     bool // each leader has its own journal
+	ignoreJournal       bool // a new leader discards its predecessor's entries
+	skipCacheSync       bool // a new leader plans from stale caches
+	skipResolveInFlight bool // a write without a response is assumed to have failed
 
-	quotas  bool // the planner knows none
-	reserve bool // the planner knows no reservations
-	whom    bool // and not whom they are for
-	record  bool // and not what they have recorded
-	memory  bool // nothing is remembered
-	store   bool // nor stored for the next leader
-	undo    bool // displaced Services are not remembered
+	ignoreQuotas               bool
+	ignoreReservations         bool
+	ignoreReservationSelectors bool
+	ignoreReservationStatus    bool
+	forgetDeleted              bool // deleted Services are not remembered
+	skipPersistDeleted         bool // deleted Services are not stored for the next leader
+	forgetDisplaced            bool // displaced Services are not remembered
 }
 
-// weights are how often an operation occurs.
+// weight is the relative frequency of an operation.
 type weight struct {
-	do string
-	n  int
+	action string
+	n      int
 }
 
 func weights() []weight {
@@ -69,7 +68,7 @@ func history(seed uint64, n int) []op {
 		for _, w := range weights() {
 			x -= w.n
 			if x < 0 {
-				out = append(out, op{w.do, r.Uint64()})
+				out = append(out, op{w.action, r.Uint64()})
 				break
 			}
 		}
@@ -79,48 +78,46 @@ func history(seed uint64, n int) []op {
 
 type world struct {
 	apiServer
-	without
+	mutations
 	replicas [2]*replica
-	// leader has the Lease. The other one may believe so, too: it was paused,
-	// and has not looked.
+	// leader is the replica that holds the Lease. After a pause, the other one may still believe that it does.
 	leader int
-	starts int // of replicas
+	starts int // number of replicas started so far
 
-	err     error
-	trace   []string
-	tracing bool
-	seen    occurrences
-	gone    map[string]*svcIntent // what users have deleted
-	stored  map[string]departure  // by the last leader, for the next one
+	err       error
+	trace     []string
+	tracing   bool
+	covered   coverage
+	deleted   map[string]*svcIntent // Services that users have deleted
+	persisted map[string]deletion   // by the last leader, for the next one
 }
 
-func newWorld(without without) *world {
-	w := &world{without: without, seen: occurrences{}, gone: map[string]*svcIntent{}}
+func newWorld(m mutations) *world {
+	w := &world{mutations: m, covered: coverage{}, deleted: map[string]*svcIntent{}}
 	w.journals = map[string]*corev1.ConfigMap{}
-	w.bases = map[string]*view{}
-	w.gifts = map[string]*view{}
+	w.patchedFrom = map[string]*view{}
+	w.assignedFrom = map[string]*view{}
 	w.now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range w.replicas {
 		w.start(i)
 	}
-	w.replicas[0].leads = true
+	w.replicas[0].leading = true
 	return w
 }
 
-// start starts a replica, in the place of one that has ended. What that one had
-// in flight may arrive later.
+// start starts or restarts a replica. Writes that the previous process had in flight may arrive later.
 func (w *world) start(i int) {
 	if old := w.replicas[i]; old != nil {
-		old.abandon(w)
+		old.abandonWrites(w)
 	}
 	w.starts++
 	w.replicas[i] = newReplica(fmt.Sprintf("replica %d", i), w)
 }
 
-// run carries out a history until something is wrong.
+// run applies operations until an invariant is violated.
 func (w *world) run(ops []op) error {
 	for _, o := range ops {
-		w.do(o)
+		w.apply(o)
 		if w.err != nil {
 			break
 		}
@@ -134,41 +131,41 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// tell notes what happens, if anybody wants to know.
-func (w *world) tell(format string, args ...any) {
+// tracef adds a line to the trace, if tracing is enabled.
+func (w *world) tracef(format string, args ...any) {
 	if w.tracing {
 		w.trace = append(w.trace, fmt.Sprintf(format, args...))
 	}
 }
 
-func (w *world) do(o op) {
-	r := dice{rand.New(rand.NewPCG(o.seed, 1))}
-	if r.one(3) {
+func (w *world) apply(o op) {
+	r := randomizer{rand.New(rand.NewPCG(o.seed, 1))}
+	if r.oneIn(3) {
 		w.now = w.now.Add(time.Second)
 	}
 	i := w.leader
-	if other := 1 - i; w.replicas[other].leads && r.one(2) {
+	if other := 1 - i; w.replicas[other].leading && r.oneIn(2) {
 		i = other
 	}
 	leader := w.replicas[i]
-	switch o.do {
+	switch o.action {
 	case "see":
-		w.see(r)
+		w.deliverEvents(r)
 	case "decide":
 		if len(leader.pending) == 0 {
-			w.tell("%s decides", leader.name)
+			w.tracef("%s plans", leader.name)
 		}
-		leader.decide(w, pick(r, []int{1, 3, 100, 100}), r)
+		leader.plan(w, pick(r, []int{1, 3, 100, 100}), r)
 	case "write":
-		leader.write(w, r.IntN(1<<16), w.fate(r))
+		leader.write(w, r.IntN(1<<16), w.randomDelivery(r))
 	case "late":
-		w.late(r)
+		w.deliverDelayed(r)
 	case "restart":
-		w.tell("%s restarts", leader.name)
+		w.tracef("%s restarts", leader.name)
 		w.start(i)
-		w.replicas[i].leads = i == w.leader
+		w.replicas[i].leading = i == w.leader
 	case "lead":
-		w.lead(r)
+		w.switchLeader(r)
 	case "converge":
 		w.converge(r)
 	case "mistake":
@@ -177,100 +174,99 @@ func (w *world) do(o op) {
 		w.listExternalIPs(r)
 	case "leap":
 		w.now = w.now.Add(time.Duration(5+r.IntN(80)) * time.Second)
-		w.tell("it is %s", w.now.Format(time.TimeOnly))
+		w.tracef("the clock advances to %s", w.now.Format(time.TimeOnly))
 	default:
-		w.user(o.do, r)
+		w.doUserOp(o.action, r)
 	}
 	for i, x := range w.replicas {
-		if x.lost { // and ends
-			w.tell("%s has lost the journal", x.name)
+		if x.deposed { // the process exits
+			w.tracef("%s has lost the journal", x.name)
 			w.start(i)
-			w.replicas[i].leads = i == w.leader
+			w.replicas[i].leading = i == w.leader
 		}
 	}
 }
 
-// see lets one replica see some events of one kind.
-func (w *world) see(r dice) {
+// deliverEvents delivers some watch events of one kind to one replica.
+func (w *world) deliverEvents(r randomizer) {
 	to := w.replicas[r.IntN(2)]
 	n := pick(r, []int{1, 2, 5, 1000})
 	switch r.IntN(7) {
 	case 6:
-		to.reservations.see(&w.reservations, n)
-		w.tell("%s sees reservations", to.name)
+		to.reservations.advance(&w.reservations, n)
+		w.tracef("%s sees reservations", to.name)
 	case 0:
-		to.pools.see(&w.pools, n)
-		w.tell("%s sees pools", to.name)
+		to.pools.advance(&w.pools, n)
+		w.tracef("%s sees pools", to.name)
 	case 1:
-		to.namespaces.see(&w.namespaces, n)
-		to.states.see(&w.states, n)
-		w.tell("%s sees namespaces", to.name)
+		to.namespaces.advance(&w.namespaces, n)
+		to.states.advance(&w.states, n)
+		w.tracef("%s sees namespaces", to.name)
 	default:
-		n = min(n, to.services.behind(&w.services))
-		to.services.see(&w.services, n)
-		w.tell("%s sees %d events of Services, %d are on their way", to.name, n, to.services.behind(&w.services))
+		n = min(n, to.services.lag(&w.services))
+		to.services.advance(&w.services, n)
+		w.tracef("%s receives %d Service events, and is %d behind", to.name, n, to.services.lag(&w.services))
 	}
 }
 
-// fate is what happens to a request on its way.
-type fate int
+// delivery is the outcome of sending a request.
+type delivery int
 
 const (
-	arrives fate = iota
-	refused      // never carried out, and the process knows
-	dropped      // never carried out, but the process does not know
-	lost         // carried out, but the process does not know
-	delayed      // carried out later, perhaps; the process does not know
+	delivered    delivery = iota
+	refused               // not applied; the client gets an error
+	dropped               // not applied; the client gets no response
+	responseLost          // applied; the client gets no response
+	delayed               // may be applied later; the client gets no response
 )
 
-func (w *world) fate(r dice) fate {
+func (w *world) randomDelivery(r randomizer) delivery {
 	if x := r.IntN(20); x < int(delayed) {
-		return refused + fate(x)
+		return refused + delivery(x)
 	}
-	return arrives
+	return delivered
 }
 
-// late lets one of the requests arrive that nobody waits for any more.
-func (w *world) late(r dice) {
-	if len(w.requests) == 0 {
+// deliverDelayed delivers a random delayed request.
+func (w *world) deliverDelayed(r randomizer) {
+	if len(w.delayedRequests) == 0 {
 		return
 	}
-	i := r.IntN(len(w.requests))
-	do := w.requests[i]
-	w.requests = slices.Delete(w.requests, i, i+1)
+	i := r.IntN(len(w.delayedRequests))
+	do := w.delayedRequests[i]
+	w.delayedRequests = slices.Delete(w.delayedRequests, i, i+1)
 	do()
 }
 
-// lead makes the other replica lead. The old one ends, as the process does when
-// it loses the lease, and is started again; or it does not know yet.
-func (w *world) lead(r dice) {
+// switchLeader moves the Lease to the other replica. The old leader either restarts, as it does on losing the Lease, or
+// has not noticed yet.
+func (w *world) switchLeader(r randomizer) {
 	old := w.leader
 	w.leader = 1 - old
-	if w.replicas[w.leader].leads { // from long ago: it has ended before
+	if w.replicas[w.leader].leading { // left over from an earlier term, so it would have exited by now
 		w.start(w.leader)
 	}
-	w.replicas[w.leader].leads = true
-	w.tell("%s leads", w.replicas[w.leader].name)
-	if r.one(2) {
+	w.replicas[w.leader].leading = true
+	w.tracef("%s becomes the leader", w.replicas[w.leader].name)
+	if r.oneIn(2) {
 		w.start(old)
 	}
 }
 
-// maxReconciles is how many reconciles a converging cluster may take: clean up, take
-// away, give, count.
+// maxReconciles is how many reconciles convergence may take: to clean up, revoke IPs, assign IPs and update counters.
 const maxReconciles = 8
 
-// converge lets everybody see everything and finish, and looks at the result.
-func (w *world) converge(r dice) {
-	w.tell("converge")
-	if other := 1 - w.leader; w.replicas[other].leads {
+// converge delivers all events and requests, reconciles until nothing changes, and checks the result.
+func (w *world) converge(r randomizer) {
+	w.tracef("converge")
+	if other := 1 - w.leader; w.replicas[other].leading {
 		for x := w.replicas[other]; len(x.pending) > 0 && w.err == nil; {
-			x.write(w, r.IntN(1<<16), arrives)
+			x.write(w, r.IntN(1<<16), delivered)
 		}
 		w.start(other)
 	}
-	for len(w.requests) > 0 {
-		w.late(r)
+	for len(w.delayedRequests) > 0 {
+		w.deliverDelayed(r)
 	}
 	for reconcile := 0; w.err == nil; reconcile++ {
 		for _, x := range w.replicas {
@@ -281,7 +277,7 @@ func (w *world) converge(r dice) {
 		}
 		if reconcile > maxReconciles {
 			x := w.replicas[w.leader]
-			x.decide(w, 1000, r)
+			x.plan(w, 1000, r)
 			w.fail("does not converge: %d writes left, the first is %s of %s", len(x.pending), x.pending[0].Patch,
 				objectID(&x.pending[0]))
 		}
@@ -289,62 +285,62 @@ func (w *world) converge(r dice) {
 	if w.err != nil {
 		return
 	}
-	w.checkConverged(w.replicas[w.leader].basis)
-	again := newReplica("a new replica", w)
-	again.journal = nil
-	again.caughtUp = true
-	// as it would read them in the journal
-	again.memory = w.replicas[w.leader].memory
-	again.departures = w.replicas[w.leader].departures
-	again.decide(w, 1000, r)
-	if len(again.pending) > 0 {
-		w.fail("converged, but %s writes %s to %s", again.name, again.pending[0].Patch, objectID(&again.pending[0]))
+	w.checkConverged(w.replicas[w.leader].lastView)
+	fresh := newReplica("a new replica", w)
+	fresh.journal = nil
+	fresh.caughtUp = true
+	// A real replica would load these from the journal.
+	fresh.memory = w.replicas[w.leader].memory
+	fresh.deletions = w.replicas[w.leader].deletions
+	fresh.plan(w, 1000, r)
+	if len(fresh.pending) > 0 {
+		w.fail("converged, but %s writes %s to %s", fresh.name, fresh.pending[0].Patch, objectID(&fresh.pending[0]))
 	}
 }
 
-// convergeOnce returns how much there was to do.
-func (w *world) convergeOnce(r dice) int {
+// convergeOnce runs one reconcile, and returns 0 if there was nothing to do.
+func (w *world) convergeOnce(r randomizer) int {
 	var busy int
-	if w.replicas[w.leader].lost { // to an old leader that woke up before it took over
+	if w.replicas[w.leader].deposed { // an old leader resumed and acquired the journal
 		w.start(w.leader)
-		w.replicas[w.leader].leads = true
+		w.replicas[w.leader].leading = true
 	}
 	x := w.replicas[w.leader]
-	for len(x.pending) > 0 && w.err == nil { // from before
-		x.write(w, r.IntN(1<<16), arrives)
+	for len(x.pending) > 0 && w.err == nil { // left over from the previous reconcile
+		x.write(w, r.IntN(1<<16), delivered)
 	}
-	clear(x.waiting)
-	for x.basis = nil; x.basis == nil && w.err == nil && !x.lost; {
-		x.decide(w, 1000, r)
+	clear(x.backoff)
+	for x.lastView = nil; x.lastView == nil && w.err == nil && !x.deposed; {
+		x.plan(w, 1000, r)
 	}
 	busy += len(x.pending)
 	for len(x.pending) > 0 && w.err == nil {
-		x.write(w, r.IntN(1<<16), arrives)
+		x.write(w, r.IntN(1<<16), delivered)
 	}
-	if x.lost {
+	if x.deposed {
 		busy++
 	}
 	return busy
 }
 
-// dice are the random choices of one operation.
-type dice struct{ *rand.Rand }
+// randomizer makes the random choices of one operation.
+type randomizer struct{ *rand.Rand }
 
-func (d dice) one(in int) bool { return d.IntN(in) == 0 }
+func (d randomizer) oneIn(n int) bool { return d.IntN(n) == 0 }
 
-func pick[T any](d dice, from []T) T { return from[d.IntN(len(from))] }
+func pick[T any](d randomizer, from []T) T { return from[d.IntN(len(from))] }
 
-// some returns a random part of a list.
-func some[T any](d dice, from []T) []T {
+// subset returns a random subset of a list.
+func subset[T any](d randomizer, from []T) []T {
 	var out []T
 	for _, x := range from {
-		if d.one(2) {
+		if d.oneIn(2) {
 			out = append(out, x)
 		}
 	}
 	return out
 }
 
-func (d dice) family() model.Family { return pick(d, []model.Family{model.IPv4, model.IPv6}) }
+func (d randomizer) family() model.Family { return pick(d, []model.Family{model.IPv4, model.IPv6}) }
 
-func (d dice) address(f model.Family) netip.Addr { return address(f, d.IntN(last+1)) }
+func (d randomizer) address(f model.Family) netip.Addr { return address(f, d.IntN(maxHost+1)) }

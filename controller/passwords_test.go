@@ -28,8 +28,8 @@ func peer(name, secret string) *v1beta2.BGPPeer {
 	return p
 }
 
-// TestPasswordRights: the Role follows the peers. It never has a rule without names, which would be for all Secrets.
-func TestPasswordRights(t *testing.T) {
+// TestPasswordRole: the Role follows the peers. It never has a rule without names, which would be for all Secrets.
+func TestPasswordRole(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0

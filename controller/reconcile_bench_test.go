@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// converged is a cluster of n Services that have all they want.
+// converged returns a cluster of n fully allocated Services.
 func converged(n int) snapshot.Objects {
 	o := snapshot.Objects{
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
@@ -55,7 +55,7 @@ func converged(n int) snapshot.Objects {
 			},
 		})
 	}
-	// The conditions say what a plan says.
+	// The conditions match the plan.
 	byKey := map[model.ServiceKey]*corev1.Service{}
 	for _, svc := range o.Services {
 		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
@@ -71,8 +71,7 @@ func converged(n int) snapshot.Objects {
 	return o
 }
 
-// BenchmarkReconcile is what a reconcile decides when one of many Services is new: everything but reading the caches
-// and writing.
+// BenchmarkReconcile measures a reconcile with one new Service among many, excluding cache reads and API writes.
 func BenchmarkReconcile(b *testing.B) {
 	for _, n := range []int{5_000, 10_000} {
 		for _, gone := range []int{0, 2_000} {

@@ -270,9 +270,9 @@ func stateCases() map[string]stateCase {
 	}
 }
 
-// TestMessagesDecideNothing: whatever the messages for people say, the planners get the same input, and the
-// controller writes the same state.
-func TestMessagesDecideNothing(t *testing.T) {
+// TestMessagesDoNotAffectDecisions checks that human-readable messages affect neither the planners' input nor the state
+// that the controller writes.
+func TestMessagesDoNotAffectDecisions(t *testing.T) {
 	t.Parallel()
 	const misleading = `announcing from node "a" with protocol "layer2"; node "b" of this cluster; ` +
 		`node "a" answered last, ports TCP/80 TCP/81, 192.0.2.0, 192.0.2.1`
@@ -302,9 +302,9 @@ func TestMessagesDecideNothing(t *testing.T) {
 	}
 }
 
-// TestMissingRecordTakesNoIP: without a record, as after an upgrade, Services keep their IP even if the control plane
+// TestMissingRecordRevokesNoIP: without a record, as after an upgrade, Services keep their IP even if the control plane
 // uses it, nobody is blamed for it, and the controller writes a new record.
-func TestMissingRecordTakesNoIP(t *testing.T) {
+func TestMissingRecordRevokesNoIP(t *testing.T) {
 	t.Parallel()
 	const retired = "heraldlb.io/State"
 	c := newRecordCluster(t)

@@ -16,15 +16,15 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// swept is a stage in which each node has a ServiceBGPStatus.
-type swept struct {
+// sweepFixture is a cluster in which each node has a ServiceBGPStatus.
+type sweepFixture struct {
 	client.Reader
-	*stage
+	*announceFixture
 	deleted []string
 }
 
 // List implements client.Reader for ServiceBGPStatus objects.
-func (s *swept) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+func (s *sweepFixture) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	statuses := list.(*v1beta1.ServiceBGPStatusList)
 	for _, n := range s.objs.Nodes {
 		statuses.Items = append(statuses.Items, v1beta1.ServiceBGPStatus{
@@ -38,7 +38,7 @@ func (s *swept) List(_ context.Context, list client.ObjectList, _ ...client.List
 	return nil
 }
 
-func (s *swept) Apply(_ context.Context, writes []status.Write) kube.Outcome {
+func (s *sweepFixture) Apply(_ context.Context, writes []status.Write) kube.Outcome {
 	s.deleted = nil
 	for _, w := range writes {
 		s.deleted = append(s.deleted, w.Object.GetName())
@@ -48,7 +48,7 @@ func (s *swept) Apply(_ context.Context, writes []status.Write) kube.Outcome {
 
 func TestSweep(t *testing.T) {
 	t.Parallel()
-	s := &swept{stage: newStage(t, "a", "b", "c")}
+	s := &sweepFixture{announceFixture: newStage(t, "a", "b", "c")}
 	s.answers("a")
 	sweep := &sweepReconciler{client: &fakeCache{objs: &s.objs}, apiReader: s, writer: s}
 	all := s.objs.ConfigurationStates
