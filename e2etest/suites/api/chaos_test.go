@@ -21,66 +21,65 @@ import (
 )
 
 var (
-	chaosFor     = flag.Duration("chaos", 35*time.Second, "how long TestControllerChaos makes trouble, at least")
+	chaosFor     = flag.Duration("chaos", 35*time.Second, "minimum duration of TestControllerChaos")
 	chaosProgram = flag.String("chaos-controller", "",
-		"the program that TestControllerChaos runs (default: bin/controller)")
-	chaosSeed = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "what TestControllerChaos does")
+		"controller binary for TestControllerChaos (default: bin/controller)")
+	chaosSeed = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "random seed for TestControllerChaos")
 )
 
-// chaos is a cluster in which users, and two controllers, have a hard time.
+// chaos is a cluster with two controllers, random edits and random faults.
 type chaos struct {
-	*controllers
+	*cluster
 	*rand.Rand
-	watcher  *watcher
-	replicas [2]*replica
-	asleep   [2]time.Time // until then
-	counts   map[string]int
+	watcher     *watcher
+	replicas    [2]*replica
+	pausedUntil [2]time.Time // zero while the replica is running
+	counts      map[string]int
 }
 
-// TestControllerChaos runs two controllers against a real API server while
-// users change things, controllers are killed at any moment, leaders are
-// paused, replaced, and resumed, and requests and answers are lost or
-// late. Somebody else watches all Services in the order in which they change.
+// TestControllerChaos runs two controllers against a real API server while users edit Services and pools. Controllers
+// are killed, leaders are paused, replaced and resumed, and requests and responses are lost or delayed. A watcher
+// checks every Service event.
 func TestControllerChaos(t *testing.T) {
 	t.Parallel()
-	c := &chaos{controllers: ownCluster(t), Rand: rand.New(rand.NewPCG(*chaosSeed, 0)), counts: map[string]int{}}
+	c := &chaos{cluster: dedicatedCluster(t), Rand: rand.New(rand.NewPCG(*chaosSeed, 0)), counts: map[string]int{}}
 	c.program = cmp.Or(*chaosProgram, c.program)
-	t.Logf("repeat with -chaos-seed %d, as far as time allows", *chaosSeed)
+	t.Logf("rerun with -chaos-seed %d (timing is not reproducible)", *chaosSeed)
 	c.watcher = watchServices(t, c.kube)
 	for _, p := range chaosPools() {
-		c.pool(t, p.name, p.variants[0])
-		if p.only != "" {
-			c.patchPool(t, p.name, fmt.Sprintf(`{"spec":{"serviceAllocation":{"namespaces":[%q]}}}`, p.only))
+		c.createPool(t, p.name, p.variants[0])
+		if p.namespace != "" {
+			c.patchPool(t, p.name, fmt.Sprintf(`{"spec":{"serviceAllocation":{"namespaces":[%q]}}}`, p.namespace))
 		}
-		c.watcher.pool(p, 0)
+		c.watcher.setPool(p, 0)
 	}
-	var bad *network
-	c.config, bad = badNetwork(t, c.config, *chaosSeed)
+	var proxy *faultProxy
+	c.config, proxy = startFaultProxy(t, c.config, *chaosSeed)
 	for i := range c.replicas {
 		c.replicas[i] = c.start(t)
 	}
-	c.replicas[0].ready(t)
-	// A slow host needs longer until enough has happened.
+	c.replicas[0].waitReady(t)
+	// On a slow host, keep going until enough faults and IP changes have occurred.
 	enough := func() bool { return c.counts["kill"] > 0 && c.counts["pause"] > 0 && c.watcher.changes() >= 20 }
 	sleep := func() { time.Sleep(time.Duration(c.IntN(60)) * time.Millisecond) }
 	for end := time.Now().Add(*chaosFor); !c.watcher.failed(); sleep() {
 		if over := time.Since(end); over > 0 && enough() {
 			break
 		} else if over > waitTimeout {
-			t.Fatalf("too little has happened: %v, %d changes of addresses", c.counts, c.watcher.changes())
+			t.Fatalf("timed out with too little coverage: %v, %d IP changes", c.counts, c.watcher.changes())
 		}
-		c.trouble(t)
-		c.user(t)
+		c.disruptControllers(t)
+		c.editRandomObject(t)
 	}
 	for i, r := range c.replicas {
-		if !c.asleep[i].IsZero() {
+		if !c.pausedUntil[i].IsZero() {
 			_ = r.cmd.Process.Signal(syscall.SIGCONT)
 		}
 	}
-	bad.mu.Lock()
-	t.Logf("%v; %v; %d changes of addresses seen", c.counts, bad.counts, c.watcher.changes())
-	bad.mu.Unlock()
-	eventually(t, "all is as it should be", func(ctx context.Context) error {
+	proxy.mu.Lock()
+	t.Logf("%v; %v; %d IP changes", c.counts, proxy.counts, c.watcher.changes())
+	proxy.mu.Unlock()
+	eventually(t, "the cluster converges", func(ctx context.Context) error {
 		c.keepRunning(t)
 		if c.watcher.failed() {
 			return nil
@@ -100,8 +99,8 @@ func chaosNamespaces() []string { return []string{"blue", "green"} }
 
 // chaosPool is a pool whose addresses change.
 type chaosPool struct {
-	name, only string // only: for this namespace
-	variants   []string
+	name, namespace string // an empty namespace admits all
+	variants        []string
 }
 
 func chaosPools() []chaosPool {
@@ -115,7 +114,8 @@ func chaosPools() []chaosPool {
 				"192.0.2.0-192.0.2.11",
 			},
 		},
-		{name: "pinned", only: "blue", variants: []string{"198.51.100.0-198.51.100.3", "198.51.100.2-198.51.100.5"}},
+		{name: "pinned", namespace: "blue",
+			variants: []string{"198.51.100.0-198.51.100.3", "198.51.100.2-198.51.100.5"}},
 	}
 }
 
@@ -123,31 +123,31 @@ func (c *chaos) patchPool(t *testing.T, name, patch string) {
 	t.Helper()
 	eventually(t, "edit pool "+name, func(ctx context.Context) error {
 		_, err := c.objects.Resource(pools).
-			Namespace(herald).
+			Namespace(heraldNamespace).
 			Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
 		return err
 	})
 }
 
-// keepRunning does what a kubelet does: a program that ended is started again.
+// keepRunning restarts controllers that have exited, like a kubelet.
 func (c *chaos) keepRunning(t *testing.T) {
 	for i, r := range c.replicas {
-		if r.hasEnded() {
-			c.counts["ended by itself"]++
-			t.Logf("%s replica %d ended by itself: %v", time.Now().Format("15:04:05.000"), i, r.err)
+		if r.hasExited() {
+			c.counts["exited"]++
+			t.Logf("%s replica %d exited: %v", time.Now().Format("15:04:05.000"), i, r.err)
 			c.replicas[i] = c.start(t)
 		}
 	}
 }
 
-// trouble is what happens to controllers. A Lease that is deleted is one that
-// has run out: both may believe that they lead.
-func (c *chaos) trouble(t *testing.T) {
+// disruptControllers injects a random controller fault. Deleting the Lease simulates its expiry, after which both
+// replicas may believe that they are the leader.
+func (c *chaos) disruptControllers(t *testing.T) {
 	c.keepRunning(t)
 	for i, r := range c.replicas {
-		if until := c.asleep[i]; !until.IsZero() && time.Now().After(until) {
+		if until := c.pausedUntil[i]; !until.IsZero() && time.Now().After(until) {
 			_ = r.cmd.Process.Signal(syscall.SIGCONT)
-			c.asleep[i] = time.Time{}
+			c.pausedUntil[i] = time.Time{}
 		}
 	}
 	i := c.IntN(2)
@@ -157,24 +157,24 @@ func (c *chaos) trouble(t *testing.T) {
 		c.counts["kill"]++
 		r.kill()
 		if r.err == nil {
-			t.Error("a killed controller ended well")
+			t.Error("a killed controller exited with status 0")
 		}
-		c.asleep[i] = time.Time{}
+		c.pausedUntil[i] = time.Time{}
 		c.replicas[i] = c.start(t)
-		c.loseLease(t)
-	case x <= 2 && c.asleep[i].IsZero() && c.asleep[1-i].IsZero():
+		c.deleteLease(t)
+	case x <= 2 && c.pausedUntil[i].IsZero() && c.pausedUntil[1-i].IsZero():
 		c.counts["pause"]++
 		_ = r.cmd.Process.Signal(syscall.SIGSTOP)
-		c.asleep[i] = time.Now().Add(time.Duration(500+c.IntN(4000)) * time.Millisecond)
-		c.loseLease(t)
+		c.pausedUntil[i] = time.Now().Add(time.Duration(500+c.IntN(4000)) * time.Millisecond)
+		c.deleteLease(t)
 	case x == 3:
 		c.counts["lose the Lease"]++
-		c.loseLease(t)
+		c.deleteLease(t)
 	}
 }
 
-// user does one thing that users do.
-func (c *chaos) user(t *testing.T) {
+// editRandomObject makes one random change to a Service or pool.
+func (c *chaos) editRandomObject(t *testing.T) {
 	ns := chaosNamespaces()[c.IntN(2)]
 	name := fmt.Sprintf("s%d", c.IntN(12))
 	services := c.kube.CoreV1().Services(ns)
@@ -183,14 +183,14 @@ func (c *chaos) user(t *testing.T) {
 	case x < 1:
 		p := chaosPools()[c.IntN(2)]
 		n := c.IntN(len(p.variants))
-		c.watcher.pool(p, n)
+		c.watcher.setPool(p, n)
 		c.patchPool(t, p.name, fmt.Sprintf(`{"spec":{"addresses":[%q]}}`, p.variants[n]))
 	case x < 8:
 		err = services.Delete(t.Context(), name, metav1.DeleteOptions{})
 	case x < 11:
-		ask := []string{"null", `"192.0.2.5"`, `"192.0.2.12"`, `"198.51.100.2"`}[c.IntN(4)]
+		requested := []string{"null", `"192.0.2.5"`, `"192.0.2.12"`, `"198.51.100.2"`}[c.IntN(4)]
 		_, err = services.Patch(t.Context(), name, types.MergePatchType,
-			fmt.Appendf(nil, `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`, ask),
+			fmt.Appendf(nil, `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`, requested),
 			metav1.PatchOptions{})
 	case x < 13:
 		kind := []string{"ClusterIP", "LoadBalancer"}[c.IntN(2)]
@@ -215,7 +215,7 @@ func (c *chaos) user(t *testing.T) {
 	}
 }
 
-// addressesOf returns what a Service shows.
+// addressesOf returns the sorted ingress IPs of a Service.
 func addressesOf(s *corev1.Service) []string {
 	var out []string
 	for _, in := range s.Status.LoadBalancer.Ingress {

@@ -27,61 +27,61 @@ import (
 )
 
 const (
-	herald         = "metallb-system"
-	controllerUser = "system:serviceaccount:" + herald + ":herald-controller"
+	heraldNamespace = "metallb-system"
+	controllerUser  = "system:serviceaccount:" + heraldNamespace + ":herald-controller"
 )
 
-// sharedServers is how many servers the short tests share. The start of a server costs more than most tests do.
+// sharedServers is how many API servers the short tests share. Starting one takes longer than most tests.
 const sharedServers = 2
 
-// idle has the shared servers that no test uses now. nil stands for a server that has not been started.
-var idle = make(chan *server, sharedServers)
+// idleServers holds the shared servers that are not in use. A nil entry has not been started yet.
+var idleServers = make(chan *server, sharedServers)
 
 func TestMain(m *testing.M) {
-	// The tests mostly wait, so the number of cores is the wrong limit. The command line can still set another one.
+	// The tests mostly wait, so allow more of them than there are cores. The -parallel flag overrides this.
 	if err := flag.Set("test.parallel", "64"); err != nil {
 		panic(err)
 	}
 	for range sharedServers {
-		idle <- nil
+		idleServers <- nil
 	}
 	m.Run()
 	for range sharedServers {
-		if s := <-idle; s != nil {
+		if s := <-idleServers; s != nil {
 			s.stop()
 			_ = os.RemoveAll(s.dir)
 		}
 	}
 }
 
-// controllers is a cluster with Herald's chart in it. It has no Pods: a test starts the controller as a process.
-type controllers struct {
+// cluster is an API server with Herald's chart installed. No Pods run: tests start the controller as a process.
+type cluster struct {
 	server  *server
 	config  *rest.Config // how controllers reach the server
 	kube    kubernetes.Interface
 	objects dynamic.Interface
 	program string
-	args    []string // what the chart gives to the controller
+	args    []string // the controller's flags, from the chart
 }
 
-// sharedCluster waits for a shared server, which the test then has for itself. values are for the chart.
-func sharedCluster(t *testing.T, values ...string) *controllers {
+// sharedCluster waits for exclusive use of a shared server, and installs the chart with the given values.
+func sharedCluster(t *testing.T, values ...string) *cluster {
 	t.Helper()
-	needHerald(t)
-	s := <-idle
-	var c *controllers
+	requireBinaries(t)
+	s := <-idleServers
+	var c *cluster
 	t.Cleanup(func() {
 		if c != nil && !t.Failed() {
-			if err := c.wipe(context.WithoutCancel(t.Context())); err != nil {
-				t.Errorf("empty the cluster: %v", err)
+			if err := c.reset(context.WithoutCancel(t.Context())); err != nil {
+				t.Errorf("reset the cluster: %v", err)
 			}
 		}
 		if s != nil && (c == nil || t.Failed()) { // the next test gets a new server
-			s.end(t)
+			s.stopAndLog(t)
 			_ = os.RemoveAll(s.dir)
 			s = nil
 		}
-		idle <- s
+		idleServers <- s
 	})
 	if s != nil {
 		c = clusterOn(t, s, values...)
@@ -94,40 +94,42 @@ func sharedCluster(t *testing.T, values ...string) *controllers {
 	s = newServer(t, dir)
 	s.start(t)
 	c = clusterOn(t, s, values...)
-	install(t, c.objects, "test", readCRDs(t))
+	installCRDs(t, c.objects, "test", readCRDs(t))
 	return c
 }
 
-// ownCluster is for a test that takes so long that other tests should not wait for its server.
-func ownCluster(t *testing.T) *controllers {
+// dedicatedCluster starts a separate server for a long test, so that it does not block the others.
+func dedicatedCluster(t *testing.T) *cluster {
 	t.Helper()
-	needHerald(t)
+	requireBinaries(t)
 	c := clusterOn(t, startServer(t))
-	install(t, c.objects, "test", readCRDs(t))
+	installCRDs(t, c.objects, "test", readCRDs(t))
 	return c
 }
 
-// needHerald skips the test before it starts a server in vain.
-func needHerald(t *testing.T) {
+// requireBinaries skips the test if the controller or Helm has not been built.
+func requireBinaries(t *testing.T) {
 	t.Helper()
 	binaryPath(t, "controller", "build")
 	binaryPath(t, "helm", "bin/helm")
 }
 
 // namespaces are those that tests may use.
-func namespaces() []string { return []string{herald, "default", "shop", "bank", "blue", "green"} }
+func namespaces() []string {
+	return []string{heraldNamespace, "default", "shop", "bank", "blue", "green"}
+}
 
-// clusterOn makes the namespaces, and installs the chart without its CRDs.
-func clusterOn(t *testing.T, s *server, values ...string) *controllers {
+// clusterOn creates the namespaces, and installs the chart without its CRDs.
+func clusterOn(t *testing.T, s *server, values ...string) *cluster {
 	t.Helper()
-	c := &controllers{
+	c := &cluster{
 		server: s, config: s.config, program: binaryPath(t, "controller", "build"),
 		kube: kubernetes.NewForConfigOrDie(s.config), objects: dynamic.NewForConfigOrDie(s.config),
 	}
 	for _, name := range namespaces() {
 		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`, name))
 	}
-	args := []string{"template", "herald", root + "/charts/herald", "--namespace", herald,
+	args := []string{"template", "herald", root + "/charts/herald", "--namespace", heraldNamespace,
 		"--set", strings.Join(append([]string{"crds.enabled=false"}, values...), ",")}
 	text, err := c.run(t, binaryPath(t, "helm", "bin/helm"), args...)
 	c.must(t, err)
@@ -137,7 +139,7 @@ func clusterOn(t *testing.T, s *server, values ...string) *controllers {
 		case "Deployment":
 			var d appsv1.Deployment
 			c.must(t, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &d))
-			c.args = arguments(d.Spec.Template.Spec.Containers[0])
+			c.args = controllerArgs(d.Spec.Template.Spec.Containers[0])
 		default:
 			c.applyObject(t, u)
 		}
@@ -145,9 +147,9 @@ func clusterOn(t *testing.T, s *server, values ...string) *controllers {
 	return c
 }
 
-// arguments returns the flags of the controller, and flags in place of its environment.
-func arguments(c corev1.Container) []string {
-	args := append(c.Args, "--namespace", herald)
+// controllerArgs returns the controller's flags, with its environment variables converted to flags.
+func controllerArgs(c corev1.Container) []string {
+	args := append(c.Args, "--namespace", heraldNamespace)
 	for _, e := range c.Env {
 		if e.Name == "METALLB_ML_SECRET_NAME" {
 			args = append(args, "--ml-secret-name", e.Value)
@@ -156,8 +158,8 @@ func arguments(c corev1.Container) []string {
 	return args
 }
 
-// wipe deletes what tests and controllers make. The controllers have ended.
-func (c *controllers) wipe(ctx context.Context) error {
+// reset deletes the objects that tests and controllers create. All controllers must have exited.
+func (c *cluster) reset(ctx context.Context) error {
 	core := corev1.SchemeGroupVersion.WithResource
 	metallb := schema.GroupVersion{Group: "metallb.io", Version: "v1beta1"}.WithResource
 	var errs []error
@@ -174,9 +176,9 @@ func (c *controllers) wipe(ctx context.Context) error {
 		for _, u := range list.Items {
 			ns := u.GetNamespace()
 			name := u.GetName()
-			ofKubernetes := (ns != "" && !slices.Contains(namespaces(), ns)) ||
+			builtIn := (ns != "" && !slices.Contains(namespaces(), ns)) ||
 				(u.GetKind() == "Service" && name == "kubernetes")
-			if ofKubernetes || u.GetLabels()["helm.sh/chart"] != "" {
+			if builtIn || u.GetLabels()["helm.sh/chart"] != "" {
 				continue
 			}
 			objects := c.objects.Resource(gvr).Namespace(ns)
@@ -207,15 +209,15 @@ func documents(t *testing.T, text string) []*unstructured.Unstructured {
 	return out
 }
 
-// apply applies the objects of a YAML text in their order.
-func (c *controllers) apply(t *testing.T, text string) {
+// apply applies the objects of a manifest in order.
+func (c *cluster) apply(t *testing.T, text string) {
 	t.Helper()
 	for _, u := range documents(t, text) {
 		c.applyObject(t, u)
 	}
 }
 
-func (c *controllers) applyObject(t *testing.T, u *unstructured.Unstructured) {
+func (c *cluster) applyObject(t *testing.T, u *unstructured.Unstructured) {
 	t.Helper()
 	if u.GetKind() == "Service" && u.GetNamespace() == "" {
 		u.SetNamespace("default")
@@ -228,25 +230,25 @@ func (c *controllers) applyObject(t *testing.T, u *unstructured.Unstructured) {
 }
 
 // tokenOf returns a token of a ServiceAccount in Herald's namespace.
-func (c *controllers) tokenOf(t *testing.T, account string) string {
+func (c *cluster) tokenOf(t *testing.T, account string) string {
 	t.Helper()
 	r, err := c.kube.CoreV1().
-		ServiceAccounts(herald).
+		ServiceAccounts(heraldNamespace).
 		CreateToken(t.Context(), account, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 	c.must(t, err)
 	return r.Status.Token
 }
 
-// as returns a client with the token of a ServiceAccount in Herald's namespace.
-func (c *controllers) as(t *testing.T, account string) kubernetes.Interface {
+// clientFor returns a client with the token of a ServiceAccount in Herald's namespace.
+func (c *cluster) clientFor(t *testing.T, account string) kubernetes.Interface {
 	t.Helper()
 	config := rest.CopyConfig(c.server.config)
 	config.BearerToken = c.tokenOf(t, account)
 	return kubernetes.NewForConfigOrDie(config)
 }
 
-// kubeconfig returns the path of a file for a user with this token.
-func (c *controllers) kubeconfig(t *testing.T, token string) string {
+// kubeconfig writes a kubeconfig for the token, and returns its path.
+func (c *cluster) kubeconfig(t *testing.T, token string) string {
 	t.Helper()
 	return writeFile(
 		t,
@@ -260,12 +262,12 @@ func (c *controllers) kubeconfig(t *testing.T, token string) string {
 }
 
 // run runs a program as administrator, and returns its standard output. The error contains its standard error.
-func (c *controllers) run(t *testing.T, path string, args ...string) (string, error) {
+func (c *cluster) run(t *testing.T, path string, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
-	cmd.Env = []string{"HOME=" + c.server.dir, "KUBECONFIG=" + c.kubeconfig(t, token), "GOGC=400"}
+	cmd.Env = []string{"HOME=" + c.server.dir, "KUBECONFIG=" + c.kubeconfig(t, adminToken), "GOGC=400"}
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w: %s", path, strings.Join(args, " "), err, &stderr)
@@ -276,16 +278,16 @@ func (c *controllers) run(t *testing.T, path string, args ...string) (string, er
 // replica is one running controller.
 type replica struct {
 	*process
-	metrics, live int
+	metricsPort, healthPort int
 }
 
-// start starts a replica with the flags and the rights that the chart gives it.
-func (c *controllers) start(t *testing.T) *replica {
+// start starts a replica with the chart's flags and RBAC permissions.
+func (c *cluster) start(t *testing.T) *replica {
 	t.Helper()
-	r := &replica{metrics: freePort(t), live: freePort(t)}
-	r.process = background(t, c.program, slices.Concat(c.args, []string{
+	r := &replica{metricsPort: freePort(t), healthPort: freePort(t)}
+	r.process = startProcess(t, c.program, slices.Concat(c.args, []string{
 		"--kubeconfig", c.kubeconfig(t, c.tokenOf(t, "herald-controller")),
-		"--port", fmt.Sprint(r.metrics), "--health-probe-port", fmt.Sprint(r.live),
+		"--port", fmt.Sprint(r.metricsPort), "--health-probe-port", fmt.Sprint(r.healthPort),
 	})...)
 	return r
 }

@@ -19,7 +19,7 @@ func plainSerializer() runtime.NegotiatedSerializer {
 	return serializer.NewCodecFactory(runtime.NewScheme()).WithoutConversion()
 }
 
-// columns: what kubectl get prints. Columns after "|" are printed with -o wide only.
+// columns checks the output of kubectl get. Columns after "|" appear only with -o wide.
 func (s suite) columns(t *testing.T) {
 	plain, err := rest.UnversionedRESTClientFor(withDefaults(s.config))
 	if err != nil {
@@ -27,7 +27,7 @@ func (s suite) columns(t *testing.T) {
 	}
 	const valid = `conditions: [{type: Valid, status: "True", reason: Valid, message: used, lastTransitionTime: ` +
 		`"2026-01-02T03:04:05Z"}]`
-	const invalid = `conditions: [{type: Valid, status: "False", reason: Overlap, message: in words, ` +
+	const invalid = `conditions: [{type: Valid, status: "False", reason: Overlap, message: some text, ` +
 		`lastTransitionTime: "2026-01-02T03:04:05Z"}]`
 	for _, c := range []struct {
 		manifest, status string
@@ -53,7 +53,7 @@ func (s suite) columns(t *testing.T) {
 				`[a], interfaces: [eth0], ipAddressPoolSelectors: [{matchLabels: {a: b}}]}}`,
 			`{` + invalid + `}`,
 			"Name, IPAddressPools, IPAddressPool Selectors, Interfaces, Valid, Reason | Node Selectors, Message",
-			`l, ["a"], [{"matchLabels":{"a":"b"}}], ["eth0"], False, Overlap | <nil>, in words`,
+			`l, ["a"], [{"matchLabels":{"a":"b"}}], ["eth0"], False, Overlap | <nil>, some text`,
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: b}, spec: {peers: [x], ` +
@@ -87,7 +87,7 @@ func (s suite) columns(t *testing.T) {
 				`one, value: "1:1"}]}}`,
 			`{` + invalid + `}`,
 			"Name, Communities, Valid, Reason | Message",
-			"c, one, False, Overlap | in words",
+			"c, one, False, Overlap | some text",
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status, metadata: {name: l2}}`,
@@ -103,9 +103,9 @@ func (s suite) columns(t *testing.T) {
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: controller}}`,
-			`{result: Invalid, errorSummary: in words, ` + valid + `}`,
+			`{result: Invalid, errorSummary: some text, ` + valid + `}`,
 			"Name, Result, ErrorSummary, Unreachable, Age | Hung, KubeProxy, Unanswered",
-			"controller, Invalid, in words, <nil>, * | <nil>, <nil>, <nil>",
+			"controller, Invalid, some text, <nil>, * | <nil>, <nil>, <nil>",
 		},
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: speaker-n1}}`,
@@ -116,9 +116,9 @@ func (s suite) columns(t *testing.T) {
 		{
 			`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: n1-r}}`,
 			`{node: n1, peer: r, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", ` +
-				`prefixesSent: 12, bfdState: Up, lastError: in words}`,
+				`prefixesSent: 12, bfdState: Up, lastError: some text}`,
 			"Name, Node, Peer, State, Since, Prefixes, BFD | Address, Last Error",
-			"n1-r, n1, r, Established, *, 12, Up | 192.0.2.1, in words",
+			"n1-r, n1, r, Established, *, 12, Up | 192.0.2.1, some text",
 		},
 	} {
 		u := object(t, c.manifest)
@@ -141,7 +141,7 @@ func (s suite) columns(t *testing.T) {
 			if err := json.Unmarshal(body, &table); err != nil {
 				t.Fatal(err)
 			}
-			header, row := printed(t, table, c.row)
+			header, row := formatTable(t, table, c.row)
 			if diff := cmp.Diff(c.header, header); diff != "" {
 				t.Errorf("header (-want +got):\n%s", diff)
 			}
@@ -152,11 +152,11 @@ func (s suite) columns(t *testing.T) {
 	}
 }
 
-// printed joins a table of one row in the notation of testColumns. A cell that want has as "*" only must not be empty.
-func printed(t *testing.T, table metav1.Table, want string) (header, row string) {
+// formatTable formats a single-row table for comparison with want, in which "*" matches any non-empty cell.
+func formatTable(t *testing.T, table metav1.Table, want string) (header, row string) {
 	t.Helper()
 	if len(table.Rows) != 1 {
-		t.Fatalf("%d rows", len(table.Rows))
+		t.Fatalf("got %d rows, want 1", len(table.Rows))
 	}
 	wanted := strings.FieldsFunc(want, func(r rune) bool { return r == ',' || r == '|' })
 	var h, r strings.Builder

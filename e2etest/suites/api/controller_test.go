@@ -18,33 +18,33 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-const allocation = "metallb.io/ip-allocated-from-pool"
+const allocatedFromPool = "metallb.io/ip-allocated-from-pool"
 
 var pools = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta1", Resource: "ipaddresspools"}
 
-// TestController runs the controller as a program against a real API server.
+// TestController runs the controller binary against a real API server.
 func TestController(t *testing.T) {
 	t.Parallel()
-	needHerald(t)
+	requireBinaries(t)
 	c := clusterOn(t, startServer(t))
-	// Started before its kinds exist: it has to wait for them.
+	// The controller starts before its CRDs exist, and must wait for them.
 	first := c.start(t)
-	install(t, c.objects, "test", readCRDs(t))
-	c.pool(t, "main", "192.0.2.0/30")
-	first.ready(t)
-	c.prints(t, pools, herald, "main", validCondition, "^True ") // the controller knows the pool
+	installCRDs(t, c.objects, "test", readCRDs(t))
+	c.createPool(t, "main", "192.0.2.0/30")
+	first.waitReady(t)
+	c.waitForField(t, pools, heraldNamespace, "main", validCondition, "^True ") // the controller knows the pool
 
-	// In this order, in one cluster: each begins as the one before ends.
+	// The steps share a cluster, and each depends on the previous one.
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
-		{"a Service gets an address in one request", c.assigns},
-		{"a changed type gives the address to the one that waits", c.changesType},
-		{"nothing is written in a converged cluster", func(t *testing.T) { c.rest(t, "default", "two") }},
-		{"the next replica leads at once after a stop", func(t *testing.T) { c.hands(t, first) }},
-		{"a broken journal is repaired", c.journalBreaks},
-		{"pools that go with their definition keep their Services", c.definitionGoes},
+		{"a Service is assigned an IP in one request", c.testAssignment},
+		{"a type change releases the IP to a pending Service", c.testTypeChange},
+		{"nothing is written in a converged cluster", func(t *testing.T) { c.waitForIdle(t, "default", "two") }},
+		{"a stopping leader releases its Lease", func(t *testing.T) { c.testLeaderHandover(t, first) }},
+		{"a corrupt journal is replaced", c.testCorruptJournal},
+		{"Services keep their IPs when the pool CRD is deleted", c.testCRDDeletion},
 	} {
 		if !t.Run(step.name, step.run) {
 			return
@@ -52,11 +52,11 @@ func TestController(t *testing.T) {
 	}
 }
 
-func (r *replica) ready(t *testing.T) {
+func (r *replica) waitReady(t *testing.T) {
 	t.Helper()
 	eventually(t, "the controller is ready", func(ctx context.Context) error {
-		r.mustRun(t)
-		_, err := get(ctx, r.live, "/readyz")
+		r.requireRunning(t)
+		_, err := get(ctx, r.healthPort, "/readyz")
 		return err
 	})
 }
@@ -78,7 +78,7 @@ func get(ctx context.Context, port int, path string) (string, error) {
 	return string(body), err
 }
 
-func (c *controllers) pool(t *testing.T, name, addresses string) {
+func (c *cluster) createPool(t *testing.T, name, addresses string) {
 	t.Helper()
 	u := object(
 		t,
@@ -86,18 +86,18 @@ func (c *controllers) pool(t *testing.T, name, addresses string) {
 			`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: %s, namespace: %s}, spec: `+
 				`{addresses: [%s]}}`,
 			name,
-			herald,
+			heraldNamespace,
 			addresses,
 		),
 	)
-	u.SetNamespace(herald)
-	eventually(t, "make pool "+name, func(ctx context.Context) error {
-		_, err := c.objects.Resource(pools).Namespace(herald).Create(ctx, u, metav1.CreateOptions{})
+	u.SetNamespace(heraldNamespace)
+	eventually(t, "create pool "+name, func(ctx context.Context) error {
+		_, err := c.objects.Resource(pools).Namespace(heraldNamespace).Create(ctx, u, metav1.CreateOptions{})
 		return err
 	})
 }
 
-func (c *controllers) service(t *testing.T, name string) {
+func (c *cluster) createService(t *testing.T, name string) {
 	t.Helper()
 	_, err := c.kube.CoreV1().Services("default").Create(t.Context(), &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"mine": "kept"}},
@@ -108,37 +108,37 @@ func (c *controllers) service(t *testing.T, name string) {
 	}
 }
 
-// has waits until a Service shows the address and returns it.
-func (c *controllers) has(t *testing.T, name, address string) *corev1.Service {
+// waitForIP waits until a Service in the default namespace has the IP, and returns the Service.
+func (c *cluster) waitForIP(t *testing.T, name, address string) *corev1.Service {
 	t.Helper()
 	var s *corev1.Service
 	eventually(t, fmt.Sprintf("%s has %q", name, address), func(ctx context.Context) (err error) {
 		if s, err = c.kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{}); err != nil {
 			return err
 		}
-		if got := address0(s); got != address {
-			return fmt.Errorf("it has %q", got)
+		if got := firstIP(s); got != address {
+			return fmt.Errorf("got %q", got)
 		}
 		return nil
 	})
 	return s
 }
 
-func address0(s *corev1.Service) string {
+func firstIP(s *corev1.Service) string {
 	if len(s.Status.LoadBalancer.Ingress) == 0 {
 		return ""
 	}
 	return s.Status.LoadBalancer.Ingress[0].IP
 }
 
-func (c *controllers) assigns(t *testing.T) {
-	changes := changesOf(t, c.kube, "default")
-	c.service(t, "one")
-	c.has(t, "one", "192.0.2.0")
+func (c *cluster) testAssignment(t *testing.T) {
+	changes := serviceEvents(t, c.kube, "default")
+	c.createService(t, "one")
+	c.waitForIP(t, "one", "192.0.2.0")
 	<-changes // as created
 	s := (<-changes).Object.(*corev1.Service)
-	if address0(s) != "192.0.2.0" || s.Annotations[allocation] != "main" || s.Annotations["mine"] != "kept" {
-		t.Errorf("after the first change: address %q, annotations %v", address0(s), s.Annotations)
+	if firstIP(s) != "192.0.2.0" || s.Annotations[allocatedFromPool] != "main" || s.Annotations["mine"] != "kept" {
+		t.Errorf("after the first change: address %q, annotations %v", firstIP(s), s.Annotations)
 	}
 	var found []string
 	for _, cond := range s.Status.Conditions {
@@ -151,8 +151,8 @@ func (c *controllers) assigns(t *testing.T) {
 	if diff := cmp.Diff(want, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
-	eventually(t, "the event IPAllocated", func(ctx context.Context) error {
-		// Kubernetes has events of its own
+	eventually(t, "the IPAllocated event", func(ctx context.Context) error {
+		// Ignore events from other sources.
 		l, err := c.kube.CoreV1().
 			Events("default").
 			List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=one,source=metallb-controller"})
@@ -165,43 +165,43 @@ func (c *controllers) assigns(t *testing.T) {
 		}
 		return nil
 	})
-	eventually(t, "the key of gossip", func(ctx context.Context) error {
-		_, err := c.kube.CoreV1().Secrets(herald).Get(ctx, "herald-memberlist", metav1.GetOptions{})
+	eventually(t, "the memberlist Secret", func(ctx context.Context) error {
+		_, err := c.kube.CoreV1().Secrets(heraldNamespace).Get(ctx, "herald-memberlist", metav1.GetOptions{})
 		return err
 	})
 }
 
-func (c *controllers) changesType(t *testing.T) {
+func (c *cluster) testTypeChange(t *testing.T) {
 	for i, name := range []string{"two", "three", "four", "waiting"} {
-		c.service(t, name)
+		c.createService(t, name)
 		if i < 3 {
-			c.has(t, name, fmt.Sprintf("192.0.2.%d", i+1))
+			c.waitForIP(t, name, fmt.Sprintf("192.0.2.%d", i+1))
 		}
 	}
 	if _, err := c.kube.CoreV1().Services("default").Patch(t.Context(), "one", types.MergePatchType,
 		[]byte(`{"spec":{"type":"ClusterIP"}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.has(t, "waiting", "192.0.2.0")
-	eventually(t, "nothing is left on the Service that changed", func(ctx context.Context) error {
+	c.waitForIP(t, "waiting", "192.0.2.0")
+	eventually(t, "the former LoadBalancer is cleaned up", func(ctx context.Context) error {
 		s, err := c.kube.CoreV1().Services("default").Get(ctx, "one", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
 		if diff := cmp.Diff(map[string]string{"mine": "kept"}, s.Annotations); diff != "" ||
 			len(s.Status.Conditions) > 0 ||
-			address0(s) != "" {
-			return fmt.Errorf("address %q, annotations %v, conditions %v", address0(s), s.Annotations,
+			firstIP(s) != "" {
+			return fmt.Errorf("address %q, annotations %v, conditions %v", firstIP(s), s.Annotations,
 				s.Status.Conditions)
 		}
 		return nil
 	})
 }
 
-// writes returns the counters of requests that change something.
-func (r *replica) writes(t *testing.T) []string {
+// writeCounters returns the replica's herald_api_writes_total samples.
+func (r *replica) writeCounters(t *testing.T) []string {
 	t.Helper()
-	body, err := get(t.Context(), r.metrics, "/metrics")
+	body, err := get(t.Context(), r.metricsPort, "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -214,57 +214,57 @@ func (r *replica) writes(t *testing.T) []string {
 	return out
 }
 
-func (c *controllers) hands(t *testing.T, first *replica) {
-	leader := c.leader(t, "")
+func (c *cluster) testLeaderHandover(t *testing.T, first *replica) {
+	leader := c.waitForLeader(t, "")
 	second := c.start(t)
-	second.ready(t)
+	second.waitReady(t)
 	first.stop(t)
-	if c.holder(t) == leader {
-		t.Error("the first replica has ended, and has not released the Lease")
+	if c.leaseHolder(t) == leader {
+		t.Error("the first replica exited without releasing the Lease")
 	}
 	if err := c.kube.CoreV1().Services("default").Delete(t.Context(), "two", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.service(t, "five")
-	c.has(t, "five", "192.0.2.1")
+	c.createService(t, "five")
+	c.waitForIP(t, "five", "192.0.2.1")
 	eventually(t, "the second replica counts its writes", func(context.Context) error {
-		if len(second.writes(t)) == 0 {
-			return errors.New("it wrote nothing")
+		if len(second.writeCounters(t)) == 0 {
+			return errors.New("no writes counted")
 		}
 		return nil
 	})
 }
 
-// journalBreaks: somebody writes nonsense into the journal and makes it immutable, and the next leader finds it so.
-func (c *controllers) journalBreaks(t *testing.T) {
+// testCorruptJournal checks that a new leader recovers from a journal that is corrupt and immutable.
+func (c *cluster) testCorruptJournal(t *testing.T) {
 	broken := `{"data":{"writes":"{\"namespace\":\"default\",\"name\":\"a/b\",\"uid\":\"u\",\"version\":\"1\",` +
 		`\"addresses\":[\"192.0.2.1\"]}\n"},"immutable":true}`
-	maps := c.kube.CoreV1().ConfigMaps(herald)
+	maps := c.kube.CoreV1().ConfigMaps(heraldNamespace)
 	if _, err := maps.Patch(t.Context(), "herald-allocations", types.MergePatchType, []byte(broken),
 		metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.loseLease(t)
-	c.start(t).ready(t)
+	c.deleteLease(t)
+	c.start(t).waitReady(t)
 	if err := c.kube.CoreV1().Services("default").Delete(t.Context(), "five", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.service(t, "five")
-	c.has(t, "five", "192.0.2.1")
+	c.createService(t, "five")
+	c.waitForIP(t, "five", "192.0.2.1")
 	if m, err := maps.Get(t.Context(), "herald-allocations", metav1.GetOptions{}); err != nil || m.Immutable != nil {
 		t.Errorf("the journal: %v, error %v; want it mutable", m, err)
 	}
 }
 
-func (c *controllers) definitionGoes(t *testing.T) {
-	c.loseLease(t)
+func (c *cluster) testCRDDeletion(t *testing.T) {
+	c.deleteLease(t)
 	last := c.start(t)
-	last.ready(t)
-	c.pool(t, "other", "198.51.100.0/24")
-	eventually(t, "the new pool has been seen", func(ctx context.Context) error {
-		body, err := get(ctx, last.metrics, "/metrics")
+	last.waitReady(t)
+	c.createPool(t, "other", "198.51.100.0/24")
+	eventually(t, "the controller observes the new pool", func(ctx context.Context) error {
+		body, err := get(ctx, last.metricsPort, "/metrics")
 		if err == nil && !strings.Contains(body, `addresses_total{pool="other"}`) {
-			err = errors.New("no metric of it")
+			err = errors.New("no metric for the pool")
 		}
 		return err
 	})
@@ -272,26 +272,26 @@ func (c *controllers) definitionGoes(t *testing.T) {
 		metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the definition is gone", func(ctx context.Context) error {
+	eventually(t, "the CRD is deleted", func(ctx context.Context) error {
 		_, err := c.objects.Resource(crdResource).Get(ctx, "ipaddresspools.metallb.io", metav1.GetOptions{})
 		if err == nil {
-			return errors.New("it is still there")
+			return errors.New("the CRD still exists")
 		}
 		return nil
 	})
-	install(t, c.objects, "test", readCRDs(t))
-	c.pool(t, "other", "198.51.100.0/24")
-	c.prints(t, pools, herald, "other", validCondition, "^True ") // the controller works again
+	installCRDs(t, c.objects, "test", readCRDs(t))
+	c.createPool(t, "other", "198.51.100.0/24")
+	c.waitForField(t, pools, heraldNamespace, "other", validCondition, "^True ") // the controller works again
 	for name, address := range map[string]string{"three": "192.0.2.2", "four": "192.0.2.3", "waiting": "192.0.2.0",
 		"five": "192.0.2.1"} {
 		s, err := c.kube.CoreV1().Services("default").Get(t.Context(), name, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := address0(s); got != address {
+		if got := firstIP(s); got != address {
 			t.Errorf("%s moved from %s to %q", name, address, got)
 		}
 	}
-	c.pool(t, "main", "192.0.2.0/30")
-	c.has(t, "three", "192.0.2.2")
+	c.createPool(t, "main", "192.0.2.0/30")
+	c.waitForIP(t, "three", "192.0.2.2")
 }

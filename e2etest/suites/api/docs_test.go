@@ -30,8 +30,7 @@ func readPages(t *testing.T) []markdown.Page {
 	return pages
 }
 
-// documentation applies every manifest in the documentation, as a dry run. docs/development/testing.md explains the
-// marks.
+// documentation applies every manifest in the documentation as a dry run. CONTRIBUTING.md explains the markers.
 func (s suite) documentation(t *testing.T) {
 	groups, err := restmapper.GetAPIGroupResources(discovery.NewDiscoveryClientForConfigOrDie(s.config))
 	if err != nil {
@@ -52,7 +51,7 @@ func (s suite) documentation(t *testing.T) {
 	}
 	t.Logf("applied %d manifests", applied)
 	if applied == 0 {
-		t.Error("no page has a manifest: are the pages read at all?")
+		t.Error("found no manifests in the documentation")
 	}
 }
 
@@ -100,7 +99,7 @@ func (s suite) dryRun(ctx context.Context, mapper meta.RESTMapper, manifest stri
 		return fmt.Errorf("%w: if the kind belongs to another project, mark the block <!-- foreign -->", err)
 	}
 	if u.GetNamespace() == "" && gvk.Group == "metallb.io" {
-		return fmt.Errorf("%s has no namespace: Herald reads only those in its own, %s", gvk.Kind, herald)
+		return fmt.Errorf("%s has no namespace: Herald reads only those in its own, %s", gvk.Kind, heraldNamespace)
 	}
 	if u.GetNamespace() == "" && mapping.Scope.Name() == meta.RESTScopeNameNamespace {
 		u.SetNamespace("default")
@@ -175,7 +174,7 @@ func TestDocumentationHasNoPlaceholders(t *testing.T) {
 	t.Parallel()
 	for _, page := range readPages(t) {
 		if before, _, found := strings.Cut(page.Text, "UNWRITTEN"); found {
-			t.Errorf("%s:%d: the page is not written", page.Path, strings.Count(before, "\n")+1)
+			t.Errorf("%s:%d: found an UNWRITTEN placeholder", page.Path, strings.Count(before, "\n")+1)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// examples: what the files for other tools and the samples hold is accepted by the API server, without unknown fields.
+// examples checks that the manifests in examples and config/samples pass strict validation.
 func (s suite) examples(t *testing.T) {
 	files, err := filepath.Glob(root + "/examples/*/*.y*ml")
 	samples, err2 := filepath.Glob(root + "/config/samples/*.yaml")
@@ -34,7 +34,7 @@ func (s suite) examples(t *testing.T) {
 				t.Fatalf("%s: %v", file, err)
 			}
 			if group := u.GroupVersionKind().Group; u.GetAPIVersion() == "" || strings.HasPrefix(group, "kind.") {
-				continue // of another tool
+				continue // another tool's configuration
 			}
 			kinds[u.GetKind()] = true
 			s.example(t, file, u)
@@ -43,7 +43,7 @@ func (s suite) examples(t *testing.T) {
 	for _, kind := range []string{"IPAddressPool", "L2Advertisement", "BGPAdvertisement", "BGPPeer", "BFDProfile",
 		"Service", "Deployment"} {
 		if !kinds[kind] {
-			t.Errorf("no example has a %s: are the files read at all?", kind)
+			t.Errorf("found no example of kind %s", kind)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (s suite) example(t *testing.T, file string, u *unstructured.Unstructured) 
 	t.Helper()
 	ours := strings.HasSuffix(u.GroupVersionKind().Group, "metallb.io")
 	if want := "metallb-system"; ours && u.GetNamespace() != want {
-		t.Errorf("%s: %s %s is in namespace %q, where Herald does not look; want %s", file, u.GetKind(), u.GetName(),
+		t.Errorf("%s: %s %s is in namespace %q, which Herald does not watch; want %s", file, u.GetKind(), u.GetName(),
 			u.GetNamespace(), want)
 	}
 	u.SetNamespace("default") // it always exists

@@ -34,7 +34,7 @@ var (
 	bgpPeers = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta2", Resource: "bgppeers"}
 )
 
-// Paths for prints.
+// JSONPath expressions for waitForField.
 const (
 	validCondition     = `{range .status.conditions[?(@.type=="Valid")]}{.status} {.reason} {.message}{end}`
 	allocatedCondition = `{range .status.conditions[?(@.type=="heraldlb.io/Allocated")]}{.status} {.reason} ` +
@@ -51,8 +51,8 @@ func matches(text string, patterns ...string) error {
 	return nil
 }
 
-// prints waits until a JSONPath of an object matches a pattern.
-func (c *controllers) prints(t *testing.T, gvr schema.GroupVersionResource, ns, name, path, pattern string) {
+// waitForField waits until a JSONPath of an object matches a pattern.
+func (c *cluster) waitForField(t *testing.T, gvr schema.GroupVersionResource, ns, name, path, pattern string) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%s %s/%s", gvr.Resource, ns, name), func(ctx context.Context) error {
 		u, err := c.objects.Resource(gvr).Namespace(ns).Get(ctx, name, metav1.GetOptions{})
@@ -69,10 +69,10 @@ func (c *controllers) prints(t *testing.T, gvr schema.GroupVersionResource, ns, 
 	})
 }
 
-// event waits for an event of an object whose "TYPE REASON MESSAGE" matches a pattern.
-func (c *controllers) event(t *testing.T, ns, name, pattern string) {
+// waitForEvent waits for an event of an object whose "TYPE REASON MESSAGE" matches a pattern.
+func (c *cluster) waitForEvent(t *testing.T, ns, name, pattern string) {
 	t.Helper()
-	eventually(t, "an event of "+name, func(ctx context.Context) error {
+	eventually(t, "an event for "+name, func(ctx context.Context) error {
 		list, err := c.kube.CoreV1().
 			Events(ns).
 			List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=" + name})
@@ -87,11 +87,11 @@ func (c *controllers) event(t *testing.T, ns, name, pattern string) {
 	})
 }
 
-// says waits until the output of a command of kubectl or heraldctl matches all patterns.
-func (c *controllers) says(t *testing.T, command string, patterns ...string) {
+// waitForOutput runs a kubectl or heraldctl command until its output matches all patterns.
+func (c *cluster) waitForOutput(t *testing.T, command string, patterns ...string) {
 	t.Helper()
 	name, args, _ := strings.Cut(command, " ")
-	path := kubeProgram(t, "kubectl")
+	path := kubeBinary(t, "kubectl")
 	if name != "kubectl" {
 		path = binaryPath(t, name, "build")
 	}
@@ -104,7 +104,7 @@ func (c *controllers) says(t *testing.T, command string, patterns ...string) {
 	})
 }
 
-func (c *controllers) patch(
+func (c *cluster) patch(
 	t *testing.T,
 	gvr schema.GroupVersionResource,
 	ns, name, patch string,
@@ -117,30 +117,30 @@ func (c *controllers) patch(
 	c.must(t, err)
 }
 
-func (c *controllers) drop(t *testing.T, gvr schema.GroupVersionResource, ns, name string) {
+func (c *cluster) delete(t *testing.T, gvr schema.GroupVersionResource, ns, name string) {
 	t.Helper()
 	c.must(t, c.objects.Resource(gvr).Namespace(ns).Delete(t.Context(), name, metav1.DeleteOptions{}))
 }
 
 // changePool patches a pool, and waits until the controller has seen the change.
-func (c *controllers) changePool(t *testing.T, name, patch string) {
+func (c *cluster) changePool(t *testing.T, name, patch string) {
 	t.Helper()
 	u, err := c.objects.Resource(pools).
-		Namespace(herald).
+		Namespace(heraldNamespace).
 		Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
 	c.must(t, err)
-	c.prints(t, pools, herald, name, `{.status.conditions[?(@.type=="Valid")].observedGeneration}`,
+	c.waitForField(t, pools, heraldNamespace, name, `{.status.conditions[?(@.type=="Valid")].observedGeneration}`,
 		fmt.Sprintf("^%d$", u.GetGeneration()))
 }
 
-// markers numbers the Services of caughtUp.
+// markers numbers the Services that waitForReconcile creates.
 var markers atomic.Int32
 
-// caughtUp returns when the controller has acted on all changes of Services so far. Use it in place of a sleep, before
-// you assert that something has not happened. The controller sees Services in order, and ends one reconcile before it
-// begins the next. So the reconcile that answers a first new Service knows all changes, and has ended when a second new
-// Service has an answer. The two Services get no address.
-func (c *controllers) caughtUp(t *testing.T) {
+// waitForReconcile waits until the controller has processed all Service changes so far. Use it instead of sleeping
+// before asserting that something did not happen. It creates two marker Services, which get no IP. Events arrive in
+// order and reconciles do not overlap, so the reconcile that handles the first marker sees all earlier changes, and has
+// finished once the second marker has a condition.
+func (c *cluster) waitForReconcile(t *testing.T) {
 	t.Helper()
 	for range 2 {
 		name := fmt.Sprint("marker-", markers.Add(1))
@@ -152,26 +152,26 @@ spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 
 				name,
 			),
 		)
-		c.prints(t, services, "default", name, allocatedCondition, "^False ")
-		c.drop(t, services, "default", name)
+		c.waitForField(t, services, "default", name, allocatedCondition, "^False ")
+		c.delete(t, services, "default", name)
 	}
 }
 
-// keepAddresses fails the test if a Service loses an address from now on, also for a moment.
-func (c *controllers) keepAddresses(t *testing.T) {
+// requireStableIPs fails the test if any Service's assigned IPs change from now on, even briefly.
+func (c *cluster) requireStableIPs(t *testing.T) {
 	t.Helper()
 	had := map[types.UID][]string{}
-	follow(t, c.kube, "", func(_ watch.EventType, s *corev1.Service) {
+	onServiceEvent(t, c.kube, "", func(_ watch.EventType, s *corev1.Service) {
 		has := addressesOf(s)
 		if before := had[s.UID]; len(before) > 0 && !slices.Equal(before, has) {
-			t.Errorf("%s had %v, and has %v", key(s), before, has)
+			t.Errorf("the IPs of %s changed from %v to %v", key(s), before, has)
 		}
 		had[s.UID] = has
 	})
 }
 
-// requests returns all requests of controllers that were meant to change an object, from the audit log.
-func (s *server) requests(t *testing.T) []string {
+// writeRequests returns the controllers' write requests from the audit log.
+func (s *server) writeRequests(t *testing.T) []string {
 	t.Helper()
 	log, err := os.ReadFile(s.auditLog())
 	if err != nil {
@@ -187,15 +187,15 @@ func (s *server) requests(t *testing.T) []string {
 	return out
 }
 
-// rest waits until controllers write nothing for a while, although a new label of a Service triggers their loops. A
-// late write only makes it wait longer. A controller that writes again and again fails the test.
-func (c *controllers) rest(t *testing.T, ns, service string) {
+// waitForIdle triggers a reconcile by labelling a Service, and waits for a period without writes. A late write restarts
+// the wait, so only a controller that never stops writing fails the test.
+func (c *cluster) waitForIdle(t *testing.T, ns, service string) {
 	t.Helper()
 	const quiet = 6 * time.Second // longer than the controller delays any write
 	var since time.Time
 	seen := -1
-	eventually(t, "the writes come to an end", func(context.Context) error {
-		all := c.server.requests(t)
+	eventually(t, "the controller stops writing", func(context.Context) error {
+		all := c.server.writeRequests(t)
 		if len(all) != seen {
 			c.patch(t, services, ns, service, fmt.Sprintf(`{"metadata":{"labels":{"wake":"%d"}}}`, len(all)))
 			seen = len(all)
@@ -208,13 +208,13 @@ func (c *controllers) rest(t *testing.T, ns, service string) {
 	})
 }
 
-// leader waits until the Lease has a holder other than not, and returns the holder.
-func (c *controllers) leader(t *testing.T, not string) string {
+// waitForLeader waits until the Lease has a holder other than previous, and returns it.
+func (c *cluster) waitForLeader(t *testing.T, previous string) string {
 	t.Helper()
 	var holder string
 	eventually(t, "a new leader", func(context.Context) error {
-		holder = c.holder(t)
-		if holder == "" || holder == not {
+		holder = c.leaseHolder(t)
+		if holder == "" || holder == previous {
 			return fmt.Errorf("the holder of the Lease is %q", holder)
 		}
 		return nil
@@ -222,11 +222,11 @@ func (c *controllers) leader(t *testing.T, not string) string {
 	return holder
 }
 
-// holder returns who has the Lease now, or "".
-func (c *controllers) holder(t *testing.T) string {
+// leaseHolder returns the current holder of the Lease, or "".
+func (c *cluster) leaseHolder(t *testing.T) string {
 	t.Helper()
 	list, err := c.kube.CoordinationV1().
-		Leases(herald).
+		Leases(heraldNamespace).
 		List(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=herald-controller"})
 	c.must(t, err)
 	if len(list.Items) == 0 || list.Items[0].Spec.HolderIdentity == nil {
@@ -235,18 +235,18 @@ func (c *controllers) holder(t *testing.T) string {
 	return *list.Items[0].Spec.HolderIdentity
 }
 
-// stop ends a replica as a kubelet does.
+// stop sends SIGTERM, and waits for a clean exit.
 func (r *replica) stop(t *testing.T) {
 	t.Helper()
 	if err := r.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	select {
-	case <-r.ended:
+	case <-r.exited:
 		if r.err != nil {
-			t.Errorf("the controller ended with %v", r.err)
+			t.Errorf("the controller exited with %v", r.err)
 		}
 	case <-time.After(waitTimeout):
-		t.Fatal("the controller does not end")
+		t.Fatal("the controller did not exit after SIGTERM")
 	}
 }

@@ -21,32 +21,31 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// network is a bad way to the API server. Some requests that change something
-// get no answer, although they are carried out, at once or much later; some
-// get an error of the server.
-type network struct {
-	target *url.URL
-	http   http.Transport
-	late   sync.WaitGroup
+// faultProxy is a proxy that injects faults into writes to the API server. It drops responses, drops or delays
+// requests, and returns server errors.
+type faultProxy struct {
+	target  *url.URL
+	http    http.Transport
+	delayed sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
-	dice   *rand.Rand
+	mu     sync.Mutex // guards the fields below
+	rng    *rand.Rand
 	counts map[string]int
 }
 
-// badNetwork returns how to reach the same API server in a bad way.
-func badNetwork(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *network) {
+// startFaultProxy starts a proxy in front of an API server, and returns a client configuration that uses it.
+func startFaultProxy(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *faultProxy) {
 	t.Helper()
 	target, err := url.Parse(to.Host)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &network{
-		target: target, dice: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{},
+	n := &faultProxy{
+		target: target, rng: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{},
 		http: http.Transport{
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 			ForceAttemptHTTP2: true,
-		}, //nolint:gosec // its certificate is made at start
+		}, //nolint:gosec // self-signed certificate
 	}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(target) },
@@ -61,7 +60,7 @@ func badNetwork(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *netw
 	t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()
-		n.late.Wait()
+		n.delayed.Wait()
 		n.http.CloseIdleConnections()
 	})
 	config := rest.CopyConfig(to)
@@ -69,33 +68,33 @@ func badNetwork(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *netw
 	return config, n
 }
 
-func (n *network) roll() int {
+func (n *faultProxy) randomPercent() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.dice.IntN(100)
+	return n.rng.IntN(100)
 }
 
-func (n *network) count(what string) {
+func (n *faultProxy) count(what string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.counts[what]++
 }
 
-func (n *network) handler(proxy http.Handler) http.HandlerFunc {
+func (n *faultProxy) handler(proxy http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		matters := strings.HasSuffix(r.URL.Path, "/status") || strings.Contains(r.URL.Path, "/configmaps")
-		if (r.Method != http.MethodPatch && r.Method != http.MethodPut) || !matters {
+		targeted := strings.HasSuffix(r.URL.Path, "/status") || strings.Contains(r.URL.Path, "/configmaps")
+		if (r.Method != http.MethodPatch && r.Method != http.MethodPut) || !targeted {
 			proxy.ServeHTTP(w, r)
 			return
 		}
-		switch x := n.roll(); {
+		switch x := n.randomPercent(); {
 		case x < 4:
-			n.count("answers lost")
+			n.count("responses lost")
 			proxy.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		case x < 7:
-			n.count("requests late")
-			n.later(r, time.Duration(n.roll()*40)*time.Millisecond)
+			n.count("requests delayed")
+			n.forwardAfter(r, time.Duration(n.randomPercent()*40)*time.Millisecond)
 			panic(http.ErrAbortHandler)
 		case x < 9:
 			n.count("requests lost")
@@ -109,20 +108,20 @@ func (n *network) handler(proxy http.Handler) http.HandlerFunc {
 	}
 }
 
-// later carries out a request when nobody waits for it any more.
-func (n *network) later(r *http.Request, delay time.Duration) {
+// forwardAfter sends a request to the API server after a delay, and discards the response.
+func (n *faultProxy) forwardAfter(r *http.Request, delay time.Duration) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
 	}
-	again := r.Clone(context.WithoutCancel(r.Context()))
-	again.URL.Scheme = n.target.Scheme
-	again.URL.Host = n.target.Host
-	again.RequestURI = ""
-	again.Body = io.NopCloser(bytes.NewReader(body))
-	n.late.Go(func() {
+	clone := r.Clone(context.WithoutCancel(r.Context()))
+	clone.URL.Scheme = n.target.Scheme
+	clone.URL.Host = n.target.Host
+	clone.RequestURI = ""
+	clone.Body = io.NopCloser(bytes.NewReader(body))
+	n.delayed.Go(func() {
 		time.Sleep(delay)
-		if resp, err := n.http.RoundTrip(again); err == nil {
+		if resp, err := n.http.RoundTrip(clone); err == nil {
 			_ = resp.Body.Close()
 		}
 	})

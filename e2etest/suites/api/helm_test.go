@@ -23,8 +23,8 @@ const (
 	olderPoolColumn = "Older Column"
 )
 
-// TestHelm takes a release through its life with each major version of Helm, in a cluster that has no CRDs at first.
-// The versions differ in how they update objects: Helm 3 computes patches, and Helm 4 uses server-side apply.
+// TestHelm tests the lifecycle of a release with each major version of Helm, starting without CRDs. Helm 3 updates
+// objects with patches, and Helm 4 with server-side apply.
 func TestHelm(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"helm3", "helm"} {
@@ -35,21 +35,21 @@ func TestHelm(t *testing.T) {
 			r.upgrades(t)
 			r.rollsBack(t)
 			r.uninstalls(t)
-			r.installsAgain(t)
+			r.reinstalls(t)
 			r.keepsPoolWithoutValue(t)
-			r.refusesForeignPool(t)
+			r.rejectsUnmanagedPool(t)
 			r.cleansUpOwnClass(t)
 		})
 	}
 }
 
-// release is the Helm release "herald" in a cluster of its own.
+// release is the "herald" Helm release in a dedicated cluster.
 type release struct {
-	*controllers
+	*cluster
 	helm string
 	// olderChart is the directory of a chart with another CRD, as an earlier version of Herald would have.
 	olderChart string
-	// poolUID is the UID of the pool "default", which must never be created a second time.
+	// poolUID is the UID of the "default" pool, which must never be recreated.
 	poolUID types.UID
 }
 
@@ -57,7 +57,7 @@ func newRelease(t *testing.T, helm string) *release {
 	t.Helper()
 	program := binaryPath(t, "controller", "build")
 	s := startServer(t)
-	c := &controllers{
+	c := &cluster{
 		server: s, config: s.config, program: program,
 		kube: kubernetes.NewForConfigOrDie(s.config), objects: dynamic.NewForConfigOrDie(s.config),
 	}
@@ -69,13 +69,13 @@ func newRelease(t *testing.T, helm string) *release {
 	crd, err := os.ReadFile(filepath.Join(older, file))
 	c.must(t, err)
 	writeFile(t, older, file, strings.ReplaceAll(string(crd), poolColumn, olderPoolColumn))
-	return &release{controllers: c, helm: helm, olderChart: older}
+	return &release{cluster: c, helm: helm, olderChart: older}
 }
 
-// do runs a command of Helm for the release, and returns its output.
-func (r *release) do(t *testing.T, verb string, args ...string) string {
+// runHelm runs a Helm command on the release, and returns its output.
+func (r *release) runHelm(t *testing.T, verb string, args ...string) string {
 	t.Helper()
-	out, err := r.run(t, r.helm, append([]string{verb, "herald", "--namespace=" + herald}, args...)...)
+	out, err := r.run(t, r.helm, append([]string{verb, "herald", "--namespace=" + heraldNamespace}, args...)...)
 	r.must(t, err)
 	return out
 }
@@ -83,9 +83,10 @@ func (r *release) do(t *testing.T, verb string, args ...string) string {
 // startDeployed starts a controller with the flags that its Deployment has now.
 func (r *release) startDeployed(t *testing.T) *replica {
 	t.Helper()
-	deployment, err := r.kube.AppsV1().Deployments(herald).Get(t.Context(), "herald-controller", metav1.GetOptions{})
+	deployment, err := r.kube.AppsV1().Deployments(heraldNamespace).Get(t.Context(), "herald-controller",
+		metav1.GetOptions{})
 	r.must(t, err)
-	r.args = arguments(deployment.Spec.Template.Spec.Containers[0])
+	r.args = controllerArgs(deployment.Spec.Template.Spec.Containers[0])
 	return r.start(t)
 }
 
@@ -93,15 +94,15 @@ func (r *release) startDeployed(t *testing.T) *replica {
 func (r *release) rollOut(t *testing.T) *replica {
 	t.Helper()
 	controller := r.startDeployed(t)
-	controller.ready(t)
+	controller.waitReady(t)
 	return controller
 }
 
-// poolHas waits until the pool "default" has these ranges, and checks that it is still the same object.
-func (r *release) poolHas(t *testing.T, ranges string) {
+// waitForPoolRanges waits until the pool "default" has these ranges, and checks that it is still the same object.
+func (r *release) waitForPoolRanges(t *testing.T, ranges string) {
 	t.Helper()
-	r.prints(t, pools, herald, "default", "{.spec.addresses[*]}", "^"+ranges+"$")
-	pool, err := r.objects.Resource(pools).Namespace(herald).Get(t.Context(), "default", metav1.GetOptions{})
+	r.waitForField(t, pools, heraldNamespace, "default", "{.spec.addresses[*]}", "^"+ranges+"$")
+	pool, err := r.objects.Resource(pools).Namespace(heraldNamespace).Get(t.Context(), "default", metav1.GetOptions{})
 	r.must(t, err)
 	if r.poolUID != "" && r.poolUID != pool.GetUID() {
 		t.Error("the pool was deleted and created again")
@@ -109,68 +110,69 @@ func (r *release) poolHas(t *testing.T, ranges string) {
 	r.poolUID = pool.GetUID()
 }
 
-func (r *release) crdHas(t *testing.T, column string) {
+func (r *release) waitForCRDColumn(t *testing.T, column string) {
 	t.Helper()
-	r.prints(t, crdResource, "", "ipaddresspools.metallb.io", "{..additionalPrinterColumns[*].name}", column)
+	r.waitForField(t, crdResource, "", "ipaddresspools.metallb.io", "{..additionalPrinterColumns[*].name}", column)
 }
 
 func (r *release) installs(t *testing.T) {
 	t.Helper()
-	r.do(t, "install", r.olderChart, "--set=dhcp=true,addresses=192.0.2.1-192.0.2.9")
+	r.runHelm(t, "install", r.olderChart, "--set=dhcp=true,addresses=192.0.2.1-192.0.2.9")
 	defer r.rollOut(t).stop(t)
-	r.poolHas(t, "192.0.2.1-192.0.2.9")
-	r.prints(t, pools, herald, "dhcp", "{.spec.dhcp.maxLeases}", "^32$")
+	r.waitForPoolRanges(t, "192.0.2.1-192.0.2.9")
+	r.waitForField(t, pools, heraldNamespace, "dhcp", "{.spec.dhcp.maxLeases}", "^32$")
 	for _, name := range []string{"default", "dhcp"} {
-		r.prints(t, l2Advertisements, herald, name, "{.spec.ipAddressPools[*]}", "^"+name+"$")
+		r.waitForField(t, l2Advertisements, heraldNamespace, name, "{.spec.ipAddressPools[*]}", "^"+name+"$")
 	}
-	r.service(t, "web")
-	r.has(t, "web", "192.0.2.1")
+	r.createService(t, "web")
+	r.waitForIP(t, "web", "192.0.2.1")
 
-	// The controller's token is good for these pools only.
+	// The controller may write only these pools.
 	const path = "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools"
-	r.attempts(t, r.tokenOf(t, "herald-controller"),
+	r.checkAttempts(t, r.tokenOf(t, "herald-controller"),
 		attempt{http.MethodPost, path, `{"metadata": {"name": "other"}}`, "cannot create"},
 		attempt{http.MethodPatch, path + "/other", `{}`, "cannot patch"},
 		attempt{http.MethodPatch, path + "/default", `{"metadata": {"finalizers": ["a.b/c"]}}`, "may not change"})
 }
 
-// upgrades: an upgrade changes the pool and the CRD. It keeps what the user and the controller have written.
+// upgrades checks that an upgrade changes the pool and the CRD, and preserves fields that others have written.
 func (r *release) upgrades(t *testing.T) {
 	t.Helper()
-	r.patch(t, pools, herald, "default", `{"spec": {"addresses": ["192.0.2.1/32"], "avoidBuggyIPs": true}}`)
+	r.patch(t, pools, heraldNamespace, "default", `{"spec": {"addresses": ["192.0.2.1/32"], "avoidBuggyIPs": true}}`)
 	r.apply(t, `{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
 spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, passwordSecret: {name: tor}}}`)
-	r.do(t, "upgrade", chartDir, "--reset-then-reuse-values", "--set=addresses={192.0.2.0/28,fd00::/120}")
-	r.crdHas(t, poolColumn)
+	r.runHelm(t, "upgrade", chartDir, "--reset-then-reuse-values", "--set=addresses={192.0.2.0/28,fd00::/120}")
+	r.waitForCRDColumn(t, poolColumn)
 	defer r.rollOut(t).stop(t)
-	r.poolHas(t, "192.0.2.0/28 fd00::/120")
-	r.prints(t, pools, herald, "default", "{.spec.avoidBuggyIPs}", "^true$")
+	r.waitForPoolRanges(t, "192.0.2.0/28 fd00::/120")
+	r.waitForField(t, pools, heraldNamespace, "default", "{.spec.avoidBuggyIPs}", "^true$")
 	r.speakersMayReadPassword(t)
 }
 
 func (r *release) speakersMayReadPassword(t *testing.T) {
 	t.Helper()
 	roles := roleBindings.GroupVersion().WithResource("roles")
-	r.prints(t, roles, herald, "herald-speaker-passwords", "{.rules[*].resourceNames[*]}", "^tor$")
+	r.waitForField(t, roles, heraldNamespace, "herald-speaker-passwords", "{.rules[*].resourceNames[*]}", "^tor$")
 }
 
 func (r *release) rollsBack(t *testing.T) {
 	t.Helper()
-	r.do(t, "rollback", "1")
-	r.crdHas(t, olderPoolColumn)
+	r.runHelm(t, "rollback", "1")
+	r.waitForCRDColumn(t, olderPoolColumn)
 	r.speakersMayReadPassword(t) // no controller runs that could have restored it
 	defer r.rollOut(t).stop(t)
-	r.poolHas(t, "192.0.2.1-192.0.2.9")
+	r.waitForPoolRanges(t, "192.0.2.1-192.0.2.9")
 }
 
-// uninstalls: the pool and the CRD stay. Helm also leaves the Service's conditions, which heraldctl then removes.
+// uninstalls checks that the pool and the CRD survive, and that heraldctl removes the conditions that Helm leaves on
+// Services.
 func (r *release) uninstalls(t *testing.T) {
 	t.Helper()
-	r.do(t, "uninstall")
-	r.prints(t, services, "default", "web", allocatedCondition, "^True ")
+	r.runHelm(t, "uninstall")
+	r.waitForField(t, services, "default", "web", allocatedCondition, "^True ")
 	r.must(t, r.heraldctlUninstall(t))
-	r.prints(t, services, "default", "web", "{.status.conditions[*].type}", "^$")
-	r.poolHas(t, "192.0.2.1-192.0.2.9")
+	r.waitForField(t, services, "default", "web", "{.status.conditions[*].type}", "^$")
+	r.waitForPoolRanges(t, "192.0.2.1-192.0.2.9")
 }
 
 // heraldctlUninstall runs heraldctl uninstall with the release's version of Helm on the PATH.
@@ -183,51 +185,52 @@ func (r *release) heraldctlUninstall(t *testing.T, args ...string) error {
 	return err
 }
 
-// cleansUpOwnClass: heraldctl takes the class from the release, and refuses to clean up under a release that it was not
-// asked to remove.
+// cleansUpOwnClass checks that heraldctl reads the class from the release, and refuses to clean up while another
+// release is installed.
 func (r *release) cleansUpOwnClass(t *testing.T) {
 	t.Helper()
-	r.do(t, "upgrade", chartDir, "--set=loadBalancerClass=example.com/own")
+	r.runHelm(t, "upgrade", chartDir, "--set=loadBalancerClass=example.com/own")
 	r.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: own},
 spec: {type: LoadBalancer, loadBalancerClass: example.com/own, ports: [{port: 80}]}}`)
 	controller := r.rollOut(t)
-	r.prints(t, services, "default", "own", allocatedCondition, "^True ")
+	r.waitForField(t, services, "default", "own", allocatedCondition, "^True ")
 	controller.stop(t)
 
 	err := r.heraldctlUninstall(t, "--release=other")
 	r.must(t, matches(fmt.Sprint(err), "Herald still runs as DaemonSet metallb-system/herald-speaker"))
 	r.must(t, r.heraldctlUninstall(t))
-	r.prints(t, services, "default", "own", "{.status.conditions[*].type}", "^$")
-	r.prints(t, services, "default", "web", allocatedCondition, "^True ")
+	r.waitForField(t, services, "default", "own", "{.status.conditions[*].type}", "^$")
+	r.waitForField(t, services, "default", "web", allocatedCondition, "^True ")
 }
 
-// installsAgain: a new release updates the pool and the CRD that the previous one has left, and deletes the DHCP pool.
-func (r *release) installsAgain(t *testing.T) {
+// reinstalls checks that a new release adopts the pool and the CRD of the previous one, and deletes the DHCP pool.
+func (r *release) reinstalls(t *testing.T) {
 	t.Helper()
-	r.do(t, "install", chartDir, "--set=addresses=192.0.2.0/27")
-	r.crdHas(t, poolColumn)
+	r.runHelm(t, "install", chartDir, "--set=addresses=192.0.2.0/27")
+	r.waitForCRDColumn(t, poolColumn)
 	defer r.rollOut(t).stop(t)
-	r.poolHas(t, "192.0.2.0/27")
-	r.lists(t, pools, "default")
-	r.lists(t, l2Advertisements, "default")
-	r.has(t, "web", "192.0.2.1")
+	r.waitForPoolRanges(t, "192.0.2.0/27")
+	r.waitForNames(t, pools, "default")
+	r.waitForNames(t, l2Advertisements, "default")
+	r.waitForIP(t, "web", "192.0.2.1")
 }
 
-// keepsPoolWithoutValue: an upgrade that forgets the values takes no IP away.
+// keepsPoolWithoutValue checks that an upgrade without the values revokes no IP.
 func (r *release) keepsPoolWithoutValue(t *testing.T) {
 	t.Helper()
-	r.do(t, "upgrade", chartDir, "--reset-values")
+	r.runHelm(t, "upgrade", chartDir, "--reset-values")
 	defer r.rollOut(t).stop(t)
-	r.caughtUp(t)
-	r.poolHas(t, "192.0.2.0/27")
-	r.lists(t, l2Advertisements, "default")
-	r.has(t, "web", "192.0.2.1")
+	r.waitForReconcile(t)
+	r.waitForPoolRanges(t, "192.0.2.0/27")
+	r.waitForNames(t, l2Advertisements, "default")
+	r.waitForIP(t, "web", "192.0.2.1")
 }
 
-// refusesForeignPool: Helm reports a pool that has the name of the chart's, but is somebody else's.
-func (r *release) refusesForeignPool(t *testing.T) {
+// rejectsUnmanagedPool checks that Helm fails if a pool that the chart does not manage has the same name.
+func (r *release) rejectsUnmanagedPool(t *testing.T) {
 	t.Helper()
-	r.patch(t, pools, herald, "default", `{"metadata": {"labels": null}}`)
-	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, "--set=addresses=192.0.2.0/26")
+	r.patch(t, pools, heraldNamespace, "default", `{"metadata": {"labels": null}}`)
+	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", heraldNamespace,
+		"--set=addresses=192.0.2.0/26")
 	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default already exists"))
 }

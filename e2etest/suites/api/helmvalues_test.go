@@ -61,16 +61,16 @@ ipAddressPools: [{name: valid, spec: {addresses: [192.0.2.8/31]}}, {name: lan, s
 
 var bfdProfiles = pools.GroupVersion().WithResource("bfdprofiles")
 
-// TestHelmValues follows the objects in the chart values from a cluster without CRDs to the uninstallation.
+// TestHelmValues tests the objects defined in chart values, from the first install to uninstall.
 func TestHelmValues(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"helm3", "helm"} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			r := newRelease(t, binaryPath(t, program, "bin/"+program))
-			r.keepAddresses(t)
-			r.do(t, "install", chartDir, valuesFlag(t, firstValues))
-			r.hasNoDrift(t, r.do(t, "template", chartDir, valuesFlag(t, firstValues)))
+			r.requireStableIPs(t)
+			r.runHelm(t, "install", chartDir, valuesFlag(t, firstValues))
+			r.hasNoDrift(t, r.runHelm(t, "template", chartDir, valuesFlag(t, firstValues)))
 			r.createsObjects(t)
 			firstArgs := r.args
 			r.updatesAndPrunes(t)
@@ -78,8 +78,8 @@ func TestHelmValues(t *testing.T) {
 			r.stallsOnInvalidObjects(t)
 			r.splitsPoolAndKeepsCopy(t)
 			r.movesRanges(t)
-			r.do(t, "uninstall")
-			r.lists(t, pools, "lan manual split")
+			r.runHelm(t, "uninstall")
+			r.waitForNames(t, pools, "lan manual split")
 		})
 	}
 }
@@ -89,11 +89,11 @@ func valuesFlag(t *testing.T, values string) string {
 	return "--values=" + writeFile(t, t.TempDir(), "values.yaml", values)
 }
 
-// lists waits until exactly these objects exist.
-func (r *release) lists(t *testing.T, resource schema.GroupVersionResource, want string) {
+// waitForNames waits until exactly these objects exist.
+func (r *release) waitForNames(t *testing.T, resource schema.GroupVersionResource, want string) {
 	t.Helper()
 	eventually(t, "list "+resource.Resource, func(ctx context.Context) error {
-		list, err := r.objects.Resource(resource).Namespace(herald).List(ctx, metav1.ListOptions{})
+		list, err := r.objects.Resource(resource).Namespace(heraldNamespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
@@ -111,65 +111,67 @@ func (r *release) lists(t *testing.T, resource schema.GroupVersionResource, want
 func (r *release) createsObjects(t *testing.T) {
 	t.Helper()
 	defer r.rollOut(t).stop(t)
-	r.service(t, "web")
-	r.has(t, "web", "192.0.2.1")
-	r.prints(t, pools, herald, "lan", "{.metadata.labels.zone}", "^a$")
-	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64600/fast$")
-	r.lists(t, bfdProfiles, "fast")
-	r.lists(t, pools.GroupVersion().WithResource("bgpadvertisements"), "zone")
-	r.lists(t, pools.GroupVersion().WithResource("communities"), "known")
-	r.lists(t, l2Advertisements, "all")
-	r.drop(t, l2Advertisements, herald, "all")
-	r.lists(t, l2Advertisements, "all")
+	r.createService(t, "web")
+	r.waitForIP(t, "web", "192.0.2.1")
+	r.waitForField(t, pools, heraldNamespace, "lan", "{.metadata.labels.zone}", "^a$")
+	r.waitForField(t, bgpPeers, heraldNamespace, "tor", peerFields, "^4200000000/64600/fast$")
+	r.waitForNames(t, bfdProfiles, "fast")
+	r.waitForNames(t, pools.GroupVersion().WithResource("bgpadvertisements"), "zone")
+	r.waitForNames(t, pools.GroupVersion().WithResource("communities"), "known")
+	r.waitForNames(t, l2Advertisements, "all")
+	r.delete(t, l2Advertisements, heraldNamespace, "all")
+	r.waitForNames(t, l2Advertisements, "all")
 
-	r.pool(t, "manual", "198.51.100.0/28")
+	r.createPool(t, "manual", "198.51.100.0/28")
 	const path = "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools/manual"
-	r.attempts(t, r.tokenOf(t, "herald-controller"),
+	r.checkAttempts(t, r.tokenOf(t, "herald-controller"),
 		attempt{http.MethodPatch, path, `{}`, "cannot patch"},
 		attempt{http.MethodDelete, path, "", "may delete only"})
 }
 
 func (r *release) updatesAndPrunes(t *testing.T) {
 	t.Helper()
-	r.do(t, "upgrade", chartDir, valuesFlag(t, secondValues))
+	r.runHelm(t, "upgrade", chartDir, valuesFlag(t, secondValues))
 	defer r.rollOut(t).stop(t)
-	r.lists(t, pools, "manual office")
-	r.lists(t, bfdProfiles, "")
-	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64601/$")
-	r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^office$")
-	r.lists(t, l2Advertisements, "all")
+	r.waitForNames(t, pools, "manual office")
+	r.waitForNames(t, bfdProfiles, "")
+	r.waitForField(t, bgpPeers, heraldNamespace, "tor", peerFields, "^4200000000/64601/$")
+	r.waitForField(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`,
+		"^office$")
+	r.waitForNames(t, l2Advertisements, "all")
 }
 
 // oldLeaderWaitsForRollback elects a replica of the first revision after the second has been applied, as a rolling
 // update can. It writes nothing until its values are current again.
 func (r *release) oldLeaderWaitsForRollback(t *testing.T, firstArgs []string) {
 	t.Helper()
-	r.drop(t, bgpPeers, herald, "tor")
+	r.delete(t, bgpPeers, heraldNamespace, "tor")
 	r.args = firstArgs
 	controller := r.start(t)
 	defer controller.stop(t)
 	eventually(t, "the old leader declines to write", func(context.Context) error {
 		return matches(tail(controller.log, 100), "check the chart values.*do not match ConfigMap")
 	})
-	r.lists(t, pools, "manual office")
-	r.lists(t, bgpPeers, "")
+	r.waitForNames(t, pools, "manual office")
+	r.waitForNames(t, bgpPeers, "")
 
-	r.do(t, "rollback", "1")
-	r.lists(t, pools, "lan manual")
-	r.lists(t, bfdProfiles, "fast")
-	r.prints(t, bgpPeers, herald, "tor", peerFields, "^4200000000/64600/fast$")
+	r.runHelm(t, "rollback", "1")
+	r.waitForNames(t, pools, "lan manual")
+	r.waitForNames(t, bfdProfiles, "fast")
+	r.waitForField(t, bgpPeers, heraldNamespace, "tor", peerFields, "^4200000000/64600/fast$")
 }
 
 // applyTemplate applies the output of helm template, as Argo CD does, so the chart cannot see the cluster.
 func (r *release) applyTemplate(t *testing.T, values string) {
 	t.Helper()
-	r.apply(t, r.do(t, "template", chartDir, "--set=crds.enabled=false", valuesFlag(t, values)))
+	r.apply(t, r.runHelm(t, "template", chartDir, "--set=crds.enabled=false", valuesFlag(t, values)))
 }
 
 func (r *release) stallsOnInvalidObjects(t *testing.T) {
 	t.Helper()
 	const unmanaged = "IPAddressPool manual already exists"
-	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, valuesFlag(t, unmanagedValues))
+	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", heraldNamespace,
+		valuesFlag(t, unmanagedValues))
 	r.must(t, matches(fmt.Sprint(err), unmanaged))
 
 	r.stalls(t, unmanagedValues, "not ready.*"+unmanaged)
@@ -184,39 +186,40 @@ func (r *release) stalls(t *testing.T, values string, logged ...string) {
 	r.applyTemplate(t, values)
 	controller := r.startDeployed(t)
 	defer controller.stop(t)
-	r.leader(t, "")
+	r.waitForLeader(t, "")
 	eventually(t, "the controller reports the values", func(ctx context.Context) error {
-		_, err := get(ctx, controller.live, "/readyz")
+		_, err := get(ctx, controller.healthPort, "/readyz")
 		return errors.Join(matches(fmt.Sprint(err), "chart failed"), matches(tail(controller.log, 100), logged...))
 	})
-	r.prints(t, pools, herald, "manual", "{.spec.addresses[*]}", "^198.51.100.0/28$")
-	r.lists(t, pools, "lan manual")
+	r.waitForField(t, pools, heraldNamespace, "manual", "{.spec.addresses[*]}", "^198.51.100.0/28$")
+	r.waitForNames(t, pools, "lan manual")
 }
 
 // splitsPoolAndKeepsCopy gives a user's pool the labels of a listed one, as copying its manifest would.
 func (r *release) splitsPoolAndKeepsCopy(t *testing.T) {
 	t.Helper()
-	original, err := r.objects.Resource(pools).Namespace(herald).Get(t.Context(), "lan", metav1.GetOptions{})
+	original, err := r.objects.Resource(pools).Namespace(heraldNamespace).Get(t.Context(), "lan", metav1.GetOptions{})
 	r.must(t, err)
 	labels, err := json.Marshal(original.GetLabels())
 	r.must(t, err)
-	r.patch(t, pools, herald, "manual", fmt.Sprintf(`{"metadata": {"labels": %s}}`, labels))
+	r.patch(t, pools, heraldNamespace, "manual", fmt.Sprintf(`{"metadata": {"labels": %s}}`, labels))
 
 	r.applyTemplate(t, splitValues+"\nl2Advertisements: []")
 	defer r.rollOut(t).stop(t)
-	r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^split$")
-	r.lists(t, l2Advertisements, "") // the last write
-	r.lists(t, pools, "lan manual split")
+	r.waitForField(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`,
+		"^split$")
+	r.waitForNames(t, l2Advertisements, "") // the last write
+	r.waitForNames(t, pools, "lan manual split")
 }
 
-// movesRanges moves the Service's range between existing pools. keepAddresses checks that it never loses its IP.
+// movesRanges moves the Service's range between existing pools. requireStableIPs checks that it never loses its IP.
 func (r *release) movesRanges(t *testing.T) {
 	t.Helper()
 	const allocatedFrom = `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`
 	for _, step := range []struct{ values, pool string }{{swappedValues, "^lan$"}, {movedValues, "^split$"}} {
 		r.applyTemplate(t, step.values)
 		controller := r.rollOut(t)
-		r.prints(t, services, "default", "web", allocatedFrom, step.pool)
+		r.waitForField(t, services, "default", "web", allocatedFrom, step.pool)
 		controller.stop(t)
 	}
 }

@@ -12,25 +12,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestLeaderKilled kills the leader in the middle of 100 new Services. The other replica takes over when the Lease has
-// run out. Each Service gets an address of its own, and keeps it, also when a third replica leads.
+// TestLeaderKilled kills the leader while 100 Services are being created. The standby takes over when the Lease
+// expires. Each Service must get a unique IP, and keep it across another leader change.
 func TestLeaderKilled(t *testing.T) {
-	c := ownCluster(t)
+	c := dedicatedCluster(t)
 	pool := chaosPool{name: "main", variants: []string{"192.0.2.128-192.0.2.250"}}
-	c.pool(t, pool.name, pool.variants[0])
-	w := watchServices(t, c.kube) // no address is lost or given twice, also not for a moment
-	w.pool(pool, 0)
+	c.createPool(t, pool.name, pool.variants[0])
+	w := watchServices(t, c.kube) // fails if an IP is ever lost or assigned twice
+	w.setPool(pool, 0)
 	first := c.start(t)
-	leader := c.leader(t, "")
+	leader := c.waitForLeader(t, "")
 	second := c.start(t)
-	second.ready(t)
+	second.waitReady(t)
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	create := func(from, to int) {
 		for i := from; i < to; i++ {
 			wg.Go(func() {
-				if err := c.balancer(t.Context(), "shop", fmt.Sprintf("web-%02d", i)); err != nil {
+				if err := c.createLoadBalancer(t.Context(), "shop", fmt.Sprintf("web-%02d", i)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -43,41 +43,41 @@ func TestLeaderKilled(t *testing.T) {
 		}
 		return nil
 	})
-	first.mustRun(t)
+	first.requireRunning(t)
 	first.kill()
 	create(80, 100) // however quick the first leader was, some work is left
 	wg.Wait()
-	t.Parallel() // only now, so that the other tests run while the Lease runs out
-	leader = c.leader(t, leader)
-	before := c.distinct(t, "shop", 100)
+	t.Parallel() // only now, so that other tests run while the Lease expires
+	leader = c.waitForLeader(t, leader)
+	before := c.waitForUniqueIPs(t, "shop", 100)
 
 	third := c.start(t)
-	c.rest(t, "shop", "web-00")
-	third.ready(t)
+	c.waitForIdle(t, "shop", "web-00")
+	third.waitReady(t)
 	second.stop(t)
-	c.leader(t, leader)
-	c.caughtUp(t)
-	c.rest(t, "shop", "web-01")
-	if diff := cmp.Diff(before, c.distinct(t, "shop", 100)); diff != "" {
-		t.Errorf("the Service of each address (-before +after):\n%s", diff)
+	c.waitForLeader(t, leader)
+	c.waitForReconcile(t)
+	c.waitForIdle(t, "shop", "web-01")
+	if diff := cmp.Diff(before, c.waitForUniqueIPs(t, "shop", 100)); diff != "" {
+		t.Errorf("Services by IP (-before +after):\n%s", diff)
 	}
 	for _, problem := range w.problems() {
 		t.Error(problem)
 	}
 }
 
-// distinct waits until the Services of a namespace have n different addresses, and returns the Service of each.
-func (c *controllers) distinct(t *testing.T, ns string, n int) map[string]string {
+// waitForUniqueIPs waits until the Services in a namespace have n distinct IPs, and returns their names by IP.
+func (c *cluster) waitForUniqueIPs(t *testing.T, ns string, n int) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	eventually(t, "each Service has an address of its own", func(ctx context.Context) error {
+	eventually(t, "each Service has a unique IP", func(ctx context.Context) error {
 		list, err := c.kube.CoreV1().Services(ns).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
 		clear(out)
 		for _, s := range list.Items {
-			out[address0(&s)] = s.Name
+			out[firstIP(&s)] = s.Name
 		}
 		delete(out, "")
 		if len(out) != n {

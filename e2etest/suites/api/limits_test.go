@@ -11,15 +11,14 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// limits: the largest objects the schema allows are also cheap enough for the API server, which stops rules that
-// take too many steps.
+// limits checks that the largest objects that the schema allows stay within the CEL cost budget.
 func (s suite) limits(t *testing.T) {
 	t.Run("pool", s.poolLimits)
 	t.Run("communities", s.communityLimits)
 }
 
-// dryCreate says what the API server would say.
-func dryCreate(t *testing.T, client dynamic.Interface, manifest string) error {
+// dryRunCreate creates an object with a server-side dry run.
+func dryRunCreate(t *testing.T, client dynamic.Interface, manifest string) error {
 	t.Helper()
 	u := object(t, manifest)
 	_, err := client.Resource(resourceOf(u)).Namespace("default").
@@ -28,9 +27,9 @@ func dryCreate(t *testing.T, client dynamic.Interface, manifest string) error {
 }
 
 func (s suite) communityLimits(t *testing.T) {
-	const most = 200
+	const maxItems = 200
 	var aliases, values []string
-	for i := range most {
+	for i := range maxItems {
 		aliases = append(aliases, fmt.Sprintf(`{name: a%0127d, value: "large:4294967295:4294967295:%d"}`, i, i))
 	}
 	for i := range 250 {
@@ -51,20 +50,20 @@ func (s suite) communityLimits(t *testing.T) {
 		) + "]}}"
 	}
 	for name, manifest := range map[string]string{"aliases": community(aliases), "communities": advertisement(values)} {
-		if err := dryCreate(t, s.client, manifest); err != nil {
-			t.Errorf("the most %s: %.600v", name, err)
+		if err := dryRunCreate(t, s.client, manifest); err != nil {
+			t.Errorf("maximum number of %s: %.600v", name, err)
 		}
 	}
-	aliases[most-1] = `{name: ` + fmt.Sprintf("a%0127d", 0) + `, value: "1:1"}`
-	if err := dryCreate(t, s.client, community(aliases)); err == nil ||
+	aliases[maxItems-1] = `{name: ` + fmt.Sprintf("a%0127d", 0) + `, value: "1:1"}`
+	if err := dryRunCreate(t, s.client, community(aliases)); err == nil ||
 		!strings.Contains(err.Error(), "is duplicated") {
-		t.Errorf("the first name again at the end: %.600v", err)
+		t.Errorf("want a duplicate name error for the last alias, got %.600v", err)
 	}
 }
 
 func (s suite) poolLimits(t *testing.T) {
-	// Up to this many ranges are compared with each other (api/internal/crdgen).
-	const compared, most = 150, 1000
+	// CEL checks up to maxCompared ranges for overlaps (api/internal/crdgen).
+	const maxCompared, maxItems = 150, 1000
 	prefix := func(i int) string { return fmt.Sprintf("10.%d.%d.0/24", i/250, i%250) }
 	v4 := func(i int) string {
 		return fmt.Sprintf("%15s - %15s", fmt.Sprintf("100.100.%d.0", i%250), fmt.Sprintf("100.100.%d.255", i%250))
@@ -83,33 +82,33 @@ func (s suite) poolLimits(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		name  string
-		count int
-		at    func(int) string
-		says  string // empty: accepted
+		name    string
+		count   int
+		at      func(int) string
+		wantErr string // empty: accepted
 	}{
-		{"compared prefixes", compared, prefix, ""},
-		{"compared IPv6 ranges", compared, v6, ""},
-		{"compared IPv6 prefixes", compared, v6prefix, ""},
-		{"compared IPv4 ranges", compared, v4, ""},
-		{"an overlap of the first and the last", compared, last(compared, v6, v6prefix(0)), "overlaps with"},
-		{"an overlap in IPv4 at the end", compared, last(compared, prefix, "10.0.148.7/32"),
+		{"compared prefixes", maxCompared, prefix, ""},
+		{"compared IPv6 ranges", maxCompared, v6, ""},
+		{"compared IPv6 prefixes", maxCompared, v6prefix, ""},
+		{"compared IPv4 ranges", maxCompared, v4, ""},
+		{"first and last range overlap", maxCompared, last(maxCompared, v6, v6prefix(0)), "overlaps with"},
+		{"an overlap in IPv4 at the end", maxCompared, last(maxCompared, prefix, "10.0.148.7/32"),
 			`"10.0.148.0/24" overlaps with "10.0.148.7/32"`},
-		// Beyond it the controller says so in the status.
-		{"more than are compared", compared + 1, last(compared+1, v6, v6(0)), ""},
-		{"the most ranges", most, v6, ""},
-		{"the most prefixes", most, prefix, ""},
-		{"wrong syntax among the most ranges", most, last(most, v6, "wrong"), `"wrong" is neither`},
-		{"backwards among the most ranges", most, last(most, v6, "10.0.0.2-10.0.0.1"), `ends before it starts`},
-		{"one more", most + 1, prefix, "must have at most 1000 items"},
+		// In larger pools, the controller reports overlaps in the status.
+		{"too many ranges for the overlap check", maxCompared + 1, last(maxCompared+1, v6, v6(0)), ""},
+		{"maximum number of ranges", maxItems, v6, ""},
+		{"maximum number of prefixes", maxItems, prefix, ""},
+		{"syntax error in a full list", maxItems, last(maxItems, v6, "wrong"), `"wrong" is neither`},
+		{"reversed range in a full list", maxItems, last(maxItems, v6, "10.0.0.2-10.0.0.1"), `ends before it starts`},
+		{"too many ranges", maxItems + 1, prefix, "must have at most 1000 items"},
 	} {
-		// one by one: each costs the API server seconds, and it gives up on a request after 34
+		// Not parallel: each case takes the API server seconds, and requests time out after 34 s.
 		t.Run(c.name, func(t *testing.T) {
 			var addresses []string
 			for i := range c.count {
 				addresses = append(addresses, `"`+c.at(i)+`"`)
 			}
-			err := dryCreate(
+			err := dryRunCreate(
 				t,
 				s.client,
 				fmt.Sprintf(
@@ -119,10 +118,10 @@ func (s suite) poolLimits(t *testing.T) {
 				),
 			)
 			switch {
-			case c.says == "" && err != nil:
+			case c.wantErr == "" && err != nil:
 				t.Errorf("rejected: %.600v", err)
-			case c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)):
-				t.Errorf("want a message with %q, got %.600v", c.says, err)
+			case c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)):
+				t.Errorf("want a message with %q, got %.600v", c.wantErr, err)
 			}
 		})
 	}

@@ -15,58 +15,58 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// TestLivingService changes one Service in all the ways that touch its addresses, and says after each what it has and
-// why. Its first address stays in every change of the Service that somebody who watches can see, as long as it asks for
-// it.
-func TestLivingService(t *testing.T) {
+// TestServiceUpdates makes every kind of edit that affects a Service's IPs, and checks the IPs and the reason after
+// each. Changing IP families must never disturb the first IP, even briefly.
+func TestServiceUpdates(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	c.start(t).ready(t)
-	c.make(
+	c.start(t).waitReady(t)
+	c.createObject(
 		t,
 		pools,
-		herald,
+		heraldNamespace,
 		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: `+
 			`[192.0.2.0/30]}}`,
 	)
-	changes := changesOf(t, c.kube, "shop")
-	c.must(t, c.balancer(t.Context(), "shop", "web"))
-	// else the two are given theirs in the order of their names
+	changes := serviceEvents(t, c.kube, "shop")
+	c.must(t, c.createLoadBalancer(t.Context(), "shop", "web"))
+	// Wait, or both Services could be allocated together, in name order.
 	eventually(t, "an address", func(ctx context.Context) error {
 		s, err := c.kube.CoreV1().Services("shop").Get(ctx, "web", metav1.GetOptions{})
 		if err == nil && len(s.Status.LoadBalancer.Ingress) == 0 {
-			err = errors.New("there is none")
+			err = errors.New("no IP assigned")
 		}
 		return err
 	})
-	c.must(t, c.balancer(t.Context(), "shop", "other"))
+	c.must(t, c.createLoadBalancer(t.Context(), "shop", "other"))
 
 	const single, dual = `{"spec":{"ipFamilyPolicy":"SingleStack","ipFamilies":["IPv4"]}}`,
 		`{"spec":{"ipFamilyPolicy":%q,"ipFamilies":["IPv4","IPv6"]}}`
-	const ask = `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`
+	const requestIP = `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`
 	for _, step := range []struct{ name, patch, pool, want string }{
 		{"created", "", "", `192.0.2.0; AddressAssigned: `},
-		{"both families, of which there is one", fmt.Sprintf(dual, "PreferDualStack"), "",
+		{"PreferDualStack with an IPv4 pool", fmt.Sprintf(dual, "PreferDualStack"), "",
 			`192.0.2.0; SecondFamilyMissing: 192.0.2.0 from pool "main"; pool "main" has no IPv6 addresses`},
-		{"both are required, and there is one", fmt.Sprintf(dual, "RequireDualStack"), "",
+		{"RequireDualStack with an IPv4 pool", fmt.Sprintf(dual, "RequireDualStack"), "",
 			`192.0.2.0; DualStackUnavailable: pool "main" has no IPv6 addresses`},
-		{"the pool gets the other one", "", `{"spec":{"addresses":["192.0.2.0/30","2001:db8::/126"]}}`,
+		{"IPv6 is added to the pool", "", `{"spec":{"addresses":["192.0.2.0/30","2001:db8::/126"]}}`,
 			`192.0.2.0 2001:db8::; AddressAssigned: `},
-		{"both are preferred", fmt.Sprintf(dual, "PreferDualStack"), "", `192.0.2.0 2001:db8::; AddressAssigned: `},
-		{"one family again", single, "", `192.0.2.0; AddressAssigned: `},
-		{"both are required at once", fmt.Sprintf(dual, "RequireDualStack"), "",
+		{"PreferDualStack with a dual-stack pool", fmt.Sprintf(dual, "PreferDualStack"), "",
 			`192.0.2.0 2001:db8::; AddressAssigned: `},
-		{"one family at once", single, "", `192.0.2.0; AddressAssigned: `},
-		{"another type", `{"spec":{"type":"NodePort"}}`, "", `; `},
-		{"of another class", `{"spec":{"type":"LoadBalancer","loadBalancerClass":"other/class"}}`, "", `; `},
-		{"another type", `{"spec":{"type":"ClusterIP","loadBalancerClass":null}}`, "", `; `},
-		{"a balancer again, which comes back", `{"spec":{"type":"LoadBalancer"}}`, "", `192.0.2.0; AddressAssigned: `},
-		{"asks for what another one has", fmt.Sprintf(ask, `"192.0.2.1"`), "",
+		{"back to SingleStack", single, "", `192.0.2.0; AddressAssigned: `},
+		{"SingleStack to RequireDualStack", fmt.Sprintf(dual, "RequireDualStack"), "",
+			`192.0.2.0 2001:db8::; AddressAssigned: `},
+		{"RequireDualStack to SingleStack", single, "", `192.0.2.0; AddressAssigned: `},
+		{"type NodePort", `{"spec":{"type":"NodePort"}}`, "", `; `},
+		{"another loadBalancerClass", `{"spec":{"type":"LoadBalancer","loadBalancerClass":"other/class"}}`, "", `; `},
+		{"type ClusterIP", `{"spec":{"type":"ClusterIP","loadBalancerClass":null}}`, "", `; `},
+		{"type LoadBalancer again", `{"spec":{"type":"LoadBalancer"}}`, "", `192.0.2.0; AddressAssigned: `},
+		{"requests an IP that is in use", fmt.Sprintf(requestIP, `"192.0.2.1"`), "",
 			`; AddressInUse: 192.0.2.1 belongs to Service shop/other`},
-		{"asks for another one", fmt.Sprintf(ask, `"192.0.2.3"`), "", `192.0.2.3; AddressAssigned: `},
-		{"asks for what no pool has", fmt.Sprintf(ask, `"198.51.100.1"`), "",
+		{"requests a free IP", fmt.Sprintf(requestIP, `"192.0.2.3"`), "", `192.0.2.3; AddressAssigned: `},
+		{"requests an IP outside all pools", fmt.Sprintf(requestIP, `"198.51.100.1"`), "",
 			`192.0.2.3; AddressNotInPool: 198.51.100.1 is not in any pool`},
-		{"asks for nothing", fmt.Sprintf(ask, "null"), "", `192.0.2.3; AddressAssigned: `},
+		{"removes the request", fmt.Sprintf(requestIP, "null"), "", `192.0.2.3; AddressAssigned: `},
 	} {
 		if step.patch != "" {
 			_, err := c.kube.CoreV1().
@@ -76,7 +76,7 @@ func TestLivingService(t *testing.T) {
 		}
 		if step.pool != "" {
 			_, err := c.objects.Resource(pools).
-				Namespace(herald).
+				Namespace(heraldNamespace).
 				Patch(t.Context(), "main", types.MergePatchType, []byte(step.pool), metav1.PatchOptions{})
 			c.must(t, err)
 		}
@@ -85,18 +85,18 @@ func TestLivingService(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if got := living(s); !strings.HasPrefix(got, step.want) || (step.want == "; " && got != step.want) {
-				return fmt.Errorf("it is %q", got)
+			if got := allocationSummary(s); !strings.HasPrefix(got, step.want) ||
+				(step.want == "; " && got != step.want) {
+				return fmt.Errorf("got %q", got)
 			}
 			return nil
 		})
 	}
-	stayed(t, changes, "web", "192.0.2.0")
+	checkFirstIPStable(t, changes, "web", "192.0.2.0")
 }
 
-// stayed goes through all changes of a Service until its type changes: from the first address on, that one is the
-// first.
-func stayed(t *testing.T, changes <-chan watch.Event, name, address string) {
+// checkFirstIPStable checks that a Service keeps its first IP in every event, from allocation until its type changes.
+func checkFirstIPStable(t *testing.T, changes <-chan watch.Event, name, address string) {
 	t.Helper()
 	seen := 0
 	for e := range changes {
@@ -107,20 +107,20 @@ func stayed(t *testing.T, changes <-chan watch.Event, name, address string) {
 		case s.Name != name:
 		case s.Spec.Type != corev1.ServiceTypeLoadBalancer:
 			if seen < 10 {
-				t.Errorf("%d changes seen, want more", seen)
+				t.Errorf("got %d events, want at least 10", seen)
 			}
 			return
-		case address0(s) == address:
+		case firstIP(s) == address:
 			seen++
 		case seen > 0:
-			t.Errorf("change %d: the first address is %q", seen, address0(s))
+			t.Errorf("change %d: the first address is %q", seen, firstIP(s))
 		}
 	}
-	t.Fatal("the watch ended before the Service was of another type")
+	t.Fatal("the watch ended before the Service's type changed")
 }
 
-// living is what a Service has, and why.
-func living(s *corev1.Service) string {
+// allocationSummary formats the IPs and the Allocated condition of a Service.
+func allocationSummary(s *corev1.Service) string {
 	var has []string
 	for _, in := range s.Status.LoadBalancer.Ingress {
 		has = append(has, in.IP)

@@ -21,7 +21,7 @@ func ingressPatch(ip string) string {
 func TestIPsOfOtherServices(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	c.pool(t, "lan", "192.168.2.130-192.168.2.140")
+	c.createPool(t, "lan", "192.168.2.130-192.168.2.140")
 	c.apply(t, `
 {apiVersion: v1, kind: Service, metadata: {name: edge},
  spec: {type: LoadBalancer, loadBalancerClass: example.com/gateway, ports: [{port: 80}]}}
@@ -29,40 +29,40 @@ func TestIPsOfOtherServices(t *testing.T) {
 {apiVersion: v1, kind: Service, metadata: {name: legacy}, spec: {externalIPs: [192.168.2.131], ports: [{port: 80}]}}`)
 	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.130"), "status")
 	c.start(t)
-	c.service(t, "web")
-	c.has(t, "web", "192.168.2.132")
-	c.asks(t, "default", "asks", "metallb.io/loadBalancerIPs: 192.168.2.131")
-	c.has(t, "asks", "192.168.2.131")
-	c.asks(t, "default", "waits", "metallb.io/loadBalancerIPs: 192.168.2.130")
-	c.prints(t, services, "default", "waits", allocatedCondition, `^False AddressOccupied .*default/edge`)
+	c.createService(t, "web")
+	c.waitForIP(t, "web", "192.168.2.132")
+	c.applyService(t, "default", "asks", "metallb.io/loadBalancerIPs: 192.168.2.131")
+	c.waitForIP(t, "asks", "192.168.2.131")
+	c.applyService(t, "default", "waits", "metallb.io/loadBalancerIPs: 192.168.2.130")
+	c.waitForField(t, services, "default", "waits", allocatedCondition, `^False AddressOccupied .*default/edge`)
 	c.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: itself},
  spec: {type: LoadBalancer, externalIPs: [192.168.2.135], ports: [{port: 80}]}}`)
-	c.has(t, "itself", "192.168.2.135")
+	c.waitForIP(t, "itself", "192.168.2.135")
 
 	c.patch(t, services, "default", "legacy", `{"spec":{"externalIPs":["192.168.2.132"]}}`)
 	c.patch(t, services, "default", "edge", ingressPatch("192.168.2.135"), "status")
-	c.has(t, "waits", "192.168.2.130")
-	c.caughtUp(t)
-	c.has(t, "web", "192.168.2.132")
-	c.has(t, "itself", "192.168.2.135")
+	c.waitForIP(t, "waits", "192.168.2.130")
+	c.waitForReconcile(t)
+	c.waitForIP(t, "web", "192.168.2.132")
+	c.waitForIP(t, "itself", "192.168.2.135")
 }
 
 // Herald repairs a manual edit of the status, but backs off from a controller that keeps restoring its own IP.
-func TestRivalController(t *testing.T) {
+func TestCompetingController(t *testing.T) {
 	t.Parallel()
 	const rivalIP = "203.0.113.1"
 	c := sharedCluster(t)
-	c.pool(t, "lan", "192.168.2.130-192.168.2.140")
+	c.createPool(t, "lan", "192.168.2.130-192.168.2.140")
 	c.start(t)
-	c.service(t, "edited")
-	c.has(t, "edited", "192.168.2.130")
+	c.createService(t, "edited")
+	c.waitForIP(t, "edited", "192.168.2.130")
 	c.patch(t, services, "default", "edited", ingressPatch(rivalIP), "status")
-	c.has(t, "edited", "192.168.2.130")
+	c.waitForIP(t, "edited", "192.168.2.130")
 
 	var rivalOff atomic.Bool
 	var restores atomic.Int32
-	follow(t, c.kube, "shop", func(kind watch.EventType, s *corev1.Service) {
-		if rivalOff.Load() || kind == watch.Deleted || address0(s) == rivalIP {
+	onServiceEvent(t, c.kube, "shop", func(kind watch.EventType, s *corev1.Service) {
+		if rivalOff.Load() || kind == watch.Deleted || firstIP(s) == rivalIP {
 			return
 		}
 		restores.Add(1)
@@ -72,11 +72,11 @@ func TestRivalController(t *testing.T) {
 			t.Errorf("the rival cannot write: %v", err)
 		}
 	})
-	c.asks(t, "shop", "web", "")
-	c.prints(t, services, "shop", "web", allocatedCondition, `^False Contested .*203.0.113.1`)
-	c.event(t, "shop", "web", `^Warning Overwritten Stopped changing the IPs of "shop/web"`)
-	c.rest(t, "shop", "web")
-	c.prints(t, services, "shop", "web", "{.status.loadBalancer.ingress[*].ip}", `^203.0.113.1$`)
+	c.applyService(t, "shop", "web", "")
+	c.waitForField(t, services, "shop", "web", allocatedCondition, `^False Contested .*203.0.113.1`)
+	c.waitForEvent(t, "shop", "web", `^Warning Overwritten Stopped changing the IPs of "shop/web"`)
+	c.waitForIdle(t, "shop", "web")
+	c.waitForField(t, services, "shop", "web", "{.status.loadBalancer.ingress[*].ip}", `^203.0.113.1$`)
 	// The rival writes for the new Service, and after each of three revocations. Until its first write, and after a
 	// revocation that assigns nothing, it may also see other updates of the Service.
 	t.Logf("the rival wrote %d times", restores.Load())
@@ -87,5 +87,5 @@ func TestRivalController(t *testing.T) {
 	// The documented way to end the pause.
 	rivalOff.Store(true)
 	c.patch(t, services, "shop", "web", `{"status":{"loadBalancer":{"ingress":null}}}`, "status")
-	c.prints(t, services, "shop", "web", allocatedCondition, `^True AddressAssigned 192.168.2.131`)
+	c.waitForField(t, services, "shop", "web", allocatedCondition, `^True AddressAssigned 192.168.2.131`)
 }

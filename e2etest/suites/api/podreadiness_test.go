@@ -14,13 +14,13 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// TestPodReadinessPolicy: whoever has the controller's token can change nothing of a Pod but its condition Ready.
+// TestPodReadinessPolicy checks that the controller's token can change only the Ready condition of a Pod.
 func TestPodReadinessPolicy(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	c.apply(t, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: default, namespace: default}}`)
 	admin := c.kube
-	controller := c.as(t, "herald-controller")
+	controller := c.clientFor(t, "herald-controller")
 	eventually(t, "create a Pod", func(ctx context.Context) error {
 		_, err := admin.CoreV1().Pods("default").Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"app": "web"}},
@@ -54,12 +54,12 @@ func TestPodReadinessPolicy(t *testing.T) {
 		`{"status":{"conditions":[{"type":"Initialized","status":"False"}]}}`: "may change only the " +
 			"Ready condition",
 	}
-	for change, why := range refused {
-		// the policy counts a moment after it was made
+	for change, wantErr := range refused {
+		// A new admission policy takes a moment to take effect.
 		eventually(t, "refuse "+change, func(ctx context.Context) error {
 			if err := patch(ctx, controller, change, metav1.DryRunAll); err == nil ||
-				!strings.Contains(err.Error(), why) {
-				return errors.Join(errors.New("want: "+why), err)
+				!strings.Contains(err.Error(), wantErr) {
+				return errors.Join(errors.New("want: "+wantErr), err)
 			}
 			return nil
 		})

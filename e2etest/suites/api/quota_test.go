@@ -17,20 +17,20 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// quotaLimits are the pools of TestQuotaTakeover, and how many of their addresses the namespace shop may hold.
+// quotaLimits returns the quota of the shop namespace for each range.
 func quotaLimits() map[string]int {
 	return map[string]int{"192.0.2.0/24": 10, "2001:db8::/64": 7, "198.51.100.0/24": 3}
 }
 
-// meter counts what a namespace holds, change by change.
-type meter struct {
-	mu       sync.Mutex // guards everything below
-	services map[string]*corev1.Service
-	wrong    []string
-	gifts    int
+// quotaWatcher checks a namespace's quota usage after every Service event.
+type quotaWatcher struct {
+	mu          sync.Mutex // guards everything below
+	services    map[string]*corev1.Service
+	violations  []string
+	allocations int
 }
 
-func (m *meter) event(kind watch.EventType, s *corev1.Service) {
+func (m *quotaWatcher) observe(kind watch.EventType, s *corev1.Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.services[s.Name]
@@ -40,21 +40,22 @@ func (m *meter) event(kind watch.EventType, s *corev1.Service) {
 	}
 	m.services[s.Name] = s
 	if before != nil && len(addressesOf(before)) < len(addressesOf(s)) {
-		m.gifts++
+		m.allocations++
 	}
 	for prefix, limit := range quotaLimits() {
-		if n := m.holds(prefix); n > limit {
-			m.wrong = append(
-				m.wrong,
-				fmt.Sprintf("after a change of %s the namespace holds %d of %s, more than %d", s.Name, n, prefix,
+		if n := m.usage(prefix); n > limit {
+			m.violations = append(
+				m.violations,
+				fmt.Sprintf("after an update of %s, the namespace holds %d IPs of %s, want at most %d",
+					s.Name, n, prefix,
 					limit),
 			)
 		}
 	}
 }
 
-// holds counts addresses; m is locked.
-func (m *meter) holds(prefix string) int {
+// usage counts the assigned IPs in a prefix. The caller must hold m.mu.
+func (m *quotaWatcher) usage(prefix string) int {
 	p := netip.MustParsePrefix(prefix)
 	seen := map[string]bool{}
 	for _, s := range m.services {
@@ -67,40 +68,40 @@ func (m *meter) holds(prefix string) int {
 	return len(seen)
 }
 
-func (m *meter) failed() bool {
+func (m *quotaWatcher) failed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.wrong) > 0
+	return len(m.violations) > 0
 }
 
-func (m *meter) given() int {
+func (m *quotaWatcher) allocationCount() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.gifts
+	return m.allocations
 }
 
-// complete says what is missing until all quotas are used up and everybody knows what he has, or why not.
-func (m *meter) complete(services int) error {
+// converged returns an error until all quotas are exhausted and every Service has the expected Allocated condition.
+func (m *quotaWatcher) converged(services int) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.wrong) > 0 {
-		return nil // and the test ends
+	if len(m.violations) > 0 {
+		return nil // stop waiting; the caller reports them
 	}
 	if len(m.services) != services {
 		return fmt.Errorf("%d Services, want %d", len(m.services), services)
 	}
 	for prefix, limit := range quotaLimits() {
-		if n := m.holds(prefix); n != limit {
+		if n := m.usage(prefix); n != limit {
 			return fmt.Errorf("the namespace holds %d of %s, want %d", n, prefix, limit)
 		}
 	}
 	for name, s := range m.services {
 		has := len(addressesOf(s))
 		policy := *s.Spec.IPFamilyPolicy
-		said := ""
+		got := ""
 		for _, c := range s.Status.Conditions {
 			if c.Type == "heraldlb.io/Allocated" {
-				said = c.Reason + ": " + c.Message
+				got = c.Reason + ": " + c.Message
 			}
 		}
 		want := "QuotaExceeded: "
@@ -110,41 +111,43 @@ func (m *meter) complete(services int) error {
 		case has == 1 && policy == corev1.IPFamilyPolicyPreferDualStack:
 			want = "SecondFamilyMissing: "
 		}
-		if !strings.HasPrefix(said, want) || (has == 0 && !strings.Contains(said, "namespace shop, which holds ")) {
-			return fmt.Errorf("%s (%s) has %v and says %q, want %s", name, policy, addressesOf(s), said, want)
+		if !strings.HasPrefix(got, want) || (has == 0 && !strings.Contains(got, "namespace shop, which holds ")) {
+			return fmt.Errorf("%s (%s) has %v and reports %q, want %s", name, policy, addressesOf(s), got, want)
 		}
 	}
 	return nil
 }
 
-// TestQuotaTakeover creates 100 Services at once, of one family, the other, and both, in a namespace with quotas, and
-// kills the leader in the middle: the next leader must not give more than is left. Then those with addresses go and
-// come back, while others wait for what becomes free.
-func TestQuotaTakeover(t *testing.T) {
+// TestQuotaAcrossLeaderChange concurrently creates 100 single-stack and dual-stack Services under quotas, and kills the
+// leader partway. The next leader must not exceed the quotas. Later rounds recreate the Services that have IPs, while
+// the pending ones compete for them.
+func TestQuotaAcrossLeaderChange(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	leader := c.start(t)
-	leader.ready(t)
-	c.leader(t, "")
-	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
+	leader.waitReady(t)
+	c.waitForLeader(t, "")
+	c.createObject(t, pools, heraldNamespace,
+		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
 spec: {addresses: [192.0.2.0/24, "2001:db8::/64"], quotas: [{namespaces: [shop], ipv4: 10}, {ipv6: 7}]}}`)
-	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: more},
+	c.createObject(t, pools, heraldNamespace,
+		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: more},
 spec: {addresses: [198.51.100.0/24], quotas: [{ipv4: 3}]}}`)
-	m := &meter{services: map[string]*corev1.Service{}}
-	follow(t, c.kube, "shop", m.event)
+	m := &quotaWatcher{services: map[string]*corev1.Service{}}
+	onServiceEvent(t, c.kube, "shop", m.observe)
 	defer func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		for _, problem := range m.wrong[:min(5, len(m.wrong))] {
+		for _, problem := range m.violations[:min(5, len(m.violations))] {
 			t.Error(problem)
 		}
 	}()
 	const services = 100
 	for round := 0; round < 3 && !m.failed(); round++ {
 		next := c.start(t)
-		next.ready(t)
-		enough := m.given() + 3
-		missing := c.remove(t, m)
+		next.waitReady(t)
+		enough := m.allocationCount() + 3
+		missing := c.deleteAllocated(t, m)
 		if round == 0 {
 			for i := range services {
 				missing = append(missing, i)
@@ -153,29 +156,29 @@ spec: {addresses: [198.51.100.0/24], quotas: [{ipv4: 3}]}}`)
 		var wg sync.WaitGroup
 		for _, i := range missing {
 			wg.Go(func() {
-				if err := c.stacked(t.Context(), "shop", i); err != nil {
+				if err := c.createMixedFamilyService(t.Context(), "shop", i); err != nil {
 					t.Error(err)
 				}
 			})
 		}
-		eventually(t, "some have addresses", func(context.Context) error {
-			if m.given() < enough {
+		eventually(t, "allocation has started", func(context.Context) error {
+			if m.allocationCount() < enough {
 				return errors.New("not yet")
 			}
 			return nil
 		})
-		leader.mustRun(t)
+		leader.requireRunning(t)
 		leader.kill()
-		t.Logf("round %d: the leader is killed after %d gifts", round, m.given())
-		c.loseLease(t)
+		t.Logf("round %d: killed the leader after %d allocations", round, m.allocationCount())
+		c.deleteLease(t)
 		wg.Wait()
 		leader = next
-		eventually(t, "quotas are used up, and all know", func(context.Context) error { return m.complete(services) })
+		eventually(t, "the quotas are exhausted", func(context.Context) error { return m.converged(services) })
 	}
 }
 
-// stacked creates the i-th Service.
-func (c *controllers) stacked(ctx context.Context, ns string, i int) error {
+// createMixedFamilyService creates the i-th Service, cycling through IP families and policies.
+func (c *cluster) createMixedFamilyService(ctx context.Context, ns string, i int) error {
 	s := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("web-%02d", i)},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
@@ -193,8 +196,8 @@ func (c *controllers) stacked(ctx context.Context, ns string, i int) error {
 	return err
 }
 
-// remove deletes the Services that have addresses, all but two of them, and returns their numbers.
-func (c *controllers) remove(t *testing.T, m *meter) []int {
+// deleteAllocated deletes all but two of the Services that have IPs, and returns their indexes.
+func (c *cluster) deleteAllocated(t *testing.T, m *quotaWatcher) []int {
 	t.Helper()
 	m.mu.Lock()
 	var out []int
@@ -216,10 +219,11 @@ func (c *controllers) remove(t *testing.T, m *meter) []int {
 	return out
 }
 
-// loseLease lets the next replica lead without waiting for the Lease to end.
-func (c *controllers) loseLease(t *testing.T) {
+// deleteLease lets the next replica become the leader without waiting for the Lease to expire.
+func (c *cluster) deleteLease(t *testing.T) {
 	t.Helper()
-	err := c.kube.CoordinationV1().Leases(herald).Delete(t.Context(), "herald-controller", metav1.DeleteOptions{})
+	err := c.kube.CoordinationV1().Leases(heraldNamespace).Delete(t.Context(), "herald-controller",
+		metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// random: the API server and a plain second implementation agree on random pools. Half of the pools
-// are wrong. SEED repeats a run.
+// random compares the CEL overlap rule with a reference implementation on random pools, half of which overlap. Set SEED
+// to reproduce a run.
 func (s suite) random(t *testing.T) {
 	seed := rand.Uint64()
 	if s := os.Getenv("SEED"); s != "" {
@@ -26,9 +26,9 @@ func (s suite) random(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	for i := range 150 {
-		wrong := i%2 == 0
-		addresses := randomPool(r, wrong)
-		err := dryCreate(
+		wantOverlap := i%2 == 0
+		addresses := randomPool(r, wantOverlap)
+		err := dryRunCreate(
 			t,
 			s.client,
 			fmt.Sprintf(
@@ -37,14 +37,14 @@ func (s suite) random(t *testing.T) {
 				strings.Join(addresses, `", "`),
 			),
 		)
-		said := err != nil && strings.Contains(err.Error(), "overlaps with")
-		if said != wrong || (err != nil && !said) {
-			t.Errorf("SEED=%d: %q: overlap is %t, but the API server says %v", seed, addresses, wrong, err)
+		gotOverlap := err != nil && strings.Contains(err.Error(), "overlaps with")
+		if gotOverlap != wantOverlap || (err != nil && !gotOverlap) {
+			t.Errorf("SEED=%d: %q: overlap is %t, but the API server returned %v", seed, addresses, wantOverlap, err)
 		}
 	}
 }
 
-// randomPool returns ranges of which some overlap, or none.
+// randomPool returns random ranges, with or without an overlap.
 func randomPool(r *rand.Rand, overlaps bool) []string {
 	for {
 		addresses := make([]string, 1+r.IntN(6))
@@ -57,7 +57,7 @@ func randomPool(r *rand.Rand, overlaps bool) []string {
 	}
 }
 
-// randomRange is a prefix or range of either family in one of many spellings.
+// randomRange returns a prefix or range of either family, in a random notation.
 func randomRange(r *rand.Rand) string {
 	bases := []string{
 		"10.0.255.0",
@@ -74,7 +74,7 @@ func randomRange(r *rand.Rand) string {
 		b := base.AsSlice()
 		b[len(b)-1] = byte(r.IntN(256))
 		if len(b) == 16 {
-			b[7+r.IntN(2)] = byte(r.IntN(256)) // on both sides of the middle, where the numbers are cut
+			b[7+r.IntN(2)] = byte(r.IntN(256)) // either side of the 64-bit boundary, where the rule splits an IP
 		}
 		a, _ := netip.AddrFromSlice(b)
 		return a

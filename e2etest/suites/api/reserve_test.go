@@ -19,22 +19,23 @@ import (
 
 var ipReservations = schema.GroupVersionResource{Group: "heraldlb.io", Version: "v1alpha1", Resource: "ipreservations"}
 
-// TestReserve runs the controller against a real API server: quotas under load, reservations, and what is remembered of
-// Services that are gone, also by the next controller.
-func TestReserve(t *testing.T) {
+// TestQuotasAndReservations tests quotas under load, reservations, and that a new leader remembers the IPs of deleted
+// Services.
+func TestQuotasAndReservations(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	first := c.start(t)
-	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
+	c.createObject(t, pools, heraldNamespace,
+		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
 spec: {addresses: [192.0.2.0/24], quotas: [{namespaces: [shop], ipv4: 10}]}}`)
-	first.ready(t)
+	first.waitReady(t)
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
-		{"a quota holds under 100 parallel creations", c.quota},
-		{"a reservation keeps an address before and after", c.reserved},
-		{"a Service that comes back has its address back", func(t *testing.T) { c.remembers(t, first) }},
+		{"a quota holds under 100 parallel creations", c.testQuota},
+		{"a reservation outlives its Service", c.testReservation},
+		{"a recreated Service regains its IP", func(t *testing.T) { c.testRecreatedService(t, first) }},
 	} {
 		if !t.Run(step.name, step.run) {
 			return
@@ -42,17 +43,17 @@ spec: {addresses: [192.0.2.0/24], quotas: [{namespaces: [shop], ipv4: 10}]}}`)
 	}
 }
 
-func (c *controllers) make(t *testing.T, gvr schema.GroupVersionResource, ns, manifest string) {
+func (c *cluster) createObject(t *testing.T, gvr schema.GroupVersionResource, ns, manifest string) {
 	t.Helper()
 	u := object(t, manifest)
 	u.SetNamespace(ns)
-	eventually(t, "make "+u.GetName(), func(ctx context.Context) error {
+	eventually(t, "create "+u.GetName(), func(ctx context.Context) error {
 		_, err := c.objects.Resource(gvr).Namespace(ns).Create(ctx, u, metav1.CreateOptions{})
 		return err
 	})
 }
 
-func (c *controllers) balancer(ctx context.Context, ns, name string) error {
+func (c *cluster) createLoadBalancer(ctx context.Context, ns, name string) error {
 	_, err := c.kube.CoreV1().Services(ns).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
@@ -60,27 +61,27 @@ func (c *controllers) balancer(ctx context.Context, ns, name string) error {
 	return err
 }
 
-// quota creates 100 Services at once in a namespace that may have 10 addresses, and watches every change.
-func (c *controllers) quota(t *testing.T) {
-	changes := changesOf(t, c.kube, "shop")
+// testQuota concurrently creates 100 Services in a namespace with a quota of 10, and checks every event.
+func (c *cluster) testQuota(t *testing.T) {
+	changes := serviceEvents(t, c.kube, "shop")
 	var wg sync.WaitGroup
 	for i := range 100 {
 		wg.Go(func() {
-			if err := c.balancer(t.Context(), "shop", fmt.Sprintf("web-%02d", i)); err != nil {
+			if err := c.createLoadBalancer(t.Context(), "shop", fmt.Sprintf("web-%02d", i)); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
-	const why = `pool "main" has a quota of 10 for the IPv4 addresses of namespace shop, which holds 10`
+	const message = `pool "main" has a quota of 10 for the IPv4 addresses of namespace shop, which holds 10`
 	state := map[string]string{}
 	deadline := time.After(waitTimeout)
 	for {
-		has, waits := countQuota(state, why)
-		if has > 10 {
-			t.Fatalf("%d addresses, more than the quota of 10: %v", has, state)
+		assigned, pending := countQuota(state, message)
+		if assigned > 10 {
+			t.Fatalf("%d addresses, more than the quota of 10: %v", assigned, state)
 		}
-		if has == 10 && waits == 90 {
+		if assigned == 10 && pending == 90 {
 			return
 		}
 		select {
@@ -90,30 +91,30 @@ func (c *controllers) quota(t *testing.T) {
 				t.Fatalf("the watch ended with %v", e.Object)
 			}
 			if e.Type != watch.Deleted {
-				state[s.Name] = allocated(s)
+				state[s.Name] = ipOrReason(s)
 			}
 		case <-deadline:
-			t.Fatalf("%d with an address, %d that know of the quota, of 100: %v", has, waits, state)
+			t.Fatalf("got %d assigned and %d over quota, want 10 and 90: %v", assigned, pending, state)
 		}
 	}
 }
 
-// countQuota counts the Services that have an IP, and those that report the quota with the message why.
-func countQuota(state map[string]string, why string) (has, waits int) {
+// countQuota counts the Services that have an IP, and those that report QuotaExceeded with the given message.
+func countQuota(state map[string]string, message string) (assigned, pending int) {
 	for _, s := range state {
 		switch {
 		case strings.HasPrefix(s, "192.0.2."):
-			has++
-		case s == "QuotaExceeded: "+why:
-			waits++
+			assigned++
+		case s == "QuotaExceeded: "+message:
+			pending++
 		}
 	}
-	return has, waits
+	return assigned, pending
 }
 
-// allocated is the address of a Service, or why it has none.
-func allocated(s *corev1.Service) string {
-	if a := address0(s); a != "" {
+// ipOrReason returns the first IP of a Service, or the reason why it has none.
+func ipOrReason(s *corev1.Service) string {
+	if a := firstIP(s); a != "" {
 		return a
 	}
 	for _, cond := range s.Status.Conditions {
@@ -124,49 +125,49 @@ func allocated(s *corev1.Service) string {
 	return ""
 }
 
-func (c *controllers) shows(t *testing.T, ns, name, want string) {
+func (c *cluster) waitForAllocation(t *testing.T, ns, name, want string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s/%s shows %q", ns, name, want), func(ctx context.Context) error {
+	eventually(t, fmt.Sprintf("%s/%s has %q", ns, name, want), func(ctx context.Context) error {
 		s, err := c.kube.CoreV1().Services(ns).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if got := allocated(s); got != want {
-			return fmt.Errorf("it shows %q", got)
+		if got := ipOrReason(s); got != want {
+			return fmt.Errorf("got %q", got)
 		}
 		return nil
 	})
 }
 
-func (c *controllers) reserved(t *testing.T) {
-	c.make(
+func (c *cluster) testReservation(t *testing.T) {
+	c.createObject(
 		t,
 		ipReservations,
 		"bank",
 		`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: desk}, spec: {pool: main, ipv4: `+
 			`2, services: [desk]}}`,
 	)
-	c.holds(t, "2/2", "192.0.2.10 192.0.2.11", "Free", "Free")
-	c.must(t, c.balancer(t.Context(), "bank", "other"))
-	c.shows(t, "bank", "other", "192.0.2.12")
+	c.waitForReservation(t, "2/2", "192.0.2.10 192.0.2.11", "Free", "Free")
+	c.must(t, c.createLoadBalancer(t.Context(), "bank", "other"))
+	c.waitForAllocation(t, "bank", "other", "192.0.2.12")
 	for range 2 {
-		c.must(t, c.balancer(t.Context(), "bank", "desk"))
-		c.shows(t, "bank", "desk", "192.0.2.10")
-		c.holds(t, "2/2", "192.0.2.10 192.0.2.11", "InUse", "Free")
+		c.must(t, c.createLoadBalancer(t.Context(), "bank", "desk"))
+		c.waitForAllocation(t, "bank", "desk", "192.0.2.10")
+		c.waitForReservation(t, "2/2", "192.0.2.10 192.0.2.11", "InUse", "Free")
 		c.must(t, c.kube.CoreV1().Services("bank").Delete(t.Context(), "desk", metav1.DeleteOptions{}))
-		c.holds(t, "2/2", "192.0.2.10 192.0.2.11", "Free", "Free")
+		c.waitForReservation(t, "2/2", "192.0.2.10 192.0.2.11", "Free", "Free")
 	}
 }
 
-func (c *controllers) must(t *testing.T, err error) {
+func (c *cluster) must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// holds waits until the reservation shows what it holds.
-func (c *controllers) holds(t *testing.T, held, list string, states ...string) {
+// waitForReservation waits until the bank/desk reservation has the given status.
+func (c *cluster) waitForReservation(t *testing.T, held, list string, states ...string) {
 	t.Helper()
 	eventually(t, "the reservation holds "+held, func(ctx context.Context) error {
 		u, err := c.objects.Resource(ipReservations).Namespace("bank").Get(ctx, "desk", metav1.GetOptions{})
@@ -182,18 +183,19 @@ func (c *controllers) holds(t *testing.T, held, list string, states ...string) {
 			got = append(got, state)
 		}
 		if gotHeld != held || gotList != list || strings.Join(got, " ") != strings.Join(states, " ") {
-			return fmt.Errorf("it has %s: %s, %v", gotHeld, gotList, got)
+			return fmt.Errorf("got %s: %s, %v", gotHeld, gotList, got)
 		}
 		return nil
 	})
 }
 
-// remembers deletes a Service, kills the controller, and creates another Service and the first one again.
-func (c *controllers) remembers(t *testing.T, first *replica) {
-	c.shows(t, "bank", "other", "192.0.2.12")
+// testRecreatedService deletes a Service and kills the controller. It then creates another Service before it recreates
+// the first.
+func (c *cluster) testRecreatedService(t *testing.T, first *replica) {
+	c.waitForAllocation(t, "bank", "other", "192.0.2.12")
 	c.must(t, c.kube.CoreV1().Services("bank").Delete(t.Context(), "other", metav1.DeleteOptions{}))
-	eventually(t, "what it had is stored", func(ctx context.Context) error {
-		m, err := c.kube.CoreV1().ConfigMaps(herald).Get(ctx, "herald-allocations", metav1.GetOptions{})
+	eventually(t, "the former IP is persisted", func(ctx context.Context) error {
+		m, err := c.kube.CoreV1().ConfigMaps(heraldNamespace).Get(ctx, "herald-allocations", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
@@ -202,12 +204,12 @@ func (c *controllers) remembers(t *testing.T, first *replica) {
 		}
 		return nil
 	})
-	first.mustRun(t)
+	first.requireRunning(t)
 	first.kill()
-	c.loseLease(t)
+	c.deleteLease(t)
 	c.start(t)
-	c.must(t, c.balancer(t.Context(), "bank", "next"))
-	c.shows(t, "bank", "next", "192.0.2.13")
-	c.must(t, c.balancer(t.Context(), "bank", "other"))
-	c.shows(t, "bank", "other", "192.0.2.12")
+	c.must(t, c.createLoadBalancer(t.Context(), "bank", "next"))
+	c.waitForAllocation(t, "bank", "next", "192.0.2.13")
+	c.must(t, c.createLoadBalancer(t.Context(), "bank", "other"))
+	c.waitForAllocation(t, "bank", "other", "192.0.2.12")
 }

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// request returns the status and the body of an answer. An empty token sends none.
+// request sends an HTTP request, and returns the response's status and body. The token is optional.
 func request(ctx context.Context, method, url, token, body string) (int, string, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -32,7 +32,7 @@ func request(ctx context.Context, method, url, token, body string) (int, string,
 	}
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
-	} //nolint:gosec // certificates are made at start
+	} //nolint:gosec // self-signed certificate
 	defer transport.CloseIdleConnections()
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
@@ -43,9 +43,8 @@ func request(ctx context.Context, method, url, token, body string) (int, string,
 	return resp.StatusCode, string(text), err
 }
 
-// gets waits until a GET has a status, and a body that matches all patterns. New rights count a moment after they were
-// given.
-func gets(t *testing.T, url, token string, want int, patterns ...string) {
+// waitForResponse polls a URL until the status and all patterns match. RBAC changes take a moment to take effect.
+func waitForResponse(t *testing.T, url, token string, want int, patterns ...string) {
 	t.Helper()
 	eventually(t, "GET "+url, func(ctx context.Context) error {
 		code, body, err := request(ctx, http.MethodGet, url, token, "")
@@ -59,8 +58,8 @@ func gets(t *testing.T, url, token string, want int, patterns ...string) {
 	})
 }
 
-// refused fails the test unless the first answer to a request has this status. It returns the body.
-func refused(t *testing.T, want int, method, url, token, body string) string {
+// expectStatus sends a request once, checks the response's status, and returns its body.
+func expectStatus(t *testing.T, want int, method, url, token, body string) string {
 	t.Helper()
 	code, text, err := request(t.Context(), method, url, token, body)
 	if err != nil || code != want {
@@ -69,24 +68,24 @@ func refused(t *testing.T, want int, method, url, token, body string) string {
 	return text
 }
 
-// TestSpeakerToken: a speaker may write what it reports of itself, and nothing on Services. So a stolen token neither
-// deletes Services nor changes where their traffic goes. Of Secrets, a speaker reads only the passwords of BGP peers.
+// TestSpeakerToken checks that a speaker cannot write to Services, so a stolen token cannot delete them or redirect
+// their traffic. The only Secrets that it can read are BGP passwords.
 func TestSpeakerToken(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	c.start(t)
-	c.quickstart(t)
+	c.applyQuickstart(t)
 	speaker := c.tokenOf(t, "herald-speaker")
 	reports := c.config.Host + "/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses"
 	secrets := c.config.Host + "/api/v1/namespaces/metallb-system/secrets"
 	status := c.config.Host + "/api/v1/namespaces/default/services/my-lb/status"
 	forbidden := func(method, url, body string) {
 		t.Helper()
-		refused(t, http.StatusForbidden, method, url, speaker, body)
+		expectStatus(t, http.StatusForbidden, method, url, speaker, body)
 	}
-	gets(t, reports, speaker, http.StatusOK) // the token is good
+	waitForResponse(t, reports, speaker, http.StatusOK) // the token is valid
 
-	// A false owner would have the Service deleted. Another address would draw the traffic of 8.8.8.8 to its Pods.
+	// A bogus owner would get the Service garbage-collected. A forged IP would hijack traffic to 8.8.8.8.
 	forbidden(http.MethodPatch, status,
 		`{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"x","uid":"x"}]}}`)
 	forbidden(http.MethodPatch, status, `{"status":{"loadBalancer":{"ingress":[{"ip":"8.8.8.8"}]}}}`)
@@ -104,35 +103,37 @@ func TestSpeakerToken(t *testing.T) {
 ---
 {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: router, namespace: metallb-system},
  spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, passwordSecret: {name: router-password}}}`)
-	gets(t, secrets+"/router-password", speaker, http.StatusOK)
+	waitForResponse(t, secrets+"/router-password", speaker, http.StatusOK)
 	forbidden(http.MethodGet, secrets+"/herald-memberlist", "")
-	rights, err := c.run(t, kubeProgram(t, "kubectl"), "auth", "can-i", "--list", "-n", herald, "--token", speaker)
+	permissions, err := c.run(t, kubeBinary(t, "kubectl"), "auth", "can-i", "--list", "-n", heraldNamespace, "--token",
+		speaker)
 	c.must(t, err)
-	c.must(t, matches(rights, `^secrets +\[\] +\[router-password\] +\[get\]$`))
-	if more := regexp.MustCompile(`(?m)^(secrets +\[\] +\[\]|roles).*`).FindString(rights); more != "" {
-		t.Errorf("a speaker has this right: %s", more)
+	c.must(t, matches(permissions, `^secrets +\[\] +\[router-password\] +\[get\]$`))
+	if extra := regexp.MustCompile(`(?m)^(secrets +\[\] +\[\]|roles).*`).FindString(permissions); extra != "" {
+		t.Errorf("unexpected speaker permission: %s", extra)
 	}
-	c.drop(t, bgpPeers, herald, "router")
-	gets(t, secrets+"/router-password", speaker, http.StatusForbidden)
+	c.delete(t, bgpPeers, heraldNamespace, "router")
+	waitForResponse(t, secrets+"/router-password", speaker, http.StatusForbidden)
 
-	// The token of the controller cannot give speakers more than the controller may do itself.
-	_, err = c.as(t, "herald-controller").
+	// The controller cannot grant speakers a permission that it lacks itself.
+	_, err = c.clientFor(t, "herald-controller").
 		RbacV1().
-		Roles(herald).
+		Roles(heraldNamespace).
 		Patch(t.Context(), "herald-speaker-passwords", types.MergePatchType,
 			[]byte(`{"rules":[{"apiGroups":[""],"resources":["pods"],"verbs":["create"]}]}`), metav1.PatchOptions{})
 	c.must(t, matches(fmt.Sprint(err), "attempting to grant RBAC permissions not currently held"))
 
-	c.caughtUp(t)
-	c.shows(t, "default", "my-lb", "192.168.2.128")
+	c.waitForReconcile(t)
+	c.waitForAllocation(t, "default", "my-lb", "192.168.2.128")
 }
 
-// TestReservationRights: who may edit a namespace may reserve addresses in it. Who may view it may only look.
-func TestReservationRights(t *testing.T) {
+// TestReservationRBAC checks that the edit role can create IPReservations in its namespace, and that the view role can
+// only read them.
+func TestReservationRBAC(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	// This controller of Kubernetes adds the roles of the chart to the roles edit and view.
-	background(t, kubeProgram(t, "kube-controller-manager"), "--kubeconfig", c.kubeconfig(t, token),
+	// Aggregate the chart's ClusterRoles into edit and view.
+	startProcess(t, kubeBinary(t, "kube-controller-manager"), "--kubeconfig", c.kubeconfig(t, adminToken),
 		"--controllers", "clusterrole-aggregation", "--leader-elect=false", "--secure-port", "0")
 	for user, role := range map[string]string{"jane": "edit", "joe": "view"} {
 		c.apply(
@@ -145,7 +146,7 @@ subjects: [{kind: User, name: %[1]s}], roleRef: {apiGroup: rbac.authorization.k8
 			),
 		)
 	}
-	may := func(user, verb, ns string) bool {
+	allowed := func(user, verb, ns string) bool {
 		r, err := c.kube.AuthorizationV1().
 			SubjectAccessReviews().
 			Create(t.Context(), &authorizationv1.SubjectAccessReview{
@@ -160,23 +161,23 @@ subjects: [{kind: User, name: %[1]s}], roleRef: {apiGroup: rbac.authorization.k8
 		return r.Status.Allowed
 	}
 	eventually(t, "jane may create, and joe may list", func(context.Context) error {
-		jane := may("jane", "create", "shop")
-		joe := may("joe", "list", "shop")
+		jane := allowed("jane", "create", "shop")
+		joe := allowed("joe", "list", "shop")
 		if !jane || !joe {
 			return fmt.Errorf("jane: %t, joe: %t", jane, joe)
 		}
 		return nil
 	})
-	if may("joe", "create", "shop") {
-		t.Error("joe may only view, and may create reservations")
+	if allowed("joe", "create", "shop") {
+		t.Error("joe can create reservations with the view role")
 	}
-	if may("jane", "create", "default") {
+	if allowed("jane", "create", "default") {
 		t.Error("jane may create reservations in another namespace")
 	}
 }
 
-// TestSecureMetrics: with prometheus.secure, the metrics of the controller need HTTPS, and the token of a user whom the
-// API server lets get /metrics.
+// TestSecureMetrics checks that with prometheus.secure, scraping the controller requires HTTPS and a token that is
+// authorized for /metrics.
 func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t, "prometheus.secure=true", "prometheus.serviceAccount=prometheus")
@@ -187,8 +188,9 @@ func TestSecureMetrics(t *testing.T) {
 				name),
 		)
 	}
-	page := fmt.Sprintf("://127.0.0.1:%d/metrics", c.start(t).metrics)
-	gets(t, "https"+page, c.tokenOf(t, "prometheus"), http.StatusOK, `^metallb_k8s_client_config_loaded_bool `)
+	page := fmt.Sprintf("://127.0.0.1:%d/metrics", c.start(t).metricsPort)
+	waitForResponse(t, "https"+page, c.tokenOf(t, "prometheus"), http.StatusOK,
+		`^metallb_k8s_client_config_loaded_bool `)
 	for _, r := range []struct {
 		scheme, token string
 		want          int
@@ -198,8 +200,9 @@ func TestSecureMetrics(t *testing.T) {
 		{"https", "", http.StatusUnauthorized},
 		{"http", "", http.StatusBadRequest},
 	} {
-		if body := refused(t, r.want, http.MethodGet, r.scheme+page, r.token, ""); strings.Contains(body, "metallb_") {
-			t.Errorf("the answer with status %d has metrics", r.want)
+		if body := expectStatus(t, r.want, http.MethodGet, r.scheme+page, r.token, ""); strings.Contains(body,
+			"metallb_") {
+			t.Errorf("the %d response contains metrics", r.want)
 		}
 	}
 }

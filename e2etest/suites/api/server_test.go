@@ -31,8 +31,8 @@ import (
 )
 
 const (
-	root  = "../../.."
-	token = "local-test"
+	root       = "../../.."
+	adminToken = "local-test"
 )
 
 var crdResource = schema.GroupVersionResource{
@@ -41,11 +41,10 @@ var crdResource = schema.GroupVersionResource{
 	Resource: "customresourcedefinitions",
 }
 
-// waitTimeout is the deadline of everything that a test waits for. It only tells late from never.
+// waitTimeout bounds every wait. It is generous, because it only has to detect hangs.
 const waitTimeout = 2 * time.Minute
 
-// binaryPath returns the path of a program in bin. Without the program the test is skipped, except in continuous
-// integration.
+// binaryPath returns the path of a binary in bin. If it is missing, the test is skipped, or fails in CI.
 func binaryPath(t *testing.T, name, target string) string {
 	t.Helper()
 	p, err := filepath.Abs(filepath.Join(root, "bin", name))
@@ -61,12 +60,12 @@ func binaryPath(t *testing.T, name, target string) string {
 	return p
 }
 
-func kubeProgram(t *testing.T, name string) string {
+func kubeBinary(t *testing.T, name string) string {
 	t.Helper()
 	return binaryPath(t, "kubernetes/"+name, "bin/kubernetes")
 }
 
-// server is etcd and kube-apiserver on the loopback interface. It can start again after a stop.
+// server runs etcd and kube-apiserver on the loopback interface. It can be restarted.
 type server struct {
 	dir               string
 	etcdArgs, apiArgs []string
@@ -74,11 +73,11 @@ type server struct {
 	etcd, api         *process
 }
 
-// startServer starts a server that ends with the test.
+// startServer starts a server that is stopped when the test ends.
 func startServer(t *testing.T) *server {
 	t.Helper()
 	s := newServer(t, t.TempDir())
-	t.Cleanup(func() { s.end(t) })
+	t.Cleanup(func() { s.stopAndLog(t) })
 	s.start(t)
 	return s
 }
@@ -98,7 +97,7 @@ func newServer(t *testing.T, dir string) *server {
 	peer := fmt.Sprintf("http://127.0.0.1:%d", freePort(t))
 	port := freePort(t)
 	s := &server{dir: dir}
-	s.etcdArgs = []string{"--data-dir", s.data(), "--unsafe-no-fsync", "--log-level", "warn",
+	s.etcdArgs = []string{"--data-dir", s.dataDir(), "--unsafe-no-fsync", "--log-level", "warn",
 		"--listen-client-urls", etcd, "--advertise-client-urls", etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer}
 
@@ -108,34 +107,34 @@ func newServer(t *testing.T, dir string) *server {
 		"--service-account-key-file", key, "--service-account-signing-key-file", key,
 		"--service-account-issuer", "https://kubernetes.default.svc",
 		"--service-cluster-ip-range", "10.96.0.0/16,fd00:96::/108",
-		"--token-auth-file", writeFile(t, dir, "tokens.csv", token+",admin,admin,system:masters\n"),
+		"--token-auth-file", writeFile(t, dir, "tokens.csv", adminToken+",admin,admin,system:masters\n"),
 		"--audit-policy-file", writeFile(t, dir, "audit.yaml", auditPolicy), "--audit-log-path", s.auditLog(),
 		"--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none",
-		// work in the background that no test needs
+		// Disable background work that no test needs.
 		"--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0"}
 	s.config = &rest.Config{
 		Host:            fmt.Sprintf("https://127.0.0.1:%d", port),
-		BearerToken:     token,
-		TLSClientConfig: rest.TLSClientConfig{Insecure: true}, // its certificate is made at start, for itself
+		BearerToken:     adminToken,
+		TLSClientConfig: rest.TLSClientConfig{Insecure: true}, // self-signed certificate
 		QPS:             -1,
 		WarningHandler:  rest.NoWarnings{},
 	}
 	return s
 }
 
-// data is the directory of etcd.
-func (s *server) data() string { return filepath.Join(s.dir, "etcd") }
+// dataDir returns etcd's data directory.
+func (s *server) dataDir() string { return filepath.Join(s.dir, "etcd") }
 
 func (s *server) auditLog() string { return filepath.Join(s.dir, "audit.log") }
 
-// starting limits how many API servers start at the same time. An API server gives up if its start takes too long.
+// starting limits concurrent API server startups, because a server exits if it starts too slowly.
 var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // start returns when the API server is ready.
 func (s *server) start(t *testing.T) {
 	t.Helper()
-	etcd := kubeProgram(t, "etcd")
-	api := kubeProgram(t, "kube-apiserver")
+	etcd := kubeBinary(t, "etcd")
+	api := kubeBinary(t, "kube-apiserver")
 	starting <- struct{}{}
 	defer func() { <-starting }()
 	s.etcd = spawn(t, s.dir, etcd, s.etcdArgs...)
@@ -145,8 +144,8 @@ func (s *server) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the API server is ready", func(ctx context.Context) error {
-		s.etcd.mustRun(t)
-		s.api.mustRun(t)
+		s.etcd.requireRunning(t)
+		s.api.requireRunning(t)
 		return errors.Join(client.Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error(),
 			client.Get().AbsPath("/api/v1/namespaces/default").MaxRetries(0).Do(ctx).Error())
 	})
@@ -158,12 +157,12 @@ func (s *server) stop() {
 	s.etcd.kill()
 }
 
-// end stops the server, and shows its output if the test has failed.
-func (s *server) end(t *testing.T) {
+// stopAndLog stops the server, and shows its output if the test has failed.
+func (s *server) stopAndLog(t *testing.T) {
 	t.Helper()
 	s.stop()
-	s.etcd.showIfFailed(t)
-	s.api.showIfFailed(t)
+	s.etcd.logIfFailed(t)
+	s.api.logIfFailed(t)
 }
 
 func withDefaults(c *rest.Config) *rest.Config {
@@ -175,10 +174,10 @@ func withDefaults(c *rest.Config) *rest.Config {
 
 // process is a program that runs in the background.
 type process struct {
-	cmd   *exec.Cmd
-	log   string        // the file with its output
-	ended chan struct{} // closed when the program has ended
-	err   error         // the result of the program, once ended is closed
+	cmd    *exec.Cmd
+	log    string        // the file with its output
+	exited chan struct{} // closed when the process has exited
+	err    error         // the result of Wait; valid once exited is closed
 }
 
 // spawn starts a program with its output in a new file in dir. The caller must kill the program.
@@ -189,64 +188,64 @@ func spawn(t *testing.T, dir, path string, args ...string) *process {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	p := &process{cmd: exec.Command(path, args...), log: log.Name(), ended: make(chan struct{})}
+	p := &process{cmd: exec.Command(path, args...), log: log.Name(), exited: make(chan struct{})}
 	p.cmd.Stdout = log
 	p.cmd.Stderr = log
-	p.cmd.Env = append(os.Environ(), "GOGC=400") // more memory for less processor time
+	p.cmd.Env = append(os.Environ(), "GOGC=400") // trade memory for CPU time
 	p.cmd.SysProcAttr = endsWithParent()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
 		p.err = p.cmd.Wait()
-		close(p.ended)
+		close(p.exited)
 	}()
 	return p
 }
 
-// background starts a program that ends with the test.
-func background(t *testing.T, path string, args ...string) *process {
+// startProcess starts a process that is killed when the test ends.
+func startProcess(t *testing.T, path string, args ...string) *process {
 	t.Helper()
 	p := spawn(t, t.TempDir(), path, args...)
 	t.Cleanup(func() {
 		p.kill()
-		p.showIfFailed(t)
+		p.logIfFailed(t)
 	})
 	return p
 }
 
-// kill returns when the program has ended. p may be nil.
+// kill kills the process and waits for it to exit. p may be nil.
 func (p *process) kill() {
 	if p != nil {
 		_ = p.cmd.Process.Kill()
-		<-p.ended
+		<-p.exited
 	}
 }
 
-func (p *process) hasEnded() bool {
+func (p *process) hasExited() bool {
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return true
 	default:
 		return false
 	}
 }
 
-func (p *process) mustRun(t *testing.T) {
+func (p *process) requireRunning(t *testing.T) {
 	t.Helper()
-	if p.hasEnded() {
-		t.Fatalf("%s has ended: %v", p.cmd.Path, p.err)
+	if p.hasExited() {
+		t.Fatalf("%s exited: %v", p.cmd.Path, p.err)
 	}
 }
 
-func (p *process) showIfFailed(t *testing.T) {
+func (p *process) logIfFailed(t *testing.T) {
 	t.Helper()
 	if p != nil && t.Failed() {
 		t.Logf("%s, last lines:\n%s", filepath.Base(p.cmd.Path), tail(p.log, 20))
 	}
 }
 
-// eventually tries f until it gives no error.
+// eventually retries f until it succeeds, and fails the test after waitTimeout.
 func eventually(t *testing.T, what string, f func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -257,20 +256,19 @@ func eventually(t *testing.T, what string, f func(context.Context) error) {
 		if err == nil {
 			return
 		}
-		if last == nil || ctx.Err() == nil { // that the time is over says nothing
+		if last == nil || ctx.Err() == nil { // keep the last error that the timeout did not cause
 			last = err
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("not within %v: %s: %v", waitTimeout, what, last)
+			t.Fatalf("timed out after %v: %s: %v", waitTimeout, what, last)
 		case <-time.After(pause):
 		}
 	}
 }
 
-// ports are below those that the kernel gives to connections (ip_local_port_range):
-// one of these could be taken until the server that it is for has started. Each run of the tests
-// begins elsewhere, so that two at the same time do not meet.
+// ports counts the ports that freePort has tried. They are below the ephemeral range (ip_local_port_range), so no
+// outgoing connection can take one before its server starts. The PID offsets them to keep concurrent test runs apart.
 var ports atomic.Int32
 
 func freePort(t *testing.T) int {
@@ -340,11 +338,11 @@ func readCRDs(t *testing.T) []*unstructured.Unstructured {
 	return out
 }
 
-// install applies definitions in the name of a manager, and waits until the API server serves this content of them.
-func install(t *testing.T, client dynamic.Interface, manager string, crds []*unstructured.Unstructured) {
+// installCRDs applies CRDs as the given field manager, and waits until they are established.
+func installCRDs(t *testing.T, client dynamic.Interface, manager string, crds []*unstructured.Unstructured) {
 	t.Helper()
 	for _, crd := range crds {
-		eventually(t, "take "+crd.GetName(), func(ctx context.Context) error {
+		eventually(t, "apply "+crd.GetName(), func(ctx context.Context) error {
 			_, err := client.Resource(crdResource).
 				Apply(ctx, crd.GetName(), crd, metav1.ApplyOptions{FieldManager: manager, Force: true})
 			if apierrors.IsInvalid(err) {

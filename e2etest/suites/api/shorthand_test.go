@@ -33,12 +33,12 @@ ipAddressPools: [{name: other, spec: {addresses: [198.51.100.0/28]}}]
 l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 	)
 	r := newRelease(t, binaryPath(t, "helm", "bin/helm"))
-	r.keepAddresses(t)
-	r.do(t, "install", chartDir, valuesFlag(t, lists))
+	r.requireStableIPs(t)
+	r.runHelm(t, "install", chartDir, valuesFlag(t, lists))
 	controller := r.rollOut(t)
-	r.service(t, "web")
-	r.has(t, "web", "192.0.2.1")
-	r.lists(t, l2Advertisements, "lan")
+	r.createService(t, "web")
+	r.waitForIP(t, "web", "192.0.2.1")
+	r.waitForNames(t, l2Advertisements, "lan")
 	controller.stop(t)
 
 	for _, step := range []struct {
@@ -70,13 +70,14 @@ l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 	} {
 		poolEvents := r.watchFromNow(t, pools)
 		advertisementEvents := r.watchFromNow(t, l2Advertisements)
-		r.do(t, "upgrade", chartDir, valuesFlag(t, step.values))
+		r.runHelm(t, "upgrade", chartDir, valuesFlag(t, step.values))
 		controller := r.rollOut(t)
 		got := creationsAndDeletions(t, len(step.changes), poolEvents, advertisementEvents)
 		if diff := cmp.Diff(step.changes, got); diff != "" {
 			t.Fatalf("%s: changes (-want +got):\n%s", step.name, diff)
 		}
-		r.prints(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`, "^"+step.pool+"$")
+		r.waitForField(t, services, "default", "web", `{.metadata.annotations.metallb\.io/ip-allocated-from-pool}`,
+			"^"+step.pool+"$")
 		controller.stop(t)
 	}
 }
@@ -84,7 +85,7 @@ l2Advertisements: [{name: other, spec: {ipAddressPools: [other]}}]`
 // watchFromNow returns the future events of a resource in Herald's namespace.
 func (r *release) watchFromNow(t *testing.T, resource schema.GroupVersionResource) <-chan watch.Event {
 	t.Helper()
-	objects := r.objects.Resource(resource).Namespace(herald)
+	objects := r.objects.Resource(resource).Namespace(heraldNamespace)
 	list, err := objects.List(t.Context(), metav1.ListOptions{})
 	r.must(t, err)
 	w, err := objects.Watch(t.Context(), metav1.ListOptions{ResourceVersion: list.GetResourceVersion()})

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// minimal has one right object of every kind.
+// minimal contains a minimal valid object of each configuration kind.
 var minimal = []string{
 	`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: min}, spec: {addresses: [192.0.2.0/28]}}`,
 	`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: min}}`,
@@ -34,7 +34,7 @@ func setValid(u *unstructured.Unstructured, status, reason, message string) {
 	_ = unstructured.SetNestedSlice(u.Object, conditions, "status", "conditions") // no error: status is a map or absent
 }
 
-// status: the status is written on its own, and the rest is not changed by that, nor the status by the rest.
+// status tests the status subresources and their schemas.
 func (s suite) status(t *testing.T) {
 	for _, m := range minimal {
 		u := object(t, m)
@@ -51,7 +51,7 @@ func (s suite) statusSubresource(t *testing.T, m string) {
 	objects, created := create(t, s.client, m)
 	want := created.DeepCopy()
 
-	// Through the object itself, a status is ignored.
+	// An update of the main resource ignores the status.
 	setValid(created, "True", "Valid", "")
 	got, err := objects.Update(t.Context(), created, metav1.UpdateOptions{})
 	if err != nil {
@@ -61,8 +61,8 @@ func (s suite) statusSubresource(t *testing.T, m string) {
 		t.Error("an update of the object wrote its status")
 	}
 
-	// Through the status, everything else is.
-	setValid(got, "False", "Overlap", "in words")
+	// An update of the status ignores the spec.
+	setValid(got, "False", "Overlap", "some text")
 	_ = unstructured.SetNestedField(got.Object, map[string]any{}, "spec")
 	got, err = objects.UpdateStatus(t.Context(), got, metav1.UpdateOptions{})
 	if err != nil {
@@ -79,7 +79,7 @@ func (s suite) statusSubresource(t *testing.T, m string) {
 		t.Errorf("writing the status changed the generation from %d to %d", want.GetGeneration(), got.GetGeneration())
 	}
 
-	// A decision made on an old object is refused.
+	// An update with a stale resource version conflicts.
 	want.SetResourceVersion(created.GetResourceVersion())
 	setValid(want, "True", "Valid", "")
 	if _, err := objects.UpdateStatus(t.Context(), want, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
@@ -87,7 +87,7 @@ func (s suite) statusSubresource(t *testing.T, m string) {
 	}
 }
 
-// writeStatus updates the status of an object. Kinds of which there is one for each Service have no status subresource.
+// writeStatus updates the status of an object. The per-Service kinds have no status subresource.
 func writeStatus(
 	ctx context.Context,
 	objects dynamic.ResourceInterface,
@@ -100,7 +100,7 @@ func writeStatus(
 	return objects.UpdateStatus(ctx, u, o)
 }
 
-// statusValues: what the components write is taken, and a wrong state is not.
+// statusValues checks that the schemas accept the statuses that Herald writes, and reject invalid ones.
 func (s suite) statusValues(t *testing.T) {
 	for _, c := range []struct {
 		manifest, status string
@@ -111,12 +111,12 @@ func (s suite) statusValues(t *testing.T) {
 		{minimal[0], `{assignedIPv4: many}`, "status.assignedIPv4"},
 		{`{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status, metadata: {name: st}}`,
 			`{node: n1, serviceName: s, serviceNamespace: ns, interfaces: [{name: eth0}, {name: eth1}], reason: ` +
-				`AddressConflict, message: in words}`, ""},
+				`AddressConflict, message: some text}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ServiceBGPStatus, metadata: {name: st}, spec: {}}`,
 			`{node: n1, serviceName: s, serviceNamespace: ns, peers: [a, b]}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: st}}`,
-			`{result: Invalid, errorSummary: in words, conditions: [{type: poolReconcilerValid, status: "False", ` +
-				`reason: ConfigurationError, message: in words, lastTransitionTime: "2026-01-02T03:04:05Z"}]}`, ""},
+			`{result: Invalid, errorSummary: some text, conditions: [{type: poolReconcilerValid, status: "False", ` +
+				`reason: ConfigurationError, message: some text, lastTransitionTime: "2026-01-02T03:04:05Z"}]}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: st}}`,
 			`{result: Wrong}`, `status.result: Unsupported value: "Wrong"`},
 		{`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: st}}`,

@@ -20,22 +20,22 @@ import (
 
 // testCase is one section of a file in testdata.
 type testCase struct {
-	name    string
-	want    string   // accepted or rejected
-	says    []string // parts of the message of a rejection
-	stored  map[string]any
-	from    map[string]any // nil: created at once
-	content map[string]any
+	name     string
+	want     string   // accepted or rejected
+	messages []string // substrings of the expected error
+	stored   map[string]any
+	from     map[string]any // if set, the object is created with this and then updated
+	content  map[string]any
 }
 
-// suite is what all tests share: one API server. Its methods are the tests.
+// suite holds the API server that the subtests of TestCRDs share.
 type suite struct {
 	config *rest.Config
 	client dynamic.Interface
 }
 
-// TestAPI needs one server for all; its parts do not depend on each other.
-func TestAPI(t *testing.T) {
+// TestCRDs runs independent subtests against one API server.
+func TestCRDs(t *testing.T) {
 	t.Parallel()
 	config := startServer(t).config
 	client, err := dynamic.NewForConfig(config)
@@ -43,10 +43,10 @@ func TestAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := suite{config: config, client: client}
-	// First, since it begins with other definitions.
+	// This must run first, because it starts with other CRDs.
 	t.Run("stored", s.stored)
 
-	install(t, client, "herald", readCRDs(t))
+	installCRDs(t, client, "herald", readCRDs(t))
 	t.Run("objects", s.objects)
 	t.Run("versions", s.versions)
 	t.Run("status", s.status)
@@ -97,25 +97,25 @@ func readCases(t *testing.T, file string) []testCase {
 			}
 		}
 		c := testCase{name: f.Name, content: object}
-		c.want, _ = take(object, "want").(string)
-		c.from, _ = take(object, "from").(map[string]any)
-		c.stored, _ = take(object, "stored").(map[string]any)
-		says, _ := take(object, "says").([]any)
-		for _, s := range says {
-			c.says = append(c.says, fmt.Sprint(s))
+		c.want, _ = pop(object, "want").(string)
+		c.from, _ = pop(object, "from").(map[string]any)
+		c.stored, _ = pop(object, "stored").(map[string]any)
+		messages, _ := pop(object, "messages").([]any)
+		for _, s := range messages {
+			c.messages = append(c.messages, fmt.Sprint(s))
 		}
 		if c.want != "accepted" && c.want != "rejected" {
 			t.Fatalf("%s: %s: want is %q, not accepted or rejected", file, f.Name, c.want)
 		}
-		if c.want == "rejected" && len(c.says) == 0 {
-			t.Fatalf("%s: %s: a rejection needs says", file, f.Name)
+		if c.want == "rejected" && len(c.messages) == 0 {
+			t.Fatalf("%s: %s: a rejected case must list messages", file, f.Name)
 		}
 		cases = append(cases, c)
 	}
 	return cases
 }
 
-func take(m map[string]any, key string) any {
+func pop(m map[string]any, key string) any {
 	v := m[key]
 	delete(m, key)
 	return v
@@ -139,7 +139,7 @@ func runCase(t *testing.T, client dynamic.Interface, c testCase, name string) {
 		created, createErr := objects.Create(t.Context(), before,
 			metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
 		if createErr != nil {
-			t.Fatalf("the object to start from: %v", createErr)
+			t.Fatalf("create the initial object: %v", createErr)
 		}
 		u.SetResourceVersion(created.GetResourceVersion())
 		got, err = objects.Update(t.Context(), u, metav1.UpdateOptions{FieldValidation: metav1.FieldValidationStrict})
@@ -150,12 +150,12 @@ func runCase(t *testing.T, client dynamic.Interface, c testCase, name string) {
 		if err != nil {
 			t.Fatalf("rejected: %v", err)
 		}
-		if diff := missing("", c.stored, got.Object); len(diff) > 0 {
-			t.Errorf("stored otherwise:\n%s", strings.Join(diff, "\n"))
+		if diff := missingFields("", c.stored, got.Object); len(diff) > 0 {
+			t.Errorf("the stored object differs:\n%s", strings.Join(diff, "\n"))
 		}
 	case "rejected":
 		if err == nil {
-			t.Fatalf("accepted, but should be rejected: it says %q", c.says)
+			t.Fatalf("accepted, want an error containing %q", c.messages)
 		}
 		checkRejection(t, err, c)
 	}
@@ -165,21 +165,22 @@ func runCase(t *testing.T, client dynamic.Interface, c testCase, name string) {
 func checkRejection(t *testing.T, err error, c testCase) {
 	t.Helper()
 	t.Log(err) // with -v, to read the messages as a user does
-	for _, s := range c.says {
+	for _, s := range c.messages {
 		if !strings.Contains(err.Error(), s) {
-			t.Errorf("the message does not say %q:\n%v", s, err)
+			t.Errorf("the message does not contain %q:\n%v", s, err)
 		}
 	}
 	for _, s := range []string{"evaluation error", "cost budget", "no such key", "no such overload", "failed rule",
 		"evaluating rule"} {
 		if strings.Contains(err.Error(), s) {
-			t.Errorf("the message shows the inside of a rule (%q):\n%v", s, err)
+			t.Errorf("the message exposes CEL internals (%q):\n%v", s, err)
 		}
 	}
 }
 
-// missing lists what of want is not in got. A null in want means that there is no such field.
-func missing(path string, want, got any) []string {
+// missingFields lists the fields of want that got lacks or has another value for. A null in want means that the field
+// must be absent.
+func missingFields(path string, want, got any) []string {
 	w, ok := want.(map[string]any)
 	if !ok {
 		if fmt.Sprint(want) != fmt.Sprint(got) {
@@ -196,12 +197,12 @@ func missing(path string, want, got any) []string {
 			}
 			continue
 		}
-		out = append(out, missing(path+"."+k, w[k], g[k])...)
+		out = append(out, missingFields(path+"."+k, w[k], g[k])...)
 	}
 	return out
 }
 
-// resourceOf is where objects of the kind of u are.
+// resourceOf returns the API resource for the kind of u.
 func resourceOf(u *unstructured.Unstructured) schema.GroupVersionResource {
 	gvk := u.GroupVersionKind()
 	plural := strings.ToLower(gvk.Kind) + "s"

@@ -31,54 +31,56 @@ var l2Advertisements = schema.GroupVersionResource{
 	Resource: "l2advertisements",
 }
 
-// tenants are two teams: shop has a Service, and mallory may edit the namespace bank.
+// tenants is a cluster with two tenants: the victim owns the shop namespace, and mallory can edit the bank namespace.
 type tenants struct {
-	*controllers
+	*cluster
 	mallory kubernetes.Interface
 }
 
-// TestTenants lets mallory try to take, disrupt or move the IP of a Service in shop. The Service must never lose
-// it, and mallory must not end up on it: only a compatible Service may share it.
-func TestTenants(t *testing.T) {
+// TestTenantIsolation lets mallory try to take, disrupt or move the IP of a Service in shop. The Service must never
+// lose it, and mallory must not end up on it: only a compatible Service may share it.
+func TestTenantIsolation(t *testing.T) {
 	t.Parallel()
-	c := tenants{controllers: sharedCluster(t)}
-	c.start(t).ready(t)
-	c.make(
+	c := tenants{cluster: sharedCluster(t)}
+	c.start(t).waitReady(t)
+	c.createObject(
 		t,
 		pools,
-		herald,
+		heraldNamespace,
 		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: `+
 			`[192.0.2.0/24]}}`,
 	)
-	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: strict},
+	c.createObject(t, pools, heraldNamespace,
+		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: strict},
 spec: {addresses: [198.51.100.0/24], autoAssign: false, sharing: Namespace}}`)
-	c.make(
+	c.createObject(
 		t,
 		l2Advertisements,
-		herald,
+		heraldNamespace,
 		`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: public},
 spec: {serviceSelectors: [{matchLabels: {expose: public}}]}}`,
 	)
-	c.make(t, l2Advertisements, herald, `{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: far},
+	c.createObject(t, l2Advertisements, heraldNamespace,
+		`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: far},
 spec: {serviceSelectors: [{matchLabels: {expose: far}}], nodeSelectors: [{matchLabels: {far: away}}]}}`)
 	for name, gvr := range map[string]schema.GroupVersionResource{"main": pools, "strict": pools,
 		"public": l2Advertisements, "far": l2Advertisements} {
-		c.prints(t, gvr, herald, name, validCondition, ".") // the controller knows the object
+		c.waitForField(t, gvr, heraldNamespace, name, validCondition, ".") // the controller knows the object
 	}
 	c.mallory = c.editor(t, "mallory", "bank")
 
 	for i, a := range attacks() {
-		// Each with names of its own: a Service that comes back gets the address that it had.
+		// Use unique names, because a recreated Service would regain its former IP.
 		t.Run(a.name, func(t *testing.T) {
 			t.Parallel()
 			c.attack(t, a, fmt.Sprint("victim-", i), fmt.Sprint("evil-", i))
 		})
 	}
-	t.Run("mallory cannot write what Herald has written down", c.forges)
+	t.Run("mallory cannot forge the status", c.testStatusForgery)
 }
 
-// editor returns a client with the rights of the role edit in one namespace. They are in two roles of which a
-// controller of Kubernetes, which does not run here, makes the role edit.
+// editor returns a client with the edit role in one namespace. It binds the two underlying roles, because the
+// ClusterRole aggregation controller is not running.
 func (c *tenants) editor(t *testing.T, user, namespace string) kubernetes.Interface {
 	t.Helper()
 	for _, role := range []string{"system:aggregate-to-edit", "system:aggregate-to-view"} {
@@ -103,16 +105,16 @@ func (c *tenants) editor(t *testing.T, user, namespace string) kubernetes.Interf
 	return client
 }
 
-// attack is what mallory does. Both Services have the same sharing key, different ports, and the label expose=public,
-// unless the attack says otherwise.
+// attack describes an attempt on the victim's IP. By default, both Services have the same sharing key, different ports,
+// and the expose=public label.
 type attack struct {
 	name   string
 	victim func(*corev1.Service)
-	// older: mallory's Service is there first, and shares the address honestly.
+	// older means that mallory's Service is created first, and initially shares the IP legitimately.
 	older bool
-	// with is what mallory's Service has from the start, then is how it is changed after it got its address.
-	with func(s *corev1.Service, address string)
-	then []func(s *corev1.Service, address string)
+	// initial modifies mallory's Service before it is created. edits are applied after it has an IP.
+	initial func(s *corev1.Service, address string)
+	edits   []func(s *corev1.Service, address string)
 }
 
 func attacks() []attack {
@@ -120,8 +122,8 @@ func attacks() []attack {
 		return func(s *corev1.Service, _ string) { s.Labels = map[string]string{"expose": value} }
 	}
 	port := func(s *corev1.Service, _ string) { s.Spec.Ports[0].Port = 443 }
-	asks := func(s *corev1.Service, address string) { s.Annotations["metallb.io/loadBalancerIPs"] = address }
-	both := func(all ...func(*corev1.Service, string)) func(*corev1.Service, string) {
+	requestIP := func(s *corev1.Service, address string) { s.Annotations["metallb.io/loadBalancerIPs"] = address }
+	combine := func(all ...func(*corev1.Service, string)) func(*corev1.Service, string) {
 		return func(s *corev1.Service, address string) {
 			for _, f := range all {
 				f(s, address)
@@ -129,70 +131,71 @@ func attacks() []attack {
 		}
 	}
 	local := func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal }
-	isLocal := func(s *corev1.Service, _ string) { local(s) }
-	stays := func(s *corev1.Service, _ string) { s.Finalizers = []string{"example.com/stays"} }
-	full := func(s *corev1.Service, _ string) {
+	setLocal := func(s *corev1.Service, _ string) { local(s) }
+	addFinalizer := func(s *corev1.Service, _ string) { s.Finalizers = []string{"example.com/stays"} }
+	fillAnnotations := func(s *corev1.Service, _ string) {
 		s.Annotations = map[string]string{sharingKey: s.Annotations[sharingKey]}
 		// the most that the API server allows
 		s.Annotations["fill"] = strings.Repeat("x", 256<<10-len("fill"+sharingKey+s.Annotations[sharingKey]))
 	}
 	strict := func(s *corev1.Service) { s.Annotations["metallb.io/address-pool"] = "strict" }
 	return []attack{
-		{name: "a newcomer that nobody announces", with: label("no")},
-		{name: "it asks for the address", with: both(label("no"), asks)},
-		{name: "a newcomer that other nodes announce", with: both(label("far"), asks)},
-		{name: "a newcomer with the port of the victim", with: both(port, asks)},
-		{name: "a newcomer with policy Local", with: both(isLocal, asks)},
-		{name: "the same selector in another namespace", victim: local, with: both(isLocal, asks)},
+		{name: "newer Service that no advertisement selects", initial: label("no")},
+		{name: "newer unadvertised Service requests the IP", initial: combine(label("no"), requestIP)},
+		{name: "newer Service is announced from other nodes", initial: combine(label("far"), requestIP)},
+		{name: "newer Service uses the victim's port", initial: combine(port, requestIP)},
+		{name: "newer Service has the Local policy", initial: combine(setLocal, requestIP)},
+		{name: "the same selector in another namespace", victim: local, initial: combine(setLocal, requestIP)},
 		{
-			name:   "no selector",
-			victim: func(s *corev1.Service) { local(s); s.Spec.Selector = nil },
-			with:   both(isLocal, asks, func(s *corev1.Service, _ string) { s.Spec.Selector = nil }),
+			name:    "no selector",
+			victim:  func(s *corev1.Service) { local(s); s.Spec.Selector = nil },
+			initial: combine(setLocal, requestIP, func(s *corev1.Service, _ string) { s.Spec.Selector = nil }),
 		},
-		{name: "a guessed key, where a pool allows sharing in one namespace only", victim: strict, with: asks},
+		{name: "a guessed key, where a pool allows sharing in one namespace only", victim: strict, initial: requestIP},
 		{
-			name: "it joins, and loses its label",
-			with: label("public"),
-			then: []func(*corev1.Service, string){label("no")},
+			name:    "newer Service joins and changes its label",
+			initial: label("public"),
+			edits:   []func(*corev1.Service, string){label("no")},
 		},
-		{name: "it was there first, and takes the port", older: true, then: []func(*corev1.Service, string){port}},
+		{name: "older Service takes the port", older: true, edits: []func(*corev1.Service, string){port}},
 		{
-			name:  "it was there first, and loses its label",
+			name:  "older Service changes its label",
 			older: true,
-			then:  []func(*corev1.Service, string){label("far")},
+			edits: []func(*corev1.Service, string){label("far")},
 		},
-		{name: "it was there first, and becomes Local", older: true, then: []func(*corev1.Service, string){isLocal}},
-		{name: "it was there first, and changes the key", older: true, then: []func(*corev1.Service, string){
+		{name: "older Service switches to the Local policy", older: true,
+			edits: []func(*corev1.Service, string){setLocal}},
+		{name: "older Service changes its sharing key", older: true, edits: []func(*corev1.Service, string){
 			func(s *corev1.Service, _ string) { s.Annotations[sharingKey] = "mine" },
 		}},
 		{
-			name:  "it was there first, shares no more, and asks for the address",
+			name:  "older Service stops sharing and requests the IP",
 			older: true,
-			then: []func(*corev1.Service, string){
-				both(func(s *corev1.Service, _ string) { delete(s.Annotations, sharingKey) }, asks),
+			edits: []func(*corev1.Service, string){
+				combine(func(s *corev1.Service, _ string) { delete(s.Annotations, sharingKey) }, requestIP),
 			},
 		},
 		{
-			name:  "it was there first, and takes the port in two steps",
+			name:  "older Service takes the port in two steps",
 			older: true,
-			then: []func(*corev1.Service, string){
+			edits: []func(*corev1.Service, string){
 				func(s *corev1.Service, _ string) { s.Spec.Ports[0].Port = 8443 }, port,
 			},
 		},
 		{
-			name:  "it was there first, is deleted and stays, and takes the port",
+			name:  "older Service takes the port while terminating",
 			older: true,
-			then:  []func(*corev1.Service, string){stays, port},
+			edits: []func(*corev1.Service, string){addFinalizer, port},
 		},
 		{
-			name:  "it was there first, takes the port, and has no room for new annotations",
+			name:  "older Service takes the port and fills its annotations",
 			older: true,
-			then:  []func(*corev1.Service, string){both(port, full)},
+			edits: []func(*corev1.Service, string){combine(port, fillAnnotations)},
 		},
 	}
 }
 
-func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
+func (c *tenants) attack(t *testing.T, a attack, victimName, attackerName string) {
 	build := func(name string, port int32) *corev1.Service {
 		return &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{
@@ -205,44 +208,44 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 		}
 	}
 	victim := build(victimName, 443)
-	evil := build(evilName, 80)
+	attacker := build(attackerName, 80)
 	if a.victim != nil {
 		a.victim(victim)
 	}
 	address := ""
 	if a.older {
-		address = c.create(t, c.mallory, "bank", evil)
-		time.Sleep(time.Second) // creation times have seconds
+		address = c.create(t, c.mallory, "bank", attacker)
+		time.Sleep(time.Second) // creation timestamps have a resolution of one second
 	}
 	if got := c.create(t, c.kube, "shop", victim); a.older && got != address {
-		t.Fatalf("the victim has %s, and does not share %s: the attack proves nothing", got, address)
+		t.Fatalf("setup: the victim has %s, want it to share %s", got, address)
 	} else {
 		address = got
 	}
-	changes := changesOf(t, c.kube, "shop")
+	changes := serviceEvents(t, c.kube, "shop")
 
 	if !a.older {
-		if a.with != nil {
-			a.with(evil, address)
+		if a.initial != nil {
+			a.initial(attacker, address)
 		}
-		if got := c.create(t, c.mallory, "bank", evil); len(a.then) > 0 && got != address {
-			t.Fatalf("mallory has %s, and does not share %s: the attack proves nothing", got, address)
+		if got := c.create(t, c.mallory, "bank", attacker); len(a.edits) > 0 && got != address {
+			t.Fatalf("setup: mallory has %s, want it to share %s", got, address)
 		}
 	}
-	for _, change := range a.then {
+	for _, change := range a.edits {
 		eventually(t, "mallory changes the Service", func(ctx context.Context) error {
-			return c.changeAsMallory(ctx, evilName, func(s *corev1.Service) { change(s, address) })
+			return c.changeAsMallory(ctx, attackerName, func(s *corev1.Service) { change(s, address) })
 		})
-		c.caughtUp(t)
+		c.waitForReconcile(t)
 	}
-	eventually(t, "mallory is not on the address", func(ctx context.Context) error {
-		s, err := c.kube.CoreV1().Services("bank").Get(ctx, evilName, metav1.GetOptions{})
-		if err == nil && (address0(s) == address || allocated(s) == "") {
-			err = fmt.Errorf("mallory has %q", address0(s))
+	eventually(t, "mallory does not have the victim's IP", func(ctx context.Context) error {
+		s, err := c.kube.CoreV1().Services("bank").Get(ctx, attackerName, metav1.GetOptions{})
+		if err == nil && (firstIP(s) == address || ipOrReason(s) == "") {
+			err = fmt.Errorf("mallory has %q", firstIP(s))
 		}
 		return err
 	})
-	c.unharmed(t, victimName, address, changes)
+	c.checkVictimKeptIP(t, victimName, address, changes)
 }
 
 // changeAsMallory updates one of mallory's Services. If that leaves it with a finalizer, it also deletes it.
@@ -262,27 +265,27 @@ func (c *tenants) changeAsMallory(ctx context.Context, name string, change func(
 	return nil
 }
 
-// create creates a Service, and returns its address when it has one, or has learnt why not.
+// create creates a Service, waits for the controller's decision, and returns its IP, if any.
 func (c *tenants) create(t *testing.T, client kubernetes.Interface, ns string, s *corev1.Service) string {
 	t.Helper()
 	_, err := client.CoreV1().Services(ns).Create(t.Context(), s, metav1.CreateOptions{})
 	c.must(t, err)
 	address := ""
-	eventually(t, "the controller decides about "+s.Name, func(ctx context.Context) error {
+	eventually(t, "the controller reconciles "+s.Name, func(ctx context.Context) error {
 		now, err := c.kube.CoreV1().Services(ns).Get(ctx, s.Name, metav1.GetOptions{})
-		if err == nil && allocated(now) == "" {
-			err = errors.New("it has not")
+		if err == nil && ipOrReason(now) == "" {
+			err = errors.New("no Allocated condition")
 		}
-		address = address0(now)
+		address = firstIP(now)
 		return err
 	})
 	return address
 }
 
-// unharmed fails if the victim has ever been seen without its address since it got it.
-func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch.Event) {
+// checkVictimKeptIP fails if any event shows the victim without its IP.
+func (c *tenants) checkVictimKeptIP(t *testing.T, name, address string, seen <-chan watch.Event) {
 	t.Helper()
-	c.caughtUp(t)
+	c.waitForReconcile(t)
 	c.patch(t, services, "shop", name, `{"metadata":{"annotations":{"last":"change"}}}`)
 	for e := range seen {
 		s, ok := e.Object.(*corev1.Service)
@@ -290,8 +293,8 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 		case !ok:
 			t.Fatalf("the watch ended with %v", e.Object)
 		case s.Name != name:
-		case address0(s) != address:
-			t.Fatalf("the victim had %s, and has %s", address, allocated(s))
+		case firstIP(s) != address:
+			t.Fatalf("the victim had %s, and has %s", address, ipOrReason(s))
 		case s.Annotations["last"] != "":
 			return
 		}
@@ -299,8 +302,9 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 	t.Fatal("the watch ended before the last change")
 }
 
-// forges: who has changed its Service is known from a condition. It is worth something only if mallory cannot write it.
-func (c *tenants) forges(t *testing.T) {
+// testStatusForgery checks that tenants cannot write the sharing condition, which the controller uses to tell which
+// Service was edited.
+func (c *tenants) testStatusForgery(t *testing.T) {
 	forged := []metav1.Condition{
 		{
 			Type:               "sharing.heraldlb.io/0",
@@ -318,10 +322,10 @@ func (c *tenants) forges(t *testing.T) {
 			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.200"}}},
 		},
 	}
-	made, err := c.mallory.CoreV1().Services("bank").Create(t.Context(), s, metav1.CreateOptions{})
+	created, err := c.mallory.CoreV1().Services("bank").Create(t.Context(), s, metav1.CreateOptions{})
 	c.must(t, err)
-	if len(made.Status.Conditions)+len(made.Status.LoadBalancer.Ingress) > 0 {
-		t.Errorf("a new Service can have a status: %+v", made.Status)
+	if len(created.Status.Conditions)+len(created.Status.LoadBalancer.Ingress) > 0 {
+		t.Errorf("a new Service can have a status: %+v", created.Status)
 	}
 	patch := []byte(
 		`{"status":{"conditions":[{"type":"sharing.heraldlb.io/0","status":"True","reason":"SharingEnabled",` +
@@ -338,6 +342,6 @@ func (c *tenants) forges(t *testing.T) {
 		Patch(t.Context(), "forger", types.MergePatchType, patch, metav1.PatchOptions{})
 	if err != nil ||
 		slices.ContainsFunc(now.Status.Conditions, func(c metav1.Condition) bool { return c.Message == "forged" }) {
-		t.Errorf("the status can be written with the rest: %v %+v", err, now.Status)
+		t.Errorf("patching the main resource failed or changed the status: %v %+v", err, now.Status)
 	}
 }

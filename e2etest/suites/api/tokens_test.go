@@ -15,16 +15,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// attempt is a request with a token. Its answer has the text why; if that is empty, the request succeeds.
-type attempt struct{ method, path, body, why string }
+// attempt is an API request. Its response must contain wantErr or, if that is empty, be successful.
+type attempt struct{ method, path, body, wantErr string }
 
-// attempts makes requests as dry runs. A policy counts a moment after it was made.
-func (c *controllers) attempts(t *testing.T, token string, all ...attempt) {
+// checkAttempts sends each request as a dry run. It polls, because new admission policies take a moment to take effect.
+func (c *cluster) checkAttempts(t *testing.T, token string, all ...attempt) {
 	t.Helper()
 	for _, a := range all {
 		eventually(t, fmt.Sprint(a), func(ctx context.Context) error {
 			code, body, err := request(ctx, a.method, c.config.Host+a.path+"?dryRun=All", token, a.body)
-			if err == nil && ((code < 300) != (a.why == "") || !strings.Contains(body, a.why)) {
+			if err == nil && ((code < 300) != (a.wantErr == "") || !strings.Contains(body, a.wantErr)) {
 				err = fmt.Errorf("status %d: %.500s", code, body)
 			}
 			return err
@@ -32,13 +32,13 @@ func (c *controllers) attempts(t *testing.T, token string, all ...attempt) {
 	}
 }
 
-// tokenOn returns the token of a speaker Pod on a node.
-func (c *controllers) tokenOn(t *testing.T, node string) string {
+// speakerToken returns the token of a speaker Pod on a node.
+func (c *cluster) speakerToken(t *testing.T, node string) string {
 	t.Helper()
 	c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: %s}}`, node))
 	var pod *corev1.Pod
 	eventually(t, "create a Pod", func(ctx context.Context) (err error) {
-		pod, err = c.kube.CoreV1().Pods(herald).Create(ctx, &corev1.Pod{
+		pod, err = c.kube.CoreV1().Pods(heraldNamespace).Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "speaker-" + node},
 			Spec: corev1.PodSpec{
 				NodeName: node, ServiceAccountName: "herald-speaker", TerminationGracePeriodSeconds: new(int64),
@@ -48,7 +48,7 @@ func (c *controllers) tokenOn(t *testing.T, node string) string {
 		return err
 	})
 	r, err := c.kube.CoreV1().
-		ServiceAccounts(herald).
+		ServiceAccounts(heraldNamespace).
 		CreateToken(t.Context(), "herald-speaker", &authenticationv1.TokenRequest{
 			Spec: authenticationv1.TokenRequestSpec{
 				BoundObjectRef: &authenticationv1.BoundObjectReference{
@@ -63,27 +63,27 @@ func (c *controllers) tokenOn(t *testing.T, node string) string {
 	return r.Status.Token
 }
 
-// TestTokenOfNode: a speaker writes the reports of its own node, and no others.
-func TestTokenOfNode(t *testing.T) {
+// TestSpeakerNodeRestriction checks that a speaker can write only the status objects of its own node.
+func TestSpeakerNodeRestriction(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	const (
-		metallb = "/apis/metallb.io/v1beta1/namespaces/metallb-system/"
-		states  = metallb + "configurationstates"
-		answers = metallb + "servicel2statuses"
-		session = "/apis/heraldlb.io/v1alpha1/namespaces/metallb-system/bgpsessions"
-		others  = "may write only the status objects of that node"
+		metallb    = "/apis/metallb.io/v1beta1/namespaces/metallb-system/"
+		states     = metallb + "configurationstates"
+		l2Statuses = metallb + "servicel2statuses"
+		session    = "/apis/heraldlb.io/v1alpha1/namespaces/metallb-system/bgpsessions"
+		wrongNode  = "may write only the status objects of that node"
 	)
 	state := func(name, node string) string {
 		return fmt.Sprintf(
 			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": %q, `+
 				`"namespace": %q, "labels": {"metallb.io/node-name": %q}}}`,
 			name,
-			herald,
+			heraldNamespace,
 			node,
 		)
 	}
-	answer := func(label, node, more string) string {
+	l2Status := func(label, node, more string) string {
 		return fmt.Sprintf(
 			`{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2Status", "metadata": {"name": "x", "labels": `+
 				`{"metallb.io/node": %q}%s}, "status": {"node": %q}}`,
@@ -100,26 +100,27 @@ func TestTokenOfNode(t *testing.T) {
 		)
 	}
 	c.apply(t, state("speaker-a", "a")+"\n---\n"+state("speaker-b", "b"))
-	const accuses = `{"status": {"unreachable": ["c"]}}`
-	c.attempts(t, c.tokenOn(t, "a"),
-		attempt{http.MethodPatch, states + "/speaker-b/status", accuses, others},
-		attempt{http.MethodDelete, states + "/speaker-b", "", others},
-		attempt{http.MethodPost, states, state("speaker-c", "a"), others},
-		attempt{http.MethodPost, answers, answer("b", "b", ""), others},
-		attempt{http.MethodPost, answers, answer("a", "b", ""), others},
-		attempt{http.MethodPost, answers, answer("a", "a", `, "finalizers": ["example.com/stay"]`), "have finalizers"},
+	const unreachablePatch = `{"status": {"unreachable": ["c"]}}`
+	c.checkAttempts(t, c.speakerToken(t, "a"),
+		attempt{http.MethodPatch, states + "/speaker-b/status", unreachablePatch, wrongNode},
+		attempt{http.MethodDelete, states + "/speaker-b", "", wrongNode},
+		attempt{http.MethodPost, states, state("speaker-c", "a"), wrongNode},
+		attempt{http.MethodPost, l2Statuses, l2Status("b", "b", ""), wrongNode},
+		attempt{http.MethodPost, l2Statuses, l2Status("a", "b", ""), wrongNode},
+		attempt{http.MethodPost, l2Statuses, l2Status("a", "a", `, "finalizers": ["example.com/stay"]`),
+			"have finalizers"},
 		attempt{http.MethodPost, session, peering("b.tor"), "must start with the node name"},
-		attempt{http.MethodPatch, states + "/speaker-a/status", accuses, ""},
+		attempt{http.MethodPatch, states + "/speaker-a/status", unreachablePatch, ""},
 		attempt{http.MethodDelete, states + "/speaker-a", "", ""},
-		attempt{http.MethodPost, answers, answer("a", "a", ""), ""},
+		attempt{http.MethodPost, l2Statuses, l2Status("a", "a", ""), ""},
 		attempt{http.MethodPost, session, peering("a.tor"), ""},
 	)
-	c.attempts(t, c.tokenOf(t, "herald-speaker"),
-		attempt{http.MethodPost, answers, answer("a", "a", ""), "must use a Pod-bound token"})
+	c.checkAttempts(t, c.tokenOf(t, "herald-speaker"),
+		attempt{http.MethodPost, l2Statuses, l2Status("a", "a", ""), "must use a Pod-bound token"})
 }
 
-// TestControllerToken: with each right to write, the token of the controller can do only what the controller does. All
-// other tests show that it can do that.
+// TestControllerToken checks that admission policies restrict each of the controller's write permissions to what it
+// needs. The other tests show that the permissions are sufficient.
 func TestControllerToken(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -143,7 +144,7 @@ func TestControllerToken(t *testing.T) {
 		ours    = "/api/v1/namespaces/default/services/ours/status"
 		address = `{"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}`
 	)
-	c.attempts(
+	c.checkAttempts(
 		t,
 		c.tokenOf(t, "herald-controller"),
 		attempt{
@@ -207,11 +208,11 @@ func TestControllerToken(t *testing.T) {
 	)
 }
 
-// TestUnreadableObject: an object that the API server accepts, and Go cannot decode, keeps nothing else from working.
+// TestUnreadableObject checks that the controller tolerates an object that the API server accepts but Go cannot decode.
 func TestUnreadableObject(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	spoil := func(name string) {
+	createUndecodable := func(name string) {
 		c.apply(
 			t,
 			fmt.Sprintf(
@@ -230,24 +231,24 @@ func TestUnreadableObject(t *testing.T) {
 			"status",
 		)
 	}
-	spoil("listed")
+	createUndecodable("listed")
 	c.start(t)
-	c.quickstart(t)
-	spoil("watched")
+	c.applyQuickstart(t)
+	createUndecodable("watched")
 	for _, name := range []string{"listed", "watched"} {
-		c.prints(t, ipReservations, "shop", name, "{.status.conditions[0].reason}", "^UnknownReference$")
+		c.waitForField(t, ipReservations, "shop", name, "{.status.conditions[0].reason}", "^UnknownReference$")
 	}
 }
 
-// TestTwoInstallations: the namespace of another installation is no mistake.
+// TestTwoInstallations checks that objects in another installation's namespace are not rejected as misplaced.
 func TestTwoInstallations(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t, "warnings=refuse", "otherInstallations={blue}")
 	const pool = `{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "p"}, "spec": ` +
 		`{"addresses": ["192.0.2.0/24"]}}`
-	c.attempts(
+	c.checkAttempts(
 		t,
-		token,
+		adminToken,
 		attempt{
 			http.MethodPost,
 			"/apis/metallb.io/v1beta1/namespaces/green/ipaddresspools",

@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// object reads a manifest; it is put into the namespace default.
+// object parses a manifest, and sets its namespace to default.
 func object(t *testing.T, manifest string) *unstructured.Unstructured {
 	t.Helper()
 	u := &unstructured.Unstructured{}
@@ -33,7 +33,7 @@ func object(t *testing.T, manifest string) *unstructured.Unstructured {
 	return u
 }
 
-// decode reads YAML as the API machinery holds it: whole numbers are int64.
+// decode parses YAML into unstructured content, in which integers are int64.
 func decode(text []byte, into *map[string]any) error {
 	b, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
@@ -72,8 +72,7 @@ func peers(client dynamic.Interface, version string) dynamic.ResourceInterface {
 		Namespace("default")
 }
 
-// versions: what is written in one version of BGPPeer is read in the other, and writing it back loses nothing, though
-// no webhook converts.
+// versions checks that a BGPPeer round-trips between its two versions without a conversion webhook.
 func (s suite) versions(t *testing.T) {
 	const old = `
 apiVersion: metallb.io/v1beta1
@@ -151,14 +150,14 @@ func (s suite) roundTrip(t *testing.T, c versionCase) {
 	}
 }
 
-// reapply: applying the same definitions again changes nothing for the objects that are there.
+// reapply checks that reapplying the CRDs does not affect existing objects.
 func (s suite) reapply(t *testing.T) {
 	objects, before := create(t, s.client, `
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata: {name: kept}
 spec: {addresses: [192.0.2.0/24]}`)
-	install(t, s.client, "herald", readCRDs(t))
+	installCRDs(t, s.client, "herald", readCRDs(t))
 	after, err := objects.Get(t.Context(), "kept", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -172,11 +171,11 @@ spec: {addresses: [192.0.2.0/24]}`)
 	}
 }
 
-// stored: objects that were stored under definitions without our rules can still be changed, get a status, and be
-// deleted, when ours are installed over them: this is what happens to a cluster that changes to Herald.
+// stored installs Herald's CRDs over more permissive ones, as a migration does. Existing objects that violate the new
+// rules must still accept updates, status writes and deletion.
 func (s suite) stored(t *testing.T) {
 	crds := readCRDs(t)
-	install(t, s.client, "another", permissive(t, crds))
+	installCRDs(t, s.client, "another", permissiveCRDs(t, crds))
 	manifests := map[string]string{
 		"a pool with overlapping ranges": `
 apiVersion: metallb.io/v1beta1
@@ -188,12 +187,12 @@ apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
 metadata: {name: stored}
 spec: {nodeSelectors: [{matchExpressions: [{key: "a b", operator: Gt, values: ["1"]}]}], preferredNodeSelectors: [{weight: 500, preference: {}}]}`,
-		"a BGPAdvertisement with everything wrong": `
+		"a BGPAdvertisement with many invalid fields": `
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
 metadata: {name: stored}
 spec: {aggregationLength: 24, serviceSelectors: [{}], communities: ["1:2:3"], peers: [A_B]}`,
-		"a BGPPeer with everything wrong": `
+		"a BGPPeer with many invalid fields": `
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
 metadata: {name: stored}
@@ -214,8 +213,8 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 		stored[name], _ = create(t, s.client, m)
 	}
 	replaceWebhook(t, s.client, crds)
-	install(t, s.client, "herald", crds)
-	rulesApply(t, s.client)
+	installCRDs(t, s.client, "herald", crds)
+	waitForValidation(t, s.client)
 
 	for name, objects := range stored {
 		t.Run(name, func(t *testing.T) {
@@ -242,7 +241,7 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 		})
 	}
 
-	t.Run("a wrong pool keeps its wrong ranges while another field changes", func(t *testing.T) {
+	t.Run("an invalid pool accepts a change to another field", func(t *testing.T) {
 		patch := []byte(`{"spec":{"autoAssign":false}}`)
 		u, err := stored["a pool with overlapping ranges"].Patch(t.Context(), "stored", types.MergePatchType, patch,
 			metav1.PatchOptions{})
@@ -265,8 +264,8 @@ func (s suite) olderThan(t *testing.T, release string) bool {
 	return version.MustParseGeneric(info.GitVersion).LessThan(version.MustParseGeneric(release))
 }
 
-// replaceWebhook does what a user must do before Herald's definitions can be applied over ones with a conversion
-// webhook, and shows that they are refused before, rather than taken with a webhook that nobody serves.
+// replaceWebhook checks that Herald's CRDs are rejected while a conversion webhook is configured, and then removes the
+// webhook as a user must.
 func replaceWebhook(t *testing.T, client dynamic.Interface, crds []*unstructured.Unstructured) {
 	t.Helper()
 	i := slices.IndexFunc(crds, func(u *unstructured.Unstructured) bool { return u.GetName() == "bgppeers.metallb.io" })
@@ -274,7 +273,7 @@ func replaceWebhook(t *testing.T, client dynamic.Interface, crds []*unstructured
 	_, err := client.Resource(crdResource).Apply(t.Context(), crds[i].GetName(), crds[i], options)
 	if !apierrors.IsInvalid(err) ||
 		!strings.Contains(err.Error(), "should not be set when strategy is not set to Webhook") {
-		t.Errorf("applied over a webhook: want a rejection that says so, got %v", err)
+		t.Errorf("apply over a conversion webhook: want a conversion strategy error, got %v", err)
 	}
 	patch := []byte(`[{"op": "replace", "path": "/spec/conversion", "value": {"strategy": "None"}}]`)
 	_, err = client.Resource(crdResource).
@@ -284,8 +283,8 @@ func replaceWebhook(t *testing.T, client dynamic.Interface, crds []*unstructured
 	}
 }
 
-// rulesApply waits until the API server refuses a wrong object: it takes a moment after a definition changed.
-func rulesApply(t *testing.T, client dynamic.Interface) {
+// waitForValidation waits until the API server rejects invalid objects, which takes a moment after a CRD changes.
+func waitForValidation(t *testing.T, client dynamic.Interface) {
 	t.Helper()
 	for _, manifest := range []string{
 		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: probe}, spec: {addresses: [wrong]}}`,
@@ -299,7 +298,7 @@ func rulesApply(t *testing.T, client dynamic.Interface) {
 			`a, value: b}]}}`,
 	} {
 		u := object(t, manifest)
-		eventually(t, "refuse a wrong "+u.GetKind(), func(ctx context.Context) error {
+		eventually(t, "reject an invalid "+u.GetKind(), func(ctx context.Context) error {
 			_, err := client.Resource(resourceOf(u)).
 				Namespace("default").
 				Create(ctx, u, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
@@ -314,9 +313,9 @@ func rulesApply(t *testing.T, client dynamic.Interface) {
 	}
 }
 
-// permissive are the same definitions as another implementation may have left them: the schemas take any object, and a
-// webhook that is gone converts BGPPeers.
-func permissive(t *testing.T, crds []*unstructured.Unstructured) []*unstructured.Unstructured {
+// permissiveCRDs returns the CRDs as another implementation may have left them: the schemas accept anything, and
+// BGPPeer refers to a conversion webhook that no longer exists.
+func permissiveCRDs(t *testing.T, crds []*unstructured.Unstructured) []*unstructured.Unstructured {
 	t.Helper()
 	var out []*unstructured.Unstructured
 	for _, crd := range crds {

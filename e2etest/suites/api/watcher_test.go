@@ -21,17 +21,16 @@ import (
 	watchtools "k8s.io/client-go/tools/watch"
 )
 
-// watcher follows all Services, in the order in which they change, and knows
-// what users have done. A change of an address needs a cause, however long ago that was.
+// watcher checks every Service event. Each lost IP must be explained by an earlier edit, however long ago.
 type watcher struct {
-	mu       sync.Mutex // guards everything below
-	services map[string]*corev1.Service
-	asked    map[types.UID]bool // Services that have asked for an address
-	ranges   map[string][2]netip.Addr
-	only     map[string]string   // pool: namespace
-	out      map[netip.Addr]bool // addresses that a pool has lost
-	wrong    []string
-	moved    int
+	mu          sync.Mutex // guards everything below
+	services    map[string]*corev1.Service
+	requestedIP map[types.UID]bool // Services that have ever requested an IP
+	ranges      map[string][2]netip.Addr
+	namespaces  map[string]string   // the namespace that each pool is restricted to
+	removed     map[netip.Addr]bool // IPs that have ever been removed from a pool
+	violations  []string
+	ipChanges   int
 
 	displaced map[types.UID][]string // IPs that each Service lost through pool edits
 }
@@ -39,19 +38,19 @@ type watcher struct {
 func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 	t.Helper()
 	w := &watcher{
-		services: map[string]*corev1.Service{}, asked: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{},
-		only: map[string]string{},
-		out:  map[netip.Addr]bool{},
+		services: map[string]*corev1.Service{}, requestedIP: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{},
+		namespaces: map[string]string{},
+		removed:    map[netip.Addr]bool{},
 
 		displaced: map[types.UID][]string{},
 	}
-	follow(t, client, "", w.event)
+	onServiceEvent(t, client, "", w.observe)
 	return w
 }
 
-// changesOf returns the changes of Services from now on, until the test ends. A plain watch would miss some: the API
-// server ends it if it falls behind during a burst. An empty namespace means all.
-func changesOf(t *testing.T, client kubernetes.Interface, ns string) <-chan watch.Event {
+// serviceEvents returns the changes of Services from now on, until the test ends. A plain watch would miss some: the
+// API server ends it if it falls behind during a burst. An empty namespace means all.
+func serviceEvents(t *testing.T, client kubernetes.Interface, ns string) <-chan watch.Event {
 	t.Helper()
 	services := client.CoreV1().Services(ns)
 	list, err := services.List(t.Context(), metav1.ListOptions{})
@@ -66,10 +65,12 @@ func changesOf(t *testing.T, client kubernetes.Interface, ns string) <-chan watc
 	return w.ResultChan()
 }
 
-// follow calls event in the background for each change of a Service. The test fails if the watch cannot go on.
-func follow(t *testing.T, client kubernetes.Interface, ns string, event func(watch.EventType, *corev1.Service)) {
+// onServiceEvent calls event in the background for each change to a Service. The test fails if the watch breaks.
+func onServiceEvent(
+	t *testing.T, client kubernetes.Interface, ns string, event func(watch.EventType, *corev1.Service),
+) {
 	t.Helper()
-	changes := changesOf(t, client, ns)
+	changes := serviceEvents(t, client, ns)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for e := range changes {
@@ -84,29 +85,29 @@ func follow(t *testing.T, client kubernetes.Interface, ns string, event func(wat
 }
 
 func (w *watcher) fail(format string, args ...any) {
-	w.wrong = append(w.wrong, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
+	w.violations = append(w.violations, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
 func (w *watcher) failed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.wrong) > 0
+	return len(w.violations) > 0
 }
 
 func (w *watcher) problems() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.wrong)
+	return slices.Clone(w.violations)
 }
 
 func (w *watcher) changes() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.moved
+	return w.ipChanges
 }
 
-// pool notes which addresses a pool has.
-func (w *watcher) pool(p chaosPool, variant int) {
+// setPool records the current range of a pool.
+func (w *watcher) setPool(p chaosPool, variant int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	from, to, _ := strings.Cut(p.variants[variant], "-")
@@ -114,12 +115,12 @@ func (w *watcher) pool(p chaosPool, variant int) {
 	if old, ok := w.ranges[p.name]; ok {
 		for a := old[0]; a.Compare(old[1]) <= 0; a = a.Next() {
 			if !inside(now, a) {
-				w.out[a] = true
+				w.removed[a] = true
 			}
 		}
 	}
 	w.ranges[p.name] = now
-	w.only[p.name] = p.only
+	w.namespaces[p.name] = p.namespace
 }
 
 func inside(r [2]netip.Addr, a netip.Addr) bool { return r[0].Compare(a) <= 0 && a.Compare(r[1]) <= 0 }
@@ -127,7 +128,7 @@ func inside(r [2]netip.Addr, a netip.Addr) bool { return r[0].Compare(a) <= 0 &&
 // poolOf returns the pool that offers a to a namespace.
 func (w *watcher) poolOf(ns string, a netip.Addr) string {
 	for name, r := range w.ranges {
-		if inside(r, a) && (w.only[name] == "" || w.only[name] == ns) {
+		if inside(r, a) && (w.namespaces[name] == "" || w.namespaces[name] == ns) {
 			return name
 		}
 	}
@@ -136,8 +137,8 @@ func (w *watcher) poolOf(ns string, a netip.Addr) string {
 
 func key(s *corev1.Service) string { return s.Namespace + "/" + s.Name }
 
-// event judges one change.
-func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
+// observe checks one event.
+func (w *watcher) observe(kind watch.EventType, s *corev1.Service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.services[key(s)]
@@ -147,7 +148,7 @@ func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
 	}
 	w.services[key(s)] = s
 	if s.Annotations["metallb.io/loadBalancerIPs"] != "" {
-		w.asked[s.UID] = true
+		w.requestedIP[s.UID] = true
 	}
 	var had []string
 	if before != nil && before.UID == s.UID {
@@ -157,28 +158,28 @@ func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
 	if slices.Equal(had, has) {
 		return
 	}
-	w.moved++
+	w.ipChanges++
 	for _, a := range had {
 		if !slices.Contains(has, a) {
-			w.lost(s, netip.MustParseAddr(a))
+			w.checkRevoked(s, netip.MustParseAddr(a))
 		}
 	}
 	for _, a := range has {
 		if !slices.Contains(had, a) {
-			w.got(s, a)
+			w.checkAssigned(s, a)
 		}
 	}
 }
 
-func (w *watcher) lost(s *corev1.Service, a netip.Addr) {
-	if w.out[a] {
+func (w *watcher) checkRevoked(s *corev1.Service, a netip.Addr) {
+	if w.removed[a] {
 		w.displaced[s.UID] = append(w.displaced[s.UID], a.String())
 		return
 	}
-	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.asked[s.UID] || w.isReturning(s) {
+	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.requestedIP[s.UID] || w.isReturning(s) {
 		return
 	}
-	w.fail("%s has lost %s, which pool %q has always had", key(s), a, w.poolOf(s.Namespace, a))
+	w.fail("%s lost %s, which was never removed from pool %q", key(s), a, w.poolOf(s.Namespace, a))
 }
 
 // isReturning reports whether a Service has regained an IP that it lost through a pool edit, or is waiting for another
@@ -192,20 +193,20 @@ func (w *watcher) isReturning(s *corev1.Service) bool {
 	return len(former) > 0 && allocated != nil && allocated.Reason == "AddressReleasing"
 }
 
-func (w *watcher) got(s *corev1.Service, a string) {
+func (w *watcher) checkAssigned(s *corev1.Service, a string) {
 	addr := netip.MustParseAddr(a)
-	if w.poolOf(s.Namespace, addr) == "" && !w.out[addr] {
-		w.fail("%s has got %s, which is in no pool", key(s), a)
+	if w.poolOf(s.Namespace, addr) == "" && !w.removed[addr] {
+		w.fail("%s was assigned %s, which is not in any pool", key(s), a)
 	}
 	for _, t := range w.services {
-		if t.UID != s.UID && slices.Contains(addressesOf(t), a) && !share(s, t) {
-			w.fail("%s has got %s, which %s has", key(s), a, key(t))
+		if t.UID != s.UID && slices.Contains(addressesOf(t), a) && !canShare(s, t) {
+			w.fail("%s was assigned %s, which %s already has", key(s), a, key(t))
 		}
 	}
 }
 
-// share reports whether two Services can have the same IP.
-func share(s, t *corev1.Service) bool {
+// canShare reports whether two Services can have the same IP.
+func canShare(s, t *corev1.Service) bool {
 	return sameSharingKey(s, t) && s.Spec.Ports[0].Port != t.Spec.Ports[0].Port
 }
 
@@ -216,7 +217,7 @@ func sameSharingKey(s, t *corev1.Service) bool {
 
 // portTakenUnderKey reports whether a Service with an IP has the sharing key and the port of s.
 func portTakenUnderKey(s *corev1.Service, users map[string][]*corev1.Service) bool {
-	clashes := func(t *corev1.Service) bool { return sameSharingKey(s, t) && !share(s, t) }
+	clashes := func(t *corev1.Service) bool { return sameSharingKey(s, t) && !canShare(s, t) }
 	for _, services := range users {
 		if slices.ContainsFunc(services, clashes) {
 			return true
@@ -225,7 +226,7 @@ func portTakenUnderKey(s *corev1.Service, users map[string][]*corev1.Service) bo
 	return false
 }
 
-// converged says what is not yet as it has to be in the end.
+// converged returns an error unless every Service has valid IPs and an accurate Allocated condition.
 func (w *watcher) converged(services []corev1.Service) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -240,57 +241,57 @@ func (w *watcher) converged(services []corev1.Service) error {
 		has := addressesOf(s)
 		for _, a := range has {
 			if w.poolOf(s.Namespace, netip.MustParseAddr(a)) == "" {
-				return fmt.Errorf("%s has %s, which is in no pool for it", key(s), a)
+				return fmt.Errorf("%s has %s, which is not in an eligible pool", key(s), a)
 			}
 		}
-		var said []metav1.Condition
+		var conditions []metav1.Condition
 		for _, c := range s.Status.Conditions {
 			if c.Type == "heraldlb.io/Allocated" {
-				said = append(said, c)
+				conditions = append(conditions, c)
 			}
 		}
-		if len(said) != 1 {
-			return fmt.Errorf("%s has %d reasons", key(s), len(said))
+		if len(conditions) != 1 {
+			return fmt.Errorf("%s has %d Allocated conditions, want 1", key(s), len(conditions))
 		}
-		if !w.isTrue(s, said[0].Reason, users) {
-			return fmt.Errorf("%s has %v, and the reason %s is not true: %s", key(s), has, said[0].Reason,
-				said[0].Message)
+		if !w.reasonApplies(s, conditions[0].Reason, users) {
+			return fmt.Errorf("%s has %v, and reason %s does not apply: %s", key(s), has, conditions[0].Reason,
+				conditions[0].Message)
 		}
 	}
 	return nil
 }
 
-// isTrue judges a reason.
-func (w *watcher) isTrue(s *corev1.Service, code string, users map[string][]*corev1.Service) bool {
-	asks := s.Annotations["metallb.io/loadBalancerIPs"]
+// reasonApplies reports whether an Allocated reason is accurate for s.
+func (w *watcher) reasonApplies(s *corev1.Service, code string, users map[string][]*corev1.Service) bool {
+	requested := s.Annotations["metallb.io/loadBalancerIPs"]
 	has := addressesOf(s)
-	others := slices.DeleteFunc(slices.Clone(users[asks]), func(t *corev1.Service) bool { return t.UID == s.UID })
+	others := slices.DeleteFunc(slices.Clone(users[requested]), func(t *corev1.Service) bool { return t.UID == s.UID })
 	switch code {
 	case "AddressAssigned":
-		return len(has) == 1 && (asks == "" || asks == has[0])
+		return len(has) == 1 && (requested == "" || requested == has[0])
 	case "AddressInUse":
-		return asks != "" && len(has) == 0 && len(others) > 0
+		return requested != "" && len(has) == 0 && len(others) > 0
 	case "SharingRefused":
-		if asks == "" { // instead of PoolsExhausted, for a Service whose sharing key is in use
-			return len(has) == 0 && !w.free(s, users) && portTakenUnderKey(s, users)
+		if requested == "" { // instead of PoolsExhausted, for a Service whose sharing key is in use
+			return len(has) == 0 && !w.hasAvailableIP(s, users) && portTakenUnderKey(s, users)
 		}
-		return len(has) == 0 && slices.ContainsFunc(others, func(t *corev1.Service) bool { return !share(s, t) })
+		return len(has) == 0 && slices.ContainsFunc(others, func(t *corev1.Service) bool { return !canShare(s, t) })
 	case "AddressNotInPool", "PoolNotAllowed": // it may keep another one
-		return asks != "" && w.poolOf(s.Namespace, netip.MustParseAddr(asks)) == ""
+		return requested != "" && w.poolOf(s.Namespace, netip.MustParseAddr(requested)) == ""
 	case "PoolsExhausted":
-		return asks == "" && len(has) == 0 && !w.free(s, users)
+		return requested == "" && len(has) == 0 && !w.hasAvailableIP(s, users)
 	}
 	return false
 }
 
-// free reports whether there is an address that s could have.
-func (w *watcher) free(s *corev1.Service, users map[string][]*corev1.Service) bool {
+// hasAvailableIP reports whether there is an address that s could have.
+func (w *watcher) hasAvailableIP(s *corev1.Service, users map[string][]*corev1.Service) bool {
 	for name, r := range w.ranges {
-		if w.only[name] != "" && w.only[name] != s.Namespace {
+		if w.namespaces[name] != "" && w.namespaces[name] != s.Namespace {
 			continue
 		}
 		for a := r[0]; a.Compare(r[1]) <= 0; a = a.Next() {
-			if !slices.ContainsFunc(users[a.String()], func(t *corev1.Service) bool { return !share(s, t) }) {
+			if !slices.ContainsFunc(users[a.String()], func(t *corev1.Service) bool { return !canShare(s, t) }) {
 				return true
 			}
 		}
@@ -298,8 +299,9 @@ func (w *watcher) free(s *corev1.Service, users map[string][]*corev1.Service) bo
 	return false
 }
 
-// A chaos run ends only now and then with a full pool and a Service that cannot share. This checks the verdict on it.
-func TestVerdictOnFullPool(t *testing.T) {
+// Chaos runs rarely end with a full pool and a Service that cannot share, so this tests that case of the watcher
+// directly.
+func TestWatcherSharingRefused(t *testing.T) {
 	t.Parallel()
 	service := func(sharingKey string, port int32) *corev1.Service {
 		s := &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: port}}}}
@@ -319,8 +321,8 @@ func TestVerdictOnFullPool(t *testing.T) {
 		"the pool has an IP": {ip.Next(), service("together", 80), false},
 	} {
 		w := &watcher{ranges: map[string][2]netip.Addr{"main": {ip, tc.lastIP}}}
-		if got := w.isTrue(tc.service, "SharingRefused", users); got != tc.want {
-			t.Errorf("%s: SharingRefused is true: %v, want %v", name, got, tc.want)
+		if got := w.reasonApplies(tc.service, "SharingRefused", users); got != tc.want {
+			t.Errorf("%s: reasonApplies(SharingRefused) = %v, want %v", name, got, tc.want)
 		}
 	}
 }

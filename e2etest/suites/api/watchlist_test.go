@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/watchlist"
 )
 
-// TestStreamingLists: the controller reads the API server of these tests as it reads a real one.
+// TestStreamingLists checks that the test API server supports streaming lists, so that the controller syncs its caches
+// as in production.
 func TestStreamingLists(t *testing.T) {
 	t.Parallel()
 	watchlist.MustServe(t, sharedCluster(t).config)

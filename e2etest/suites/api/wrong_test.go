@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// wrongObjects are accepted by the API server: only other objects show that they are wrong.
-const wrongObjects = `
+// invalidObjects pass the API server's validation. Only the controller can detect their errors.
+const invalidObjects = `
 {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: overlap, namespace: metallb-system},
  spec: {addresses: [192.168.2.136-192.168.2.150]}}
 ---
@@ -48,19 +48,19 @@ const wrongObjects = `
 {apiVersion: v1, kind: Service, metadata: {name: asks-taken, namespace: default},
  spec: {type: LoadBalancer, loadBalancerIP: 192.168.2.128, ports: [{port: 80}]}}`
 
-// TestWrongObjects puts wrong objects of every kind beside right ones. The right ones keep working, and the wrong ones
-// say why they do not. The cases in testdata have the objects that the API server refuses.
-func TestWrongObjects(t *testing.T) {
+// TestInvalidObjects checks that invalid objects report their errors, and do not affect valid ones. Objects that the
+// API server rejects are covered in testdata.
+func TestInvalidObjects(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	c.node(t, "node1", "192.168.2.11")
+	c.createNode(t, "node1", "192.168.2.11")
 	c.start(t)
-	c.keepAddresses(t)
-	c.quickstart(t)
-	c.mixedFile(t)
-	c.otherNamespace(t)
+	c.requireStableIPs(t)
+	c.applyQuickstart(t)
+	c.checkPartlyInvalidFile(t)
+	c.checkNamespaceWarning(t)
 
-	c.apply(t, wrongObjects)
+	c.apply(t, invalidObjects)
 	want := map[string]string{
 		"overlap":       `^False PoolOverlap .*addresses.*192\.168\.2\.136.*first-pool`,
 		"no-pool":       `^False UnknownReference .*spec.ipAddressPools.*no-such-pool`,
@@ -74,45 +74,47 @@ func TestWrongObjects(t *testing.T) {
 		"asks-address":  `^False AddressNotInPool .*10\.99\.0\.1`,
 		"asks-taken":    `^False AddressInUse .*192\.168\.2\.128`,
 	}
-	for _, u := range documents(t, wrongObjects) {
-		c.prints(t, resourceOf(u), u.GetNamespace(), u.GetName(), validCondition+allocatedCondition, want[u.GetName()])
+	for _, u := range documents(t, invalidObjects) {
+		c.waitForField(t, resourceOf(u), u.GetNamespace(), u.GetName(), validCondition+allocatedCondition,
+			want[u.GetName()])
 	}
-	c.event(t, herald, "overlap", `^Warning Invalid .*another pool`)
-	c.event(t, herald, "no-pool", `^Warning Invalid .*no-such-pool`)
-	c.event(t, "default", "asks-nonsense", `^Warning LoadBalancerFailed `)
-	c.says(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`,
+	c.waitForEvent(t, heraldNamespace, "overlap", `^Warning Invalid .*another pool`)
+	c.waitForEvent(t, heraldNamespace, "no-pool", `^Warning Invalid .*no-such-pool`)
+	c.waitForEvent(t, "default", "asks-nonsense", `^Warning LoadBalancerFailed `)
+	c.waitForOutput(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`,
 		`controller .*Invalid`)
 
-	// A new Service gets the next address. The overlapping pool gives none.
-	c.asks(t, "default", "right", "")
-	c.shows(t, "default", "right", "192.168.2.129")
+	// A new Service gets the next IP, and none comes from the overlapping pool.
+	c.applyService(t, "default", "right", "")
+	c.waitForAllocation(t, "default", "right", "192.168.2.129")
 	all, err := c.kube.CoreV1().Services("").List(t.Context(), metav1.ListOptions{})
 	c.must(t, err)
 	for _, s := range all.Items {
-		if s.Annotations[allocation] == "overlap" {
+		if s.Annotations[allocatedFromPool] == "overlap" {
 			t.Errorf("%s has an address of the overlapping pool", s.Name)
 		}
 	}
 
 	// After an invalid edit, the last valid version of a pool still assigns IPs.
 	c.changePool(t, "good-pool", `{"spec":{"addresses":["192.168.2.160/28","192.168.2.128/28"]}}`)
-	c.prints(t, pools, herald, "good-pool", validCondition, `^False PoolOverlap .*generation 1, stays in effect`)
-	c.asks(t, "default", "after-edit", "metallb.io/address-pool: good-pool")
-	c.shows(t, "default", "after-edit", "192.168.2.160")
-	c.caughtUp(t)
-	c.shows(t, "default", "my-lb", "192.168.2.128")
-	c.shows(t, "default", "right", "192.168.2.129")
+	c.waitForField(t, pools, heraldNamespace, "good-pool", validCondition,
+		`^False PoolOverlap .*generation 1, stays in effect`)
+	c.applyService(t, "default", "after-edit", "metallb.io/address-pool: good-pool")
+	c.waitForAllocation(t, "default", "after-edit", "192.168.2.160")
+	c.waitForReconcile(t)
+	c.waitForAllocation(t, "default", "my-lb", "192.168.2.128")
+	c.waitForAllocation(t, "default", "right", "192.168.2.129")
 	c.changePool(t, "good-pool", `{"spec":{"addresses":["192.168.2.160/28"]}}`)
-	c.prints(t, pools, herald, "good-pool", validCondition, `^True Valid `)
+	c.waitForField(t, pools, heraldNamespace, "good-pool", validCondition, `^True Valid `)
 
-	for _, u := range documents(t, wrongObjects) {
-		c.drop(t, resourceOf(u), u.GetNamespace(), u.GetName())
+	for _, u := range documents(t, invalidObjects) {
+		c.delete(t, resourceOf(u), u.GetNamespace(), u.GetName())
 	}
-	c.says(t, "kubectl get -n metallb-system configurationstates", `^controller +Valid `)
+	c.waitForOutput(t, "kubectl get -n metallb-system configurationstates", `^controller +Valid `)
 }
 
-// mixedFile: a wrong object in a file does not keep the next one from working.
-func (c *controllers) mixedFile(t *testing.T) {
+// checkPartlyInvalidFile checks that an invalid object does not block the rest of its file.
+func (c *cluster) checkPartlyInvalidFile(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "mixed.yaml", `
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -124,12 +126,12 @@ kind: IPAddressPool
 metadata: {name: good-pool, namespace: metallb-system}
 spec: {addresses: [192.168.2.160/28]}`)
 	// Without OpenAPI: the API server would build that document only for this command.
-	_, err := c.run(t, kubeProgram(t, "kubectl"), "apply", "--validate=false", "-f", file)
+	_, err := c.run(t, kubeBinary(t, "kubectl"), "apply", "--validate=false", "-f", file)
 	if err == nil || !strings.Contains(err.Error(), "ends before it starts") {
-		t.Fatalf("want that bad-pool is refused, got %v", err)
+		t.Fatalf("want bad-pool to be rejected, got %v", err)
 	}
-	c.prints(t, pools, herald, "good-pool", validCondition, `^True Valid `)
-	if _, err := c.objects.Resource(pools).Namespace(herald).Get(t.Context(), "bad-pool",
+	c.waitForField(t, pools, heraldNamespace, "good-pool", validCondition, `^True Valid `)
+	if _, err := c.objects.Resource(pools).Namespace(heraldNamespace).Get(t.Context(), "bad-pool",
 		metav1.GetOptions{}); !apierrors.IsNotFound(
 		err,
 	) {
@@ -137,19 +139,19 @@ spec: {addresses: [192.168.2.160/28]}`)
 	}
 }
 
-// otherNamespace: Herald does not read other namespaces, so the API server warns.
-func (c *controllers) otherNamespace(t *testing.T) {
+// checkNamespaceWarning checks that the API server warns about a pool in a namespace that Herald does not watch.
+func (c *cluster) checkNamespaceWarning(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "other.yaml", `
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata: {name: ignored, namespace: default}
 spec: {addresses: [192.168.2.240/28]}`)
-	eventually(t, "a warning", func(context.Context) error { // the policy counts a moment after it was made
-		_, err := c.run(t, kubeProgram(t, "kubectl"), "apply", "--server-side", "--validate=false",
+	eventually(t, "a warning", func(context.Context) error { // a new policy takes a moment to take effect
+		_, err := c.run(t, kubeBinary(t, "kubectl"), "apply", "--server-side", "--validate=false",
 			"--warnings-as-errors", "-f", file)
 		if err == nil {
-			c.drop(t, pools, "default", "ignored")
-			return errors.New("there is none")
+			c.delete(t, pools, "default", "ignored")
+			return errors.New("no warning")
 		}
 		return matches(
 			err.Error(),
@@ -159,8 +161,8 @@ spec: {addresses: [192.168.2.240/28]}`)
 	})
 }
 
-// node makes a Node as its kubelet would.
-func (c *controllers) node(t *testing.T, name, address string) {
+// createNode registers a Node, like a kubelet.
+func (c *cluster) createNode(t *testing.T, name, address string) {
 	t.Helper()
 	u := object(t, fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: %s},
 status: {addresses: [{type: InternalIP, address: %s}], conditions: [{type: Ready, status: "True"}]}}`, name, address))
@@ -169,13 +171,13 @@ status: {addresses: [{type: InternalIP, address: %s}], conditions: [{type: Ready
 	c.must(t, err)
 }
 
-// TestClusterAddresses has a pool that covers the nodes and the API server. No Service gets their addresses, and each
-// place where a user looks says so.
-func TestClusterAddresses(t *testing.T) {
+// TestClusterOwnedIPsExcluded uses a pool that contains the IPs of the nodes and the API server. They must not be
+// assigned, and the conditions must explain why.
+func TestClusterOwnedIPsExcluded(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
-	c.node(t, "node1", "192.168.2.11")
-	c.node(t, "node2", "192.168.2.12")
+	c.createNode(t, "node1", "192.168.2.11")
+	c.createNode(t, "node2", "192.168.2.12")
 	c.apply(t, `
 {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
  metadata: {name: kubernetes, namespace: default, labels: {kubernetes.io/service-name: kubernetes}},
@@ -188,27 +190,27 @@ func TestClusterAddresses(t *testing.T) {
 ---
 {apiVersion: v1, kind: Service, metadata: {name: api}, spec: {type: LoadBalancer, ports: [{port: 6443, targetPort: 80}]}}`)
 	c.start(t)
-	c.shows(t, "default", "api", "192.168.2.13")
-	c.prints(t, pools, herald, "lan", validCondition,
+	c.waitForAllocation(t, "default", "api", "192.168.2.13")
+	c.waitForField(t, pools, heraldNamespace, "lan", validCondition,
 		`^True Valid .*192.168.2.10 .the API server.*192.168.2.11 .node "node1".*192.168.2.12 .node "node2"`)
-	c.prints(t, pools, herald, "lan", "{.status.usedIPv4}", `^1/8$`)
+	c.waitForField(t, pools, heraldNamespace, "lan", "{.status.usedIPv4}", `^1/8$`)
 
-	// A Service that asks for one of the addresses learns whose it is.
-	c.asks(t, "default", "asks-node", "metallb.io/loadBalancerIPs: 192.168.2.11")
-	c.asks(t, "default", "asks-api", "metallb.io/loadBalancerIPs: 192.168.2.10")
-	c.prints(t, services, "default", "asks-node", allocatedCondition,
+	// A Service that requests one of them reports its owner.
+	c.applyService(t, "default", "asks-node", "metallb.io/loadBalancerIPs: 192.168.2.11")
+	c.applyService(t, "default", "asks-api", "metallb.io/loadBalancerIPs: 192.168.2.10")
+	c.waitForField(t, services, "default", "asks-node", allocatedCondition,
 		`^False AddressOccupied .*192.168.2.11.*node "node1"`)
-	c.prints(t, services, "default", "asks-api", allocatedCondition,
+	c.waitForField(t, services, "default", "asks-api", allocatedCondition,
 		`^False AddressOccupied .*192.168.2.10.*the API server`)
 
-	// A Service that no pool is for keeps what another load balancer wrote into its status.
+	// A Service that matches no pool keeps the IP that another load balancer assigned.
 	c.changePool(t, "lan", `{"spec":{"serviceAllocation":{"namespaces":["red"]}}}`)
-	c.caughtUp(t)
-	c.keepAddresses(t)
-	c.asks(t, "default", "by-f5", "")
+	c.waitForReconcile(t)
+	c.requireStableIPs(t)
+	c.applyService(t, "default", "by-f5", "")
 	c.patch(t, services, "default", "by-f5", `{"status":{"loadBalancer":{"ingress":[{"ip":"192.168.2.77"}]}}}`,
 		"status")
-	c.prints(t, services, "default", "by-f5", allocatedCondition, `^True OtherLoadBalancer .*192.168.2.77`)
-	c.rest(t, "default", "by-f5")
-	c.shows(t, "default", "by-f5", "192.168.2.77")
+	c.waitForField(t, services, "default", "by-f5", allocatedCondition, `^True OtherLoadBalancer .*192.168.2.77`)
+	c.waitForIdle(t, "default", "by-f5")
+	c.waitForAllocation(t, "default", "by-f5", "192.168.2.77")
 }

@@ -66,7 +66,7 @@ func checkNamespace(t *testing.T, o runtime.Object, namespace string) {
 	}
 }
 
-// The controller survives the loss of a node and of a drain, and has no privilege at all.
+// The controller tolerates a node failure or drain, and runs unprivileged.
 func TestController(t *testing.T) {
 	t.Parallel()
 	objs := render(t)
@@ -148,7 +148,7 @@ func TestSpeaker(t *testing.T) {
 	}
 }
 
-// What one part of the chart names, the other must have.
+// References between the chart's objects must resolve.
 func TestReferences(t *testing.T) {
 	t.Parallel()
 	objs := render(t)
@@ -194,7 +194,7 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// The binaries know every flag the chart passes.
+// The binaries accept every flag that the chart passes.
 func TestFlagsAreKnown(t *testing.T) {
 	t.Parallel()
 	controller, speaker := pods(
@@ -219,7 +219,7 @@ func TestFlagsAreKnown(t *testing.T) {
 		for _, arg := range pod.Containers[0].Args {
 			flag, _, _ := strings.Cut(arg, "=")
 			if !strings.Contains(help+more, flag+" ") {
-				t.Errorf("%s does not know %s", name, flag)
+				t.Errorf("%s has no %s flag", name, flag)
 			}
 		}
 	}
@@ -275,7 +275,7 @@ func TestSameWithAndWithoutCRDs(t *testing.T) {
 	}
 }
 
-// The Go runtime knows the memory limit of its container, less what it does not count. Without a limit, it has none.
+// GOMEMLIMIT follows the container's memory limit, minus headroom. It is unset if there is no limit.
 func TestMemoryLimit(t *testing.T) {
 	t.Parallel()
 	controller, speaker := pods(t, render(t))
@@ -298,7 +298,7 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// With prometheus.secure, both components ask the API server about clients, and may do so.
+// With prometheus.secure, both components authorize scrapes through the API server.
 func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
 	objs := render(
@@ -346,7 +346,7 @@ func TestSecureMetrics(t *testing.T) {
 	}
 }
 
-// The CRDs come with the release and stay when it goes.
+// The release installs the CRDs, and an uninstall keeps them.
 func TestCRDs(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(root + "/config/crd/*.io_*.yaml")
@@ -371,7 +371,7 @@ func TestCRDs(t *testing.T) {
 	}
 }
 
-// The sample is what every MetalLB user has applied once. It is not ours to edit.
+// The sample is MetalLB's quickstart configuration, which must work unmodified.
 func TestQuickstartIsUnedited(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(root + "/config/samples/quickstart.yaml")

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// rules is what a PrometheusRule, and a file of Prometheus, has.
+// rules is the content of a PrometheusRule or a Prometheus rule file.
 type rules struct {
 	Groups []struct {
 		Name  string `json:"name"`
@@ -93,7 +93,7 @@ func TestAlertValues(t *testing.T) {
 	}
 }
 
-// Alerts and the dashboard ask only for metrics that exist, in queries that Prometheus understands.
+// Alerts and dashboard panels use valid PromQL, and only metrics that exist.
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	var queries rules
@@ -107,11 +107,11 @@ func TestQueries(t *testing.T) {
 	for i, q := range queries.Groups[0].Rules {
 		found := name.FindAllString(q.Expr, -1)
 		if len(found) == 0 {
-			t.Errorf("%q asks for no metric of Herald", q.Expr)
+			t.Errorf("%q uses no Herald metric", q.Expr)
 		}
 		for _, metric := range found {
 			if !slices.Contains(known, strings.TrimSuffix(metric, "_bucket")) {
-				t.Errorf("%q asks for %s, which docs/reference/metrics.md does not have", q.Expr, metric)
+				t.Errorf("%q uses %s, which is not in docs/reference/metrics.md", q.Expr, metric)
 			}
 		}
 		if q.Record != "" { // promtool refuses two rules with the same name and labels
@@ -173,7 +173,7 @@ func metricNames(t *testing.T) []string {
 	return out
 }
 
-// Prometheus finds each component through a Service without an address.
+// Prometheus discovers each component through a headless Service.
 func TestServiceMonitors(t *testing.T) {
 	t.Parallel()
 	objs := render(
@@ -189,7 +189,7 @@ func TestServiceMonitors(t *testing.T) {
 	}
 	for i, s := range services {
 		if s.Spec.ClusterIP != corev1.ClusterIPNone {
-			t.Errorf("Service %s has an address", s.Name)
+			t.Errorf("Service %s is not headless", s.Name)
 		}
 		text, err := yaml.Marshal(monitors[i].Object["spec"])
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 
 const onOpenShift = "--api-versions=security.openshift.io/v1"
 
-// constraints returns the SecurityContextConstraints; nil: there is none.
+// constraints returns the SecurityContextConstraints, or nil.
 func constraints(objs objects) map[string]any {
 	for _, u := range find[*unstructured.Unstructured](objs) {
 		if u.GetKind() == "SecurityContextConstraints" {
@@ -23,7 +23,7 @@ func constraints(objs objects) map[string]any {
 	return nil
 }
 
-// The chart finds OpenShift by itself, unless the user knows better. There, the chart sets no user for the controller.
+// The chart detects OpenShift unless a value overrides that. On OpenShift, it sets no user for the controller.
 func TestOpenShiftUser(t *testing.T) {
 	t.Parallel()
 	fixed := new(int64(65532))

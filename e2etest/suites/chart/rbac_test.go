@@ -17,7 +17,7 @@ import (
 // update rewrites testdata/rbac.txt.
 var update = flag.Bool("update", false, "write what is rendered into testdata")
 
-// What the components may do is a list that people can read, so that a new permission is a visible change of it.
+// The permissions are compared with a golden file, so that a new one shows up in review.
 func TestRBAC(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/rbac.txt"
@@ -41,7 +41,7 @@ func TestRBAC(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("permissions (-%s +rendered), go test ./suites/chart -update if they are meant:\n%s", golden, diff)
+		t.Errorf("permissions (-%s +rendered); if intended, run go test ./suites/chart -update:\n%s", golden, diff)
 	}
 	for _, forbidden := range []string{"*", "impersonate", "escalate", "bind"} {
 		if slices.Contains(strings.Fields(got), forbidden) {

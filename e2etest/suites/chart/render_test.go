@@ -42,14 +42,14 @@ func binaryPath(t *testing.T, name, target string) string {
 	return p
 }
 
-// command runs a program and returns what it printed, also when it failed.
+// command runs a program and returns its output, even if it fails.
 func command(t *testing.T, path string, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	var out, msg bytes.Buffer
 	cmd.Stdout = &out
 	cmd.Stderr = &msg
-	// Nothing of the user's own Helm and kubectl configuration.
+	// Ignore the user's Helm and kubectl configuration.
 	home := t.TempDir()
 	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home, "XDG_DATA_HOME="+home,
 		"KUBECONFIG=/dev/null")

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// A typo is an error, with the place in the message.
+// A typo is rejected, and the error names its path.
 func TestSchemaRejects(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ set, want string }{
@@ -75,7 +75,7 @@ func TestSchemaRejects(t *testing.T) {
 	}
 }
 
-// The values of a MetalLB user that mean the same here.
+// MetalLB values that have the same meaning in Herald.
 const metallbValues = `
 loadBalancerClass: ""
 rbac: {create: true}
@@ -153,7 +153,7 @@ func TestMetalLBValues(t *testing.T) {
 	}
 }
 
-// helm upgrade --reuse-values keeps the values of the last release, which has none that are new in this one.
+// helm upgrade --reuse-values omits the values that were added since the previous release.
 func TestReusedValues(t *testing.T) {
 	t.Parallel()
 	var gone []string
@@ -177,7 +177,7 @@ func TestReusedValues(t *testing.T) {
 	render(t, "--set", set+",prometheus.podMonitor.enabled=true,prometheus.secure=true,prometheus.serviceAccount=prom")
 }
 
-func TestOwnValues(t *testing.T) {
+func TestHeraldSpecificValues(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -297,7 +297,6 @@ func TestExtraArgsAndEnv(t *testing.T) {
 	}
 }
 
-// controllerPolicy returns the NetworkPolicy of the controller.
 func TestExtraVolumes(t *testing.T) {
 	t.Parallel()
 	// The certificate is the controller's only volume of its own, and it is optional.
@@ -379,6 +378,7 @@ func TestIconIsInRepository(t *testing.T) {
 	}
 }
 
+// controllerPolicy returns the NetworkPolicy of the controller.
 func controllerPolicy(t *testing.T, objs objects) *networkingv1.NetworkPolicy {
 	t.Helper()
 	for _, policy := range find[*networkingv1.NetworkPolicy](objs) {
