@@ -52,7 +52,7 @@ func definitions(t *testing.T) map[string]*apiextensions.CustomResourceDefinitio
 	return out
 }
 
-func TestKustomizationNamesEveryDefinition(t *testing.T) {
+func TestKustomizationListsEveryCRD(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile(filepath.Join(crdDir, "kustomization.yaml"))
 	if err != nil {
@@ -82,7 +82,7 @@ func TestEveryVersionHasStatusAndColumns(t *testing.T) {
 			t.Errorf("%s: scope is %s", name, crd.Spec.Scope)
 		}
 		for _, v := range crd.Spec.Versions {
-			// Of these there is one for each Service: one request creates them whole.
+			// These exist once per Service, and are created with their status in a single request.
 			whole := crd.Spec.Names.Kind == "ServiceL2Status" || crd.Spec.Names.Kind == "ServiceBGPStatus"
 			if status := v.Subresources != nil && v.Subresources.Status != nil; status == whole {
 				t.Errorf("%s: %s: status subresource: %t", name, v.Name, status)
@@ -145,14 +145,14 @@ func TestEveryRuleHasAMessage(t *testing.T) {
 	t.Parallel()
 	for name, crd := range definitions(t) {
 		for _, v := range crd.Spec.Versions {
-			for _, path := range mute("", v.Schema.OpenAPIV3Schema) {
+			for _, path := range rulesWithoutMessage("", v.Schema.OpenAPIV3Schema) {
 				t.Errorf("%s: %s: %s", name, v.Name, path)
 			}
 		}
 	}
 }
 
-func mute(path string, s *apiextensions.JSONSchemaProps) []string {
+func rulesWithoutMessage(path string, s *apiextensions.JSONSchemaProps) []string {
 	var out []string
 	for _, r := range s.XValidations {
 		if r.Message == "" && r.MessageExpression == "" {
@@ -164,10 +164,10 @@ func mute(path string, s *apiextensions.JSONSchemaProps) []string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		p := s.Properties[name]
-		out = append(out, mute(path+"."+name, &p)...)
+		out = append(out, rulesWithoutMessage(path+"."+name, &p)...)
 	}
 	if s.Items != nil && s.Items.Schema != nil {
-		out = append(out, mute(path+"[]", s.Items.Schema)...)
+		out = append(out, rulesWithoutMessage(path+"[]", s.Items.Schema)...)
 	}
 	return out
 }

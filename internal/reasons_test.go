@@ -38,7 +38,7 @@ func TestReasonsAreProduced(t *testing.T) {
 	}
 	for name := range uses.codes {
 		if len(uses.given[name]) == 0 {
-			t.Errorf("nobody gives the reason %s: remove it from the list", name)
+			t.Errorf("reason %s is never produced: remove it from the list", name)
 			continue
 		}
 		ok := false

@@ -34,8 +34,8 @@ import (
 	"github.com/heraldlb/herald/speaker/report"
 )
 
-// crowd is a cluster of n Services with an address and an endpoint each, and one node to announce them.
-func crowd(n int, byBGP bool) snapshot.Objects {
+// benchCluster is a cluster of n Services with an address and an endpoint each, and one node to announce them.
+func benchCluster(n int, byBGP bool) snapshot.Objects {
 	own := metav1.ObjectMeta{Namespace: worldNamespace, Name: "load"}
 	o := snapshot.Objects{
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
@@ -91,13 +91,13 @@ func crowd(n int, byBGP bool) snapshot.Objects {
 	return o
 }
 
-// stage is a speaker without drivers and caches: what it decides and keeps is real.
-type stage struct {
+// benchSpeaker runs the real planner and engine, without drivers or caches.
+type benchSpeaker struct {
 	*speaker
 	objs snapshot.Objects
 }
 
-func newStage(b *testing.B, n int, byBGP bool) *stage {
+func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
 	b.Helper()
 	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
 	notify := newSignals()
@@ -133,27 +133,27 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			b.Error(err)
 		}
 	})
-	t := &stage{speaker: s, objs: crowd(n, byBGP)}
+	t := &benchSpeaker{speaker: s, objs: benchCluster(n, byBGP)}
 	t.planner.planFromCluster(t.objs)
 	return t
 }
 
 // synced waits until the engine has taken the plan. The engine was idle when it got
 // the plan, so it takes the plan before the query.
-func (t *stage) synced() {
+func (t *benchSpeaker) synced() {
 	t.engine.Query(func(*election.Machine) {})
 }
 
 // touch replaces one Service, as a watch event does.
-func (t *stage) touch(i int) {
+func (t *benchSpeaker) touch(i int) {
 	fresh := t.objs.Services[i].DeepCopy()
 	fresh.Generation++
 	t.objs.Services = slices.Clone(t.objs.Services)
 	t.objs.Services[i] = fresh
 }
 
-// eachCrowd runs a benchmark with the sizes and protocols that matter.
-func eachCrowd(b *testing.B, run func(b *testing.B, t *stage)) {
+// forEachClusterSize runs a benchmark with the sizes and protocols that matter.
+func forEachClusterSize(b *testing.B, run func(b *testing.B, t *benchSpeaker)) {
 	for _, n := range []int{1_000, 10_000} {
 		for _, protocol := range []string{announce.ProtocolL2, announce.ProtocolBGP} {
 			b.Run(fmt.Sprintf("services=%d/%s", n, protocol), func(b *testing.B) {
@@ -163,10 +163,10 @@ func eachCrowd(b *testing.B, run func(b *testing.B, t *stage)) {
 	}
 }
 
-// BenchmarkPlanRound is what a reconcile decides when one of many Services has changed, until the engine has taken the
-// plan: everything but reading the caches and the drivers.
-func BenchmarkPlanRound(b *testing.B) {
-	eachCrowd(b, func(b *testing.B, t *stage) {
+// BenchmarkPlanReconcile measures a reconcile after one of many Services has changed, until the engine has the plan. It
+// excludes cache reads and drivers.
+func BenchmarkPlanReconcile(b *testing.B) {
+	forEachClusterSize(b, func(b *testing.B, t *benchSpeaker) {
 		t.synced()
 		i := 0
 		b.ReportAllocs()
@@ -179,9 +179,9 @@ func BenchmarkPlanRound(b *testing.B) {
 	})
 }
 
-// BenchmarkReportRound is a report when everything is written already.
-func BenchmarkReportRound(b *testing.B) {
-	eachCrowd(b, func(b *testing.B, t *stage) {
+// BenchmarkReportReconcile measures a report when all status objects are up to date.
+func BenchmarkReportReconcile(b *testing.B) {
+	forEachClusterSize(b, func(b *testing.B, t *benchSpeaker) {
 		t.synced()
 		for range 3 {
 			t.report()
@@ -197,7 +197,7 @@ func BenchmarkReportRound(b *testing.B) {
 }
 
 // report makes a report, and carries out its writes.
-func (t *stage) report() int {
+func (t *benchSpeaker) report() int {
 	now := time.Now().Add(time.Minute)
 	node, ok := t.reporter.observe()
 	if !ok {

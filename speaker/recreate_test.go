@@ -16,10 +16,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRecreate: the only Pod of a Service with externalTrafficPolicy Local is told to end before there is a new one
-// (strategy Recreate). kube-proxy goes on forwarding to it as long as it serves (KEP-1669), so the address stays on its
-// node; then nobody answers, until the new Pod is ready.
-func TestRecreate(t *testing.T) {
+// TestRecreateStrategy: the only Pod of a Service with externalTrafficPolicy Local is told to end before there is a new
+// one (strategy Recreate). kube-proxy goes on forwarding to it as long as it serves (KEP-1669), so the address stays on
+// its node; then nobody answers, until the new Pod is ready.
+func TestRecreateStrategy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "n1", "n2", "n3")

@@ -22,8 +22,8 @@ import (
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
 
-// TestReports: whatever happens, the objects of each living speaker soon say what it does,
-// and then nobody writes. What the dead have left is the controller's to judge and remove.
+// TestReports checks that after each event, the status objects of running speakers converge and writes stop. Cleaning
+// up after dead speakers is the controller's job.
 func TestReports(t *testing.T) {
 	t.Parallel()
 	for _, foreign := range []bool{false, true} {
@@ -85,7 +85,7 @@ func TestInvalidForOneNode(t *testing.T) {
 	})
 }
 
-// TestRolloutKeepsReports: a new Pod writes what it says of itself, and nothing about Services.
+// TestRolloutKeepsReports checks that a new Pod writes only its own state, and no per-Service status.
 func TestRolloutKeepsReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -165,7 +165,7 @@ func (w *world) addService(i int) {
 	})
 }
 
-// TestFlapping: trouble that comes and goes all the time costs few writes, and the last word is true.
+// TestFlapping checks that a flapping fault causes few writes, and that the final status is accurate.
 func TestFlapping(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestFlapping(t *testing.T) {
 	})
 }
 
-// TestSysctlsAreReadAgain: a change of a sysctl causes no event. It is reported all the same, and nothing is written
+// TestSysctlsAreReadAgain: a change of a sysctl causes no event. It is reported anyway, and nothing is written
 // while they stay as they are.
 func TestSysctlsAreReadAgain(t *testing.T) {
 	t.Parallel()

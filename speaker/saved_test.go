@@ -25,8 +25,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRestartWithoutAPIServer: the API server is gone, and all speakers restart. They go on with what they have saved,
-// for an hour at most, and with what the API server says once it is back.
+// TestRestartWithoutAPIServer restarts all speakers during an API server outage. They use their saved plans for up to
+// an hour, or until the API server returns.
 func TestRestartWithoutAPIServer(t *testing.T) {
 	t.Parallel()
 	disk := t.TempDir()
@@ -111,7 +111,7 @@ func TestNoReportFromSavedPlan(t *testing.T) {
 	})
 }
 
-// TestUnchangedPlan: the file stays young without being written again, and comes back if it is deleted.
+// TestUnchangedPlan checks that the file is kept fresh without being rewritten, and is recreated if it is deleted.
 func TestUnchangedPlan(t *testing.T) {
 	t.Parallel()
 	s := &planReconciler{

@@ -134,8 +134,8 @@ func TestGossipKeyNeverInError(t *testing.T) {
 	}
 }
 
-// TestCacheHasWhatIsRead: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
-func TestCacheHasWhatIsRead(t *testing.T) {
+// TestCachedKindsMatchReadKinds: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
+func TestCachedKindsMatchReadKinds(t *testing.T) {
 	t.Parallel()
 	var read, cached []string
 	for _, kind := range append(planKinds(), reportKinds()...) {

@@ -43,8 +43,7 @@ import (
 	"github.com/heraldlb/herald/speaker/routes"
 )
 
-// world is a cluster of speakers that are whole but for their drivers: Manager,
-// reconcilers, engine, reports, writer. There is one Service.
+// world is a cluster with one Service. Its speakers are real except for their drivers.
 type world struct {
 	t       *testing.T
 	api     *fakeAPI
@@ -52,7 +51,7 @@ type world struct {
 	names   []model.NodeName
 	alive   map[model.NodeName]*worldNode
 
-	// What is so.
+	// The actual state of the cluster.
 	endpoints   []model.NodeName
 	l2, bgp     bool
 	up, carrier map[model.NodeName]bool
@@ -264,7 +263,7 @@ func (w *world) advertise(l2, bgp bool) {
 	set("bgpadvertisements", bgp, &v1beta1.BGPAdvertisement{ObjectMeta: meta})
 }
 
-// start begins the life of a speaker.
+// start starts a speaker.
 func (w *world) start(name model.NodeName) {
 	w.t.Helper()
 	n := &worldNode{
@@ -327,7 +326,7 @@ func (w *world) start(name model.NodeName) {
 	w.alive[name] = n
 }
 
-// kill ends a speaker without a goodbye.
+// kill stops a speaker without a graceful shutdown.
 func (w *world) kill(name model.NodeName) {
 	n := w.alive[name]
 	delete(w.alive, name)
@@ -364,7 +363,7 @@ func (w *world) setLink(name model.NodeName, up bool) {
 	}
 }
 
-// startAll begins the lives of all speakers, and waits until they have converged.
+// startAll starts all speakers, and waits until they have converged.
 func (w *world) startAll() {
 	for _, n := range w.names {
 		w.start(n)
@@ -372,7 +371,7 @@ func (w *world) startAll() {
 	w.converge("start")
 }
 
-// answering lists who answers for the address of the Service.
+// answering lists the nodes that answer for the Service's IP.
 func (w *world) answering() (nodes []model.NodeName) {
 	for _, n := range w.names {
 		if node := w.alive[n]; node != nil && len(node.answers.Interfaces(vip)) > 0 {
@@ -382,8 +381,7 @@ func (w *world) answering() (nodes []model.NodeName) {
 	return nodes
 }
 
-// converge waits until the speakers have reported all that has happened, and compares
-// what their objects say with what is so. Then nobody may write any more.
+// converge waits until the status objects match the actual state, and then checks that writes have stopped.
 func (w *world) converge(what string) {
 	w.t.Helper()
 	time.Sleep(10 * time.Second)
@@ -396,7 +394,7 @@ func (w *world) converge(what string) {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 	if writes := w.written(); writes != "" {
-		w.t.Fatalf("%s: nothing happens, and somebody writes:\n%s", what, writes)
+		w.t.Fatalf("%s: unexpected writes in a steady state:\n%s", what, writes)
 	}
 }
 
@@ -409,7 +407,7 @@ func (w *world) written() string {
 	return out
 }
 
-// expected is what the objects of the living speakers are to say.
+// expected returns the status that the running speakers should report.
 func (w *world) expected() []string {
 	var out []string
 	for n, node := range w.alive {
@@ -440,7 +438,7 @@ func (w *world) expected() []string {
 	return out
 }
 
-// reported is what the objects of the living speakers say.
+// reported returns the status that the running speakers have reported.
 func (w *world) reported() []string {
 	w.api.mu.Lock()
 	defer w.api.mu.Unlock()

@@ -62,7 +62,7 @@ func TestSelector(t *testing.T) {
 }
 
 // The type must read and write what metav1.LabelSelector does: manifests are written for that one.
-func TestLabelSelectorIsWrittenAsKubernetesDoes(t *testing.T) {
+func TestLabelSelectorEncodingMatchesMetaV1(t *testing.T) {
 	t.Parallel()
 	ours := v1beta1.LabelSelector{
 		MatchLabels: map[string]string{"a": "b"},

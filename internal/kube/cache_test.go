@@ -167,8 +167,7 @@ func TestUnselectedKind(t *testing.T) {
 	})
 }
 
-// TestSameVersion: after the API server was down, a new list has all objects again. Nobody looks into those that are
-// not new.
+// TestSameVersion checks that a relist does not reprocess objects whose version is unchanged.
 func TestSameVersion(t *testing.T) {
 	t.Parallel()
 	noCopy := &struct {
@@ -207,7 +206,7 @@ func TestHeartbeatsCauseNoReconcile(t *testing.T) {
 	})
 }
 
-// TestConditionsCauseNoPlan: of what the controller says on a Service, only the last owner concerns a speaker.
+// TestConditionsCauseNoPlan checks that speakers ignore changes to Service conditions, except for the last owner.
 func TestConditionsCauseNoPlan(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

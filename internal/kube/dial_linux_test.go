@@ -30,8 +30,8 @@ func silence(t *testing.T, c syscall.Conn) {
 	}
 }
 
-// TestDialNoticesSilence: a connection ends when the other host is dead, and not when only its component is slow.
-func TestDialNoticesSilence(t *testing.T) {
+// TestDialDetectsDeadPeer: a connection ends when the other host is dead, and not when only its component is slow.
+func TestDialDetectsDeadPeer(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, request string

@@ -122,7 +122,7 @@ func TestWriterRecordsIPChanges(t *testing.T) {
 	}
 	f.Apply(t.Context(), []status.Write{write("pool")})
 	if m.requests != 1 {
-		t.Error("a write of the journal for nothing")
+		t.Error("unnecessary journal write")
 	}
 	if got := inFlight(f.Writer); got != nil {
 		t.Errorf("in flight after all have been answered: %v", got)
@@ -134,7 +134,7 @@ func TestWriterRecordsIPChanges(t *testing.T) {
 	}
 }
 
-func TestWriterWithoutAJournalGivesNothing(t *testing.T) {
+func TestWriterAssignsNoIPWithoutJournal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := &fakeMap{}
@@ -169,9 +169,8 @@ func TestWriterWithoutAJournalGivesNothing(t *testing.T) {
 	})
 }
 
-// TestWriterCannotRemember: without writes that change IPs, the journal only remembers. If it cannot, nobody has to
-// hurry, and the log says so.
-func TestWriterCannotRemember(t *testing.T) {
+// TestWriterCannotPersistFormerIPs checks that a journal failure is logged, but not urgent, if no write changes an IP.
+func TestWriterCannotPersistFormerIPs(t *testing.T) {
 	t.Parallel()
 	m := &fakeMap{}
 	f := leader(t, &fakeAPI{}, m)
@@ -236,9 +235,9 @@ func TestResolveInFlight(t *testing.T) {
 	}
 }
 
-// TestRefusedAfterALostAnswer: nobody knows what becomes of the first write, and the second one to the same version of
-// the Service is refused, which says nothing about the first.
-func TestRefusedAfterALostAnswer(t *testing.T) {
+// TestRefusedAfterLostResponse checks that a write with an unknown outcome stays in flight when a second write to the
+// same version is refused.
+func TestRefusedAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := leader(t, &fakeAPI{}, &fakeMap{})

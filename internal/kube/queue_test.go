@@ -102,7 +102,7 @@ func TestQueueDebounces(t *testing.T) {
 	})
 }
 
-func TestQueueFirstEventAtOnceThenBounded(t *testing.T) {
+func TestQueueThrottlesAfterFirstEvent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{}, kube.Pace{Interval: 40 * ms}, 1500*ms, func(l latest.Signal) {
@@ -119,8 +119,9 @@ func TestQueueFirstEventAtOnceThenBounded(t *testing.T) {
 	})
 }
 
-// TestQueueRests: calls that take long leave time to others, and the first event after a rest waits for nothing.
-func TestQueueRests(t *testing.T) {
+// TestQueuePausesAfterSlowReconcile checks that a slow reconcile is followed by a pause, and that the first event after
+// an idle period is not delayed.
+func TestQueuePausesAfterSlowReconcile(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		takes time.Duration
@@ -149,7 +150,7 @@ func TestQueueRests(t *testing.T) {
 	}
 }
 
-func TestQueueEventDuringCallLeadsToOneMore(t *testing.T) {
+func TestQueueEventDuringReconcileRequeues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{takes: 200 * ms}, kube.Pace{Interval: 40 * ms}, time.Second, func(l latest.Signal) {
@@ -178,7 +179,7 @@ func TestQueueResyncs(t *testing.T) {
 	})
 }
 
-func TestQueueAgain(t *testing.T) {
+func TestQueueRequeues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{again: time.Second}, kube.Pace{}, 2500*ms, func(latest.Signal) {})
@@ -224,7 +225,7 @@ func TestQueueEventDoesNotWaitForBackOff(t *testing.T) {
 	})
 }
 
-func TestQueueLooksOftenWhileCachesAreNotSynced(t *testing.T) {
+func TestQueuePollsUntilCachesSync(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := &recorder{err: &kube.NotSyncedError{Missing: []string{"IPAddressPool.metallb.io"}}}

@@ -37,8 +37,8 @@ func quiet(annotations map[string]string) metav1.ObjectMeta {
 	return m
 }
 
-// Of the annotations of other load balancers, those stay that Herald reads. Sharing needs the selector.
-func TestStripServiceOfOthers(t *testing.T) {
+// Annotations of other load balancers are kept only if Herald reads them. Sharing needs the selector.
+func TestStripServiceWithForeignAnnotations(t *testing.T) {
 	t.Parallel()
 	want := &corev1.Service{
 		ObjectMeta: quiet(map[string]string{
@@ -123,7 +123,7 @@ func TestStripService(t *testing.T) {
 	}
 }
 
-func TestStripOthers(t *testing.T) {
+func TestStripOtherKinds(t *testing.T) {
 	t.Parallel()
 	node := "n1"
 	yes := true
@@ -256,7 +256,7 @@ func TestStripKeepsOwner(t *testing.T) {
 }
 
 // Some clusters make a namespace every few seconds, and none of these concerns a speaker.
-func TestSpeakerKnowsOneNamespace(t *testing.T) {
+func TestSpeakerCachesOneNamespace(t *testing.T) {
 	t.Parallel()
 	for obj, kind := range speakerSelection() {
 		if _, isNamespace := obj.(*corev1.Namespace); !isNamespace {

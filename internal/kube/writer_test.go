@@ -152,7 +152,7 @@ func write(name string) status.Write {
 
 var conflict = apierrors.NewConflict(schema.GroupResource{Resource: "pools"}, "x", errors.New("changed"))
 
-func TestWriterWritesInParallelAndBounded(t *testing.T) {
+func TestWriterConcurrencyIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{takes: 10 * time.Millisecond})
@@ -178,7 +178,7 @@ func TestWriterWritesInParallelAndBounded(t *testing.T) {
 	})
 }
 
-func TestWriterConflictIsNoFailure(t *testing.T) {
+func TestWriterConflictIsNotAFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{})
@@ -244,8 +244,8 @@ func TestRetryOfRefusedWrites(t *testing.T) {
 	}
 }
 
-// TestWriterComesBackSoon: after the API server was unavailable for an hour, nobody waits minutes for a report.
-func TestWriterComesBackSoon(t *testing.T) {
+// TestWriterRecoversQuicklyAfterOutage checks that writes resume promptly after an API server outage of an hour.
+func TestWriterRecoversQuicklyAfterOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{})
@@ -314,8 +314,8 @@ func TestWriterCreates(t *testing.T) {
 	})
 }
 
-// TestWriterCreatesComplete: an object that shows its status when it is created needs no second request.
-func TestWriterCreatesComplete(t *testing.T) {
+// TestWriterCreatesWithStatus: an object that shows its status when it is created needs no second request.
+func TestWriterCreatesWithStatus(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -377,7 +377,7 @@ func TestWriterRevokesWithoutWaiting(t *testing.T) {
 	})
 }
 
-// The owner of a Service cannot keep an IP by letting the write fail that replaces it.
+// A Service's owner cannot keep an IP by making the write that replaces it fail.
 func TestWriterTriesFallback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -396,7 +396,7 @@ func TestWriterTriesFallback(t *testing.T) {
 }
 
 // Somebody else writes the object now and then, or all the time.
-func TestWriterTriesAgainBeforeFallback(t *testing.T) {
+func TestWriterRetriesBeforeFallback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(
@@ -422,8 +422,8 @@ func TestWriterTriesAgainBeforeFallback(t *testing.T) {
 	})
 }
 
-// Another controller reverts each write at once.
-func TestWriterBacksOffFromRival(t *testing.T) {
+// Another controller reverts each write immediately.
+func TestWriterBacksOffFromCompetingController(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{})

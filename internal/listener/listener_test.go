@@ -65,8 +65,8 @@ func dial(t *testing.T, from, to string) net.Conn {
 	return c
 }
 
-// talks reports whether the connection is alive.
-func talks(t *testing.T, c net.Conn) bool {
+// isAlive reports whether the connection is alive.
+func isAlive(t *testing.T, c net.Conn) bool {
 	t.Helper()
 	_ = c.SetDeadline(time.Now().Add(waitLimit))
 	if _, err := c.Write([]byte("?")); err != nil {
@@ -77,30 +77,30 @@ func talks(t *testing.T, c net.Conn) bool {
 	return err == nil
 }
 
-// Whoever opens many connections loses them, and nobody else does.
+// A client that opens too many connections loses its own, not those of others.
 func TestGreedyClient(t *testing.T) {
 	t.Parallel()
 	const limit = 10
 	address := echo(t, limit)
 	before := dial(t, "127.0.0.2", address)
-	if !talks(t, before) {
+	if !isAlive(t, before) {
 		t.Fatal("the first connection does not work")
 	}
 	var greedy []net.Conn
 	for range 10 * limit {
 		c := dial(t, "127.0.0.3", address)
-		if !talks(t, c) {
+		if !isAlive(t, c) {
 			t.Fatal("a new connection of the greedy client does not work")
 		}
 		greedy = append(greedy, c)
 	}
 	after := dial(t, "127.0.0.4", address)
-	if !talks(t, before) || !talks(t, after) {
+	if !isAlive(t, before) || !isAlive(t, after) {
 		t.Error("another client lost its connection")
 	}
 	alive := 0
 	for i, c := range greedy {
-		if talks(t, c) {
+		if isAlive(t, c) {
 			alive++
 		} else if alive > 0 {
 			t.Errorf("connection %d ended before an older one", i)
@@ -146,23 +146,23 @@ func TestCloseWhileConnectionEnds(t *testing.T) {
 	}
 }
 
-// A host with many addresses opens a connection from each, and asks nothing.
+// A host with many IPs opens a connection from each, and sends no request.
 func TestSilentClients(t *testing.T) {
 	t.Parallel()
 	address := echo(t, 16)
 	prometheus := dial(t, "127.0.0.2", address)
-	if !talks(t, prometheus) {
+	if !isAlive(t, prometheus) {
 		t.Fatal("the first connection does not work")
 	}
 	for i := range 40 {
 		dial(t, fmt.Sprint("127.0.1.", 1+i), address)
 	}
-	if !talks(t, dial(t, "127.0.0.3", address)) || !talks(t, prometheus) {
-		t.Error("a client that asks has lost its connection")
+	if !isAlive(t, dial(t, "127.0.0.3", address)) || !isAlive(t, prometheus) {
+		t.Error("an active client lost its connection")
 	}
 }
 
-func TestWhoGoes(t *testing.T) {
+func TestEvictionOrder(t *testing.T) {
 	t.Parallel()
 	type client struct {
 		host            byte

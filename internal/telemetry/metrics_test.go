@@ -85,7 +85,7 @@ func TestAllBGPMetrics(t *testing.T) {
 	sessions = nil
 	served()
 	if len(got) > 0 {
-		t.Errorf("of a peer that is gone there is still %v", got)
+		t.Errorf("a deleted peer still has %v", got)
 	}
 }
 

@@ -73,9 +73,9 @@ func heapMB() int {
 	return int(m.HeapInuse+m.StackInuse) >> 20
 }
 
-// TestAttack: clients open thousands of connections, and send nothing, or ask for the largest page and do not read it.
-// Memory stays bounded, and others get their answers.
-func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
+// TestConnectionFlood: clients open thousands of connections, and send nothing, or ask for the largest page and do not
+// read it. Memory stays bounded, and others get their answers.
+func TestConnectionFlood(t *testing.T) { //nolint:paralleltest // it measures memory
 	if runtime.GOOS != "linux" {
 		t.Skip("SKIPPED, the clients need the loopback addresses 127.0.0.2 and 127.0.0.66")
 	}
@@ -153,8 +153,8 @@ func TestLibraryServerHasNoLimit(t *testing.T) {
 	}
 }
 
-// TestTurns: however many pages one client has asked for, another client waits for one of them.
-func TestTurns(t *testing.T) {
+// TestClientsAreServedFairly checks that a client waits for only one of another client's queued requests.
+func TestClientsAreServedFairly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		made := make(chan string)

@@ -32,7 +32,7 @@ func get(t *testing.T, m *telemetry.Metrics, p *telemetry.PlanPage, path string)
 	return w.Code, w.Body.String()
 }
 
-func TestPlanPageForTheHostOnly(t *testing.T) {
+func TestPlanPageIsLocalOnly(t *testing.T) {
 	t.Parallel()
 	m := telemetry.NewControllerMetrics(nil)
 	p := &telemetry.PlanPage{}
@@ -53,7 +53,7 @@ func TestPlanPageForTheHostOnly(t *testing.T) {
 	}
 }
 
-func TestPoolsGoAway(t *testing.T) {
+func TestDeletedPoolMetricsAreRemoved(t *testing.T) {
 	t.Parallel()
 	m := telemetry.NewControllerMetrics(nil)
 	m.Pools.Set([]ipam.Usage{{Name: "b"}, {Name: "a"}})
@@ -105,7 +105,7 @@ func TestL2Counters(t *testing.T) {
 	}
 }
 
-func TestRound(t *testing.T) {
+func TestReconcileMetrics(t *testing.T) {
 	t.Parallel()
 	behind := false
 	m := telemetry.NewControllerMetrics(func() bool { return behind })

@@ -123,8 +123,8 @@ func TestRestoresRoutingRule(t *testing.T) {
 	}
 }
 
-// TestFight: restores slow down, and the status says why.
-func TestFight(t *testing.T) {
+// TestRepeatedRestoresBackOff: restores slow down, and the status says why.
+func TestRepeatedRestoresBackOff(t *testing.T) {
 	t.Parallel()
 	ns, r := withGateway(t)
 	netns.Eventually(t, func() error {
@@ -190,7 +190,8 @@ func TestUnsupported(t *testing.T) {
 		rules := ns.NFT(t, "list ruleset")
 		for feature, sign := range signs {
 			if strings.Contains(rules, sign) == (feature == missing) {
-				t.Errorf("without %s, it is wrong whether there are rules for %s:\n%s", missing, feature, rules)
+				t.Errorf("without %s, the rules for %s are unexpectedly present or missing:\n%s",
+					missing, feature, rules)
 			}
 		}
 	}

@@ -369,7 +369,7 @@ func TestLateDuplicateIsNotReturned(t *testing.T) {
 	})
 }
 
-// TestFloodSparesForwardedConnections: they lose no packet, also if the rules are renewed meanwhile.
+// TestFloodSparesForwardedConnections: they lose no packet, even if the rules are renewed meanwhile.
 func TestFloodSparesForwardedConnections(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *rack) {
@@ -421,8 +421,8 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// TestRewriteLetsNothingPass: a single unknown packet that gets past the rules is reset, and with it its connection.
-func TestRewriteLetsNothingPass(t *testing.T) {
+// TestRewriteIsAtomic: a single unknown packet that gets past the rules is reset, and with it its connection.
+func TestRewriteIsAtomic(t *testing.T) {
 	t.Parallel()
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs: one replaces the rules while the other handles a packet")

@@ -178,7 +178,7 @@ func TestReportsOnlyWhatTheServerGrants(t *testing.T) {
 	})
 }
 
-func TestAsksAgainIfAnotherNodeReportsAnotherIP(t *testing.T) {
+func TestRequestsAgainWhenNodesDisagree(t *testing.T) {
 	t.Parallel()
 	withRig(t, func(r *rig) {
 		lease := granted(time.Now())
@@ -195,7 +195,7 @@ func TestAsksAgainIfAnotherNodeReportsAnotherIP(t *testing.T) {
 	})
 }
 
-func TestRenewsAtOnceOnAConflict(t *testing.T) {
+func TestRenewsImmediatelyOnConflict(t *testing.T) {
 	t.Parallel()
 	for _, client := range clients("n1", "n2") {
 		withRig(t, func(r *rig) {
@@ -241,7 +241,7 @@ func TestStatusIsNotUpdated(t *testing.T) {
 }
 
 // Thirty renewals at a dead server delay neither a renewal at another server nor a new lease.
-func TestDeadServerStarvesNobody(t *testing.T) {
+func TestDeadServerDoesNotBlockOtherLeases(t *testing.T) {
 	t.Parallel()
 	for want, isRenewal := range map[string]bool{leasedIP: true, "new": false} {
 		withRig(t, func(r *rig) {

@@ -32,11 +32,11 @@ type pair struct {
 	network fake.Network
 	nodes   map[model.NodeName]*testNode
 
-	mu    sync.Mutex // guards story
-	story []string
+	mu     sync.Mutex // guards story
+	events []string
 }
 
-// testNode is an Engine, and its responder and gossip, which write the story.
+// testNode is an Engine with a fake responder and gossip, which record events.
 type testNode struct {
 	*fake.Responder
 	*fake.Member
@@ -48,7 +48,7 @@ type testNode struct {
 	pods    fakePodPorts
 }
 
-// fakePodPorts writes the ports to probe into the story of a node.
+// fakePodPorts records the ports to probe as events of a node.
 type fakePodPorts struct {
 	node   *testNode
 	failed chan netip.AddrPort
@@ -61,8 +61,8 @@ func (f fakePodPorts) Failed() <-chan netip.AddrPort { return f.failed }
 func (n *testNode) write(what string) {
 	n.pair.mu.Lock()
 	defer n.pair.mu.Unlock()
-	if line := string(n.name) + " " + what; !slices.Contains(n.pair.story, line) {
-		n.pair.story = append(n.pair.story, line)
+	if line := string(n.name) + " " + what; !slices.Contains(n.pair.events, line) {
+		n.pair.events = append(n.pair.events, line)
 	}
 }
 
@@ -108,10 +108,10 @@ func (p *pair) expect(t *testing.T, d time.Duration, want ...string) {
 	synctest.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if diff := cmp.Diff(want, p.story); diff != "" {
+	if diff := cmp.Diff(want, p.events); diff != "" {
 		t.Fatalf("(-want +got):\n%s", diff)
 	}
-	p.story = nil
+	p.events = nil
 }
 
 func candidates(names ...model.NodeName) (out []announce.Candidate) {
@@ -289,11 +289,11 @@ func TestTerminatingPodRefuses(t *testing.T) {
 	}
 }
 
-// forget removes a line from the story.
+// forget removes a recorded event.
 func (p *pair) forget(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.story = slices.DeleteFunc(p.story, func(l string) bool { return l == line })
+	p.events = slices.DeleteFunc(p.events, func(l string) bool { return l == line })
 }
 
 func TestTerminatingPodWithoutTCPPorts(t *testing.T) {

@@ -43,8 +43,8 @@ func planOf(endpoints ...model.NodeName) report.Plan {
 	return report.Plan{Snapshot: s, Plan: &plan}
 }
 
-// TestAnswers: the status that a node reports for a Service, for each state of its VIP.
-func TestAnswers(t *testing.T) {
+// TestL2Status: the status that a node reports for a Service, for each state of its VIP.
+func TestL2Status(t *testing.T) {
 	t.Parallel()
 	var (
 		otherHost = l2.MAC{2, 0, 0, 0, 0, 9}
@@ -114,9 +114,9 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestOnBehalfOfOthers: a Service without endpoints is not announced, though its address is answered for because of
-// another one.
-func TestOnBehalfOfOthers(t *testing.T) {
+// TestSharedIPWithoutEndpoints: a Service without endpoints is not announced, though its address is answered for
+// because of another one.
+func TestSharedIPWithoutEndpoints(t *testing.T) {
 	t.Parallel()
 	n := &report.Node{
 		Status: election.Status{Synced: true},

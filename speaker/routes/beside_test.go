@@ -16,10 +16,10 @@ import (
 	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// TestRoutersBeside: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker does it
-// no harm, and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the first, a
-// router prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
-func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
+// TestRoutersWithFRROnNode: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker
+// does it no harm, and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the
+// first, a router prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
+func TestRoutersWithFRROnNode(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
 	node := netns.Host(t)
 	far := netns.New(t)
 	netns.Veth(t, node, "beside0", far, "eth0")

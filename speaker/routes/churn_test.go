@@ -42,23 +42,22 @@ var (
 // churnNode is the node whose speaker TestRoutersChurn runs.
 const churnNode = model.NodeName("n1")
 
-// side is what TestRoutersChurn runs: the BGP side of a speaker, from objects to
-// sockets. Only the API server is missing.
-type side struct {
+// bgpStack is the BGP code of a speaker, from objects to sockets, without an API server.
+type bgpStack struct {
 	routes  *Routes
 	objects *objects
 	names   atomic.Pointer[[]string] // of the Secrets that peers name
 }
 
-// runSide runs it until the end of the test.
-func runSide(t *testing.T, o *objects) *side {
+// runBGPStack runs a bgpStack until the test ends.
+func runBGPStack(t *testing.T, o *objects) *bgpStack {
 	t.Helper()
 	return runSideWithHoldDown(t, o, bgp.DefaultHoldDown)
 }
 
-func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *side {
+func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *bgpStack {
 	t.Helper()
-	s := &side{objects: o}
+	s := &bgpStack{objects: o}
 	s.routes = New(Config{
 		Node: churnNode, ConflictHoldDown: holdDown,
 		ReadSecret: func(_ context.Context, name string) (*corev1.Secret, error) {
@@ -93,7 +92,7 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *side
 
 // plan does what a reconcile of the speaker does, and waits until the router has
 // taken it: each event is to count.
-func (s *side) plan() {
+func (s *bgpStack) plan() {
 	snap, _ := snapshot.Build(s.objects.read(), snapshot.Options{Namespace: churnNamespace})
 	names := secretsOf(&snap)
 	s.names.Store(&names)
@@ -104,7 +103,7 @@ func (s *side) plan() {
 	}
 }
 
-func (s *side) state(peer string) bgp.SessionState {
+func (s *bgpStack) state(peer string) bgp.SessionState {
 	for _, st := range s.routes.sessions.State() {
 		if st.Peer == peer {
 			return st
@@ -113,14 +112,14 @@ func (s *side) state(peer string) bgp.SessionState {
 	return bgp.SessionState{}
 }
 
-func (s *side) awaitUp(t *testing.T, peer string) {
+func (s *bgpStack) awaitUp(t *testing.T, peer string) {
 	t.Helper()
 	router.Await(t, "session with "+peer, func() bool { return s.state(peer).State == bgp.Established })
 }
 
 // churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a
 // password, and a third one that lets anybody in.
-func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *easyRouter) {
+func churnRouters(t *testing.T) (f *router.FRR, b *router.Daemon, other *permissiveRouter) {
 	t.Helper()
 	node := netns.Host(t)
 	var far [2]*netns.NS
@@ -146,22 +145,22 @@ protocol device {}
 protocol bfd { interface "eth0" { interval 300 ms; multiplier 10; }; }
 protocol bgp node { local as 64600; neighbor 10.0.91.1 as 64512; password "of-bird"; bfd on; ipv4 { import all; export none; }; }
 `)
-	return f, b, newEasyRouter(t)
+	return f, b, newPermissiveRouter(t)
 }
 
-// easyRouter accepts whoever comes, without a password.
-type easyRouter struct {
+// permissiveRouter accepts any session, without a password.
+type permissiveRouter struct {
 	at       netip.AddrPort
 	accepted atomic.Int64
 }
 
-func newEasyRouter(t *testing.T) *easyRouter {
+func newPermissiveRouter(t *testing.T) *permissiveRouter {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:11790") // the namespace is the test's; a BGPPeer has no port above 16384
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &easyRouter{at: l.Addr().(*net.TCPAddr).AddrPort()}
+	e := &permissiveRouter{at: l.Addr().(*net.TCPAddr).AddrPort()}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -171,14 +170,14 @@ func newEasyRouter(t *testing.T) *easyRouter {
 				return
 			}
 			e.accepted.Add(1)
-			go serveEasily(c)
+			go acceptSession(c)
 		}
 	}()
 	t.Cleanup(func() { _ = l.Close(); <-done })
 	return e
 }
 
-func serveEasily(c net.Conn) {
+func acceptSession(c net.Conn) {
 	defer func() { _ = c.Close() }()
 	marker := strings.Repeat("\xff", 16)
 	// OPEN of AS 64600, hold time 90, then KEEPALIVE.
@@ -208,7 +207,7 @@ func prefixesIn(text string) []string {
 func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host busy, others measure time
 	f, b, other := churnRouters(t)
 	o := newObjects(other.at)
-	s := runSide(t, o)
+	s := runBGPStack(t, o)
 	s.plan()
 	for _, peer := range []string{"bird", "frr", "other-a"} {
 		s.awaitUp(t, peer)
@@ -249,7 +248,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 	updates := s.state("frr").Sent[bgp.TypeUpdate] - before["frr"].Sent[bgp.TypeUpdate]
 	t.Logf("events: %v, UPDATEs to FRR: %d, connections of others: %d", counts, updates, other.accepted.Load()-others)
 	if updates < uint64(*churn)/50 {
-		t.Errorf("%d events made %d UPDATEs: the routers notice too little", *churn, updates)
+		t.Errorf("insufficient coverage: %d events caused only %d UPDATEs", *churn, updates)
 	}
 	o.announceMost()
 	s.plan()
@@ -260,7 +259,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host
 }
 
 // checkRouters: the routers have what is desired, and lost no session.
-func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.Daemon, before map[string]bgp.SessionState) {
+func (s *bgpStack) checkRouters(t *testing.T, f *router.FRR, b *router.Daemon, before map[string]bgp.SessionState) {
 	t.Helper()
 	s.checkRoutes(t, "frr", func() string { return f.Show("show bgp ipv4 unicast") })
 	s.checkRoutes(t, "bird", func() string { return b.Show("show", "route", "protocol", "node") })
@@ -278,7 +277,7 @@ func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.Daemon, befor
 	}
 }
 
-func (s *side) checkRoutes(t *testing.T, peer string, view func() string) {
+func (s *bgpStack) checkRoutes(t *testing.T, peer string, view func() string) {
 	t.Helper()
 	var want, got []string
 	deadline := time.Now().Add(netns.Timeout)

@@ -31,11 +31,11 @@ type fakeBFD struct {
 	state   []bfd.Status
 }
 
-func (f *fakeBFD) Run(ctx context.Context, tell func(bfd.Event)) error {
+func (f *fakeBFD) Run(ctx context.Context, notify func(bfd.Event)) error {
 	for {
 		select {
 		case e := <-f.events:
-			tell(e)
+			notify(e)
 		case <-ctx.Done():
 			return nil
 		}
@@ -54,7 +54,7 @@ func (f *fakeBFD) State() []bfd.Status {
 	return f.state
 }
 
-func (f *fakeBFD) told() []bfd.Session {
+func (f *fakeBFD) configured() []bfd.Session {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.desired

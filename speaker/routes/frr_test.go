@@ -16,9 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// TestRoutersBFD: the first session is not lost when BFD comes up, a cut cable
-// is noticed by BFD and healed, and BFD that the router's operator shuts down
-// takes nothing along.
+// TestRoutersBFD checks that the first session survives BFD coming up, that BFD detects a cable cut and recovers, and
+// that an administrative BFD shutdown does not affect BGP.
 func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
 	node := netns.Host(t)
 	far := netns.New(t)
@@ -40,7 +39,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	o.profiles["fast"] = &v1beta1.BFDProfile{ObjectMeta: churnMeta("fast"), Spec: v1beta1.BFDProfileSpec{
 		TransmitInterval: of(int32(100)), ReceiveInterval: of(int32(100)), DetectMultiplier: of(int32(20)),
 	}}
-	s := runSide(t, o)
+	s := runBGPStack(t, o)
 	s.plan()
 	bfdUp := func(what string) {
 		t.Helper()
@@ -61,7 +60,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	firstStays("BFD comes up")
 
 	far.Down(t, "eth0")
-	// Far below the hold time; how far is for the bench to say.
+	// Well below the hold time. The benchmarks measure the exact delay.
 	router.Await(t, "the cut cable is noticed", func() bool { return s.state("frr").State != bgp.Established })
 	far.Up(t, "eth0")
 	s.awaitUp(t, "frr")

@@ -17,9 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// TestRoutersPasswords: a rotated Secret counts without a restart, a wrong one is the
-// peer's reason, and without the Secret nobody tries without a password, not
-// even with a router that would not mind.
+// TestRoutersPasswords checks that a rotated Secret applies without a restart, and that a wrong password is reported.
+// If the Secret is missing, the speaker must not connect without a password, even to a router that would accept that.
 func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers have the names of another test's
 	node := netns.Host(t)
 	far := netns.New(t)
@@ -37,36 +36,36 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
  neighbor 10.0.94.1 password first
 `,
 	)
-	easy := newEasyRouter(t)
+	permissive := newPermissiveRouter(t)
 
-	o := newObjects(easy.at)
+	o := newObjects(permissive.at)
 	clear(o.peers)
 	o.peers["frr"] = churnPeer("frr", "10.0.94.254", 179)
-	o.peers["easy"] = churnPeer("easy", easy.at.Addr().String(), easy.at.Port())
+	o.peers["easy"] = churnPeer("easy", permissive.at.Addr().String(), permissive.at.Port())
 	for _, name := range []string{"frr", "easy"} {
 		o.peers[name].Spec.PasswordSecret = v1beta1.SecretReference{Name: "shared"}
 	}
-	s := runSide(t, o)
+	s := runBGPStack(t, o)
 	expect := func(what, peer string, check func(bgp.SessionState) bool) {
 		t.Helper()
 		router.Await(t, what, func() bool { return check(s.state(peer)) })
 	}
-	says := func(text string) func(bgp.SessionState) bool {
+	hasError := func(text string) func(bgp.SessionState) bool {
 		return func(st bgp.SessionState) bool {
 			return st.State != bgp.Established && strings.Contains(st.LastError, text)
 		}
 	}
 	s.plan()
-	expect("no Secret", "easy", says(`the password Secret "shared" does not exist`))
+	expect("no Secret", "easy", hasError(`the password Secret "shared" does not exist`))
 	time.Sleep(700 * time.Millisecond) // more than the first wait between attempts
-	if n := easy.accepted.Load(); n != 0 {
+	if n := permissive.accepted.Load(); n != 0 {
 		t.Fatalf("%d connections without the desired password", n)
 	}
 
 	o.setSecret("shared", "first")
 	s.awaitUp(t, "frr")
 	o.setSecret("shared", "second") // before the router
-	expect("the router has another one", "frr", says("MD5 mismatch suspected"))
+	expect("the router has another one", "frr", hasError("MD5 mismatch suspected"))
 	f.Configure("router bgp 64600\n neighbor 10.0.94.1 password second\n")
 	s.awaitUp(t, "frr")
 

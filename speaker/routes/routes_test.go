@@ -127,8 +127,9 @@ func bgpService(name, address string) model.Service {
 	}
 }
 
-// TestReaddress: sessions look for their next hops when the addresses of the node change, and not for each new Pod.
-func TestReaddress(t *testing.T) {
+// TestNodeAddressChange: sessions look for their next hops when the addresses of the node change, and not for each new
+// Pod.
+func TestNodeAddressChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nic := func(name, address string) netlink.Interface {
@@ -160,7 +161,7 @@ func TestReaddress(t *testing.T) {
 	})
 }
 
-// TestRouter: a plan is carried out at once, and the end is announced, except to routers that keep the routes.
+// TestRouter: a plan is carried out immediately, and the end is announced, except to routers that keep the routes.
 func TestRouter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -255,7 +256,7 @@ func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 	})
 }
 
-// TestRouterWithoutPeers ends at once.
+// TestRouterWithoutPeers ends immediately.
 func TestRouterWithoutPeers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -292,8 +293,8 @@ func TestNoBFD(t *testing.T) {
 			go func() { done <- r.Run(ctx) }()
 			r.Set(s, nil)
 			synctest.Wait()
-			if got := len(failures.told()) == 0; got != off {
-				t.Errorf("NoBFD %t: BFD sessions %v", off, failures.told())
+			if got := len(failures.configured()) == 0; got != off {
+				t.Errorf("NoBFD %t: BFD sessions %v", off, failures.configured())
 			}
 			cancel()
 			if err := <-done; err != nil {
@@ -336,10 +337,10 @@ func TestBFDProblem(t *testing.T) {
 	})
 }
 
-// refused are sessions with routers that refuse all connections.
-type refused struct{ fakeSessions }
+// refusedSessions are sessions with routers that refuse all connections.
+type refusedSessions struct{ fakeSessions }
 
-func (f *refused) State() []bgp.SessionState {
+func (f *refusedSessions) State() []bgp.SessionState {
 	out := f.fakeSessions.State()
 	for i := range out {
 		out[i].State = bgp.Active
@@ -353,14 +354,14 @@ func TestBFDStarts(t *testing.T) {
 	t.Parallel()
 	for after, sessions := range map[time.Duration]func() bgpSessions{
 		time.Second:   func() bgpSessions { return &fakeSessions{begun: time.Now()} },
-		strictRefusal: func() bgpSessions { return &refused{fakeSessions{begun: time.Now()}} },
+		strictRefusal: func() bgpSessions { return &refusedSessions{fakeSessions{begun: time.Now()}} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			failures := &fakeBFD{events: make(chan bfd.Event)}
 			cfg := testConfig()
-			toldAt := new(atomic.Int64)
+			configuredAt := new(atomic.Int64)
 			begun := time.Now()
-			cfg.Changed = func() { toldAt.Store(int64(time.Since(begun))) }
+			cfg.Changed = func() { configuredAt.Store(int64(time.Since(begun))) }
 			r := assemble(cfg, sessions(), failures)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
@@ -372,12 +373,13 @@ func TestBFDStarts(t *testing.T) {
 			time.Sleep(after - time.Millisecond)
 			for _, held := range []bool{true, false} {
 				synctest.Wait()
-				if len(failures.told()) != 1 || failures.told()[0].AdminDown != held {
-					t.Errorf("at about %v: BFD sessions %+v, want one, held down: %t", after, failures.told(), held)
+				if len(failures.configured()) != 1 || failures.configured()[0].AdminDown != held {
+					t.Errorf("at about %v: BFD sessions %+v, want one, held down: %t",
+						after, failures.configured(), held)
 				}
 				time.Sleep(time.Millisecond)
 			}
-			if got := time.Duration(toldAt.Load()); got != after {
+			if got := time.Duration(configuredAt.Load()); got != after {
 				t.Errorf("the last change was told after %v, want %v", got, after)
 			}
 			cancel()
@@ -410,7 +412,7 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		r.Set(s, nil)
 		for _, multihop := range []bool{true, false} {
 			synctest.Wait()
-			if told := failures.told(); len(told) != 1 || told[0].Key.Multihop != multihop {
+			if told := failures.configured(); len(told) != 1 || told[0].Key.Multihop != multihop {
 				t.Errorf("with %v: BFD sessions %+v, want one, multihop: %t", address.Load(), told, multihop)
 			}
 			address.Store(netip.MustParsePrefix("192.0.2.1/24"))

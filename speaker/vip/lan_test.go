@@ -263,7 +263,7 @@ func (m *host) await(what string, check func(*controlplane.Status) bool) {
 	})
 }
 
-func (m *host) complains(text string) {
+func (m *host) awaitProblem(text string) {
 	m.t.Helper()
 	m.await("a problem with "+text, func(s *controlplane.Status) bool { return strings.Contains(s.Problem(), text) })
 }

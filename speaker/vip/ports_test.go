@@ -240,8 +240,9 @@ func TestNoSecondOwner(t *testing.T) {
 	}
 }
 
-// TestRestoresAtOnce: the restoration does not wait for a timer. With one, each round would take kernelSyncInterval.
-func TestRestoresAtOnce(t *testing.T) {
+// TestRestoresImmediately: the restoration does not wait for a timer. With one, each round would take
+// kernelSyncInterval.
+func TestRestoresImmediately(t *testing.T) {
 	t.Parallel()
 	first, _, _ := pair(newLAN(t))
 	first.awaitKernel()

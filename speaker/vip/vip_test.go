@@ -40,8 +40,8 @@ func pair(l *lan) (first, second, client *host) {
 	return first, second, client
 }
 
-// knows waits until a node has received reports of so many connections.
-func (m *host) knows(clients int) {
+// awaitConnections waits until a node has received reports of so many connections.
+func (m *host) awaitConnections(clients int) {
 	m.t.Helper()
 	m.await("aware of the clients", func(s *controlplane.Status) bool { return s.Standby >= clients })
 }
@@ -52,7 +52,7 @@ func TestNodeDies(t *testing.T) {
 	pod := second.pod(first)
 	reaches(first, first, first.pod(second))
 	watches := reaches(first, client, second, pod)
-	second.knows(3 + 2 + 5) // also the two that pair has left open
+	second.awaitConnections(3 + 2 + 5) // also the two that pair has left open
 	first.lan.ns.Down(t, first.name)
 	expectReset(t, watches)
 	reaches(second, client, second, pod)
@@ -63,7 +63,7 @@ func TestNodeHangs(t *testing.T) {
 	first, second, client := pair(newLAN(t))
 	pod := second.pod(first)
 	watches := reaches(first, client, second, pod)
-	second.knows(2 + 5) // also the two that pair has left open
+	second.awaitConnections(2 + 5) // also the two that pair has left open
 	thaw := first.freeze()
 	expectReset(t, watches)
 	reaches(second, client, second, pod)
@@ -156,7 +156,7 @@ func TestBridge(t *testing.T) {
 	reaches(owner, guest)
 }
 
-func TestMistakes(t *testing.T) {
+func TestMisconfiguration(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t)
 	all := l.hosts(11, 12, 13, 101)
@@ -173,11 +173,11 @@ func TestMistakes(t *testing.T) {
 	cfg := l.cfg
 	cfg.KeyFile = filepath.Join(t.TempDir(), "late")
 	node.start(cfg)
-	node.complains("read the key")
+	node.awaitProblem("read the key")
 	if err := os.Link(l.cfg.KeyFile, cfg.KeyFile); err != nil {
 		t.Fatal(err)
 	}
-	node.complains("another host (" + keepalived.ns.Link(t, "eth0").Attrs().HardwareAddr.String())
+	node.awaitProblem("another host (" + keepalived.ns.Link(t, "eth0").Attrs().HardwareAddr.String())
 	reaches(keepalived, client, node)
 	for _, a := range addresses {
 		keepalived.ns.DelAddr(t, "eth0", netip.PrefixFrom(a, a.BitLen()))
@@ -186,7 +186,7 @@ func TestMistakes(t *testing.T) {
 
 	cfg.KeyFile = l.key("wrong")
 	foreign.start(cfg)
-	foreign.complains("with a different key")
+	foreign.awaitProblem("with a different key")
 	reaches(node, client, foreign)
 	node.await(
 		"undisturbed",
@@ -244,7 +244,7 @@ func TestFollow(t *testing.T) {
 			}
 			return controlplane.Status{Addresses: addresses, Nodes: []controlplane.Node{{Serving: true}}}, nil
 		}
-		var story []string
+		var events []string
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_ = follow(ctx, query, func(s *controlplane.Status) {
@@ -252,15 +252,15 @@ func TestFollow(t *testing.T) {
 			if s != nil && slices.Equal(s.Addresses, addresses) {
 				what = map[bool]string{true: "serves", false: s.Problem()}[s.Nodes[0].Serving]
 			}
-			story = append(story, time.Since(begun).String()+" "+what)
+			events = append(events, time.Since(begun).String()+" "+what)
 		})
 		want := []string{
 			"2s serves",
 			"1m15s speaker vip has stopped on this node: check its Pod or systemd unit",
 			"11m0s nothing",
 		}
-		if !slices.Equal(want, story) {
-			t.Errorf("got %q, want %q", story, want)
+		if !slices.Equal(want, events) {
+			t.Errorf("got %q, want %q", events, want)
 		}
 	})
 }

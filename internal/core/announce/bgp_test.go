@@ -13,8 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// TestExplainBGP: why a node does not announce a Service with BGP, one thing
-// after the other.
+// TestExplainBGP covers each reason why a node does not advertise a Service over BGP.
 func TestExplainBGP(t *testing.T) {
 	t.Parallel()
 	s := model.Snapshot{
@@ -56,9 +55,9 @@ func TestExplainBGP(t *testing.T) {
 	}
 }
 
-// TestChangedSharer: who has changed keeps nobody from being announced by BGP, and is not
-// announced in another way than the others, but goes on if they have no endpoints.
-func TestChangedSharer(t *testing.T) {
+// TestEditedServiceOnSharedIP checks that editing a Service on a shared IP neither blocks nor changes the BGP
+// advertisement for the others. The edited Service is still advertised if they have no endpoints.
+func TestEditedServiceOnSharedIP(t *testing.T) {
 	t.Parallel()
 	service := func(name, digest string, labels map[string]string) model.Service {
 		return model.Service{

@@ -17,9 +17,9 @@ import (
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		health announce.Health
-		want   reason.Code
-		says   string
+		health   announce.Health
+		want     reason.Code
+		wantText string
 	}{
 		{announce.Health{Unanswered: []health.Port{{}}, ConntrackFull: true}, "", ""},
 		{announce.Health{ForwardingOff: []string{"ip_forward"}}, reason.ForwardingOff, "set ip_forward=1"},
@@ -27,8 +27,8 @@ func TestFaults(t *testing.T) {
 	} {
 		reports := &announce.Reports{Speakers: speakers("a:", "b:")}
 		reports.Speakers["a"].Health = tt.health
-		if fault := reports.Faults()["a"]; fault.Code != tt.want || !strings.Contains(fault.Text, tt.says) {
-			t.Errorf("the node has %v, want %q with %q", fault, tt.want, tt.says)
+		if fault := reports.Faults()["a"]; fault.Code != tt.want || !strings.Contains(fault.Text, tt.wantText) {
+			t.Errorf("the node has %v, want %q with %q", fault, tt.want, tt.wantText)
 		}
 	}
 	if why := announce.Recovered("a"); why.Code != reason.NodeHealthy || !why.Good() {

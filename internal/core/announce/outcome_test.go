@@ -35,7 +35,7 @@ func speakers(lines ...string) map[model.NodeName]*announce.Speaker {
 	return out
 }
 
-func TestDead(t *testing.T) {
+func TestDeadNodes(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -104,7 +104,7 @@ func routedBy(node model.NodeName) announce.Announcer {
 	return announce.Announcer{Protocol: announce.ProtocolBGP, Node: node}
 }
 
-// checkTextAgrees checks that people read the same in the text of an Outcome as the controller records.
+// checkTextAgrees checks that the message of an Outcome matches the state that the controller records.
 func checkTextAgrees(t *testing.T, out announce.Outcome) {
 	t.Helper()
 	var want announce.Announcer
@@ -135,9 +135,9 @@ func TestOutcome(t *testing.T) {
 	l2 := func(node string, second int64) announce.Report {
 		return announce.Report{Node: model.NodeName(node), At: time.Unix(second, 0)}
 	}
-	trouble := l2("a", 1)
-	trouble.Problem = reason.New(reason.AddressConflict, "another host is using it")
-	silent := trouble
+	failing := l2("a", 1)
+	failing.Problem = reason.New(reason.AddressConflict, "another host is using it")
+	silent := failing
 	silent.Suppressed = true
 	found := silent
 	found.Problem.Text = announce.NodeText("b")
@@ -245,7 +245,7 @@ func TestOutcome(t *testing.T) {
 				`their speakers cannot reach each other`,
 			false,
 		},
-		{"and each takes the other for an unknown peer", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
+		{"and each takes the other for an unknown peer", nil, split, []announce.Report{failing, l2("b", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
 		{
 			"a partition, and one of them cannot answer",
@@ -291,7 +291,7 @@ func TestOutcome(t *testing.T) {
 			"the report of a node was replaced",
 			nil,
 			connected,
-			[]announce.Report{trouble, l2("a", 2)},
+			[]announce.Report{failing, l2("a", 2)},
 			none,
 			`Announcing: announcing from node "a" with protocol "layer2"`,
 			true,
@@ -300,7 +300,7 @@ func TestOutcome(t *testing.T) {
 			"the owner has a problem",
 			nil,
 			connected,
-			[]announce.Report{trouble},
+			[]announce.Report{failing},
 			none,
 			`AddressConflict: another host is using it`,
 			true,
@@ -469,7 +469,7 @@ func TestUnknownPeerEndsLastOwner(t *testing.T) {
 	}
 }
 
-// TestOutcomeBGP: who announces a Service follows from the plan and the sessions.
+// TestOutcomeBGP checks that the advertising node is derived from the plan and the sessions.
 func TestOutcomeBGP(t *testing.T) {
 	t.Parallel()
 	const (
@@ -620,10 +620,11 @@ func TestOutcomeBGP(t *testing.T) {
 		Speakers: speakers("a!:"),
 		Sessions: map[model.NodeName]announce.Sessions{"a": up},
 	})
-	for said, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker, routedBy("a"): reason.Announcing} {
-		if got := isolated.Outcome(key.Whole(), said).Reason; got.Code != want {
+	for previous, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker,
+		routedBy("a"): reason.Announcing} {
+		if got := isolated.Outcome(key.Whole(), previous).Reason; got.Code != want {
 			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s",
-				said, got, want)
+				previous, got, want)
 		}
 	}
 }
@@ -649,8 +650,8 @@ func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerR
 	}
 }
 
-// TestIdle: why a candidate does not answer, also if its addresses are limited to different interfaces.
-func TestIdle(t *testing.T) {
+// TestIdleCandidate: why a candidate does not answer, even if its addresses are limited to different interfaces.
+func TestIdleCandidate(t *testing.T) {
 	t.Parallel()
 	four := netip.MustParseAddr("192.0.2.1")
 	six := netip.MustParseAddr("2001:db8::1")
@@ -688,7 +689,7 @@ func TestIdle(t *testing.T) {
 	}
 }
 
-// TestManyIdleNodes: a sentence names five nodes at most.
+// TestManyIdleNodes checks that a message names at most five nodes.
 func TestManyIdleNodes(t *testing.T) {
 	t.Parallel()
 	r, key := outcomes(func(s *model.Snapshot) {
@@ -703,8 +704,8 @@ func TestManyIdleNodes(t *testing.T) {
 	}
 }
 
-// TestVerdictAsksFewNodes: thousands of Services may have no candidate among thousands of nodes.
-func TestVerdictAsksFewNodes(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
+// TestVerdictCostIsBounded: thousands of Services may have no candidate among thousands of nodes.
+func TestVerdictCostIsBounded(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
 	s := benchCluster(1, 1000)
 	for i := range s.Nodes {
 		s.Nodes[i].Excluded = true

@@ -22,8 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the plans in testdata")
 
-// TestPlan runs the cases in testdata: a small cluster in words, and the plan
-// that is made of it.
+// TestPlan runs the golden tests in testdata. Each describes a small cluster and its expected plan.
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txtar")

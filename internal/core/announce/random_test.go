@@ -16,8 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRandom compares plans of random clusters with a second implementation
-// that asks the questions of the contract one by one.
+// TestRandom compares the plans for random clusters with a naive reference implementation.
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
@@ -34,7 +33,7 @@ func TestRandom(t *testing.T) {
 		if diff := cmp.Diff(got, render(s, &again)); diff != "" {
 			t.Fatalf("seed %d/%d: two plans of one snapshot differ:\n%s", seed, i, diff)
 		}
-		if diff := cmp.Diff(dumbPlan(dumbSplit(s)), candidatesOf(&r)); diff != "" {
+		if diff := cmp.Diff(referencePlan(referenceSplit(s)), candidatesOf(&r)); diff != "" {
 			t.Fatalf("seed %d/%d: candidates (-want +got):\n%s", seed, i, diff)
 		}
 		for _, svc := range s.Services {
@@ -45,8 +44,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// checkReasons asserts that whoever is not announced, or may not announce, has
-// a reason, and nobody else.
+// checkReasons checks that exactly the unannounced Services and ineligible nodes have a reason.
 func checkReasons(t *testing.T, s *model.Snapshot, r *announce.Result, part model.Part) {
 	t.Helper()
 	g, ok := r.Group(part)
@@ -78,8 +76,8 @@ func candidatesOf(r *announce.Result) map[netip.Addr]string {
 	return out
 }
 
-// dumbSplit replaces each Service that has several IPs of one family by one Service for each IP.
-func dumbSplit(s *model.Snapshot) *model.Snapshot {
+// referenceSplit replaces each Service that has several IPs of one family by one Service for each IP.
+func referenceSplit(s *model.Snapshot) *model.Snapshot {
 	split := *s
 	split.Services = nil
 	for _, svc := range s.Services {
@@ -95,7 +93,7 @@ func dumbSplit(s *model.Snapshot) *model.Snapshot {
 	return &split
 }
 
-func dumbPlan(s *model.Snapshot) map[netip.Addr]string {
+func referencePlan(s *model.Snapshot) map[netip.Addr]string {
 	out := map[netip.Addr]string{}
 	for i := range s.Services {
 		for _, ip := range s.Services[i].Assigned {
@@ -105,16 +103,16 @@ func dumbPlan(s *model.Snapshot) map[netip.Addr]string {
 			out[ip] = ""
 			group := closure(s, ip)
 			for n := range s.Nodes {
-				out[ip] += dumbCandidate(s, &s.Nodes[n], group)
+				out[ip] += referenceCandidate(s, &s.Nodes[n], group)
 			}
 		}
 	}
 	return out
 }
 
-// dumbServes reports whether the node serves the oldest Service with policy Local that has endpoints, or, without such,
-// whether any does.
-func dumbServes(s *model.Snapshot, node *model.Node, group []*model.Service) bool {
+// referenceServes reports whether the node serves the oldest Service with policy Local that has endpoints, or, without
+// such, whether any does.
+func referenceServes(s *model.Snapshot, node *model.Node, group []*model.Service) bool {
 	anywhere := false
 	for i := range s.Services { // the oldest first
 		svc := &s.Services[i]
@@ -158,7 +156,7 @@ func closure(s *model.Snapshot, ip netip.Addr) []*model.Service {
 	return group
 }
 
-func dumbAds(s *model.Snapshot, svc *model.Service, ip netip.Addr) []*model.L2Advertisement {
+func referenceAds(s *model.Snapshot, svc *model.Service, ip netip.Addr) []*model.L2Advertisement {
 	var out []*model.L2Advertisement
 	for i := range s.L2Advertisements {
 		ad := &s.L2Advertisements[i]
@@ -180,18 +178,20 @@ func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {
 	return &s.Services[i]
 }
 
-func covered(s *model.Snapshot, ip netip.Addr) bool { return len(dumbAds(s, oldest(s, ip), ip)) > 0 }
+func covered(s *model.Snapshot, ip netip.Addr) bool {
+	return len(referenceAds(s, oldest(s, ip), ip)) > 0
+}
 
-// dumbSelecting returns the advertisements that select the node, for all covered IPs of a group. It reports false if
-// none selects it for one of the IPs.
-func dumbSelecting(s *model.Snapshot, node *model.Node, group []*model.Service) ([]*model.L2Advertisement, bool) {
+// referenceSelecting returns the advertisements that select the node, for all covered IPs of a group. It reports false
+// if none selects it for one of the IPs.
+func referenceSelecting(s *model.Snapshot, node *model.Node, group []*model.Service) ([]*model.L2Advertisement, bool) {
 	var all []*model.L2Advertisement
 	for _, svc := range group {
 		for _, ip := range svc.Assigned {
 			if !covered(s, ip) {
 				continue
 			}
-			ads := slices.DeleteFunc(dumbAds(s, oldest(s, ip), ip), func(ad *model.L2Advertisement) bool {
+			ads := slices.DeleteFunc(referenceAds(s, oldest(s, ip), ip), func(ad *model.L2Advertisement) bool {
 				return !ad.SelectsNode(node.Labels)
 			})
 			if len(ads) == 0 {
@@ -203,12 +203,12 @@ func dumbSelecting(s *model.Snapshot, node *model.Node, group []*model.Service) 
 	return all, true
 }
 
-func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
+func referenceCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
 	outOfService := node.NetworkUnavailable || node.Excluded || node.Drained
-	if outOfService || !dumbServes(s, node, group) {
+	if outOfService || !referenceServes(s, node, group) {
 		return ""
 	}
-	ads, selected := dumbSelecting(s, node, group)
+	ads, selected := referenceSelecting(s, node, group)
 	if !selected {
 		return ""
 	}
@@ -361,9 +361,9 @@ func BenchmarkPlan10k(b *testing.B) {
 	}
 }
 
-// BenchmarkUnusual: 10,000 Services with the addresses of 1,000 pools, and 10,000 that share one address. Neither may
+// BenchmarkWorstCase: 10,000 Services with the addresses of 1,000 pools, and 10,000 that share one address. Neither may
 // cost much more than BenchmarkPlan10k.
-func BenchmarkUnusual(b *testing.B) {
+func BenchmarkWorstCase(b *testing.B) {
 	pools := benchCluster(10_000, 10)
 	sharers := benchCluster(10_000, 10)
 	pools.Pools = nil

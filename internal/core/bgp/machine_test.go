@@ -66,7 +66,7 @@ func up(t *testing.T, cfg bgp.Config, o bgp.Open, routes ...bgp.Route) (*bgp.Mac
 	return m, m.Ready().Send
 }
 
-func TestMachineComesUp(t *testing.T) {
+func TestMachineEstablishes(t *testing.T) {
 	t.Parallel()
 	m := bgp.NewMachine(config(), begin)
 	want := []bgp.Message{bgp.Open{AS: 64512, Hold: 90 * time.Second, RouterID: addr("192.0.2.1"), V4: true}}
@@ -87,12 +87,12 @@ func TestMachineComesUp(t *testing.T) {
 		t.Errorf("after KEEPALIVE in %s (-want +got):\n%s", m.State(), diff)
 	}
 	if got := m.Ready(); len(got.Send) != 0 || got.End != nil {
-		t.Errorf("nothing changed, but there is %+v to do", got)
+		t.Errorf("unexpected output without a change: %+v", got)
 	}
 }
 
-// TestMachineTimers: a KEEPALIVE every third of the hold time that was agreed
-// on, and the end when the router is silent for all of it.
+// TestMachineTimers checks that a KEEPALIVE is sent every third of the negotiated hold time, and that the session
+// closes when the hold timer expires.
 func TestMachineTimers(t *testing.T) {
 	t.Parallel()
 	m, _ := up(t, config(), peerOpen())
@@ -145,12 +145,12 @@ func TestMachineWithoutHoldTime(t *testing.T) {
 	}
 	m.Tick(begin.Add(1000 * time.Hour))
 	if r := m.Ready(); len(r.Send) != 0 || r.End != nil {
-		t.Errorf("there is %+v to do", r)
+		t.Errorf("unexpected output: %+v", r)
 	}
 }
 
-// TestMachineRefuses is about OPEN messages that cannot lead to a session.
-func TestMachineRefuses(t *testing.T) {
+// TestMachineRejectsOpen covers unacceptable OPEN messages.
+func TestMachineRejectsOpen(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name    string
@@ -205,7 +205,7 @@ func TestMachineRefuses(t *testing.T) {
 	}
 }
 
-// TestMachineStates is about messages that do not belong where they come.
+// TestMachineStates covers messages that are unexpected in the current state.
 func TestMachineStates(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -236,8 +236,8 @@ func TestMachineStates(t *testing.T) {
 	}
 }
 
-// TestMachineEnds: in each state, a NOTIFICATION and an expired hold timer end the connection.
-func TestMachineEnds(t *testing.T) {
+// TestMachineClosesConnection: in each state, a NOTIFICATION and an expired hold timer end the connection.
+func TestMachineClosesConnection(t *testing.T) {
 	t.Parallel()
 	for _, s := range []bgp.State{bgp.OpenSent, bgp.OpenConfirm, bgp.Established} {
 		m := inState(t, s)
@@ -296,9 +296,8 @@ func nextHopsIn(messages []bgp.Message) (v4, v6, linkLocal string) {
 	return v4, v6, linkLocal
 }
 
-// TestRefresh: the family is repeated, and what was gone meanwhile is withdrawn
-// all the same.
-func TestRefresh(t *testing.T) {
+// TestRouteRefresh checks that the family is readvertised, and that pending withdrawals are still sent.
+func TestRouteRefresh(t *testing.T) {
 	t.Parallel()
 	cfg := config()
 	cfg.Key.V6 = true

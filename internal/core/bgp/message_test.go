@@ -30,7 +30,7 @@ func TestNextHopIsKept(t *testing.T) {
 	}
 }
 
-func TestLastingCauses(t *testing.T) {
+func TestPersistentCauses(t *testing.T) {
 	t.Parallel()
 	persistent := map[uint8]bool{subMaxPrefixes: true, subShutdown: true, subReset: false, subRejected: false}
 	for subcode, want := range persistent {

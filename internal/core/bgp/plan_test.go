@@ -314,8 +314,8 @@ func TestPlanSessions(t *testing.T) {
 	}
 }
 
-// TestPlanGone: a peer names what somebody has deleted. Its session goes on.
-func TestPlanGone(t *testing.T) {
+// TestPlanWithDeletedReference checks that a session survives the deletion of its BFDProfile or Secret.
+func TestPlanWithDeletedReference(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	s.Peers[0].BFDProfile = "fast"
@@ -359,7 +359,7 @@ func TestGracefulShutdown(t *testing.T) {
 	}
 }
 
-func TestPasswordIsNotShown(t *testing.T) {
+func TestPasswordIsRedacted(t *testing.T) {
 	t.Parallel()
 	s := bgp.Session{Key: bgp.Key{Endpoint: bgp.Endpoint{Password: "hunter2"}}}
 	b, err := json.Marshal(s)
@@ -374,19 +374,18 @@ func TestPasswordIsNotShown(t *testing.T) {
 	}
 }
 
-// TestPlanRandom compares with the dumbest way to say the same, and asks for
-// the same bytes twice.
+// TestPlanRandom compares random plans with a naive reference implementation, and checks that they are deterministic.
 func TestPlanRandom(t *testing.T) {
 	t.Parallel()
 	for range 2000 {
 		seed := rand.Uint64()
 		s := randomCluster(rand.New(rand.NewPCG(seed, 0)))
 		w := plan(&s)
-		if diff := cmp.Diff(dumb(&s), lines(w)); diff != "" {
-			t.Fatalf("seed %d (-dumb +plan):\n%s", seed, diff)
+		if diff := cmp.Diff(referenceRoutes(&s), lines(w)); diff != "" {
+			t.Fatalf("seed %d (-reference +plan):\n%s", seed, diff)
 		}
 		if diff := cmp.Diff(lines(plan(&s)), lines(w)); diff != "" {
-			t.Fatalf("seed %d: another plan the second time:\n%s", seed, diff)
+			t.Fatalf("seed %d: the plan is not deterministic:\n%s", seed, diff)
 		}
 	}
 }
@@ -442,8 +441,8 @@ func covers(s *model.Snapshot, a *model.BGPAdvertisement, v *model.Service) bool
 	return a.SelectsNode(s.Nodes[0].Labels) && a.SelectsService(v.Labels)
 }
 
-// dumb tries every peer, every possible prefix, every Service and address.
-func dumb(s *model.Snapshot) []string {
+// referenceRoutes tries every peer, every possible prefix, every Service and address.
+func referenceRoutes(s *model.Snapshot) []string {
 	var w bgp.Desired
 	for _, p := range s.Peers {
 		if len(p.NodeSelectors) > 0 && !model.MatchesAny(p.NodeSelectors, s.Nodes[0].Labels) {
@@ -462,7 +461,7 @@ func dumb(s *model.Snapshot) []string {
 		}
 		slices.SortFunc(all, netip.Prefix.Compare)
 		for _, prefix := range slices.Compact(all) {
-			if r, ok := dumbRoute(s, p.Name, prefix); ok {
+			if r, ok := referenceRoute(s, p.Name, prefix); ok {
 				session.Routes = append(session.Routes, r)
 			}
 		}
@@ -471,7 +470,7 @@ func dumb(s *model.Snapshot) []string {
 	return lines(w)
 }
 
-func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, bool) {
+func referenceRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, bool) {
 	found := false
 	communities := map[uint32]bool{}
 	weights := map[netip.Addr]int{}
@@ -484,7 +483,7 @@ func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, 
 		if bits != prefix.Bits() || (len(a.Peers) > 0 && !slices.Contains(a.Peers, peer)) {
 			continue
 		}
-		for _, source := range dumbSources(s, a, prefix) {
+		for _, source := range referenceSources(s, a, prefix) {
 			found = true
 			communities[a.Communities[0]] = true
 			weights[source.ip] = max(weights[source.ip], source.weight)
@@ -502,15 +501,15 @@ func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, 
 	return r, found
 }
 
-// dumbSource is an IP of a Service that causes a route, with the number of endpoints that count for its weight.
-type dumbSource struct {
+// referenceSource is an IP of a Service that causes a route, with the number of endpoints that count for its weight.
+type referenceSource struct {
 	ip     netip.Addr
 	weight int
 }
 
-// dumbSources returns the IPs within a prefix that an advertisement announces from this node.
-func dumbSources(s *model.Snapshot, a *model.BGPAdvertisement, prefix netip.Prefix) []dumbSource {
-	var sources []dumbSource
+// referenceSources returns the IPs within a prefix that an advertisement announces from this node.
+func referenceSources(s *model.Snapshot, a *model.BGPAdvertisement, prefix netip.Prefix) []referenceSource {
+	var sources []referenceSource
 	for i := range s.Services {
 		v := &s.Services[i]
 		here, anywhere := countEndpoints(v)
@@ -523,7 +522,7 @@ func dumbSources(s *model.Snapshot, a *model.BGPAdvertisement, prefix netip.Pref
 		}
 		for _, ip := range v.Assigned {
 			if prefix.Contains(ip) && covers(s, a, oldest(s, ip)) && !onlyElsewhere(s, ip) {
-				sources = append(sources, dumbSource{ip: ip, weight: weight})
+				sources = append(sources, referenceSource{ip: ip, weight: weight})
 			}
 		}
 	}
@@ -557,9 +556,8 @@ func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {
 	return &s.Services[i]
 }
 
-// TestUncarried: an address of a family that no session carries is announced to
-// nobody.
-func TestUncarried(t *testing.T) {
+// TestFamilyWithoutSession checks that an IP is not advertised if no session carries its family.
+func TestFamilyWithoutSession(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	s.Services = []model.Service{service("a", "198.51.100.1", "2001:db8:ff::1")}

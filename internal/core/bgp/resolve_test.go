@@ -86,7 +86,7 @@ func TestGateways(t *testing.T) {
 	}
 }
 
-// TestKnownGateways: a Resolver goes on with the memory of another one, as far as the BGPPeer allows it.
+// TestKnownGateways checks that a Resolver inherits its predecessor's gateways, as far as the BGPPeer allows.
 func TestKnownGateways(t *testing.T) {
 	t.Parallel()
 	s := cluster()
@@ -147,7 +147,7 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 
 // However the older BGPPeer finds the router, the node does not connect twice from what may be one address. Nor does a
 // new speaker.
-func TestRivalsOfAGateway(t *testing.T) {
+func TestCompetingPeersForGateway(t *testing.T) {
 	t.Parallel()
 	const router = "10.0.1.1"
 	anywhere := model.Gateways{Within: append(subnets("0.0.0.0/0"), subnets("fe80::/10")...)}

@@ -34,7 +34,7 @@ type node struct {
 	announces   func(vip int) bool
 	connections int // to each VIP
 	subnet      int
-	// speakerDown and dead are seen by the others at once. A dead node is unreachable.
+	// speakerDown and dead are seen by the others immediately. A dead node is unreachable.
 	speakerDown, dead bool
 }
 
@@ -225,15 +225,15 @@ func TestJoinComesBeforeRoute(t *testing.T) {
 func TestStaysUntilLastConnection(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	leaver := c.nodes[2]
-	leaver.announces = none
+	leaving := c.nodes[2]
+	leaving.announces = none
 	c.expect(chain.MinStay-time.Second, 0, "[0 1 2] settled") // it has no connection yet, but routers may send some
-	leaver.connections = 1
+	leaving.connections = 1
 	c.expect(timeout/2, 0, "[0 1 2] settled")
-	leaver.connections = 0
+	leaving.connections = 0
 	c.expect(time.Second+tick, 0, "[0 1]")
-	if leaver.ready.Active || len(leaver.timedOut) > 0 {
-		t.Errorf("without connections: %+v, timed out: %v", leaver.ready, leaver.timedOut)
+	if leaving.ready.Active || len(leaving.timedOut) > 0 {
+		t.Errorf("without connections: %+v, timed out: %v", leaving.ready, leaving.timedOut)
 	}
 	// The rules of a node without a speaker may still lead to it. It forwards such packets, and resets none.
 	c.expect(lease-2*time.Second, 2, "[0 1 2]")
@@ -243,13 +243,13 @@ func TestStaysUntilLastConnection(t *testing.T) {
 func TestTimeout(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	leaver := c.nodes[0]
-	leaver.connections = 1
-	leaver.announces = none
+	leaving := c.nodes[0]
+	leaving.connections = 1
+	leaving.announces = none
 	c.expect(timeout, 1, "[0 1] settled")
 	c.expect(2*tick, 1, "[1]")
-	if !slices.Equal(leaver.timedOut, []netip.Addr{vip(0)}) {
-		t.Errorf("the timeout is reported for %v", leaver.timedOut)
+	if !slices.Equal(leaving.timedOut, []netip.Addr{vip(0)}) {
+		t.Errorf("the timeout is reported for %v", leaving.timedOut)
 	}
 }
 
@@ -257,20 +257,20 @@ func TestTimeout(t *testing.T) {
 func TestRestartAfterWithdrawal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	leaver := c.nodes[1]
-	leaver.connections = 1
-	leaver.announces = none
+	leaving := c.nodes[1]
+	leaving.connections = 1
+	leaving.announces = none
 	c.run(time.Second + tick)
-	c.start(leaver)
+	c.start(leaving)
 	c.expect(2*tick, 2, "[0 1 2]")
-	if leaver.last.Known {
+	if leaving.last.Known {
 		t.Error("the rules are replaced before the connections are counted")
 	}
 	c.expect(2*chain.MinStay, 2, "[0 1 2] settled")
 	c.expect(0, 1, "[0 1 2] settled")
 }
 
-func TestAdvertisementIsCreatedAgain(t *testing.T) {
+func TestRecreatedAdvertisement(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.nodes[0].connections = 1
@@ -312,14 +312,14 @@ func TestDeadNodeIsSkipped(t *testing.T) {
 	c.expect(tick, 2, "[0 2]")
 	c.expect(chain.SettleTime, 2, "[0 2] settled")
 	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[1].name) {
-		t.Error("the dead node is not monitored any more, so memberlist may take it for alive")
+		t.Error("the dead node is no longer monitored, so memberlist may consider it alive")
 	}
 	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[2].name) {
 		t.Error("the new next node is not monitored")
 	}
 }
 
-// TestAllSpeakersRestart: the first one to return does not take the connections of the others for lost.
+// TestAllSpeakersRestart checks that the first speaker to return does not treat the others' connections as lost.
 func TestAllSpeakersRestart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -332,7 +332,7 @@ func TestAllSpeakersRestart(t *testing.T) {
 	c.expect(time.Second, 1, "[0 1]")
 }
 
-func TestTooLong(t *testing.T) {
+func TestMaxChainLength(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, chain.MaxLength+1)
 	first := c.nodes[0]
@@ -343,7 +343,7 @@ func TestTooLong(t *testing.T) {
 	c.nodes[1].speakerDown = true
 	c.run(2 * time.Second)
 	if len(first.ready.TooLong) > 0 || first.ready.Longest != chain.MaxLength {
-		t.Errorf("with the most nodes: %+v", first.ready)
+		t.Errorf("with the maximum number of nodes: %+v", first.ready)
 	}
 }
 

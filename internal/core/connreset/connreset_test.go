@@ -63,8 +63,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestNoneIsLeftOut: ports are random, so some pages get more than their share.
-func TestNoneIsLeftOut(t *testing.T) {
+// TestPagesCoverAllConnections: ports are random, so some pages get more than their share.
+func TestPagesCoverAllConnections(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for n := 0; n <= 8192; n += 1 + n/50 {
@@ -82,7 +82,7 @@ func TestNoneIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestPageHasALimit(t *testing.T) {
+func TestPageSizeLimit(t *testing.T) {
 	t.Parallel()
 	for _, p := range paginate(make([]model.Connection, 100)) {
 		if len(p.Connections) > MaxPageSize {

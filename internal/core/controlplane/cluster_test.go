@@ -41,13 +41,13 @@ func routed() Config {
 	return c
 }
 
-// cluster is nodes with real machines, on a network that loses nothing.
+// cluster runs real state machines on a lossless network.
 type cluster struct {
 	t     *testing.T
 	cfg   Config
 	now   time.Time
 	nodes []*node
-	// takeovers counts how often a node has takeovers to serve that was not the last one to do so.
+	// takeovers counts how often the serving node has changed.
 	takeovers int
 	last      *node
 	// ownSessions means that the test gives the machines their sessions.

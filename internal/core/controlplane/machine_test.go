@@ -19,8 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestStays has all that must not move the VIP.
-func TestStays(t *testing.T) {
+// TestVIPDoesNotMove covers the events that must not move the VIP.
+func TestVIPDoesNotMove(t *testing.T) {
 	t.Parallel()
 	for name, happens := range map[string]func(c *cluster, owner *node, others []*node){
 		"etcd loses its quorum, and the owner notices first": func(c *cluster, owner *node, others []*node) {
@@ -110,7 +110,8 @@ func TestStays(t *testing.T) {
 	}
 }
 
-// restartWhileAll returns a case of TestStays: all API servers get a health, and then the owner's process restarts.
+// restartWhileAll returns a case of TestVIPDoesNotMove: all API servers get a health, and then the owner's process
+// restarts.
 func restartWhileAll(health Health) func(c *cluster, owner *node, others []*node) {
 	return func(c *cluster, owner *node, others []*node) {
 		others[0].health = health
@@ -124,7 +125,7 @@ func restartWhileAll(health Health) func(c *cluster, owner *node, others []*node
 	}
 }
 
-func TestMoves(t *testing.T) {
+func TestVIPMoves(t *testing.T) {
 	t.Parallel()
 	breakRules := func(n *node) { n.machine.SetKernel(KernelState{RulesErr: errors.New("no")}) }
 	for name, tc := range map[string]struct {
@@ -202,7 +203,7 @@ func TestCredentialsRollout(t *testing.T) {
 }
 
 // An API server that denies the health check is no reason to leave one that is not ready: it may be no better.
-func TestDeniedIsNotBetter(t *testing.T) {
+func TestDeniedHealthCheckDoesNotPreempt(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	owner, others := c.owner()
@@ -215,7 +216,7 @@ func TestDeniedIsNotBetter(t *testing.T) {
 	}
 }
 
-func TestOwnerEndsWhileItStarts(t *testing.T) {
+func TestOwnerStopsDuringStartup(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	before, _ := c.owner()
@@ -296,7 +297,7 @@ func TestTickles(t *testing.T) {
 			c.servers()[0].tickled = nil
 			c.run(connreset.SeriesDuration)
 			if c.servers()[0].tickled != nil {
-				t.Error("clients are tickled for ever")
+				t.Error("clients are tickled forever")
 			}
 		})
 	}
@@ -339,7 +340,7 @@ func TestTicklesOwnConnections(t *testing.T) {
 	owner.machine.SetKernel(KernelState{Connections: all})
 	c.run(connreset.SeriesDuration)
 	if owner.tickled != nil {
-		t.Error("clients are tickled for ever")
+		t.Error("clients are tickled forever")
 	}
 	for _, n := range c.nodes {
 		if standby := n.machine.Status().Standby; standby != 0 {
@@ -411,7 +412,7 @@ func TestForeignNodeWithoutServer(t *testing.T) {
 	}
 }
 
-// TestCandidates looks at what one node says of itself and of another one in its plan.
+// TestCandidates checks how a node ranks itself and a peer in its plan.
 func TestCandidates(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready)
@@ -447,11 +448,11 @@ func TestSpeakerReconnects(t *testing.T) {
 	}
 	c.run(2 * time.Second)
 	if len(n.work.BGP.Sessions) != 1 {
-		t.Error("the node waits for ever")
+		t.Error("the node waits forever")
 	}
 }
 
-func TestFirewallHidesTheEngine(t *testing.T) {
+func TestFirewallBlocksGossip(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	c.nodes[1].firewalled = true
@@ -469,7 +470,7 @@ func TestFirewallHidesTheEngine(t *testing.T) {
 	}
 }
 
-func TestFirewallHidesTheAPIServer(t *testing.T) {
+func TestFirewallBlocksAPIServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready, Responding)
 	c.run(2 * Window)
@@ -507,8 +508,8 @@ func TestLateAPIServerIsNotBlamedOnFirewall(t *testing.T) {
 	}
 }
 
-// TestOwnAddressIsGone: such a node reaches no other node, so it must stop by itself.
-func TestOwnAddressIsGone(t *testing.T) {
+// TestNodeLosesItsIP: such a node reaches no other node, so it must stop by itself.
+func TestNodeLosesItsIP(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	owner, _ := c.owner()
@@ -546,8 +547,8 @@ func TestHellosWaitForTheBond(t *testing.T) {
 	}
 }
 
-// TestSecondFamilyIsGone: when no node has IPv6 any more, IPv4 still follows the API servers.
-func TestSecondFamilyIsGone(t *testing.T) {
+// TestNodesLoseSecondFamily: when no node has IPv6 any more, IPv4 still follows the API servers.
+func TestNodesLoseSecondFamily(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
 	for _, n := range c.nodes {
@@ -626,7 +627,7 @@ func TestNoLocalRoutes(t *testing.T) {
 	}
 }
 
-// TestNoLocalRoutesAnywhere: if all nodes have the fault, the VIP comes to rest.
+// TestNoLocalRoutesAnywhere checks that the VIP stops moving if all nodes have the fault.
 func TestNoLocalRoutesAnywhere(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
@@ -800,7 +801,7 @@ func TestSharesSession(t *testing.T) {
 	}
 	run(restartTime, false)
 	if len(c.nodes[0].work.BGP.Sessions) != 1 {
-		t.Error("the session waits for ever for a speaker with graceful restart")
+		t.Error("the session waits forever for a speaker with graceful restart")
 	}
 	first := c.nodes[0]
 	first.machine.SetSpeakerSessions(

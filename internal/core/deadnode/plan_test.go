@@ -19,7 +19,7 @@ import (
 
 var now = time.Unix(1_800_000_000, 0)
 
-// cluster is a snapshot in words.
+// cluster is a compact description of a snapshot.
 type cluster struct {
 	// speakers: what each says, such as "a:x b:x x" (a and b cannot reach x). "x!" is a node that Kubernetes has lost.
 	// "a:x~" means that a also reports x as hung.
@@ -44,10 +44,10 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 	}
 	maps.Copy(s.History, c.history)
 	for _, word := range strings.Fields(c.speakers) {
-		name, says, _ := strings.Cut(word, ":")
+		name, report, _ := strings.Cut(word, ":")
 		node, lost := strings.CutSuffix(name, "!")
 		speaker := &announce.Speaker{Node: model.NodeName(node), KubeletLost: lost}
-		for _, n := range strings.FieldsFunc(says, func(r rune) bool { return r == ',' }) {
+		for _, n := range strings.FieldsFunc(report, func(r rune) bool { return r == ',' }) {
 			peer, hung := strings.CutSuffix(n, "~")
 			speaker.Unreachable = append(speaker.Unreachable, model.NodeName(peer))
 			if hung {
@@ -76,7 +76,7 @@ func pod(service, node string) deadnode.Pod {
 	return deadnode.Pod{Namespace: "default", Name: service + "-" + node, UID: service + node}
 }
 
-// plan runs the probes that Plan asks for, and returns the result in words.
+// plan runs the probes that Plan requests, and formats the result.
 func (c cluster) plan(t *testing.T) string {
 	t.Helper()
 	s := c.snapshot()
@@ -423,21 +423,22 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestMadeUpPods: a namespace that names 10,000 Pods on a dead node delays no other one, on that node or on another.
-func TestMadeUpPods(t *testing.T) {
+// TestForgedEndpoints: a namespace that names 10,000 Pods on a dead node delays no other one, on that node or on
+// another.
+func TestForgedEndpoints(t *testing.T) {
 	t.Parallel()
 	s := cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y"}.snapshot()
 	s.Reached = map[model.NodeName]bool{"a": true, "b": true, "c": true, "d": true, "x": false, "y": false}
-	evil := model.ServiceKey{Namespace: "a-first", Name: "evil"}
-	s.Served[evil] = true
-	s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "a"})
+	attacker := model.ServiceKey{Namespace: "a-first", Name: "evil"}
+	s.Served[attacker] = true
+	s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: attacker, Node: "a"})
 	for i := range 10_000 {
 		s.Endpoints = append(
 			s.Endpoints,
 			deadnode.Endpoint{
-				Service: evil,
+				Service: attacker,
 				Node:    "x",
-				Pod:     deadnode.Pod{Namespace: evil.Namespace, Name: strconv.Itoa(i)},
+				Pod:     deadnode.Pod{Namespace: attacker.Namespace, Name: strconv.Itoa(i)},
 			},
 		)
 	}

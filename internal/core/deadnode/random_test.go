@@ -61,7 +61,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// report makes the speaker of a node say what is true now.
+// report brings the report of a node's speaker up to date.
 func (w *world) report(node model.NodeName) {
 	s := &announce.Speaker{Node: node}
 	for _, n := range w.nodes {
@@ -72,8 +72,8 @@ func (w *world) report(node model.NodeName) {
 	w.reports[node] = s
 }
 
-// happen changes one thing, and lets some speakers report.
-func (w *world) happen() {
+// randomEvent changes one thing, and lets some speakers report.
+func (w *world) randomEvent() {
 	w.now = w.now.Add(time.Duration(w.rand.IntN(20)) * time.Second)
 	node := w.nodes[1+w.rand.IntN(len(w.nodes)-1)]
 	switch w.rand.IntN(5) {
@@ -119,8 +119,8 @@ func podOf(key model.ServiceKey, node model.NodeName) deadnode.Pod {
 	return deadnode.Pod{Namespace: key.Name, Name: string(node)}
 }
 
-// act is one reconcile of the controller.
-func (w *world) act() {
+// reconcile is one reconcile of the controller.
+func (w *world) reconcile() {
 	s := w.snapshot()
 	r := deadnode.Plan(s)
 	if len(r.Probe) > 0 {
@@ -151,7 +151,7 @@ func (w *world) act() {
 	w.check(r)
 }
 
-// check compares what is left with what no decision may lead to.
+// check verifies the safety invariants.
 func (w *world) check(r deadnode.Result) {
 	recent := 0
 	for _, at := range w.since {
@@ -184,8 +184,8 @@ func TestRandom(t *testing.T) {
 	for seed := range rounds {
 		w := newWorld(t, seed)
 		for range 60 {
-			w.happen()
-			w.act()
+			w.randomEvent()
+			w.reconcile()
 		}
 		marks += w.marks
 		if t.Failed() {
@@ -193,6 +193,6 @@ func TestRandom(t *testing.T) {
 		}
 	}
 	if marks < 500 && !testing.Short() {
-		t.Errorf("only %d Pods were marked in all: the test shows little", marks)
+		t.Errorf("insufficient coverage: only %d Pods were marked", marks)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// crowd is one machine among 1,000 nodes, with 10,000 VIPs. The other nodes only answer heartbeats and probes:
+// largeCluster is one machine among 1,000 nodes, with 10,000 VIPs. The other nodes only answer heartbeats and probes:
 // testing/sim has real ones, but needs 18 GB for them.
-type crowd struct {
+type largeCluster struct {
 	*Machine
 	plan     Plan
 	records  []replication.NodeRecord // of the other nodes
@@ -30,9 +30,9 @@ type crowd struct {
 	answered int           // the number of VIPs
 }
 
-func newCrowd() *crowd {
+func newLargeCluster() *largeCluster {
 	gateway := netip.MustParseAddr("10.0.255.254")
-	c := &crowd{
+	c := &largeCluster{
 		speakers: map[model.NodeName]bool{},
 		kernels:  map[netip.Addr]l2.MAC{gateway: {6}},
 		clock:    time.Unix(1_800_000_000, 0),
@@ -80,7 +80,7 @@ func newCrowd() *crowd {
 }
 
 // step gives the machine an input, and takes its work. The answers of other nodes are the next step.
-func (c *crowd) step(input func()) {
+func (c *largeCluster) step(input func()) {
 	began := time.Now()
 	c.Tick(c.clock)
 	input()
@@ -121,14 +121,14 @@ func (c *crowd) step(input func()) {
 }
 
 // run lets time pass. A step that leaves work for the next one counts as 10 ms: see maxWorkPerStep.
-func (c *crowd) run(d time.Duration) {
+func (c *largeCluster) run(d time.Duration) {
 	for end := c.clock.Add(d); c.clock.Before(end); c.step(func() {}) {
 		c.clock = c.clock.Add(max(c.Next().Sub(c.clock), 10*time.Millisecond))
 	}
 }
 
 // start gives the machine its plan, and sends it the records of some other nodes, all in one step.
-func (c *crowd) start(others []replication.NodeRecord) {
+func (c *largeCluster) start(others []replication.NodeRecord) {
 	c.step(func() { c.SetPlan(c.plan) })
 	c.step(func() {
 		for _, r := range others {
@@ -141,7 +141,7 @@ func (c *crowd) start(others []replication.NodeRecord) {
 }
 
 // own starts all speakers, and lets the others claim all VIPs in one step.
-func (c *crowd) own() {
+func (c *largeCluster) own() {
 	c.start(c.records)
 	c.step(func() {
 		for i, g := range c.plan.Groups {
@@ -160,7 +160,7 @@ func (c *crowd) own() {
 }
 
 // remove takes some nodes out of the cluster, which changes each group.
-func (c *crowd) remove(nodes []replication.NodeRecord) {
+func (c *largeCluster) remove(nodes []replication.NodeRecord) {
 	p := Plan{Groups: slices.Clone(c.plan.Groups), Nodes: c.plan.Nodes, Speakers: maps.Clone(c.plan.Speakers)}
 	for _, r := range nodes {
 		delete(p.Speakers, r.Node)
@@ -175,7 +175,7 @@ func (c *crowd) remove(nodes []replication.NodeRecord) {
 }
 
 // fail lets nodes fail. memberlist reports them after ten seconds.
-func (c *crowd) fail(nodes []replication.NodeRecord) {
+func (c *largeCluster) fail(nodes []replication.NodeRecord) {
 	for _, r := range nodes {
 		delete(c.speakers, r.Node)
 		delete(c.kernels, r.Interfaces[0].Addrs[0].Addr())
@@ -188,28 +188,28 @@ func (c *crowd) fail(nodes []replication.NodeRecord) {
 	})
 }
 
-// BenchmarkLongestStep reports the longest step of all stories as the time of an operation.
+// BenchmarkLongestStep reports the longest step of any scenario as the time per operation.
 func BenchmarkLongestStep(b *testing.B) {
 	var longest time.Duration
 	for b.Loop() {
-		for _, story := range []struct {
+		for _, scenario := range []struct {
 			name string
-			play func(*crowd)
+			play func(*largeCluster)
 		}{
-			{"no other speaker starts", func(c *crowd) { c.start(nil) }},
-			{"four others start", func(c *crowd) { c.start(c.records[:4]) }},
-			{"no VIP has an owner", func(c *crowd) { c.start(c.records) }},
-			{"half of the nodes leave the plan", func(c *crowd) { c.own(); c.remove(c.records[:500]) }},
-			{"half of the nodes fail", func(c *crowd) { c.own(); c.fail(c.records[:500]) }},
-			{"all but four others fail", func(c *crowd) { c.own(); c.fail(c.records[4:]) }},
+			{"no other speaker starts", func(c *largeCluster) { c.start(nil) }},
+			{"four others start", func(c *largeCluster) { c.start(c.records[:4]) }},
+			{"no VIP has an owner", func(c *largeCluster) { c.start(c.records) }},
+			{"half of the nodes leave the plan", func(c *largeCluster) { c.own(); c.remove(c.records[:500]) }},
+			{"half of the nodes fail", func(c *largeCluster) { c.own(); c.fail(c.records[:500]) }},
+			{"all but four others fail", func(c *largeCluster) { c.own(); c.fail(c.records[4:]) }},
 		} {
-			c := newCrowd()
-			story.play(c)
+			c := newLargeCluster()
+			scenario.play(c)
 			c.run(20 * time.Second)
 			if c.answered == 0 {
-				b.Errorf("%s: the node has taken no VIP", story.name)
+				b.Errorf("%s: the node has taken no VIP", scenario.name)
 			}
-			b.Logf("%s: longest step %v; the node answers for %d VIPs", story.name, c.longest, c.answered)
+			b.Logf("%s: longest step %v; the node answers for %d VIPs", scenario.name, c.longest, c.answered)
 			longest = max(longest, c.longest)
 		}
 	}

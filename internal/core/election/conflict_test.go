@@ -20,7 +20,7 @@ import (
 // It monitors nobody.
 func afterTakeover() (m *Machine, g *group, others []model.NodeName) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	m, p := oneOfForty(rng)
+	m, p := newMachineWithPeers(rng)
 	randomizeNodes(rng, m)
 	others = slices.DeleteFunc(slices.Clone(p.Nodes), func(n model.NodeName) bool { return n == m.cfg.Self })
 	for i, node := range others {
@@ -112,7 +112,7 @@ func TestStaleRecordMovesNothing(t *testing.T) {
 
 	backup := New(Config{Self: others[1]})
 	backup.Tick(owner.now)
-	_, plan := oneOfForty(rand.New(rand.NewPCG(1, 1)))
+	_, plan := newMachineWithPeers(rand.New(rand.NewPCG(1, 1)))
 	plan.Speakers = map[model.NodeName]netip.AddrPort{c.Owner: {}}
 	backup.SetPlan(plan)
 	backup.SetInterfaces([]Interface{})

@@ -16,8 +16,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// oneOfForty returns the machine of one of forty nodes with two scores, and its plan: a VIP in each of three subnets.
-func oneOfForty(rng *rand.Rand) (*Machine, Plan) {
+// newMachineWithPeers returns the machine of one of forty nodes with two scores, and its plan: a VIP in each of three
+// subnets.
+func newMachineWithPeers(rng *rand.Rand) (*Machine, Plan) {
 	p := Plan{Speakers: map[model.NodeName]netip.AddrPort{}}
 	var candidates []announce.Candidate
 	for i := range 40 {
@@ -70,7 +71,7 @@ func TestScope(t *testing.T) {
 	var outOfScope, all int
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		m, p := oneOfForty(rng)
+		m, p := newMachineWithPeers(rng)
 		for range 3 {
 			m.elector.reconcileDueGroups()
 			for _, g := range m.plan.groups {
@@ -105,7 +106,7 @@ func checkScope(t *testing.T, m *Machine, g *group) (outOfScope int) {
 // Services that come one by one must not have a ring of all nodes each.
 func TestRingsAreShared(t *testing.T) {
 	t.Parallel()
-	m, p := oneOfForty(rand.New(rand.NewPCG(1, 1)))
+	m, p := newMachineWithPeers(rand.New(rand.NewPCG(1, 1)))
 	fewer := p
 	fewer.Groups = p.Groups[1:]
 	m.SetPlan(fewer)

@@ -144,7 +144,7 @@ func TestBusyOutageStaysReported(t *testing.T) {
 	}
 }
 
-func TestWhatIsReported(t *testing.T) {
+func TestReportingCriteria(t *testing.T) {
 	t.Parallel()
 	failing := func(f *fixture) { f.load(time.Second, linuxRetries()) }
 	for _, tt := range []struct {

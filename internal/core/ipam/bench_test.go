@@ -82,17 +82,17 @@ func mixed(edit func(i int, svc *model.Service)) model.Snapshot {
 	}
 }
 
-// BenchmarkPlan10k plans 10,000 Services from nothing.
+// BenchmarkPlan10k plans 10,000 new Services.
 func BenchmarkPlan10k(b *testing.B) { plan(b, mixed(nil), tenThousand) }
 
-// BenchmarkConverged10k plans 10,000 Services that have all they want.
+// BenchmarkConverged10k plans 10,000 Services that already have their IPs.
 func BenchmarkConverged10k(b *testing.B) {
 	snap := mixed(nil)
 	plan(b, after(snap, ipam.Plan(snap)), tenThousand)
 }
 
-// BenchmarkHard10k plans 10,000 Services that make more work than others.
-func BenchmarkHard10k(b *testing.B) {
+// BenchmarkWorstCase10k plans 10,000 Services that are expensive to allocate.
+func BenchmarkWorstCase10k(b *testing.B) {
 	const n = tenThousand
 	dual := mixed(func(_ int, svc *model.Service) {
 		svc.Families = []model.Family{model.IPv4, model.IPv6}
@@ -180,7 +180,7 @@ func BenchmarkReserve10k(b *testing.B) {
 	b.Run("10000-remembered", func(b *testing.B) { plan(b, remembered, tenThousand) })
 }
 
-// BenchmarkFill65k fills a /16 from nothing.
+// BenchmarkFill65k fills an empty /16.
 func BenchmarkFill65k(b *testing.B) {
 	plan(b, model.Snapshot{Pools: genericPool("10.2.0.0/16"), Namespaces: namespaces(), Services: services(1<<16, nil)},
 		1<<16)

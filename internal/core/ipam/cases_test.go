@@ -97,7 +97,7 @@ func runCase(t *testing.T, file string, seen *codes) {
 		t.Fatal(err)
 	}
 	if strings.TrimSpace(string(archive.Comment)) == "" {
-		t.Error("the case has no sentence on top")
+		t.Error("the case has no description")
 	}
 	var c cluster
 	for i := 0; i < len(archive.Files); i += 2 {

@@ -10,11 +10,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestCostOfSize: a pool of any size costs what a /28 costs. The comparison is of
-// the quickest of many plans, so that a busy machine does not matter; whoever
-// goes through the addresses of a pool takes a thousand times as long for a /8,
-// and does not come back from a /64.
-func TestCostOfSize(t *testing.T) { //nolint:paralleltest // it counts allocations
+// TestCostIsIndependentOfPoolSize checks that any pool costs about as much as a /28. It compares the fastest of many
+// plans, to tolerate a busy machine. A planner that iterated over the IPs would be a thousand times slower for a /8,
+// and never finish a /64.
+func TestCostIsIndependentOfPoolSize(t *testing.T) { //nolint:paralleltest // it counts allocations
 	measure := func(family model.Family, addresses string) (allocs float64, quickest time.Duration) {
 		snap := model.Snapshot{
 			Pools:      genericPool(addresses),

@@ -10,9 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// occupant says who uses an address of the pool, unless that is a Service, or a node whose
-// address the pool lists by itself.
-func (d *dumb) occupant(p *model.Pool, a netip.Addr) (by model.Occupied, found bool) {
+// occupant returns the non-Service user of an IP, except for a node whose IP the pool lists individually.
+func (d *reference) occupant(p *model.Pool, a netip.Addr) (by model.Occupied, found bool) {
 	for _, o := range d.snap.Occupied {
 		if o.IP == a && !(o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})) {
 			return o, true
@@ -21,14 +20,13 @@ func (d *dumb) occupant(p *model.Pool, a netip.Addr) (by model.Occupied, found b
 	return model.Occupied{}, false
 }
 
-// addresses lists what the pool hands out by itself.
-func (d *dumb) addresses(p *model.Pool, f model.Family) []netip.Addr {
+// addresses lists the IPs that the pool assigns automatically.
+func (d *reference) addresses(p *model.Pool, f model.Family) []netip.Addr {
 	return slices.DeleteFunc(addresses(p, f), func(a netip.Addr) bool { _, found := d.occupant(p, a); return found })
 }
 
-// total counts the IPv4 addresses that the pool hands out by itself, and others of it that
-// Services have.
-func (d *dumb) total(p *model.Pool, r ipam.Result) int64 {
+// total counts the IPv4 addresses that the pool assigns automatically, plus any others that Services have from it.
+func (d *reference) total(p *model.Pool, r ipam.Result) int64 {
 	all := map[netip.Addr]bool{}
 	for _, a := range d.addresses(p, model.IPv4) {
 		all[a] = true
@@ -43,9 +41,9 @@ func (d *dumb) total(p *model.Pool, r ipam.Result) int64 {
 	return int64(len(all))
 }
 
-// grants returns the valid pool that hands out a to who asks for it.
-func (d *dumb) grants(a netip.Addr) *model.Pool {
-	p := d.container(a)
+// poolForRequest returns the valid pool that assigns a on request.
+func (d *reference) poolForRequest(a netip.Addr) *model.Pool {
+	p := d.containingPool(a)
 	if p == nil || !slices.Contains(addresses(p, model.FamilyOf(a)), a) {
 		return nil
 	}
@@ -55,17 +53,17 @@ func (d *dumb) grants(a netip.Addr) *model.Pool {
 	return p
 }
 
-// loses: s has an address of the pool, and cannot keep it because of who uses it.
-func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
+// loses reports whether s must give up an IP of the pool because of its occupant.
+func (d *reference) loses(p *model.Pool, s *referenceService, a netip.Addr) bool {
 	o, found := d.occupant(p, a)
 	return (found && o.Kind == model.APIAddress) || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
 		listedNode := o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})
-		return o.IP == a && listedNode && common(o.Ports, s.Ports)
+		return o.IP == a && listedNode && portsOverlap(o.Ports, s.Ports)
 	})
 }
 
-// ofOthers: no pool is for s, which has an address that no pool has.
-func (d *dumb) ofOthers(s *dumbService) bool {
+// hasForeignIP reports whether s matches no pool, and has an IP outside all pools.
+func (d *reference) hasForeignIP(s *referenceService) bool {
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
 		mayServe := p.Frozen && len(p.Ranges) > 0
@@ -79,19 +77,18 @@ func (d *dumb) ofOthers(s *dumbService) bool {
 	return len(s.Assigned) > 0 && len(s.AssignedPools) == 0 && !asks
 }
 
-// serves: the pool is for s, which uses no port that nodes need whose addresses it lists.
-func (d *dumb) serves(p *model.Pool, s *dumbService) bool {
+// serves reports whether the pool admits s, and s uses no port that is needed on the node IPs in the pool.
+func (d *reference) serves(p *model.Pool, s *referenceService) bool {
 	return d.admits(p, s) && !slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
-		return o.Node && slices.Contains(p.Ranges, model.Range{From: o.IP, To: o.IP}) && common(o.Ports, s.Ports)
+		return o.Node && slices.Contains(p.Ranges, model.Range{From: o.IP, To: o.IP}) && portsOverlap(o.Ports, s.Ports)
 	})
 }
 
-func common(a, b []model.Port) bool {
+func portsOverlap(a, b []model.Port) bool {
 	return slices.ContainsFunc(a, func(p model.Port) bool { return slices.Contains(b, p) })
 }
 
-// editOccupied lets others than Services use an address, or no longer. Some pools list one
-// of them by itself.
+// editOccupied adds or removes a non-Service user of an IP. Some pools list such an IP individually.
 func (w *world) editOccupied() {
 	a := w.four()
 	if w.IntN(3) == 0 {

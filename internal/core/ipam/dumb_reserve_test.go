@@ -10,20 +10,20 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// dumbReservation is a reservation of the dumb implementation.
-type dumbReservation struct {
+// referenceReservation is a reservation of the reference implementation.
+type referenceReservation struct {
 	*model.Reservation
 	holds map[netip.Addr][]string // with the last users
 	// recorded: it has held something before.
 	recorded bool
 }
 
-func (r *dumbReservation) admits(s *dumbService) bool {
+func (r *referenceReservation) admits(s *referenceService) bool {
 	return r.Key.Namespace == s.Key.Namespace && r.Admits(s.Key.Name, s.Labels)
 }
 
 // sorted lists what the reservation holds.
-func (r *dumbReservation) sorted() []netip.Addr {
+func (r *referenceReservation) sorted() []netip.Addr {
 	var out []netip.Addr
 	for a := range r.holds {
 		out = append(out, a)
@@ -32,7 +32,7 @@ func (r *dumbReservation) sorted() []netip.Addr {
 	return out
 }
 
-func (r *dumbReservation) lacks(f model.Family) bool {
+func (r *referenceReservation) lacks(f model.Family) bool {
 	n := 0
 	for a := range r.holds {
 		if model.FamilyOf(a) == f {
@@ -46,7 +46,7 @@ func (r *dumbReservation) lacks(f model.Family) bool {
 }
 
 // holder returns the reservation that holds an address.
-func (d *dumb) holder(a netip.Addr) *dumbReservation {
+func (d *reference) holder(a netip.Addr) *referenceReservation {
 	for _, r := range d.reservations {
 		if _, ok := r.holds[a]; ok {
 			return r
@@ -55,13 +55,13 @@ func (d *dumb) holder(a netip.Addr) *dumbReservation {
 	return nil
 }
 
-// reserve is what happens between keeping and giving.
-func (d *dumb) reserve() {
+// reserve runs after existing IPs are kept, and before new ones are assigned.
+func (d *reference) reserve() {
 	for i := range d.snap.Reservations {
 		d.reservations = append(d.reservations,
-			&dumbReservation{Reservation: &d.snap.Reservations[i], holds: map[netip.Addr][]string{}})
+			&referenceReservation{Reservation: &d.snap.Reservations[i], holds: map[netip.Addr][]string{}})
 	}
-	slices.SortFunc(d.reservations, func(a, b *dumbReservation) int {
+	slices.SortFunc(d.reservations, func(a, b *referenceReservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, r := range d.reservations {
@@ -73,14 +73,14 @@ func (d *dumb) reserve() {
 	}
 }
 
-func (d *dumb) open(r *dumbReservation, p *model.Pool) bool {
+func (d *reference) poolAdmits(r *referenceReservation, p *model.Pool) bool {
 	return p.Pin == nil || p.Pin.AllowsNamespace(d.namespace(r.Key.Namespace))
 }
 
-func (d *dumb) recorded(r *dumbReservation) {
+func (d *reference) recorded(r *referenceReservation) {
 	held := slices.Clone(r.Held)
 	idle := func(h model.HeldAddress) int {
-		if slices.ContainsFunc(d.having(h.Address), r.admits) {
+		if slices.ContainsFunc(d.usersOf(h.Address), r.admits) {
 			return 0
 		}
 		return 2 - min(len(h.Last), 1)
@@ -89,8 +89,8 @@ func (d *dumb) recorded(r *dumbReservation) {
 		return cmp.Or(cmp.Compare(idle(a), idle(b)), a.Address.Compare(b.Address))
 	})
 	for _, h := range held {
-		foreign := func(s *dumbService) bool { return s.Key.Namespace != r.Key.Namespace }
-		if d.holder(h.Address) != nil || d.limit(r) == 0 || slices.ContainsFunc(d.having(h.Address), foreign) {
+		foreign := func(s *referenceService) bool { return s.Key.Namespace != r.Key.Namespace }
+		if d.holder(h.Address) != nil || d.limit(r) == 0 || slices.ContainsFunc(d.usersOf(h.Address), foreign) {
 			continue
 		}
 		if d.stillHolds(r, h.Address) {
@@ -100,9 +100,9 @@ func (d *dumb) recorded(r *dumbReservation) {
 }
 
 // stillHolds reports whether the spec of the reservation allows a recorded IP.
-func (d *dumb) stillHolds(r *dumbReservation, a netip.Addr) bool {
-	in := d.container(a)
-	valid := in != nil && d.grants(a) == in && d.open(r, in)
+func (d *reference) stillHolds(r *referenceReservation, a netip.Addr) bool {
+	in := d.containingPool(a)
+	valid := in != nil && d.poolForRequest(a) == in && d.poolAdmits(r, in)
 	named := d.pool(r.Pool)
 	switch {
 	case r.Invalid != "":
@@ -117,8 +117,8 @@ func (d *dumb) stillHolds(r *dumbReservation, a netip.Addr) bool {
 	return valid && in == named
 }
 
-// container is the valid pool with a in its ranges.
-func (d *dumb) container(a netip.Addr) *model.Pool {
+// containingPool is the valid pool with a in its ranges.
+func (d *reference) containingPool(a netip.Addr) *model.Pool {
 	for i := range d.snap.Pools {
 		if p := &d.snap.Pools[i]; !p.Frozen && p.Contains(a) {
 			return p
@@ -128,7 +128,7 @@ func (d *dumb) container(a netip.Addr) *model.Pool {
 }
 
 // fill holds what the reservation names, or else what its Services have or had, then what is free.
-func (d *dumb) fill(r *dumbReservation) {
+func (d *reference) fill(r *referenceReservation) {
 	if r.Invalid != "" || d.tooMany(r) {
 		return
 	}
@@ -141,9 +141,9 @@ func (d *dumb) fill(r *dumbReservation) {
 }
 
 // hold reserves an IP if the reservation may have it.
-func (d *dumb) hold(r *dumbReservation, a netip.Addr, last ...string) bool {
-	p := d.home(a)
-	if p == nil || !d.open(r, p) || d.holder(a) != nil {
+func (d *reference) hold(r *referenceReservation, a netip.Addr, last ...string) bool {
+	p := d.poolOf(a)
+	if p == nil || !d.poolAdmits(r, p) || d.holder(a) != nil {
 		return false
 	}
 	if !d.quotaAllows(r.Key.Namespace, p, a) || !d.mayReserve(r, a) {
@@ -154,10 +154,10 @@ func (d *dumb) hold(r *dumbReservation, a netip.Addr, last ...string) bool {
 }
 
 // fillFromPool reserves the number of IPs that the reservation requests from p.
-func (d *dumb) fillFromPool(r *dumbReservation, p *model.Pool) {
+func (d *reference) fillFromPool(r *referenceReservation, p *model.Pool) {
 	more := func(a netip.Addr, last ...string) bool {
 		needed := a.IsValid() && r.lacks(model.FamilyOf(a))
-		return needed && d.home(a) == p && d.hold(r, a, last...)
+		return needed && d.poolOf(a) == p && d.hold(r, a, last...)
 	}
 	for _, s := range d.svcs {
 		if r.admits(s) {
@@ -167,7 +167,7 @@ func (d *dumb) fillFromPool(r *dumbReservation, p *model.Pool) {
 	}
 	for _, m := range d.snap.Remembered {
 		for _, a := range m.Addresses {
-			if m.Key.Namespace == r.Key.Namespace && r.Admits(m.Key.Name, nil) && !d.had(a) {
+			if m.Key.Namespace == r.Key.Namespace && r.Admits(m.Key.Name, nil) && !d.isAssigned(a) {
 				more(a, m.Key.Name)
 			}
 		}
@@ -181,16 +181,15 @@ func (d *dumb) fillFromPool(r *dumbReservation, p *model.Pool) {
 
 // limit is how many addresses of a family the namespace may reserve, and how many
 // of its reservations get something new.
-func (d *dumb) limit(r *dumbReservation) int {
+func (d *reference) limit(r *referenceReservation) int {
 	if n := d.namespace(r.Key.Namespace).LoadBalancers; n != nil {
 		return int(*n)
 	}
 	return 16
 }
 
-// tooMany: reservations of the namespace that are older and count, or hold
-// something, are as many as may count.
-func (d *dumb) tooMany(r *dumbReservation) bool {
+// tooMany reports whether older or already filled reservations exhaust the namespace's limit.
+func (d *reference) tooMany(r *referenceReservation) bool {
 	n := 0
 	for _, o := range d.reservations {
 		if o == r {
@@ -205,7 +204,7 @@ func (d *dumb) tooMany(r *dumbReservation) bool {
 
 // mayReserve: the namespace may reserve one more address, and no other namespace
 // uses this one, or did a moment ago.
-func (d *dumb) mayReserve(r *dumbReservation, a netip.Addr) bool {
+func (d *reference) mayReserve(r *referenceReservation, a netip.Addr) bool {
 	n := 0
 	for _, o := range d.reservations {
 		for b := range o.holds {
@@ -215,23 +214,25 @@ func (d *dumb) mayReserve(r *dumbReservation, a netip.Addr) bool {
 		}
 	}
 	return n < d.limit(r) &&
-		!slices.ContainsFunc(d.having(a), func(s *dumbService) bool { return s.Key.Namespace != r.Key.Namespace }) &&
+		!slices.ContainsFunc(d.usersOf(a), func(s *referenceService) bool {
+			return s.Key.Namespace != r.Key.Namespace
+		}) &&
 		!slices.ContainsFunc(d.snap.Remembered, func(m model.Remembered) bool {
 			return m.Key.Namespace != r.Key.Namespace && slices.Contains(m.Addresses, a)
 		})
 }
 
-// having lists the Services that have an address.
-func (d *dumb) having(a netip.Addr) []*dumbService {
-	return slices.DeleteFunc(slices.Clone(d.svcs), func(s *dumbService) bool {
+// usersOf lists the Services that have an address.
+func (d *reference) usersOf(a netip.Addr) []*referenceService {
+	return slices.DeleteFunc(slices.Clone(d.svcs), func(s *referenceService) bool {
 		return s.has[model.FamilyOf(a)].addr != a && !(s.others && slices.Contains(s.Assigned, a))
 	})
 }
 
-// last is who uses an address of a reservation, or did so last.
-func (d *dumb) last(r *dumbReservation, a netip.Addr) []string {
+// lastUsers returns the current or most recent users of a reserved IP.
+func (d *reference) lastUsers(r *referenceReservation, a netip.Addr) []string {
 	var uses []string
-	for _, s := range d.having(a) {
+	for _, s := range d.usersOf(a) {
 		if r.admits(s) {
 			uses = append(uses, s.Key.Name)
 		}
@@ -242,21 +243,21 @@ func (d *dumb) last(r *dumbReservation, a netip.Addr) []string {
 	return slices.Sorted(slices.Values(uses))
 }
 
-// had: a Service has the address.
-func (d *dumb) had(a netip.Addr) bool {
-	return slices.ContainsFunc(d.svcs, func(s *dumbService) bool {
+// isAssigned reports whether any Service has the IP.
+func (d *reference) isAssigned(a netip.Addr) bool {
+	return slices.ContainsFunc(d.svcs, func(s *referenceService) bool {
 		return s.has[model.FamilyOf(a)].addr == a || (s.others && slices.Contains(s.Assigned, a))
 	})
 }
 
-func (d *dumb) isRemembered(a netip.Addr) bool {
+func (d *reference) isRemembered(a netip.Addr) bool {
 	return slices.ContainsFunc(
 		d.snap.Remembered,
 		func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) },
 	)
 }
 
-func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
+func (d *reference) lowestFree(p *model.Pool, f model.Family) netip.Addr {
 	rank := func(a netip.Addr) int {
 		switch {
 		case d.isRemembered(a):
@@ -268,7 +269,7 @@ func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
 	}
 	for want := range 3 {
 		for _, a := range d.addresses(p, f) {
-			if !d.had(a) && d.holder(a) == nil && rank(a) == want {
+			if !d.isAssigned(a) && d.holder(a) == nil && rank(a) == want {
 				return a
 			}
 		}
@@ -276,7 +277,7 @@ func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
 	return netip.Addr{}
 }
 
-func (d *dumb) namespace(name string) model.Namespace {
+func (d *reference) namespace(name string) model.Namespace {
 	for _, ns := range d.snap.Namespaces {
 		if ns.Name == name {
 			return ns
@@ -287,7 +288,7 @@ func (d *dumb) namespace(name string) model.Namespace {
 
 // quotaAllows: the namespace holds the address of the pool, or may hold one
 // more.
-func (d *dumb) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
+func (d *reference) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
 	limit := int64(-1)
 	for _, specific := range []func(q model.Quota) bool{
 		func(q model.Quota) bool { return slices.Contains(q.Namespaces, ns) },
@@ -310,7 +311,7 @@ func (d *dumb) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
 }
 
 // holdings is what the namespace holds of a pool.
-func (d *dumb) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr]bool {
+func (d *reference) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
 	for _, s := range d.svcs {
 		if h := s.has[f]; s.Key.Namespace == ns && h.addr.IsValid() && h.pool == p.Name {
@@ -319,7 +320,7 @@ func (d *dumb) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr
 	}
 	for _, r := range d.reservations {
 		for a := range r.holds {
-			if r.Key.Namespace == ns && model.FamilyOf(a) == f && d.container(a) == p {
+			if r.Key.Namespace == ns && model.FamilyOf(a) == f && d.containingPool(a) == p {
 				out[a] = true
 			}
 		}
@@ -328,15 +329,15 @@ func (d *dumb) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr
 }
 
 // eligible: s may have addresses of the pool that are meant for it.
-func (d *dumb) eligible(s *dumbService, p *model.Pool) bool {
+func (d *reference) eligible(s *referenceService, p *model.Pool) bool {
 	if p == nil || !d.serves(p, s) {
 		return false
 	}
 	return s.Request.Pool == "" || s.Request.Pool == p.Name
 }
 
-// mine is what s had before it was deleted.
-func (d *dumb) mine(s *dumbService) (out []netip.Addr) {
+// formerIPs returns the IPs that s had before it was deleted.
+func (d *reference) formerIPs(s *referenceService) (out []netip.Addr) {
 	for _, m := range d.snap.Remembered {
 		if m.Key == s.Key {
 			out = append(out, m.Addresses...)
@@ -346,22 +347,22 @@ func (d *dumb) mine(s *dumbService) (out []netip.Addr) {
 }
 
 // reserved is the best address that is reserved for s.
-func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
+func (d *reference) reserved(s *referenceService, f model.Family) referenceAddress {
 	var best netip.Addr
 	bestRank := 9
 	for _, r := range d.reservations {
 		for _, a := range r.sorted() {
 			offered := r.admits(s) && model.FamilyOf(a) == f
-			if !offered || !d.eligible(s, d.home(a)) || !d.mayJoin(s, a, true) {
+			if !offered || !d.eligible(s, d.poolOf(a)) || !d.mayJoin(s, a, true) {
 				continue
 			}
 			rank := 4
 			switch {
 			case slices.Contains(r.holds[a], s.Key.Name):
 				rank = 0
-			case slices.Contains(d.mine(s), a):
+			case slices.Contains(d.formerIPs(s), a):
 				rank = 1
-			case d.had(a):
+			case d.isAssigned(a):
 				rank = 2
 			case len(r.holds[a]) == 0:
 				rank = 3
@@ -373,22 +374,22 @@ func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
 		}
 	}
 	if !best.IsValid() {
-		return dumbAddress{}
+		return referenceAddress{}
 	}
-	return dumbAddress{best, d.container(best).Name, false}
+	return referenceAddress{best, d.containingPool(best).Name, false}
 }
 
 // remembered is an address that s had before it was deleted.
-func (d *dumb) remembered(s *dumbService, f model.Family) dumbAddress {
-	for _, a := range d.mine(s) {
-		p := d.home(a)
+func (d *reference) remembered(s *referenceService, f model.Family) referenceAddress {
+	for _, a := range d.formerIPs(s) {
+		p := d.poolOf(a)
 		if model.FamilyOf(a) != f || !d.eligible(s, p) {
 			continue
 		}
 		offered := (p.AutoAssign || s.Request.Pool != "") && d.holder(a) == nil
 		if offered && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
-			return dumbAddress{a, p.Name, false}
+			return referenceAddress{a, p.Name, false}
 		}
 	}
-	return dumbAddress{}
+	return referenceAddress{}
 }

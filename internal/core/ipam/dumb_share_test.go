@@ -9,19 +9,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Who may share an address, in the dumb implementation. It knows no advertisements.
+// IP sharing in the reference implementation, which ignores advertisements.
 
-func (d *dumb) note(list ...netip.Addr) {
+func (d *reference) note(list ...netip.Addr) {
 	for _, a := range list {
-		if !slices.Contains(d.given, a) {
-			d.given = append(d.given, a)
+		if !slices.Contains(d.assignmentOrder, a) {
+			d.assignmentOrder = append(d.assignmentOrder, a)
 		}
 	}
 }
 
-// mayJoin: a is free, or all who have it share it with s. Who is new to it, or has
-// changed, must also have Pods that are compatible with theirs.
-func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
+// mayJoin reports whether a is free, or all its users can share it with s. A new or edited Service also needs
+// compatible Pods.
+func (d *reference) mayJoin(s *referenceService, a netip.Addr, fresh bool) bool {
 	found := false
 	for _, o := range d.svcs {
 		h := o.has[model.FamilyOf(a)]
@@ -32,7 +32,7 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 		if !compatible(s, o) || (fresh && h.frozen) {
 			return false
 		}
-		p := d.container(a)
+		p := d.containingPool(a)
 		oneNamespaceOnly := p != nil && p.NamespaceSharing
 		if fresh && oneNamespaceOnly && s.Key.Namespace != o.Key.Namespace {
 			return false
@@ -42,21 +42,21 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 	return !found || staysUnchanged || d.podsCompatible(s, a)
 }
 
-func compatible(s, o *dumbService) bool {
+func compatible(s, o *referenceService) bool {
 	return s.SharingKey != "" && s.SharingKey == o.SharingKey &&
 		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 }
 
 // podsCompatible: s has the same Pods as all who have a, if one of them is Local.
-func (d *dumb) podsCompatible(s *dumbService, a netip.Addr) bool {
-	there := slices.DeleteFunc(slices.Clone(d.svcs), func(o *dumbService) bool {
+func (d *reference) podsCompatible(s *referenceService, a netip.Addr) bool {
+	users := slices.DeleteFunc(slices.Clone(d.svcs), func(o *referenceService) bool {
 		return o == s || o.has[model.FamilyOf(a)].addr != a
 	})
 	local := s.Local
-	for _, o := range there {
+	for _, o := range users {
 		local = local || o.Local
 	}
-	for _, o := range there {
+	for _, o := range users {
 		samePods := s.BackendKey != "" && s.BackendKey == o.BackendKey && s.Key.Namespace == o.Key.Namespace
 		if local && !samePods {
 			return false
@@ -65,15 +65,15 @@ func (d *dumb) podsCompatible(s *dumbService, a netip.Addr) bool {
 	return true
 }
 
-// join finds an address that others have and s can share: the one that was given first.
-func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
+// join returns the earliest assigned IP that s can share.
+func (d *reference) join(s *referenceService, f model.Family) referenceAddress {
 	var sharers []netip.Addr
-	for _, a := range d.given {
-		p := d.home(a)
-		if s.SharingKey == "" || model.FamilyOf(a) != f || !d.had(a) {
+	for _, a := range d.assignmentOrder {
+		p := d.poolOf(a)
+		if s.SharingKey == "" || model.FamilyOf(a) != f || !d.isAssigned(a) {
 			continue
 		}
-		if p == nil || !slices.Contains(d.choice(s), p) {
+		if p == nil || !slices.Contains(d.eligiblePools(s), p) {
 			continue
 		}
 		if d.holder(a) == nil && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
@@ -81,7 +81,7 @@ func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
 		}
 	}
 	if len(sharers) == 0 {
-		return dumbAddress{}
+		return referenceAddress{}
 	}
-	return dumbAddress{sharers[0], d.home(sharers[0]).Name, false}
+	return referenceAddress{sharers[0], d.poolOf(sharers[0]).Name, false}
 }

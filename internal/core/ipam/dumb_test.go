@@ -11,55 +11,54 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// dumb is a second implementation of the rules. It walks whole pools, looks at
-// every other Service for each question, remembers nothing and explains
-// nothing. It shares no code with the first one.
-type dumb struct {
+// reference is a naive implementation of the allocation rules that shares no code with the planner. It scans whole
+// pools and all Services for every question, and has no indexes or messages.
+type reference struct {
 	snap model.Snapshot
-	svcs []*dumbService // oldest first
-	turn []*dumbService // in the order in which they may keep what they have
-	// given are the addresses that somebody has, in the order in which that became clear.
-	given []netip.Addr
+	svcs []*referenceService // oldest first
+	turn []*referenceService // in the order in which they may keep what they have
+	// assignmentOrder lists the assigned IPs, earliest first.
+	assignmentOrder []netip.Addr
 
-	reservations []*dumbReservation // oldest first
+	reservations []*referenceReservation // oldest first
 }
 
-type dumbService struct {
+type referenceService struct {
 	*model.Service
 	families []model.Family
-	has      map[model.Family]dumbAddress
+	has      map[model.Family]referenceAddress
 	cleared  []netip.Addr
 	code     reason.Code
-	changed  bool        // its sharing properties differ from the recorded ones
-	expects  dumbAddress // of the other family, while it is chosen
-	others   bool        // another load balancer serves it
+	changed  bool             // its sharing properties differ from the recorded ones
+	expects  referenceAddress // of the other family, while it is chosen
+	others   bool             // another load balancer serves it
 }
 
-type dumbAddress struct {
+type referenceAddress struct {
 	addr   netip.Addr
 	pool   string // "": unknown
 	frozen bool
 }
 
-func dumbPlan(snap model.Snapshot) *dumb {
-	d := &dumb{snap: snap}
+func referencePlan(snap model.Snapshot) *reference {
+	d := &reference{snap: snap}
 	for i := range snap.Services {
-		s := &dumbService{Service: &snap.Services[i], has: map[model.Family]dumbAddress{}}
-		s.others = d.ofOthers(s)
+		s := &referenceService{Service: &snap.Services[i], has: map[model.Family]referenceAddress{}}
+		s.others = d.hasForeignIP(s)
 		s.families = s.Families
 		if s.FamilyPolicy == model.SingleStack && len(s.families) > 1 {
 			s.families = s.families[:1]
 		}
 		d.svcs = append(d.svcs, s)
 	}
-	slices.SortFunc(d.svcs, func(a, b *dumbService) int {
+	slices.SortFunc(d.svcs, func(a, b *referenceService) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, s := range d.svcs {
 		s.changed = s.SharingProperties.ChangedTo(snap.SharingProperties(s.Service))
 	}
 	d.turn = slices.Clone(d.svcs)
-	slices.SortStableFunc(d.turn, func(a, b *dumbService) int {
+	slices.SortStableFunc(d.turn, func(a, b *referenceService) int {
 		switch {
 		case a.changed == b.changed && a.Foreign == b.Foreign:
 			return 0
@@ -76,7 +75,7 @@ func dumbPlan(snap model.Snapshot) *dumb {
 	d.reserve()
 	for _, s := range d.svcs {
 		if !s.Deleting && !s.others {
-			d.give(s)
+			d.assign(s)
 		}
 	}
 	for _, r := range d.reservations {
@@ -88,7 +87,7 @@ func dumbPlan(snap model.Snapshot) *dumb {
 	return d
 }
 
-func (d *dumb) pool(name string) *model.Pool {
+func (d *reference) pool(name string) *model.Pool {
 	for i := range d.snap.Pools {
 		if d.snap.Pools[i].Name == name {
 			return &d.snap.Pools[i]
@@ -112,7 +111,7 @@ func addresses(p *model.Pool, f model.Family) []netip.Addr {
 	return out
 }
 
-func (d *dumb) admits(p *model.Pool, s *dumbService) bool {
+func (d *reference) admits(p *model.Pool, s *referenceService) bool {
 	for _, ns := range d.snap.Namespaces {
 		if ns.Name == s.Key.Namespace {
 			return p.Pin == nil || p.Pin.Allows(ns, s.Labels)
@@ -121,8 +120,8 @@ func (d *dumb) admits(p *model.Pool, s *dumbService) bool {
 	panic("the random clusters know all namespaces")
 }
 
-// home is the valid pool that hands out a.
-func (d *dumb) home(a netip.Addr) *model.Pool {
+// poolOf is the valid pool that hands out a.
+func (d *reference) poolOf(a netip.Addr) *model.Pool {
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
 		if !p.Frozen && slices.Contains(d.addresses(p, model.FamilyOf(a)), a) {
@@ -132,8 +131,8 @@ func (d *dumb) home(a netip.Addr) *model.Pool {
 	return nil
 }
 
-// hopeless returns why a request can never be granted.
-func (d *dumb) hopeless(s *dumbService) reason.Code {
+// refusal returns why a request can never be granted.
+func (d *reference) refusal(s *referenceService) reason.Code {
 	r := s.Request
 	if r.Invalid != "" {
 		return reason.InvalidRequest
@@ -152,7 +151,7 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 		}
 	}
 	if len(r.Addresses) > 0 {
-		return d.hopelessAddress(s, asked)
+		return d.addressRefusal(s, asked)
 	}
 	if asked == nil {
 		return ""
@@ -172,15 +171,17 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 	return ""
 }
 
-func (d *dumb) hopelessAddress(s *dumbService, asked *model.Pool) reason.Code {
-	families := slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return !s.asks(f).IsValid() })
+func (d *reference) addressRefusal(s *referenceService, asked *model.Pool) reason.Code {
+	families := slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool {
+		return !s.requestedIP(f).IsValid()
+	})
 	if len(families) != len(s.Request.Addresses) ||
 		(len(families) != len(s.families) && s.FamilyPolicy != model.PreferDualStack) {
 		return reason.FamilyMismatch
 	}
 	for _, f := range families {
-		a := s.asks(f)
-		p := d.grants(a)
+		a := s.requestedIP(f)
+		p := d.poolForRequest(a)
 		if asked != nil && (p == nil || p.Name != asked.Name) {
 			return reason.AddressNotInPool
 		}
@@ -199,7 +200,7 @@ func (d *dumb) hopelessAddress(s *dumbService, asked *model.Pool) reason.Code {
 	return ""
 }
 
-func (s *dumbService) asks(f model.Family) netip.Addr {
+func (s *referenceService) requestedIP(f model.Family) netip.Addr {
 	for _, a := range s.Request.Addresses {
 		if model.FamilyOf(a) == f {
 			return a
@@ -208,7 +209,7 @@ func (s *dumbService) asks(f model.Family) netip.Addr {
 	return netip.Addr{}
 }
 
-func (d *dumb) keep(s *dumbService) {
+func (d *reference) keep(s *referenceService) {
 	for i, a := range s.Assigned {
 		if slices.Contains(s.Assigned[:i], a) {
 			continue
@@ -216,8 +217,8 @@ func (d *dumb) keep(s *dumbService) {
 		h := d.origin(s, i)
 		f := model.FamilyOf(a)
 		ok := h.addr.IsValid() && slices.Contains(s.families, f) && !s.has[f].addr.IsValid()
-		if d.hopeless(s) == "" {
-			ok = ok && (!s.asks(f).IsValid() || s.asks(f) == a)
+		if d.refusal(s) == "" {
+			ok = ok && (!s.requestedIP(f).IsValid() || s.requestedIP(f) == a)
 			ok = ok && (s.Request.Pool == "" || s.Request.Pool == h.pool)
 		}
 		if ok && d.mayJoin(s, a, false) {
@@ -229,13 +230,13 @@ func (d *dumb) keep(s *dumbService) {
 	}
 }
 
-func (d *dumb) origin(s *dumbService, i int) dumbAddress {
+func (d *reference) origin(s *referenceService, i int) referenceAddress {
 	a := s.Assigned[i]
-	if p := d.container(a); p != nil {
+	if p := d.containingPool(a); p != nil {
 		if slices.Contains(addresses(p, model.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
-			return dumbAddress{a, p.Name, false}
+			return referenceAddress{a, p.Name, false}
 		}
-		return dumbAddress{}
+		return referenceAddress{}
 	}
 	names := s.AssignedPools
 	if len(names) == len(s.Assigned) {
@@ -244,20 +245,20 @@ func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 	for _, contains := range []bool{true, false} { // a frozen pool may have no readable ranges
 		for _, n := range names {
 			if p := d.pool(n); p != nil && p.Frozen && p.Contains(a) == contains {
-				return dumbAddress{a, n, true}
+				return referenceAddress{a, n, true}
 			}
 		}
 	}
 	for _, p := range d.snap.Pools {
 		if p.Frozen && p.Contains(a) {
-			return dumbAddress{a, p.Name, true}
+			return referenceAddress{a, p.Name, true}
 		}
 	}
-	return dumbAddress{}
+	return referenceAddress{}
 }
 
-// choice lists the pools that may serve s, in order.
-func (d *dumb) choice(s *dumbService) []*model.Pool {
+// eligiblePools lists the pools that may serve s, in order.
+func (d *reference) eligiblePools(s *referenceService) []*model.Pool {
 	var out []*model.Pool
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
@@ -285,7 +286,7 @@ func (d *dumb) choice(s *dumbService) []*model.Pool {
 }
 
 // lowest is the lowest free address, if the quota allows another one.
-func (d *dumb) lowest(s *dumbService, p *model.Pool, f model.Family) netip.Addr {
+func (d *reference) lowest(s *referenceService, p *model.Pool, f model.Family) netip.Addr {
 	best := d.lowestFree(p, f)
 	if best.IsValid() && !d.quotaAllows(s.Key.Namespace, p, best) {
 		return netip.Addr{}
@@ -293,31 +294,31 @@ func (d *dumb) lowest(s *dumbService, p *model.Pool, f model.Family) netip.Addr 
 	return best
 }
 
-func (s *dumbService) lacks() []model.Family {
+func (s *referenceService) lacks() []model.Family {
 	return slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return s.has[f].addr.IsValid() })
 }
 
-// give gives s the best address that it can have, with one of the other family beside it.
-func (d *dumb) give(s *dumbService) {
+// assign assigns the best available IP to s, together with one of the other family.
+func (d *reference) assign(s *referenceService) {
 	lacks := s.lacks()
-	if len(lacks) == 0 || d.hopeless(s) != "" {
+	if len(lacks) == 0 || d.refusal(s) != "" {
 		return
 	}
-	take := func(list ...dumbAddress) {
+	take := func(list ...referenceAddress) {
 		for _, o := range list {
 			s.has[model.FamilyOf(o.addr)] = o
 			d.note(o.addr)
 		}
 	}
-	offers := d.offers(s, lacks...)
+	offers := d.candidates(s, lacks...)
 	for _, o := range offers {
 		if len(lacks) == 1 {
 			take(o)
 			return
 		}
 		s.expects = o
-		others := d.offers(s, 1-model.FamilyOf(o.addr))
-		s.expects = dumbAddress{}
+		others := d.candidates(s, 1-model.FamilyOf(o.addr))
+		s.expects = referenceAddress{}
 		if len(others) > 0 {
 			take(o, others[0])
 			return
@@ -328,11 +329,11 @@ func (d *dumb) give(s *dumbService) {
 	}
 }
 
-// offers lists what s could have of these families, the best first.
-func (d *dumb) offers(s *dumbService, families ...model.Family) (out []dumbAddress) {
-	sources := []func(*dumbService, model.Family) dumbAddress{d.reserved, d.remembered, d.join, d.free}
-	if slices.ContainsFunc(families, func(f model.Family) bool { return s.asks(f).IsValid() }) {
-		sources = []func(*dumbService, model.Family) dumbAddress{d.asked}
+// candidates lists what s could have of these families, the best first.
+func (d *reference) candidates(s *referenceService, families ...model.Family) (out []referenceAddress) {
+	sources := []func(*referenceService, model.Family) referenceAddress{d.reserved, d.remembered, d.join, d.free}
+	if slices.ContainsFunc(families, func(f model.Family) bool { return s.requestedIP(f).IsValid() }) {
+		sources = []func(*referenceService, model.Family) referenceAddress{d.requested}
 	}
 	for _, find := range sources {
 		for _, f := range families {
@@ -344,23 +345,23 @@ func (d *dumb) offers(s *dumbService, families ...model.Family) (out []dumbAddre
 	return out
 }
 
-func (d *dumb) asked(s *dumbService, f model.Family) dumbAddress {
-	a := s.asks(f)
+func (d *reference) requested(s *referenceService, f model.Family) referenceAddress {
+	a := s.requestedIP(f)
 	r := d.holder(a)
 	if !a.IsValid() || (r != nil && !r.admits(s)) {
-		return dumbAddress{}
+		return referenceAddress{}
 	}
-	if d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
-		return dumbAddress{a, d.grants(a).Name, false}
+	if d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, d.poolForRequest(a), a) {
+		return referenceAddress{a, d.poolForRequest(a).Name, false}
 	}
-	return dumbAddress{}
+	return referenceAddress{}
 }
 
-// free is the lowest free address: best of the pool of the other one, or of a pool that has both.
-func (d *dumb) free(s *dumbService, f model.Family) (first dumbAddress) {
+// free returns the lowest free IP. It prefers the pool of the Service's other IP, or a dual-stack pool.
+func (d *reference) free(s *referenceService, f model.Family) (first referenceAddress) {
 	other := cmp.Or(s.expects, s.has[1-f])
-	for _, p := range d.choice(s) {
-		o := dumbAddress{d.lowest(s, p, f), p.Name, false}
+	for _, p := range d.eligiblePools(s) {
+		o := referenceAddress{d.lowest(s, p, f), p.Name, false}
 		if !o.addr.IsValid() {
 			continue
 		}
@@ -375,8 +376,8 @@ func (d *dumb) free(s *dumbService, f model.Family) (first dumbAddress) {
 	return first
 }
 
-// code is the reason of a Service that has all it wants.
-func (d *dumb) code(s *dumbService) reason.Code {
+// code returns the expected reason for a fully allocated Service.
+func (d *reference) code(s *referenceService) reason.Code {
 	if s.others {
 		return reason.OtherLoadBalancer
 	}
@@ -386,12 +387,12 @@ func (d *dumb) code(s *dumbService) reason.Code {
 	if len(s.families) == 0 || len(s.lacks()) > 0 {
 		return ""
 	}
-	if why := d.hopeless(s); why != "" {
-		// It may still be content: what it asked for is what it has.
+	if why := d.refusal(s); why != "" {
+		// The Service may already have what it requests.
 		for _, h := range s.has {
 			malformed := s.Request.Invalid != "" || why == reason.FamilyMismatch
 			otherPool := s.Request.Pool != "" && s.Request.Pool != h.pool
-			otherIP := s.asks(model.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)
+			otherIP := s.requestedIP(model.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)
 			if malformed || otherPool || otherIP {
 				return ""
 			}

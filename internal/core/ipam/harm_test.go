@@ -19,10 +19,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestOthersUnharmed changes one Service after the other, in any way that its owner can.
-// Nobody else may lose an address by that, or come to be announced from other nodes, and no message may show
-// a sharing key.
-func TestOthersUnharmed(t *testing.T) {
+// TestEditsDoNotAffectOtherServices makes random edits that a Service's owner could make. No other Service may lose an
+// IP or be announced from other nodes as a result, and no message may reveal a sharing key.
+func TestEditsDoNotAffectOtherServices(t *testing.T) {
 	t.Parallel()
 	first := uint64(time.Now().UnixNano())
 	n := 4 * *clusters
@@ -36,17 +35,18 @@ func TestOthersUnharmed(t *testing.T) {
 	for i := range n {
 		h := newHarm(first + uint64(i))
 		for range 40 {
-			before := h.now()
-			changed := h.attack()
-			h.check(t, changed, before, h.now()) // whether or not the controller is there
+			before := h.currentState()
+			changed := h.editRandomService()
+			h.check(t, changed, before, h.currentState()) // whether or not the controller is there
 			plan := ipam.Plan(h.snapshot())
 			h.assign(plan)
-			h.check(t, changed, before, h.now())
+			h.check(t, changed, before, h.currentState())
 			if strings.Contains(fmt.Sprint(plan), secret) {
 				t.Error("the plan shows a sharing key")
 			}
 			if t.Failed() {
-				t.Fatalf("repeat with: go test -run TestOthersUnharmed -seed %d\n%s\n%s", first+uint64(i),
+				t.Fatalf("repeat with: go test -run TestEditsDoNotAffectOtherServices -seed %d\n%s\n%s",
+					first+uint64(i),
 					strings.Join(h.done, "\n"), format(plan))
 			}
 		}
@@ -56,15 +56,15 @@ func TestOthersUnharmed(t *testing.T) {
 // secret is a part of every sharing key.
 const secret = "s3cr3t"
 
-// harm is a cluster in which Services share addresses, and advertisements differ.
-type harm struct {
+// sharingCluster is a cluster in which Services share addresses, and advertisements differ.
+type sharingCluster struct {
 	*rand.Rand
 	cluster
 	done []string
 }
 
-func newHarm(seed uint64) *harm {
-	h := &harm{Rand: rand.New(rand.NewPCG(seed, seed))}
+func newHarm(seed uint64) *sharingCluster {
+	h := &sharingCluster{Rand: rand.New(rand.NewPCG(seed, seed))}
 	h.do("pool four 10.0.0.0/29")
 	h.do("pool six 2001:db8::/125")
 	h.do("pool both 10.0.1.0/30 2001:db8:1::/126")
@@ -77,21 +77,21 @@ func newHarm(seed uint64) *harm {
 	return h
 }
 
-func (h *harm) do(line string) {
+func (h *sharingCluster) do(line string) {
 	h.done = append(h.done, line)
 	must(h.edit(line))
 }
 
 // some returns one of the options, or none.
-func (h *harm) some(options ...string) string {
+func (h *sharingCluster) some(options ...string) string {
 	if i := h.IntN(len(options) + 1); i > 0 {
 		return " " + options[i-1]
 	}
 	return ""
 }
 
-// attack changes, creates or deletes one Service.
-func (h *harm) attack() model.ServiceKey {
+// editRandomService changes, creates or deletes one Service.
+func (h *sharingCluster) editRandomService() model.ServiceKey {
 	key := model.ServiceKey{Namespace: []string{"blue", "red"}[h.IntN(2)], Name: fmt.Sprint("s", h.IntN(4))}
 	i := slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key })
 	if i >= 0 && h.IntN(5) == 0 {
@@ -127,7 +127,7 @@ func (h *harm) attack() model.ServiceKey {
 
 // editLists changes only the IPs that a Service requests, so that its sharing properties stay as they were recorded.
 // It drops one of its IPs, or requests some that others may have.
-func (h *harm) editLists(svc *model.Service) {
+func (h *sharingCluster) editLists(svc *model.Service) {
 	ips := slices.Clone(svc.Assigned)
 	if len(ips) > 2 {
 		drop := h.IntN(len(ips))
@@ -145,22 +145,21 @@ func (h *harm) editLists(svc *model.Service) {
 	h.done = append(h.done, fmt.Sprintf("%s requests %+v", svc.Key, svc.Request))
 }
 
-// moment is who has what, and who may answer for it.
-type moment struct {
+// clusterState holds the assigned IPs, and the nodes that may announce them.
+type clusterState struct {
 	services []model.Service
 	plan     announce.Result
 }
 
-func (m *moment) service(key model.ServiceKey) *model.Service {
+func (m *clusterState) service(key model.ServiceKey) *model.Service {
 	if i := slices.IndexFunc(m.services, func(s model.Service) bool { return s.Key == key }); i >= 0 {
 		return &m.services[i]
 	}
 	return &model.Service{}
 }
 
-// now plans who may answer for what. Where Pods run depends on nothing but their
-// namespace and selector.
-func (h *harm) now() moment {
+// currentState plans the announcements. Pod placement depends only on the namespace and selector.
+func (h *sharingCluster) currentState() clusterState {
 	s := h.snapshot()
 	for i, side := range []string{"l", "l", "r", "r"} {
 		s.Nodes = append(s.Nodes,
@@ -176,11 +175,11 @@ func (h *harm) now() moment {
 			}
 		}
 	}
-	return moment{s.Services, announce.Plan(&s, "")}
+	return clusterState{s.Services, announce.Plan(&s, "")}
 }
 
 // check compares what the others had before with what they have now.
-func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after moment) {
+func (h *sharingCluster) check(t *testing.T, changed model.ServiceKey, before, after clusterState) {
 	t.Helper()
 	for i := range before.services {
 		svc := &before.services[i]
@@ -195,7 +194,7 @@ func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after momen
 // unchangedService is a Service, before and after another Service has changed.
 type unchangedService struct {
 	*model.Service
-	before, after *moment
+	before, after *clusterState
 	was, is       *announce.Group // of the IP that is being checked
 }
 
@@ -246,7 +245,7 @@ func (s unchangedService) checkGroup(t *testing.T) {
 }
 
 // samePods reports whether all Services of the group have the same Pods as s.
-func (s unchangedService) samePods(at *moment, g *announce.Group) bool {
+func (s unchangedService) samePods(at *clusterState, g *announce.Group) bool {
 	return !slices.ContainsFunc(g.Services, func(key model.ServiceKey) bool {
 		return key.Namespace != s.Key.Namespace || at.service(key).BackendKey != s.BackendKey
 	})

@@ -69,7 +69,7 @@ func (c *cluster) edit(section string) error {
 			continue
 		}
 		if len(words) < 2 {
-			return fmt.Errorf("line %q: what of it?", line)
+			return fmt.Errorf("incomplete line %q", line)
 		}
 		if err := c.line(words); err != nil {
 			return fmt.Errorf("line %q: %w", strings.TrimSpace(line), err)

@@ -13,9 +13,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestNonsense gives Plan what no careful caller would: it must neither panic
-// nor hand out anything from it, and still converge.
-func TestNonsense(t *testing.T) {
+// TestMalformedSnapshot checks that Plan does not panic on malformed input, assigns nothing from it, and still
+// converges.
+func TestMalformedSnapshot(t *testing.T) {
 	t.Parallel()
 	four := netip.MustParseAddr("192.0.2.1")
 	six := netip.MustParseAddr("2001:db8::1")
@@ -50,7 +50,7 @@ func TestNonsense(t *testing.T) {
 		f(&svc)
 		snap.Services = append(snap.Services, svc)
 	}
-	odder := []model.Reservation{
+	malformedReservations := []model.Reservation{
 		{},
 		{Pool: "empty", IPv4: -1, IPv6: 1 << 30},
 		{
@@ -64,7 +64,7 @@ func TestNonsense(t *testing.T) {
 		},
 		{Invalid: long, Held: []model.HeldAddress{{}, {Address: six}}},
 	}
-	for i, res := range odder {
+	for i, res := range malformedReservations {
 		res.Key.Name = string(rune('a' + i))
 		snap.Reservations = append(snap.Reservations, res)
 	}

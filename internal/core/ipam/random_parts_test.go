@@ -11,8 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRandomLists is TestRandom for Services that request several IPs, which the dumb implementation does not know.
-func TestRandomLists(t *testing.T) {
+// TestRandomMultipleIPs is TestRandom for Services that request several IPs, which the reference implementation does
+// not know.
+func TestRandomMultipleIPs(t *testing.T) {
 	t.Parallel()
 	withSeveral := 0
 	for seed := range uint64(*clusters) {

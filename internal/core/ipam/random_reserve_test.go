@@ -15,9 +15,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// checkReservations compares what reservations hold with the dumb plan, and
+// checkReservations compares what reservations hold with the reference plan, and
 // what Services have got with what is reserved.
-func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
+func checkReservations(t *testing.T, d *reference, r ipam.Result) {
 	t.Helper()
 	want := map[string][]netip.Addr{}
 	got := map[string][]netip.Addr{}
@@ -26,7 +26,7 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 	for _, x := range d.reservations {
 		want[x.Key.String()] = x.sorted()
 		for _, a := range x.sorted() {
-			wantLast[x.Key.String()+" "+a.String()] = d.last(x, a)
+			wantLast[x.Key.String()+" "+a.String()] = d.lastUsers(x, a)
 		}
 	}
 	for _, h := range r.Reservations {
@@ -39,40 +39,39 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 		}
 		short := h.Reason.Code == reason.ReservationShort || h.Reason.Code == reason.ReservationQuota
 		complete := len(h.Addresses) >= h.Desired
-		wronglyGood := !complete && h.Reason.Good()
-		if (complete && short) || wronglyGood {
+		falseSuccess := !complete && h.Reason.Good()
+		if (complete && short) || falseSuccess {
 			t.Errorf("reservation %s has %d of %d: %s", h.Key, len(h.Addresses), h.Desired, h.Reason)
 		}
 	}
 	if diff := cmp.Diff(want, got, exact...); diff != "" {
-		t.Errorf("reservations differ from the dumb plan (-want +got):\n%s", diff)
+		t.Errorf("reservations differ from the reference plan (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(wantLast, gotLast, exact...); diff != "" {
-		t.Errorf("last users differ from the dumb plan (-want +got):\n%s", diff)
+		t.Errorf("last users differ from the reference plan (-want +got):\n%s", diff)
 	}
 	checkAdded(t, d, r)
 }
 
 // checkAdded fails if a Service gets an IP that is reserved for others, or exceeds its quota.
-func checkAdded(t *testing.T, d *dumb, r ipam.Result) {
+func checkAdded(t *testing.T, d *reference, r ipam.Result) {
 	t.Helper()
 	for _, dec := range r.Services {
 		i := slices.IndexFunc(d.snap.Services, func(s model.Service) bool { return s.Key == dec.Key })
 		svc := d.snap.Services[i]
 		for _, a := range dec.Added {
-			if h := d.holder(a); h != nil && !h.admits(&dumbService{Service: &svc}) {
+			if h := d.holder(a); h != nil && !h.admits(&referenceService{Service: &svc}) {
 				t.Errorf("%s was given %s, which is reserved by %s", dec.Key, a, h.Key)
 			}
-			if p := d.home(a); p != nil {
+			if p := d.poolOf(a); p != nil {
 				checkQuota(t, d, dec, p, a)
 			}
 		}
 	}
 }
 
-// checkQuota: who was given an address is within the quota of its namespace,
-// however it was given.
-func checkQuota(t *testing.T, d *dumb, dec ipam.Decision, p *model.Pool, a netip.Addr) {
+// checkQuota checks that a new assignment keeps the namespace within its quota.
+func checkQuota(t *testing.T, d *reference, dec ipam.Decision, p *model.Pool, a netip.Addr) {
 	t.Helper()
 	if r := d.holder(a); r != nil &&
 		slices.ContainsFunc(r.Held, func(h model.HeldAddress) bool { return h.Address == a }) {
@@ -91,7 +90,7 @@ func checkQuota(t *testing.T, d *dumb, dec ipam.Decision, p *model.Pool, a netip
 	}
 }
 
-// editReservation makes one of four reservations anew, or deletes it.
+// editReservation replaces or deletes one of four reservations.
 func (w *world) editReservation() {
 	name := fmt.Sprintf("n%d/r%d", w.IntN(2), w.IntN(2))
 	if w.IntN(4) == 0 {

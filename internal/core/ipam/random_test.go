@@ -24,8 +24,7 @@ var (
 	clusters = flag.Int("clusters", 50, "number of random clusters")
 )
 
-// TestRandom edits random clusters, plans after each edit, and compares with
-// the dumb implementation and with what must always hold.
+// TestRandom edits random clusters, and checks each plan against the reference implementation and the invariants.
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	first := uint64(time.Now().UnixNano())
@@ -37,7 +36,7 @@ func TestRandom(t *testing.T) {
 		first = *seed
 		n = 1
 	}
-	// these have found faults
+	// regression seeds
 	seeds := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541}
 	for i := range n {
 		seeds = append(seeds, first+uint64(i))
@@ -62,7 +61,7 @@ func TestRandom(t *testing.T) {
 
 func check(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
-	checkDumb(t, snap, r)
+	checkAgainstReference(t, snap, r)
 	checkConverged(t, ipam.Plan, snap, r)
 	checkShuffled(t, w, snap, r)
 	checkAddresses(t, snap, r)
@@ -80,7 +79,7 @@ type outcome struct {
 	Code      reason.Code
 }
 
-func (s *dumbService) outcome() outcome {
+func (s *referenceService) outcome() outcome {
 	o := outcome{Key: s.Key.String(), Cleared: s.cleared, Code: s.code}
 	unknown := false
 	for _, f := range s.families {
@@ -105,15 +104,15 @@ func (s *dumbService) outcome() outcome {
 	return o
 }
 
-func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
+func checkAgainstReference(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
 		return
 	}
 	want := map[string]outcome{}
-	dumb := dumbPlan(snap)
-	checkReservations(t, dumb, r)
-	for _, s := range dumb.svcs {
+	ref := referencePlan(snap)
+	checkReservations(t, ref, r)
+	for _, s := range ref.svcs {
 		want[s.Key.String()] = s.outcome()
 	}
 	for _, d := range r.Services {
@@ -125,7 +124,7 @@ func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
 			got.Cleared = append(got.Cleared, c.Address)
 		}
 		if diff := cmp.Diff(want[got.Key], got, exact...); diff != "" {
-			t.Errorf("%s differs from the dumb plan (-want +got):\n%s", d.Key, diff)
+			t.Errorf("%s differs from the reference plan (-want +got):\n%s", d.Key, diff)
 		}
 	}
 }
@@ -153,16 +152,16 @@ func checkShuffled(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	}
 }
 
-// checkAddresses: nothing new from where nothing may be given, at most one
-// address of each family, and the bookkeeping adds up.
+// checkAddresses checks that new IPs come from eligible pools, that there is at most one per family, and that the
+// counters add up.
 func checkAddresses(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
-	d := &dumb{snap: snap}
+	d := &reference{snap: snap}
 	for i, svc := range byKey(snap.Services) {
 		dec := r.Services[i]
 		if dec.Reason.Code == reason.OtherLoadBalancer {
 			if !slices.Equal(svc.Assigned, dec.Addresses) || len(dec.Added)+len(dec.Cleared) > 0 {
-				t.Errorf("%s is of another load balancer, but changes from %v to %v", svc.Key, svc.Assigned,
+				t.Errorf("%s belongs to another load balancer, but changed from %v to %v", svc.Key, svc.Assigned,
 					dec.Addresses)
 			}
 			continue
@@ -181,14 +180,14 @@ func checkAddresses(t *testing.T, snap model.Snapshot, r ipam.Result) {
 }
 
 // checkEligible fails if a Service gets an IP from a pool that is not eligible for it.
-func checkEligible(t *testing.T, d *dumb, svc model.Service, dec ipam.Decision) {
+func checkEligible(t *testing.T, d *reference, svc model.Service, dec ipam.Decision) {
 	t.Helper()
 	for _, a := range dec.Added {
-		p := d.home(a)
+		p := d.poolOf(a)
 		if slices.Contains(svc.Request.Addresses, a) {
-			p = d.grants(a)
+			p = d.poolForRequest(a)
 		}
-		if p == nil || !d.serves(p, &dumbService{Service: &svc}) {
+		if p == nil || !d.serves(p, &referenceService{Service: &svc}) {
 			t.Errorf("%s was given %s, which it may not have", svc.Key, a)
 		}
 	}
@@ -227,8 +226,8 @@ func byKey(services []model.Service) []model.Service {
 	return slices.SortedFunc(slices.Values(services), func(a, b model.Service) int { return a.Key.Compare(b.Key) })
 }
 
-// checkShared: Services that have the same address are allowed to. Of their Pods only
-// a Service that is new to the address is asked.
+// checkShared checks that Services on one IP are allowed to share it. Pods are compared only for a Service that has
+// just joined.
 func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
@@ -259,15 +258,14 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	}
 }
 
-// checkOldestFirst: a Service that waits without asking for anything has not
-// been passed over by a younger one, but for its quota, and for what is
-// reserved for the younger one.
+// checkOldestFirst checks that no pending Service without a request is passed over for a newer one, except because of a
+// quota or reservation.
 func checkOldestFirst(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
 		return
 	}
-	d := dumbPlan(snap)
+	d := referencePlan(snap)
 	services := byKey(snap.Services)
 	for i, old := range services {
 		ask := old.Request
@@ -286,9 +284,9 @@ func checkOldestFirst(t *testing.T, snap model.Snapshot, r ipam.Result) {
 }
 
 // checkNotPassedOver fails if a younger Service gets an IP that the waiting one could have had.
-func checkNotPassedOver(t *testing.T, d *dumb, old model.Service, young ipam.Decision) {
+func checkNotPassedOver(t *testing.T, d *reference, old model.Service, young ipam.Decision) {
 	t.Helper()
-	for _, p := range d.choice(&dumbService{Service: &old}) {
+	for _, p := range d.eligiblePools(&referenceService{Service: &old}) {
 		for _, a := range young.Added {
 			unreserved := slices.Contains(d.addresses(p, old.Families[0]), a) && d.holder(a) == nil
 			if unreserved && d.quotaAllows(old.Key.Namespace, p, noneOf(old.Families[0])) {
@@ -298,8 +296,8 @@ func checkNotPassedOver(t *testing.T, d *dumb, old model.Service, young ipam.Dec
 	}
 }
 
-// checkUnrelated: what concerns other objects moves nobody. Only the addresses of another
-// load balancer go, when a new pool is for its Services.
+// checkUnrelated checks that edits to unrelated objects change no IP. The exception is another load balancer's IP, once
+// a new pool matches its Service.
 func checkUnrelated(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	others := map[model.ServiceKey]bool{}
@@ -394,8 +392,7 @@ func (w *world) maybe(n int, options ...string) string {
 	return " " + options[w.IntN(len(options))]
 }
 
-// editPool makes one of five pools anew. Their ranges never overlap: each has
-// a third part of the address of its own.
+// editPool replaces one of five pools. Each uses a different third octet or group, so their ranges never overlap.
 func (w *world) editPool() {
 	n := w.IntN(5)
 	var b strings.Builder

@@ -12,9 +12,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// crowded is a cluster with n Services and n reservations, all in one namespace
+// clusterWithReservations is a cluster with n Services and n reservations, all in one namespace
 // or each in one of its own.
-func crowded(n int, oneNamespace bool, edit func(i int, r *model.Reservation)) model.Snapshot {
+func clusterWithReservations(n int, oneNamespace bool, edit func(i int, r *model.Reservation)) model.Snapshot {
 	s := model.Snapshot{Pools: genericPool("10.2.0.0/16")}
 	namespace := func(i int) string {
 		if oneNamespace {
@@ -38,24 +38,24 @@ func crowded(n int, oneNamespace bool, edit func(i int, r *model.Reservation)) m
 	return s
 }
 
-// crowds are clusters whose reservations make more work than others.
-func crowds(n int) map[string]model.Snapshot {
+// expensiveClusters returns clusters whose reservations are expensive to plan.
+func expensiveClusters(n int) map[string]model.Snapshot {
 	others := make([]string, 256) // names of no Service
 	for i := range others {
 		others[i] = fmt.Sprintf("svc-x%04d", i)
 	}
-	allowed := crowded(n, true, func(i int, r *model.Reservation) {
+	allowed := clusterWithReservations(n, true, func(i int, r *model.Reservation) {
 		r.IPv4 = 1
 		r.Services = []string{fmt.Sprintf("svc-%05d", i)}
 	})
 	many := int64(n)
 	allowed.Namespaces[0].LoadBalancers = &many
-	full := crowded(n, true, func(_ int, r *model.Reservation) { r.Services = others })
+	full := clusterWithReservations(n, true, func(_ int, r *model.Reservation) { r.Services = others })
 	full.Pools = genericPool("10.2.0.0/24")
 	return map[string]model.Snapshot{
-		"greedy":          crowded(n, true, func(int, *model.Reservation) {}),
-		"greedy-everyone": crowded(n, false, func(int, *model.Reservation) {}),
-		"for-nobody":      crowded(n, true, func(_ int, r *model.Reservation) { r.Services = others }),
+		"greedy":          clusterWithReservations(n, true, func(int, *model.Reservation) {}),
+		"greedy-everyone": clusterWithReservations(n, false, func(int, *model.Reservation) {}),
+		"for-nobody":      clusterWithReservations(n, true, func(_ int, r *model.Reservation) { r.Services = others }),
 		"for-nobody-full": full,
 		"one-each":        allowed,
 	}
@@ -69,16 +69,16 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 	within := func(limit time.Duration, snap model.Snapshot) time.Duration {
 		best := time.Hour
 		for i := 0; i < 5 && best > limit; i++ {
-			begun := processorTime(t)
+			begun := cpuTime(t)
 			ipam.Plan(snap)
-			best = min(best, processorTime(t)-begun)
+			best = min(best, cpuTime(t)-begun)
 		}
 		return best
 	}
-	plain := crowded(1000, false, func(int, *model.Reservation) {})
+	plain := clusterWithReservations(1000, false, func(int, *model.Reservation) {})
 	plain.Reservations = nil
 	without := within(0, plain)
-	for name, snap := range crowds(1000) {
+	for name, snap := range expensiveClusters(1000) {
 		for _, state := range []string{"new", "converged"} {
 			took := within(40*without, snap)
 			t.Logf("%s, %s: %v, without reservations %v", name, state, took, without)
@@ -93,7 +93,7 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 // TestNamesAndSelectors: the lookup by name does not hide a reservation from the Services that it selects.
 func TestNamesAndSelectors(t *testing.T) {
 	t.Parallel()
-	plan := ipam.Plan(crowded(1, true, func(_ int, r *model.Reservation) {
+	plan := ipam.Plan(clusterWithReservations(1, true, func(_ int, r *model.Reservation) {
 		r.IPv4 = 1
 		r.Services = []string{"another"}
 		r.ServiceSelectors = []model.Selector{{}}
@@ -103,9 +103,8 @@ func TestNamesAndSelectors(t *testing.T) {
 	}
 }
 
-// processorTime is what the tests have used so far. On a busy machine, the time of
-// day says nothing about the cost.
-func processorTime(t *testing.T) time.Duration {
+// cpuTime returns the CPU time used so far. Wall-clock time is meaningless on a busy machine.
+func cpuTime(t *testing.T) time.Duration {
 	t.Helper()
 	var use syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
@@ -116,7 +115,7 @@ func processorTime(t *testing.T) time.Duration {
 
 // BenchmarkReservations1k plans what TestCostOfReservations does.
 func BenchmarkReservations1k(b *testing.B) {
-	for name, snap := range crowds(1000) {
+	for name, snap := range expensiveClusters(1000) {
 		for _, s := range []struct {
 			name string
 			snap model.Snapshot

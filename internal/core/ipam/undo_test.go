@@ -102,7 +102,7 @@ func TestUndo(t *testing.T) {
 	}
 }
 
-func TestForgedBackupDoesNotBeatUndo(t *testing.T) {
+func TestUndoOutranksForgedBackup(t *testing.T) {
 	t.Parallel()
 	var c cluster
 	must(c.edit("pool a 198.51.100.0/29\nservice shop/web has=192.0.2.5 from=a"))

@@ -15,10 +15,10 @@ type holder struct {
 	until time.Time
 }
 
-// TestHolders plays random histories: other hosts get and lose IPs, the interface flaps, VIPs are added and removed. A
-// VIP that another host has when it is probed is neither announced nor answered for until that host gives it up. Then
-// it is, in time.
-func TestHolders(t *testing.T) {
+// TestRandomIPConflicts plays random histories: other hosts get and lose IPs, the interface flaps, VIPs are added and
+// removed. A VIP that another host has when it is probed is neither announced nor answered for until that host gives it
+// up. Then it is, in time.
+func TestRandomIPConflicts(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -116,7 +116,7 @@ func (h *history) sent(p *Packet) {
 		return
 	}
 	if p.isGratuitous() {
-		h.t.Fatalf("seed %d: announced %v, which somebody else has, after %v", h.seed, p.TargetIP, h.now.Sub(start))
+		h.t.Fatalf("seed %d: announced %v, which another host owns, after %v", h.seed, p.TargetIP, h.now.Sub(start))
 	}
 	h.m.Step(h.now, Packet{
 		Kind: ARPReply, Interface: p.Interface, Src: otherMAC, Dst: p.SenderMAC, SenderMAC: otherMAC,
@@ -127,7 +127,7 @@ func (h *history) sent(p *Packet) {
 func (h *history) check(ip netip.Addr) {
 	_, answered := h.m.Step(h.now, arpRequest(ip))
 	if answered && h.holders[ip].has {
-		h.t.Fatalf("seed %d: answers for %v, which somebody else has, after %v", h.seed, ip, h.now.Sub(start))
+		h.t.Fatalf("seed %d: answered for %v, which another host owns, after %v", h.seed, ip, h.now.Sub(start))
 	}
 	limit := h.cfg.MaxProbeBackoff + h.cfg.Probe + 50*ms
 	if !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {

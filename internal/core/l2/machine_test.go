@@ -253,8 +253,8 @@ func TestState(t *testing.T) {
 	}
 }
 
-// TestSetKeepsNothing makes sure that a caller may reuse its slices.
-func TestSetKeepsNothing(t *testing.T) {
+// TestSetCopiesItsInput makes sure that a caller may reuse its slices.
+func TestSetCopiesItsInput(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	w := desired(on(ip4, eth0))

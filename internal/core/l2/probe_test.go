@@ -242,7 +242,7 @@ func TestContested(t *testing.T) {
 		last = runs[i]
 	}
 	if m.Revision() != revision {
-		t.Error("the user was told of something although nothing changed")
+		t.Error("a change was reported although the state is the same")
 	}
 	s := m.State()
 	reported := len(s.Conflicts) == 1 && s.Conflicts[0].MAC == otherMAC
@@ -260,7 +260,8 @@ func TestContested(t *testing.T) {
 	}
 }
 
-// TestContestedByPeer: a node of the cluster that answers may be about to stop. Only if it goes on it is reported.
+// TestContestedByPeer checks that a conflict with a cluster node is reported only if it persists, because that node may
+// be about to stop answering.
 func TestContestedByPeer(t *testing.T) {
 	t.Parallel()
 	w := probeDesired(ip4)
@@ -277,7 +278,7 @@ func TestContestedByPeer(t *testing.T) {
 	}
 }
 
-// TestProbeOnlyWhenFresh: what was announced once is announced again at once.
+// TestProbeOnlyWhenFresh: what was announced once is announced again immediately.
 func TestProbeOnlyWhenFresh(t *testing.T) {
 	t.Parallel()
 	moved := eth0
@@ -324,7 +325,7 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	}
 }
 
-// TestProbeOff: nothing is probed without a time for it, and what is not fresh never is.
+// TestProbeOff checks that nothing is probed if the probe time is zero, or if the VIP is not new.
 func TestProbeOff(t *testing.T) {
 	t.Parallel()
 	cfg := prober()
@@ -411,8 +412,8 @@ func TestProbeAfterPause(t *testing.T) {
 	}
 }
 
-// TestRivals: two hosts that are not peers probe for one VIP, until exactly one of them announces it.
-func TestRivals(t *testing.T) {
+// TestSimultaneousProbes: two hosts that are not peers probe for one VIP, until exactly one of them announces it.
+func TestSimultaneousProbes(t *testing.T) {
 	t.Parallel()
 	rounds := uint64(200)
 	if testing.Short() {
@@ -435,11 +436,11 @@ func TestRivals(t *testing.T) {
 type rivals struct {
 	machines [2]*Machine
 	delay    time.Duration
-	inFlight []flight
+	inFlight []inFlightPacket
 }
 
-// flight is a packet that arrives at the state machine with the index to.
-type flight struct {
+// inFlightPacket is a packet that arrives at the state machine with the index to.
+type inFlightPacket struct {
 	at     time.Time
 	to     int
 	packet Packet
@@ -465,14 +466,14 @@ func (r *rivals) announcing() (n int) {
 	return n
 }
 
-// step sends the packets that are due, and delivers those that arrive. Replies arrive at once.
+// step sends the packets that are due, and delivers those that arrive. Replies arrive immediately.
 func (r *rivals) step(now time.Time) {
 	for i, m := range r.machines {
 		for _, p := range m.Tick(now, nil) {
-			r.inFlight = append(r.inFlight, flight{at: now.Add(r.delay), to: 1 - i, packet: p})
+			r.inFlight = append(r.inFlight, inFlightPacket{at: now.Add(r.delay), to: 1 - i, packet: p})
 		}
 	}
-	r.inFlight = slices.DeleteFunc(r.inFlight, func(f flight) bool {
+	r.inFlight = slices.DeleteFunc(r.inFlight, func(f inFlightPacket) bool {
 		if f.at.After(now) {
 			return false
 		}
@@ -507,7 +508,7 @@ func TestConflictEndsSoon(t *testing.T) {
 }
 
 // A held VIP is announced when both its probes and the hold have ended.
-func TestHeld(t *testing.T) {
+func TestHeldVIP(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ probe, release, want time.Duration }{
 		{probe: 300 * ms, release: 150 * ms, want: 300 * ms},

@@ -88,7 +88,7 @@ func TestBurstIPv6(t *testing.T) {
 	}
 }
 
-func TestBurstAgain(t *testing.T) {
+func TestBurstRestarts(t *testing.T) {
 	t.Parallel()
 	moved := eth0
 	renewed := eth0
@@ -172,8 +172,8 @@ func TestRefreshSpread(t *testing.T) {
 	}
 }
 
-// TestOverdue: a process that was stopped does not send everything it missed.
-func TestOverdue(t *testing.T) {
+// TestNoCatchUpAfterPause: a process that was stopped does not send everything it missed.
+func TestNoCatchUpAfterPause(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Refresh = 0
@@ -189,9 +189,9 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-// TestTickInParts: a takeover of many addresses is served in parts. Each address gets its first packet before any
-// gets a second one, even if sending takes so long that repeats become due.
-func TestTickInParts(t *testing.T) {
+// TestTickInBatches checks that a large takeover is sent in batches. Each IP gets its first packet before any gets a
+// second, even if repeats become due meanwhile.
+func TestTickInBatches(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	w := manyVIPs(500)
@@ -200,7 +200,7 @@ func TestTickInParts(t *testing.T) {
 	for now := start; len(got) < len(w.VIPs); now = now.Add(50 * time.Millisecond) {
 		part := m.Tick(now, nil)
 		if len(part) == 0 || len(part) > 2*tickBatch {
-			t.Fatalf("%d packets in one part", len(part))
+			t.Fatalf("%d packets in one batch", len(part))
 		}
 		for _, p := range part {
 			got = append(got, p.TargetIP)
@@ -215,7 +215,7 @@ func TestTickInParts(t *testing.T) {
 	}
 }
 
-// TestDefendInBurst: a defence starts with the request form, also if the address was about to send a reply.
+// TestDefendInBurst: a defence starts with the request form, even if the address was about to send a reply.
 func TestDefendInBurst(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
@@ -229,7 +229,7 @@ func TestDefendInBurst(t *testing.T) {
 	}
 }
 
-func TestNothingToDo(t *testing.T) {
+func TestIdleSchedule(t *testing.T) {
 	t.Parallel()
 	m := New(Config{})
 	m.Set(start, desired(on(ip4, eth0)))
@@ -301,8 +301,8 @@ func TestAnswerOnly(t *testing.T) {
 	}
 }
 
-// Where the network drops NDP, liveness probes are ARP, and never pause. Refreshes go on all the same.
-func TestRefreshBesideLivenessProbes(t *testing.T) {
+// Where the network drops NDP, liveness probes are ARP, and never pause. Refreshes go on anyway.
+func TestRefreshDuringLivenessProbes(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	m.Set(start, manyVIPs(1))

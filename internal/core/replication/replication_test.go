@@ -43,8 +43,7 @@ func tableOf(all []replication.Claim) *replication.Table {
 	return t
 }
 
-// TestMerge: the same claims give the same table in any order, and as often as one
-// likes; and tables are the same when their digests are.
+// TestMerge checks that merging is commutative and idempotent, and that tables are equal exactly if their digests are.
 func TestMerge(t *testing.T) {
 	t.Parallel()
 	rounds := uint64(2000)
@@ -118,8 +117,8 @@ func TestDifference(t *testing.T) {
 	}
 }
 
-// TestDifferenceOfMany: large tables need several exchanges, and each makes progress.
-func TestDifferenceOfMany(t *testing.T) {
+// TestDifferenceOfLargeTables: large tables need several exchanges, and each makes progress.
+func TestDifferenceOfLargeTables(t *testing.T) {
 	t.Parallel()
 	a := replication.NewTable()
 	b := replication.NewTable()

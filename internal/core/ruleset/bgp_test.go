@@ -57,7 +57,7 @@ func TestSharesSubnet(t *testing.T) {
 	}
 }
 
-func TestChainsOfBGP(t *testing.T) {
+func TestBGPChains(t *testing.T) {
 	t.Parallel()
 	self := chain.Node{Name: "self"}
 	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}

@@ -24,8 +24,8 @@ var (
 	onlyIPv4 = [2]bool{model.IPv4: true}
 )
 
-// TestWhoMustUseEgress: which Services restrict their Pods.
-func TestWhoMustUseEgress(t *testing.T) {
+// TestEgressEnforcement: which Services restrict their Pods.
+func TestEgressEnforcement(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		change func(*model.Snapshot)

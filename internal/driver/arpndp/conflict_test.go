@@ -39,9 +39,8 @@ func TestConflict(t *testing.T) {
 	}
 }
 
-// TestProbe: the far kernel has one address of each family and shows that only in replies. Not a packet is sent that
-// turns anybody to us, nor an answer; what nobody has is announced. Once the far kernel gives the others up, they are
-// too.
+// TestProbe gives the remote kernel one IP of each family, which only its replies reveal. The driver must neither
+// announce nor answer for these until they are released, but must announce the unused IPs.
 func TestProbe(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "probe0")
@@ -81,15 +80,15 @@ func TestProbe(t *testing.T) {
 		return len(s.Addresses[0].Interfaces) > 0 && len(s.Addresses[2].Interfaces) > 0
 	})
 	if len(s.Conflicts) > 0 {
-		t.Errorf("conflicts with nobody: %+v", s.Conflicts)
+		t.Errorf("stale conflicts: %+v", s.Conflicts)
 	}
 	for _, ip := range []netip.Addr{vip4, free4, vip6, free6} {
-		ask(t, far, ip)
+		triggerResolution(t, far, ip)
 		awaitNeighbor(t, far, ip, l.MAC)
 	}
 }
 
-// TestProbeMany: somebody has all of a thousand addresses, and all its replies are received.
+// TestProbeMany checks that no reply is lost when another host owns 1,000 probed IPs.
 func TestProbeMany(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "probes0")
@@ -121,7 +120,7 @@ func TestProbeMany(t *testing.T) {
 	}
 }
 
-// TestProbeDAD: a host that configures the address at the same moment keeps us from it, or we it. Never have both it.
+// TestProbeDAD configures an IP on another host while it is being probed. At most one side may end up with it.
 func TestProbeDAD(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "rival0")
@@ -142,7 +141,7 @@ func TestProbeDAD(t *testing.T) {
 	})
 }
 
-// TestDefend: somebody announces an address of ours to all. Clients that followed it come back at once.
+// TestDefend checks that clients return immediately after another host broadcasts a claim to a VIP.
 func TestDefend(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "defend0")
@@ -160,7 +159,7 @@ func TestDefend(t *testing.T) {
 	claim.SenderMAC = otherMAC
 	w4.send(t, claim)
 	for _, kind := range []l2.Kind{l2.ARPRequest, l2.ARPReply} {
-		p := w4.unasked(t, kind)
+		p := w4.receiveUnsolicited(t, kind)
 		gratuitous := p.SenderIP == vip4 && p.TargetIP == vip4
 		if !gratuitous || p.SenderMAC != l.MAC || p.Dst != broadcast() {
 			t.Errorf("defended by %+v", p)
@@ -175,7 +174,7 @@ func TestDefend(t *testing.T) {
 	advertised.Dst = l2.MAC{0x33, 0x33, 0, 0, 0, 1}
 	advertised.DestIP = all
 	w6.send(t, advertised)
-	p := w6.unasked(t, l2.Advertisement)
+	p := w6.receiveUnsolicited(t, l2.Advertisement)
 	overridesAll := p.DestIP == all && p.Override
 	if p.TargetIP != vip6 || p.SenderMAC != l.MAC || !overridesAll {
 		t.Errorf("defended by %+v", p)
@@ -187,8 +186,8 @@ func isConflict(c l2.Conflict, ip netip.Addr, iface string, mac l2.MAC) bool {
 	return c.Address == ip && c.Interface == iface && c.MAC == mac
 }
 
-// TestTwoOfOurInterfaces on one L2 segment receive each other's announcements and requests. That is no conflict.
-func TestTwoOfOurInterfaces(t *testing.T) {
+// TestTwoInterfacesOnOneSegment checks that receiving our own packets on another interface is not a conflict.
+func TestTwoInterfacesOnOneSegment(t *testing.T) {
 	t.Parallel()
 	host := netns.Host(t)
 	far := netns.New(t)

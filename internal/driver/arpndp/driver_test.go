@@ -22,7 +22,7 @@ func TestKernelResolves(t *testing.T) {
 	l := localInterface(t, "resolve0")
 	d.Set(own(l, vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
-		ask(t, far, ip)
+		triggerResolution(t, far, ip)
 		awaitNeighbor(t, far, ip, l.MAC)
 	}
 	s := d.State()
@@ -37,7 +37,7 @@ func TestKernelResolves(t *testing.T) {
 	}
 }
 
-// TestTakeOver: the far kernel has the address at another MAC; announcements alone turn it to us.
+// TestTakeOver checks that announcements alone update a stale neighbour entry in the remote kernel.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "takeover0")
@@ -103,11 +103,10 @@ func TestInterfaceChanges(t *testing.T) {
 		w4.ready(t, vip4)
 		w6.ready(t, vip6)
 		for _, ip := range []netip.Addr{vip4, vip6} {
-			ask(t, far, ip)
+			triggerResolution(t, far, ip)
 			awaitNeighbor(t, far, ip, l.MAC)
 		}
-		// A packet socket receives the group in any case; a switch with MLD snooping does not bring it to who has not
-		// joined.
+		// A packet socket receives the group regardless, but a switch with MLD snooping forwards it only to members.
 		netns.Eventually(t, func() error {
 			if !joined(t, "change0", l2.SolicitedNode(vip6)) {
 				return fmt.Errorf("%s: not in the group of %v", what, vip6)
@@ -135,7 +134,7 @@ func TestInterfaceChanges(t *testing.T) {
 	check("down and up")
 }
 
-// TestRelease: what is taken away is answered no more when Set returns, and the rest still is.
+// TestRelease checks that a removed VIP is no longer answered once Set returns, and that the others still are.
 func TestRelease(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "release0")
@@ -164,7 +163,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// TestBridge: of a bridge the master answers, because it is the interface of the host.
+// TestBridge checks that the driver answers on the bridge device, which is the host's interface.
 func TestBridge(t *testing.T) {
 	t.Parallel()
 	host, far := vethPair(t, "port0")
@@ -181,7 +180,7 @@ func TestBridge(t *testing.T) {
 		return len(s.Addresses[0].Interfaces) > 0 && len(s.Addresses[1].Interfaces) > 0
 	})
 	for _, ip := range []netip.Addr{vip4, vip6} {
-		ask(t, far, ip)
+		triggerResolution(t, far, ip)
 		awaitNeighbor(t, far, ip, l.MAC)
 	}
 	if s := d.State(); len(s.Conflicts) > 0 {

@@ -145,7 +145,7 @@ func ndpFrame(target, sender netip.Addr) []byte {
 	)
 }
 
-// TestFilterRejects: of what concerns our addresses, only ARP and neighbour discovery passes.
+// TestFilterRejects checks that only ARP and NDP pass, even for our IPs.
 func TestFilterRejects(t *testing.T) {
 	t.Parallel()
 	edit := func(b []byte, at int, values ...byte) []byte { copy(b[at:], values); return b }
@@ -180,8 +180,8 @@ func TestFilterRejects(t *testing.T) {
 	}
 }
 
-// TestFilterFollows: what passes follows the addresses, without a moment in which one that stays is not answered.
-func TestFilterFollows(t *testing.T) {
+// TestFilterTracksVIPs checks that the filter follows VIP changes without interrupting the remaining VIPs.
+func TestFilterTracksVIPs(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "follow0")
 	d := running(t, silent())
@@ -203,8 +203,8 @@ func TestFilterFollows(t *testing.T) {
 	}
 }
 
-// TestFilterInKernel: what is not about our addresses, or comes from another interface, does not wake up the process,
-// of either protocol; what is does, also when only the sender's address is ours.
+// TestFilterInKernel checks that packets for other IPs or interfaces do not wake the process. Packets whose target or
+// sender is a VIP do.
 func TestFilterInKernel(t *testing.T) {
 	t.Parallel()
 	host, far := vethPair(t, "inkernel0")

@@ -21,9 +21,9 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// TestManyIPv6 joins more groups than one socket may, and more than the process may have sockets. It answers for all of
-// them, and leaves them.
-func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of the process and of its namespace
+// TestManyMulticastGroups joins more groups than one socket may, and more than the process may have sockets. It answers
+// for all of them, and leaves them.
+func TestManyMulticastGroups(t *testing.T) { //nolint:paralleltest // it lowers limits of the process and of its namespace
 	host, far := vethPair(t, "many0")
 	// The kernel joins the group of the link-local address. With one of 256 random MAC addresses, groupsOn would count
 	// that, too.
@@ -108,8 +108,8 @@ func failingJoin(t *testing.T, host *netns.NS, name string) (d *Driver, goOn fun
 	return d, goOn
 }
 
-// TestJoinAgain: the driver repeats a join that has failed, although the addresses stay the same.
-func TestJoinAgain(t *testing.T) {
+// TestFailedJoinIsRetried: the driver repeats a join that has failed, although the addresses stay the same.
+func TestFailedJoinIsRetried(t *testing.T) {
 	t.Parallel()
 	host, _ := vethPair(t, "again0")
 	_, goOn := failingJoin(t, host, "again0")
@@ -132,7 +132,7 @@ func TestAnnouncedWhileJoining(t *testing.T) {
 	w := newWire(t, far, arp)
 	d, _ := failingJoin(t, host, "joins0")
 	d.Set(own(localInterface(t, "joins0"), vip4, vip6))
-	if p := w.unasked(t, l2.ARPRequest); p.TargetIP != vip4 {
+	if p := w.receiveUnsolicited(t, l2.ARPRequest); p.TargetIP != vip4 {
 		t.Errorf("announced %v, want %v", p.TargetIP, vip4)
 	}
 }

@@ -124,8 +124,8 @@ func awaitNeighbor(t *testing.T, far *netns.NS, ip netip.Addr, want l2.MAC) {
 	})
 }
 
-// ask makes the far kernel send something to an address, so that it must find out its MAC.
-func ask(t *testing.T, far *netns.NS, ip netip.Addr) {
+// triggerResolution makes the far kernel send something to an address, so that it must find out its MAC.
+func triggerResolution(t *testing.T, far *netns.NS, ip netip.Addr) {
 	t.Helper()
 	far.Do(t, func() error {
 		conn, err := net.Dial("udp", netip.AddrPortFrom(ip, 9).String())
@@ -138,7 +138,7 @@ func ask(t *testing.T, far *netns.NS, ip netip.Addr) {
 	})
 }
 
-// wire is a bare socket at the far end, for what a kernel does not say on demand.
+// wire is a raw socket at the remote end, for packets that a kernel cannot be made to send.
 type wire struct {
 	conn *packet.Conn
 	mac  l2.MAC
@@ -203,8 +203,8 @@ func (w *wire) receive(tb testing.TB, kinds ...l2.Kind) (l2.Packet, []byte) {
 	}
 }
 
-// unasked is like receive, but leaves out answers.
-func (w *wire) unasked(tb testing.TB, kind l2.Kind) l2.Packet {
+// receiveUnsolicited is like receive, but leaves out answers.
+func (w *wire) receiveUnsolicited(tb testing.TB, kind l2.Kind) l2.Packet {
 	tb.Helper()
 	for {
 		if p, _ := w.receive(tb, kind); p.Dst != w.mac {

@@ -41,6 +41,6 @@ func TestLease(t *testing.T) {
 	select {
 	case <-d.wake:
 	default:
-		t.Error("nobody is told that there is a lease again")
+		t.Error("no notification after the lease was renewed")
 	}
 }

@@ -92,7 +92,7 @@ func pingFrame(tb testing.TB, from, to netip.Addr) []byte {
 	return slices.Concat(make([]byte, offsetIP), header, from.AsSlice(), to.AsSlice(), message)
 }
 
-func TestPingAnswersOnlyWhatItShould(t *testing.T) {
+func TestPingFiltersRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		iface := l2.Interface{Name: "eth0", Index: 1, MAC: l2.MAC{2, 0, 0, 0, 0, 1}}

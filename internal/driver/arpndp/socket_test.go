@@ -46,8 +46,9 @@ func polled(tb testing.TB) (fds []int) {
 	return fds
 }
 
-// TestPortUnpolled: a request wakes up the thread that answers it, and not that of Go's network poller as well.
-func TestPortUnpolled(t *testing.T) {
+// TestSocketBypassesNetpoller: a request wakes up the thread that answers it, and not that of Go's network poller as
+// well.
+func TestSocketBypassesNetpoller(t *testing.T) {
 	t.Parallel()
 	netns.Host(t) // a packet socket needs a capability
 	p, err := openSocket(arp)

@@ -24,8 +24,8 @@ func (w *wire) await(t *testing.T, kind l2.Kind, ip netip.Addr) {
 	}
 }
 
-// TestSetAnswers: when Set returns, the very next request gets an answer: the filter lets it through.
-func TestSetAnswers(t *testing.T) {
+// TestSetTakesEffectImmediately: when Set returns, the very next request gets an answer: the filter lets it through.
+func TestSetTakesEffectImmediately(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "started0")
 	w4 := newWire(t, far, arp)

@@ -17,8 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// TestAnswersOnTheWire checks what a kernel does not ask on demand, and reads the answers with the decoders of
-// others.
+// TestAnswersOnTheWire sends handcrafted requests, and parses the replies with independent decoders.
 func TestAnswersOnTheWire(t *testing.T) {
 	t.Parallel()
 	// wires returns the near end of a veth pair and both protocols at its far end.
@@ -105,7 +104,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 	})
 }
 
-func checkARP(t *testing.T, frame []byte, ours, asker l2.MAC, askerIP netip.Addr) {
+func checkARP(t *testing.T, frame []byte, ours, requester l2.MAC, requesterIP netip.Addr) {
 	t.Helper()
 	var eth ethernet.Frame
 	var got mdarp.Packet
@@ -117,12 +116,12 @@ func checkARP(t *testing.T, frame []byte, ours, asker l2.MAC, askerIP netip.Addr
 	}
 	want := mdarp.Packet{
 		HardwareType: 1, ProtocolType: 0x0800, HardwareAddrLength: 6, IPLength: 4, Operation: mdarp.OperationReply,
-		SenderHardwareAddr: ours[:], SenderIP: vip4, TargetHardwareAddr: asker[:], TargetIP: askerIP,
+		SenderHardwareAddr: ours[:], SenderIP: vip4, TargetHardwareAddr: requester[:], TargetIP: requesterIP,
 	}
 	if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("reply (-want +got):\n%s", diff)
 	}
-	if !slices.Equal(eth.Source, ours[:]) || !slices.Equal(eth.Destination, asker[:]) {
+	if !slices.Equal(eth.Source, ours[:]) || !slices.Equal(eth.Destination, requester[:]) {
 		t.Errorf("frame from %v to %v", eth.Source, eth.Destination)
 	}
 }

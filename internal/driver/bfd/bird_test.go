@@ -10,10 +10,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 )
 
-// TestBird: three sessions with one router, of both families and both kinds.
+// TestBIRD: three sessions with one router, of both families and both kinds.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
-func TestBird(t *testing.T) {
+func TestBIRD(t *testing.T) {
 	_, far := vethPair(t, "bird0")
 	d := running(t)
 	v4 := bfd.Key{Peer: far4.Addr()}

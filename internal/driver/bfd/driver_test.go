@@ -143,10 +143,11 @@ func (w *wire) sourcePort() uint16 {
 	return from.Port()
 }
 
-// TestDrops: what comes from elsewhere, over a hop, or is no BFD, changes nothing.
+// TestDropsInvalidPackets checks that packets from an unknown source, with the wrong TTL or with an invalid payload are
+// ignored.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
-func TestDrops(t *testing.T) {
+func TestDropsInvalidPackets(t *testing.T) {
 	_, far := vethPair(t, "drop0")
 	w := newWire(t, far, far4.Addr(), 3784)
 	d := running(t)
@@ -226,10 +227,10 @@ func TestProblems(t *testing.T) {
 	})
 }
 
-// TestInterfaceRemade: a link-local session survives that its interface is recreated under the same name.
+// TestInterfaceRecreated checks that a link-local session survives the recreation of its interface.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
-func TestInterfaceRemade(t *testing.T) {
+func TestInterfaceRecreated(t *testing.T) {
 	host := netns.Host(t)
 	d := running(t)
 	key := bfd.Key{Peer: farL.Addr().WithZone("again0"), Device: "again0"}
@@ -243,11 +244,11 @@ func TestInterfaceRemade(t *testing.T) {
 	}
 }
 
-// TestBesideLinkLocal: a router with a link-local address, whose session has sockets for its interface, takes nothing
-// away from another session over the same interface.
+// TestLinkLocalSessionSharesInterface checks that the interface-bound sockets of a link-local session do not disturb
+// another session on that interface.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
-func TestBesideLinkLocal(t *testing.T) {
+func TestLinkLocalSessionSharesInterface(t *testing.T) {
 	_, far := vethPair(t, "both0")
 	w := newWire(t, far, far6.Addr(), 3784)
 	d := running(t)
@@ -268,10 +269,10 @@ func TestBesideLinkLocal(t *testing.T) {
 	d.awaitState(t, key, bfd.Up)
 }
 
-// TestOneFails: a session that cannot send leaves the others of its device alone.
+// TestSendFailureIsIsolated: a session that cannot send leaves the others of its device alone.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
-func TestOneFails(t *testing.T) {
+func TestSendFailureIsIsolated(t *testing.T) {
 	vethPair(t, "one0")
 	d := running(t)
 	good := bfd.Key{Peer: far4.Addr(), Device: "one0"}

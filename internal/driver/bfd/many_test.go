@@ -25,7 +25,7 @@ import (
 
 const envMany = "HERALD_TEST_BFD_MANY"
 
-// manySpec is what both ends of TestMany do.
+// manySpec is what both ends of TestManySessions do.
 type manySpec struct {
 	Sessions int
 	Interval time.Duration
@@ -127,7 +127,7 @@ func result(d *Driver, packets uint64) manyResult {
 	return r
 }
 
-// end is one process of TestMany.
+// end is one process of TestManySessions.
 type end struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -140,7 +140,7 @@ func newEnd(t *testing.T, ns *netns.NS, spec manySpec) *end {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &end{cmd: exec.Command("/proc/self/exe", "-test.run=^TestMany$")}
+	e := &end{cmd: exec.Command("/proc/self/exe", "-test.run=^TestManySessions$")}
 	e.cmd.Env = append(os.Environ(), envMany+"="+string(text))
 	e.cmd.Stderr = os.Stderr
 	if e.in, err = e.cmd.StdinPipe(); err != nil {
@@ -164,10 +164,10 @@ func (e *end) line(t *testing.T) string {
 	return e.out.Text()
 }
 
-// TestMany holds 300 sessions between two processes for longer than their detection time. None goes down.
+// TestManySessions holds 300 sessions between two processes for longer than their detection time. None goes down.
 //
 //nolint:paralleltest // it keeps the host busy
-func TestMany(t *testing.T) {
+func TestManySessions(t *testing.T) {
 	if text := os.Getenv(envMany); text != "" {
 		runEnd(t, text)
 		return
@@ -204,7 +204,7 @@ func TestMany(t *testing.T) {
 	}
 }
 
-// runEnd is the child process of TestMany. text is its manySpec in JSON.
+// runEnd is the child process of TestManySessions. text is its manySpec in JSON.
 func runEnd(t *testing.T, text string) {
 	t.Helper()
 	var spec manySpec

@@ -26,7 +26,7 @@ import (
 func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it keeps all cores busy
 	var longest, keepalives atomic.Int64
 	at := listen(t, func(c *net.TCPConn) {
-		if shake(c, 90) != nil {
+		if handshake(c, 90) != nil {
 			return
 		}
 		lastReceived := time.Now()

@@ -127,8 +127,8 @@ func expectOpens(t *testing.T, d *bgpdriver.Driver, want uint64) {
 	}
 }
 
-// TestCNIIsFirst: the speaker does not connect while the CNI has the session, nor for the hold-down after that.
-func TestCNIIsFirst(t *testing.T) {
+// TestCNIConnectsFirst: the speaker does not connect while the CNI has the session, nor for the hold-down after that.
+func TestCNIConnectsFirst(t *testing.T) {
 	t.Parallel()
 	for i, tt := range []struct {
 		router, addresses string
@@ -218,7 +218,7 @@ func acceptAll(t *testing.T, ns *netns.NS, port int) {
 			}
 			context.AfterFunc(t.Context(), func() { _ = c.Close() }) // the veth pair may go before the speaker closes
 			go func() {
-				_ = shake(c, 90)
+				_ = handshake(c, 90)
 				_, _ = io.Copy(io.Discard, c)
 				_ = c.Close()
 			}()

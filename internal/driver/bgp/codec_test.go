@@ -19,8 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// cut splits bytes into messages.
-func cut(t *testing.T, b []byte) [][]byte {
+// splitMessages splits bytes into messages.
+func splitMessages(t *testing.T, b []byte) [][]byte {
 	t.Helper()
 	var out [][]byte
 	for len(b) > 0 {
@@ -41,14 +41,14 @@ func encoded(t *testing.T, e *encoder, m bgp.Message) [][]byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := cut(t, b)
+	out := splitMessages(t, b)
 	if len(out) != n {
 		t.Errorf("%d messages are counted as %d", len(out), n)
 	}
 	return out
 }
 
-func TestOpenThereAndBack(t *testing.T) {
+func TestOpenRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, o := range []bgp.Open{
 		{
@@ -76,8 +76,8 @@ func TestOpenThereAndBack(t *testing.T) {
 	}
 }
 
-// TestOldRouter: without capabilities a router speaks IPv4 and two-byte AS.
-func TestOldRouter(t *testing.T) {
+// TestOpenWithoutCapabilities: without capabilities a router speaks IPv4 and two-byte AS.
+func TestOpenWithoutCapabilities(t *testing.T) {
 	t.Parallel()
 	got, err := decode(bgp.TypeOpen, []byte{4, 0xfc, 0x58, 0, 90, 10, 0, 0, 1, 0})
 	want := bgp.Open{Version: 4, AS: 64600, Hold: 90 * time.Second, RouterID: netip.MustParseAddr("10.0.0.1"), V4: true}

@@ -72,14 +72,14 @@ func TestAnotherUplinkHasASession(t *testing.T) {
 	}
 }
 
-// TestClosed: a session counts the connections that the router closes, until it is up.
-func TestClosed(t *testing.T) {
+// TestCountsClosedConnections: a session counts the connections that the router closes, until it is up.
+func TestCountsClosedConnections(t *testing.T) {
 	t.Parallel()
-	willing := make(chan struct{})
+	accepting := make(chan struct{})
 	at := listen(t, func(c *net.TCPConn) {
 		select {
-		case <-willing:
-			_ = shake(c, 90)
+		case <-accepting:
+			_ = handshake(c, 90)
 			_, _ = io.Copy(io.Discard, c)
 		default:
 			_ = skip(c, 1)
@@ -88,14 +88,14 @@ func TestClosed(t *testing.T) {
 	d := speak(t)
 	d.Set(desired(sessionAt("a", at)))
 	awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.Closed >= 2 })
-	close(willing)
+	close(accepting)
 	if s := awaitState(t, d, "a", established); s.Closed != 0 {
 		t.Errorf("%d closed since the session was last up, though it is up", s.Closed)
 	}
 }
 
-// TestOpenIsNotClosed: a connection that may yet become a session does not count.
-func TestOpenIsNotClosed(t *testing.T) {
+// TestPendingConnectionIsNotCounted: a connection that may yet become a session does not count.
+func TestPendingConnectionIsNotCounted(t *testing.T) {
 	t.Parallel()
 	d := speak(t)
 	d.Set(desired(sessionAt("a", listen(t, func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }))))

@@ -74,8 +74,8 @@ router bgp 64600
 	})
 }
 
-// TestGoodbye: the router's operator reads why the session ended (RFC 9003).
-func TestGoodbye(t *testing.T) {
+// TestShutdownCommunication: the router's operator reads why the session ended (RFC 9003).
+func TestShutdownCommunication(t *testing.T) {
 	t.Parallel()
 	const n = 60
 	w := newWorld(t, n)
@@ -102,6 +102,6 @@ protocol bgp node {
 		return strings.Contains(text, "Administrative shutdown")
 	})
 	if !strings.Contains(text, "the speaker is shutting down") {
-		t.Errorf("BIRD does not show the sentence:\n%s", text)
+		t.Errorf("BIRD does not show the shutdown message:\n%s", text)
 	}
 }

@@ -95,7 +95,7 @@ func TestSameHost(t *testing.T) {
 		return strings.Contains(b.Show("show", "protocols", "all", "node"), "Neighbor ID:      10.9.9.7")
 	})
 	if s := stateOf(d, "frr"); s.Since != since || s.State != bgp.Established {
-		t.Errorf("the session with FRR was made anew: %+v", s)
+		t.Errorf("the session with FRR was reset: %+v", s)
 	}
 }
 

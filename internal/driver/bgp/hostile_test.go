@@ -68,8 +68,8 @@ func listen(t *testing.T, serve func(c *net.TCPConn)) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// shake does what it takes to be established.
-func shake(c net.Conn, hold uint16) error {
+// handshake establishes a session from the router's side.
+func handshake(c net.Conn, hold uint16) error {
 	if _, err := c.Write(open(hold)); err != nil {
 		return err
 	}
@@ -104,15 +104,15 @@ func sessionAt(name string, at netip.AddrPort, routes ...bgp.Route) bgp.Session 
 	return s
 }
 
-// hostile is a router that does what it should not.
-type hostile struct {
+// hostileRouter is a router that violates the protocol.
+type hostileRouter struct {
 	name  string
 	serve func(c *net.TCPConn)
 	want  string // part of the error; empty: it is established
 }
 
-func hostiles() []hostile {
-	return []hostile{
+func hostileRouters() []hostileRouter {
+	return []hostileRouter{
 		{"closes at once", func(*net.TCPConn) {}, "closed it immediately"},
 		{
 			"says nothing that is BGP",
@@ -149,21 +149,21 @@ func hostiles() []hostile {
 			_ = skip(c, 3)
 		}, "UPDATE unexpectedly"},
 		{"AS4_PATH before AS_PATH", func(c *net.TCPConn) {
-			_ = shake(c, 90)
+			_ = handshake(c, 90)
 			attributes := []byte{0x40, 1, 1, 0, 0xc0, 17, 6, 2, 1, 0, 0, 0xfc, 0x58, 0x40, 2, 4, 2, 1, 0xfc, 0x58}
 			body := append([]byte{0, 0, 0, byte(len(attributes))}, attributes...)
 			_, _ = c.Write(message(2, append(body, 24, 203, 0, 113)))
 			_, _ = io.Copy(io.Discard, c)
 		}, ""},
 		{"malformed UPDATEs", func(c *net.TCPConn) {
-			_ = shake(c, 90)
+			_ = handshake(c, 90)
 			for n := range 2000 {
 				_, _ = c.Write(message(2, bytes.Repeat([]byte{byte(n), byte(n >> 3), 0xff}, 2+n%1300)))
 			}
 			_, _ = io.Copy(io.Discard, c)
 		}, ""},
 		{"a notification with a message", func(c *net.TCPConn) {
-			_ = shake(c, 90)
+			_ = handshake(c, 90)
 			_, _ = c.Write(message(3, append([]byte{6, 2, 11}, "maintenance"...)))
 		}, `shut the session down administratively with the message "maintenance"`},
 		{
@@ -177,7 +177,7 @@ func hostiles() []hostile {
 			"turn off strict role checking",
 		},
 		{"random UPDATEs", func(c *net.TCPConn) {
-			_ = shake(c, 90)
+			_ = handshake(c, 90)
 			r := rand.New(rand.NewPCG(1, 2))
 			for range 2000 {
 				body := make([]byte, 4+r.IntN(4000))
@@ -191,14 +191,14 @@ func hostiles() []hostile {
 	}
 }
 
-// TestHostileRouters: whatever a router does, the speaker stays up, says what is
-// wrong with that router, and the session with another router does not notice.
+// TestHostileRouters checks that the speaker survives each violation and reports it, and that its other session is
+// unaffected.
 func TestHostileRouters(t *testing.T) {
 	t.Parallel()
-	for _, tt := range hostiles() {
+	for _, tt := range hostileRouters() {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			good := listen(t, func(c *net.TCPConn) { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) })
+			good := listen(t, func(c *net.TCPConn) { _ = handshake(c, 90); _, _ = io.Copy(io.Discard, c) })
 			bad := listen(t, tt.serve)
 			d := speak(t)
 			d.Set(
@@ -232,23 +232,22 @@ func TestHostileRouters(t *testing.T) {
 	}
 }
 
-// TestHostileTogether: all of them at once cost no memory, none is asked over
-// and over, and the one router that behaves notices nothing. It runs alone: it
-// measures the heap.
-func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the memory of the process
-	good := listen(t, func(c *net.TCPConn) { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) })
+// TestConcurrentHostileRouters runs all hostile routers at once. Memory stays bounded, reconnects back off, and a
+// well-behaved router is unaffected. It is not parallel, because it measures the heap.
+func TestConcurrentHostileRouters(t *testing.T) { //nolint:paralleltest // measures the memory of the process
+	good := listen(t, func(c *net.TCPConn) { _ = handshake(c, 90); _, _ = io.Copy(io.Discard, c) })
 	list := []bgp.Session{sessionAt("good", good, route("198.51.100.1/32"))}
 	var attempts [64]atomic.Int64
 	bad := append(
-		hostiles(),
-		hostile{"a million routes", millionRoutes, ""},
-		hostile{"never says anything", func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, ""},
-		hostile{
+		hostileRouters(),
+		hostileRouter{"a million routes", millionRoutes, ""},
+		hostileRouter{"never says anything", func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, ""},
+		hostileRouter{
 			"OPEN and then nothing",
 			func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = io.Copy(io.Discard, c) },
 			"",
 		},
-		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); <-t.Context().Done() }, ""},
+		hostileRouter{"does not read", func(c *net.TCPConn) { _ = handshake(c, 90); <-t.Context().Done() }, ""},
 	)
 	for i, h := range bad {
 		at := listen(t, func(c *net.TCPConn) { attempts[i].Add(1); h.serve(c) })
@@ -263,7 +262,7 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 	// By the fourth attempt, more than two and a half seconds have passed.
 	await(t, "four attempts with the first router, and all routes of a full table", func() bool {
 		return attempts[0].Load() >= 4 &&
-			stateOf(d, fmt.Sprintf("%02d", len(hostiles()))).Received[bgp.TypeUpdate] >= 1000
+			stateOf(d, fmt.Sprintf("%02d", len(hostileRouters()))).Received[bgp.TypeUpdate] >= 1000
 	})
 	if grown := int64(heap()) - int64(before); grown > 10<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
@@ -284,7 +283,7 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 }
 
 func millionRoutes(c *net.TCPConn) {
-	_ = shake(c, 90)
+	_ = handshake(c, 90)
 	for n := range 1000 { // 1,000 messages of 1,000 prefixes
 		body := []byte{0, 0, 0, 20, 0x40, 1, 1, 0, 0x40, 2, 6, 2, 1, 0, 0, 0xfc, 0x58, 0x40, 3, 4, 10, 9, 9, 1}
 		for p := range 1000 {
@@ -342,7 +341,7 @@ func manyRoutes(t *testing.T) []bgp.Route {
 func TestTooManyRoutes(t *testing.T) {
 	t.Parallel()
 	at := listen(t, func(c *net.TCPConn) {
-		_ = shake(c, 90)
+		_ = handshake(c, 90)
 		_ = skip(c, 2)
 		_, _ = c.Write(message(3, []byte{6, 1}))
 	})
@@ -361,7 +360,7 @@ func TestSilentRouter(t *testing.T) {
 	t.Parallel()
 	t.Run("no KEEPALIVE", func(t *testing.T) {
 		t.Parallel()
-		at := listen(t, func(c *net.TCPConn) { _ = shake(c, 3); _, _ = io.Copy(io.Discard, c) })
+		at := listen(t, func(c *net.TCPConn) { _ = handshake(c, 3); _, _ = io.Copy(io.Discard, c) })
 		d := speak(t)
 		d.Set(desired(sessionAt("bad", at)))
 		awaitState(t, d, "bad", established)
@@ -373,7 +372,7 @@ func TestSilentRouter(t *testing.T) {
 		t.Parallel()
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
-			_ = shake(c, 3)
+			_ = handshake(c, 3)
 			<-t.Context().Done()
 		})
 		d := speak(t)
@@ -388,7 +387,7 @@ func TestSilentRouter(t *testing.T) {
 		t.Helper()
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
-			_ = shake(c, 3)
+			_ = handshake(c, 3)
 			for t.Context().Err() == nil { // alive, but it reads nothing
 				if _, err := c.Write(keepalive()); err != nil {
 					return

@@ -30,9 +30,9 @@ func ownedBy(t *testing.T, uid int) func(_, _ string, raw syscall.RawConn) error
 	}
 }
 
-// TestWhoStartsAHoldDown: a program has a session with the router when the speaker starts. Meanwhile, a daemon listens
+// TestHoldDownTriggers: a program has a session with the router when the speaker starts. Meanwhile, a daemon listens
 // on the node's BGP port, like a CNI with a full mesh.
-func TestWhoStartsAHoldDown(t *testing.T) {
+func TestHoldDownTriggers(t *testing.T) {
 	t.Parallel()
 	const root, daemon, nobody = 0, 101, 65534
 	for i, tt := range []struct {

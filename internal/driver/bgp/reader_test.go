@@ -47,7 +47,7 @@ func TestReader(t *testing.T) {
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsInvalid(t *testing.T) {
 	t.Parallel()
 	withLength := func(b []byte, n uint16) []byte {
 		binary.BigEndian.PutUint16(b[16:], n)

@@ -255,6 +255,6 @@ protocol bgp node {
 	})
 	awaitState(t, d, "frr", established)
 	if s := stateOf(d, "bird"); s.Sent[bgp.TypeOpen] > 2 || !established(s) {
-		t.Errorf("the other session was made anew too: %+v", s)
+		t.Errorf("the other session was also reset: %+v", s)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// TestSince: attempts that fail do not change since when a session is down, so
-// that nothing is written because of them.
-func TestSince(t *testing.T) {
+// TestDownSinceIsStable checks that failed connection attempts do not change a session's timestamp, which would cause
+// status writes.
+func TestDownSinceIsStable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
@@ -47,8 +47,9 @@ func TestSince(t *testing.T) {
 	})
 }
 
-// TestRouterOutranksGuess: a router says why it ends a session, and then closes each connection without a NOTIFICATION.
-func TestRouterOutranksGuess(t *testing.T) {
+// TestNotificationOutranksInferredCause: a router says why it ends a session, and then closes each connection without a
+// NOTIFICATION.
+func TestNotificationOutranksInferredCause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &session{log: slog.New(slog.DiscardHandler), onChange: func() {}}

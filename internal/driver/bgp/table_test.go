@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// TestTenThousandRoutes arrive, also when each has other attributes, and are
+// TestTenThousandRoutes arrive, even when each has other attributes, and are
 // withdrawn. It runs alone: it logs times and memory.
 func TestTenThousandRoutes(t *testing.T) { //nolint:paralleltest // measures the memory of the process
 	const n = 64

@@ -19,10 +19,9 @@ func heapMB() int {
 	return int(m.HeapInuse+m.StackInuse) >> 20
 }
 
-// TestAttack: somebody without the secret opens connections, announces the largest message that memberlist takes, and
-// sends most of it; and fills the queues with the largest datagrams. Memory stays bounded, and speakers meet all the
-// same.
-func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
+// TestUnauthenticatedFlood floods a speaker with nearly complete maximum-size messages over TCP, and with maximum-size
+// datagrams. Memory must stay bounded, and speakers must still join each other.
+func TestUnauthenticatedFlood(t *testing.T) { //nolint:paralleltest // it measures memory
 	const (
 		connections = 400
 		size        = 20 << 20

@@ -116,7 +116,7 @@ func (m *member) await(t *testing.T, what string) {
 }
 
 // Members meet through a third one, reach each other, leave, and come back with another address.
-func TestGroup(t *testing.T) {
+func TestMembership(t *testing.T) {
 	t.Parallel()
 	for _, bind := range []string{"127.0.0.1:0", "[::1]:0"} {
 		t.Run(bind, func(t *testing.T) {
@@ -163,7 +163,7 @@ func listen(t *testing.T) (*net.UDPConn, netip.AddrPort) {
 }
 
 // The first try to join fails.
-func TestPeerComesLater(t *testing.T) {
+func TestPeerStartsLate(t *testing.T) {
 	t.Parallel()
 	first, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 77)})
 	if err != nil {
@@ -246,7 +246,7 @@ func TestBacklog(t *testing.T) {
 	a.await(t, "-b")
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	open := config("a")
 	taken := config("a")

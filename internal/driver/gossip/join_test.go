@@ -15,9 +15,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestFewJoiners: of many speakers, only a few try to join one that is not a member. Each call of joinTargets stands
-// for one speaker.
-func TestFewJoiners(t *testing.T) {
+// TestJoinAttemptsAreBounded: of many speakers, only a few try to join one that is not a member. Each call of
+// joinTargets stands for one speaker.
+func TestJoinAttemptsAreBounded(t *testing.T) {
 	t.Parallel()
 	const (
 		speakers = 200

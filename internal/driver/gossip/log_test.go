@@ -12,7 +12,7 @@ import (
 )
 
 // An incompatible speaker sends many messages a second, and the decoder's error differs with their length.
-func TestDecodeWarningsAreRare(t *testing.T) {
+func TestDecodeWarningsAreRateLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -195,7 +195,7 @@ func TestUnknownType(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalid(t *testing.T) {
 	t.Parallel()
 	type message = replication.Message
 	with := func(edit func(*message)) []byte {
@@ -257,7 +257,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-func TestDecodeRefusesTruncated(t *testing.T) {
+func TestDecodeRejectsTruncated(t *testing.T) {
 	t.Parallel()
 	for _, msg := range samples() {
 		payload := encodeAny(msg)[0]

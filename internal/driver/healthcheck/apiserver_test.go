@@ -171,7 +171,7 @@ func TestAPIServerToken(t *testing.T) {
 	expectHealth(t, a, controlplane.Ready)
 }
 
-func TestAPIServerKeepsTokenFromImpostors(t *testing.T) {
+func TestTokenIsNotSentToUntrustedServer(t *testing.T) {
 	t.Parallel()
 	genuineCA, _ := selfSigned(t, apiServerName)
 	selfMade := newStrictServer(t, apiServerName)

@@ -94,7 +94,7 @@ func TestNodePorts(t *testing.T) {
 		t.Errorf("what serves was asked %d times, want once", n)
 	}
 
-	// Wanted again it is asked again: its endpoints may be others.
+	// A port that is added again is polled again, because its endpoints may have changed.
 	d.Set(map[uint16][]NodeIPs{other.port: {hosts}})
 	if got := d.Health(p.port); got != readiness.NoAnswer {
 		t.Errorf("a port that nobody wants: health %d, want unknown", got)
@@ -139,7 +139,7 @@ func TestUnresponsivePort(t *testing.T) {
 	}
 }
 
-// TestRedirect: who answers with something else does not serve, and leads nowhere.
+// TestRedirect checks that a redirect is not followed, and counts as not serving.
 func TestRedirect(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, http.StatusFound)

@@ -20,16 +20,16 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// tapBed is a server with a VIP and another IP of one family, and a client.
-type tapBed struct {
+// tapFixture is a server with a VIP and another IP of one family, and a client.
+type tapFixture struct {
 	client, server *netns.NS
 	vip, other     netip.Addr
 	tap            *Tap
 }
 
-func newTapBed(t *testing.T, subnet netip.Prefix) *tapBed {
+func newTapFixture(t *testing.T, subnet netip.Prefix) *tapFixture {
 	t.Helper()
-	b := &tapBed{client: netns.New(t), server: netns.New(t), tap: NewTap(slog.Default())}
+	b := &tapFixture{client: netns.New(t), server: netns.New(t), tap: NewTap(slog.Default())}
 	netns.Veth(t, b.client, "eth0", b.server, "eth0")
 	b.other = subnet.Addr().Next()
 	b.vip = b.other.Next()
@@ -43,7 +43,7 @@ func newTapBed(t *testing.T, subnet netip.Prefix) *tapBed {
 	return b
 }
 
-func (b *tapBed) set(t *testing.T) {
+func (b *tapFixture) set(t *testing.T) {
 	t.Helper()
 	cfg := TapConfig{NICs: []int{b.server.Link(t, "eth0").Attrs().Index}, VIPs: []netip.Addr{b.vip}}
 	b.server.Do(t, func() error {
@@ -53,7 +53,7 @@ func (b *tapBed) set(t *testing.T) {
 }
 
 // exchange opens a connection to an IP of the server, which sends one byte.
-func (b *tapBed) exchange(t *testing.T, ip netip.Addr) {
+func (b *tapFixture) exchange(t *testing.T, ip netip.Addr) {
 	t.Helper()
 	var listener net.Listener
 	b.server.Do(t, func() (err error) {
@@ -89,7 +89,7 @@ func TestTap(t *testing.T) {
 	for _, subnet := range []string{"192.0.2.1/24", "2001:db8::1/64"} {
 		t.Run(subnet, func(t *testing.T) {
 			t.Parallel()
-			b := newTapBed(t, netip.MustParsePrefix(subnet))
+			b := newTapFixture(t, netip.MustParsePrefix(subnet))
 			b.set(t)
 			b.exchange(t, b.other)
 			b.exchange(t, b.vip)
@@ -109,7 +109,7 @@ func TestTap(t *testing.T) {
 func TestTapUnderFlood(t *testing.T) {
 	t.Parallel()
 	subnet := netip.MustParsePrefix("192.0.2.1/24")
-	b := newTapBed(t, subnet)
+	b := newTapFixture(t, subnet)
 	b.set(t)
 	const flood = 50_000
 	var read, skipped int

@@ -132,7 +132,7 @@ func (n *network) expect(text string, from netip.Addr) {
 	}
 }
 
-func TestEgressIPOrNothing(t *testing.T) {
+func TestEgressFailsClosed(t *testing.T) {
 	t.Parallel()
 	inBothFamilies(t, func(n *network) {
 		early := n.flow(n.pod)

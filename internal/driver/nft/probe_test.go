@@ -44,8 +44,8 @@ func TestProbeFindsRefusal(t *testing.T) {
 	}
 }
 
-// TestControlPlaneLeavesOut: the translation does not depend on the rules that a kernel may lack.
-func TestControlPlaneLeavesOut(t *testing.T) {
+// TestControlPlaneOmitsUnsupportedRules: the translation does not depend on the rules that a kernel may lack.
+func TestControlPlaneOmitsUnsupportedRules(t *testing.T) {
 	t.Parallel()
 	vip := netip.MustParseAddr("192.0.2.9")
 	desired := []controlplane.Translation{{From: vip, To: vip.Next(), APIPort: 6443}}
@@ -59,7 +59,7 @@ func TestControlPlaneLeavesOut(t *testing.T) {
 		rules := ns.NFT(t, "list ruleset")
 		for _, word := range []string{"dnat", "reject", "notrack"} {
 			if strings.Contains(rules, word) == (word == absent) {
-				t.Errorf("without %s, it is wrong whether there is %s:\n%s", absent, word, rules)
+				t.Errorf("without %s, %s is unexpectedly present or missing:\n%s", absent, word, rules)
 			}
 		}
 	}

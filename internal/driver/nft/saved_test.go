@@ -104,8 +104,8 @@ func TestSavedControlPlaneTablesLoad(t *testing.T) {
 	}
 }
 
-// TestSavedCopyIsNoticed: an old copy has as many rules as the current table, or appears where there should be none.
-func TestSavedCopyIsNoticed(t *testing.T) {
+// TestSavedCopyIsDetected: an old copy has as many rules as the current table, or appears where there should be none.
+func TestSavedCopyIsDetected(t *testing.T) {
 	t.Parallel()
 	for _, preamble := range []string{"", "flush ruleset\n"} {
 		ns := netns.New(t)

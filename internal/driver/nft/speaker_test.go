@@ -71,8 +71,8 @@ func TestOnlyOwnTables(t *testing.T) {
 	}
 }
 
-// TestRulesEnd: each rule that does anything to a packet needs an element of a set that expires with the lease.
-func TestRulesEnd(t *testing.T) {
+// TestRulesExpire: each rule that does anything to a packet needs an element of a set that expires with the lease.
+func TestRulesExpire(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)
 	write(t, ns, everything(1), 2)

@@ -294,7 +294,7 @@ func TestTakeOver(t *testing.T) {
 	}
 }
 
-func TestCommitAfterALostAnswer(t *testing.T) {
+func TestCommitAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	for _, lose := range []bool{false, true} {
 		f := &fakeServer{}
@@ -318,7 +318,7 @@ func TestCommitAfterALostAnswer(t *testing.T) {
 	}
 }
 
-func TestUsersMayTouchTheObject(t *testing.T) {
+func TestToleratesConfigMapEdits(t *testing.T) {
 	t.Parallel()
 	f := &fakeServer{}
 	j := holder(t, f, "one")

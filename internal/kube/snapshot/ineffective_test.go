@@ -22,7 +22,7 @@ func speakerOn(node string, interfaces []string, subnets ...string) *v1beta1.Con
 	}
 }
 
-// TestIdle: valid objects that have no effect on these nodes say so.
+// TestIneffective checks that valid objects report when they have no effect on these nodes.
 func TestIneffective(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{

@@ -64,7 +64,7 @@ func TestMisspeltAnnotationsAreSorted(t *testing.T) {
 }
 
 // A user could write thousands to keep the controller busy.
-func TestMisspeltAnnotationsAreFew(t *testing.T) {
+func TestMisspeltAnnotationsAreCapped(t *testing.T) {
 	t.Parallel()
 	all := map[string]string{}
 	for i := range 101 {

@@ -96,7 +96,7 @@ func TestPodCIDROnlyWarns(t *testing.T) {
 	}
 }
 
-func TestListingOnlyWarns(t *testing.T) {
+func TestExternalIPsOnlyWarn(t *testing.T) {
 	t.Parallel()
 	_, problems := snapshot.Build(snapshot.Objects{
 		Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, "addresses: [192.0.2.0/28]")},

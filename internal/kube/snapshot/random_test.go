@@ -251,16 +251,16 @@ func checkBuild(t *testing.T, seed uint64) {
 	a := encode(t, first)
 	b := encode(t, second)
 	if a != b {
-		t.Fatalf("seed %d: the order of objects reaches the snapshot:\n%s\n%s", seed, a, b)
+		t.Fatalf("seed %d: the snapshot depends on the order of objects:\n%s\n%s", seed, a, b)
 	}
 	a = encode(t, p1)
 	b = encode(t, p2)
 	if a != b {
-		t.Fatalf("seed %d: the order of objects reaches the problems:\n%s\n%s", seed, a, b)
+		t.Fatalf("seed %d: the problems depend on the order of objects:\n%s\n%s", seed, a, b)
 	}
 	for _, p := range p1 {
 		if p.Reason.Text == "" || p.Name == "" || p.Kind == "" {
-			t.Fatalf("seed %d: a problem that does not say enough: %+v", seed, p)
+			t.Fatalf("seed %d: incomplete problem: %+v", seed, p)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// TestEgressIsForOwnPods: a tenant gets the IP for no connection of somebody else.
+// TestEgressIsForOwnPods checks that a tenant cannot apply its egress IP to other tenants' Pods.
 func TestEgressIsForOwnPods(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{

@@ -393,7 +393,7 @@ func TestMisspeltTargetPort(t *testing.T) {
 }
 
 // Kubernetes may correct the ports of a slice and leave its endpoints as they are.
-func TestPortsOfSliceMatter(t *testing.T) {
+func TestSlicePortChangeTriggersReconcile(t *testing.T) {
 	t.Parallel()
 	before := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
 	after := before.DeepCopy()

@@ -62,16 +62,16 @@ func TestSources(t *testing.T) {
 				problem += p.Reason.Code
 			}
 			got := fmt.Sprint(s.Pools[0].Ranges)
-			wronglyFrozen := s.Pools[0].Frozen != (problem != "") || s.Pools[1].Frozen
-			if got != c.ranges || problem != c.problem || wronglyFrozen {
+			frozenMismatch := s.Pools[0].Frozen != (problem != "") || s.Pools[1].Frozen
+			if got != c.ranges || problem != c.problem || frozenMismatch {
 				t.Errorf("got %+v and %v, want %s and %q", s.Pools, problems, c.ranges, c.problem)
 			}
 		})
 	}
 }
 
-// TestPoolOverLeases: a range that comes later takes no leased IP, and says so.
-func TestPoolOverLeases(t *testing.T) {
+// TestPoolOverlapsLeases: a range that comes later takes no leased IP, and says so.
+func TestPoolOverlapsLeases(t *testing.T) {
 	t.Parallel()
 	leasing := pool(t, "a", 1, `dhcp: {}`)
 	plain := pool(t, "b", 9, `addresses: [192.0.2.1-192.0.2.9, 192.0.2.20/32, 192.0.2.30/31]`)
@@ -102,9 +102,9 @@ func TestOneLeaseInTwoPools(t *testing.T) {
 	}
 }
 
-// TestNodeBesideALease: a pool gives out the IP of a node only if it lists just that one, not if just that one is
+// TestNodeIPAdjacentToLease: a pool gives out the IP of a node only if it lists just that one, not if just that one is
 // left of a range.
-func TestNodeBesideALease(t *testing.T) {
+func TestNodeIPAdjacentToLease(t *testing.T) {
 	t.Parallel()
 	leasing := pool(t, "a", 1, `dhcp: {}`)
 	plain := pool(t, "b", 9, `addresses: [192.0.2.1-192.0.2.9]`)
@@ -119,8 +119,8 @@ func TestNodeBesideALease(t *testing.T) {
 	}
 }
 
-// TestOneOfTwoNodes: one node decides the prefix only if the other node has no speaker.
-func TestOneOfTwoNodes(t *testing.T) {
+// TestPrefixVoteWithTwoNodes: one node decides the prefix only if the other node has no speaker.
+func TestPrefixVoteWithTwoNodes(t *testing.T) {
 	t.Parallel()
 	state := func(node, more string) *v1beta1.ConfigurationState {
 		s := &v1beta1.ConfigurationState{

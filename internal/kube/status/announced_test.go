@@ -38,7 +38,7 @@ func TestNewIPWhileFalse(t *testing.T) {
 	if status.HasNewIP(snapshot.RecordOf(o.Services[0])) {
 		t.Error("the Service seems to have a new IP, but still has its first IP")
 	}
-	asking("192.0.2.2")(o.Services[0])
+	requesting("192.0.2.2")(o.Services[0])
 	o = apply(t, o, reconcile(o, opt))
 	if !status.HasNewIP(snapshot.RecordOf(o.Services[0])) {
 		t.Error("the new IP counts as announced")

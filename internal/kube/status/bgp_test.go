@@ -179,9 +179,8 @@ func TestBGPReports(t *testing.T) {
 	}
 }
 
-// TestBGPSessionTellsOfBFD: what keeps BFD from coming up is on the BGPSession,
-// as long as BGP has nothing worse to say.
-func TestBGPSessionTellsOfBFD(t *testing.T) {
+// TestBGPSessionReportsBFDProblem checks that the BGPSession reports why BFD is down, unless BGP itself has a problem.
+func TestBGPSessionReportsBFDProblem(t *testing.T) {
 	t.Parallel()
 	const why = "packet with TTL 254, expected 255: is the router directly connected?"
 	up := upSince(time.Unix(0, 0))
@@ -225,8 +224,8 @@ func TestUnsentFamilies(t *testing.T) {
 	}
 }
 
-// TestRemarks: fields without effect are named on objects that are in use.
-func TestRemarks(t *testing.T) {
+// TestIneffectiveFieldsAreReported: fields without effect are named on objects that are in use.
+func TestIneffectiveFieldsAreReported(t *testing.T) {
 	t.Parallel()
 	yes := true
 	for _, tt := range []struct {

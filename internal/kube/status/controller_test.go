@@ -331,7 +331,7 @@ func TestTakeoverFromMetalLBIsSilent(t *testing.T) {
 	}
 }
 
-// A misspelt annotation has an event, also if the Service has its IP already.
+// A misspelt annotation has an event, even if the Service has its IP already.
 func TestMisspeltAnnotation(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
@@ -383,7 +383,7 @@ func TestEventsOncePerChange(t *testing.T) {
 		t.Errorf("events again without a change: %v", again)
 	}
 
-	// The pool moves away: what it gave is taken back.
+	// The pool's range changes, so its IPs are revoked.
 	o.Pools[0].Spec.Addresses = []string{"198.51.100.0/24"}
 	writes = reconcile(o, later)
 	got = events(writes)
@@ -421,7 +421,7 @@ func TestTentative(t *testing.T) {
 	}
 }
 
-func TestClearedServiceHasNothingLeft(t *testing.T) {
+func TestClearedServiceIsCleanedUp(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
 	o = apply(t, o, reconcile(o, opt))
@@ -575,11 +575,11 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// What is taken away does not wait until older Services have got theirs.
+// Revocations do not wait for assignments to older Services.
 func TestRevokesFirst(t *testing.T) {
 	t.Parallel()
 	old := service("old", func(s *corev1.Service) { s.CreationTimestamp = metav1.NewTime(time.Unix(1, 0)) })
-	young := service("young", having("203.0.113.1")) // of no pool
+	young := service("young", withIPs("203.0.113.1")) // of no pool
 	young.CreationTimestamp = metav1.NewTime(time.Unix(2, 0))
 	writes := reconcile(cluster(old, young), opt)
 	if len(writes) < 2 {

@@ -11,8 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// TestEventOfReason: which event tells of which outcome.
-func TestEventOfReason(t *testing.T) {
+// TestEventForReason checks which event is emitted for each outcome.
+func TestEventForReason(t *testing.T) {
 	t.Parallel()
 	want := map[reason.Code]string{
 		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressReleasing: "", reason.ServiceDeleting: "",

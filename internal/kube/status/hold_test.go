@@ -19,8 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// having gives a Service IPs of the pool "main".
-func having(addrs ...string) func(*corev1.Service) {
+// withIPs gives a Service IPs of the pool "main".
+func withIPs(addrs ...string) func(*corev1.Service) {
 	return func(s *corev1.Service) {
 		s.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "main"}
 		for _, a := range addrs {
@@ -29,7 +29,7 @@ func having(addrs ...string) func(*corev1.Service) {
 	}
 }
 
-func asking(addrs string) func(*corev1.Service) {
+func requesting(addrs string) func(*corev1.Service) {
 	return func(s *corev1.Service) {
 		if s.Annotations == nil {
 			s.Annotations = map[string]string{}
@@ -82,8 +82,8 @@ func TestHold(t *testing.T) {
 		{
 			name: "two Services swap",
 			in: []*corev1.Service{
-				service("a", having("192.0.2.1"), asking("192.0.2.2")),
-				service("b", having("192.0.2.2"), asking("192.0.2.1")),
+				service("a", withIPs("192.0.2.1"), requesting("192.0.2.2")),
+				service("b", withIPs("192.0.2.2"), requesting("192.0.2.1")),
 			},
 			first: []string{
 				"a [] main",
@@ -97,7 +97,7 @@ func TestHold(t *testing.T) {
 		{
 			name: "PreferDualStack: the other family does not wait",
 			in: []*corev1.Service{
-				service("a", having("192.0.2.0"), asking("192.0.2.3")),
+				service("a", withIPs("192.0.2.0"), requesting("192.0.2.3")),
 				service("b", dual(corev1.IPFamilyPolicyPreferDualStack)),
 			},
 			first: []string{
@@ -113,7 +113,7 @@ func TestHold(t *testing.T) {
 		{
 			name: "RequireDualStack: both or nothing",
 			in: []*corev1.Service{
-				service("a", having("192.0.2.0"), asking("192.0.2.3")),
+				service("a", withIPs("192.0.2.0"), requesting("192.0.2.3")),
 				service("b", dual(corev1.IPFamilyPolicyRequireDualStack)),
 			},
 			first: []string{
@@ -128,7 +128,7 @@ func TestHold(t *testing.T) {
 		},
 		{
 			name: "a request in flight may give it to another Service",
-			in:   []*corev1.Service{service("a", asking("192.0.2.3")), service("b")},
+			in:   []*corev1.Service{service("a", requesting("192.0.2.3")), service("b")},
 			open: open("a", "5", "192.0.2.0"),
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -141,7 +141,7 @@ func TestHold(t *testing.T) {
 		},
 		{
 			name: "a request for an older version can do nothing any more",
-			in:   []*corev1.Service{service("a", asking("192.0.2.3")), service("b")},
+			in:   []*corev1.Service{service("a", requesting("192.0.2.3")), service("b")},
 			open: open("a", "4", "192.0.2.0"),
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,

@@ -26,7 +26,7 @@ func converged(t *testing.T, services ...*corev1.Service) snapshot.Objects {
 }
 
 // kube-proxy makes no rules for an IP with ipMode Proxy.
-func TestProxyModeGoes(t *testing.T) {
+func TestProxyIPModeIsRemoved(t *testing.T) {
 	t.Parallel()
 	o := converged(t, service("a"))
 	o.Services[0].Status.LoadBalancer.Ingress[0].IPMode = new(corev1.LoadBalancerIPModeProxy)
@@ -37,7 +37,7 @@ func TestProxyModeGoes(t *testing.T) {
 	}
 }
 
-func TestHostnameGoes(t *testing.T) {
+func TestIngressHostnameIsRemoved(t *testing.T) {
 	t.Parallel()
 	o := converged(t, service("a"))
 	o.Services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
@@ -78,7 +78,7 @@ func TestNoGapBetweenAddresses(t *testing.T) {
 	}
 }
 
-// A restored Service gets the IP that its annotation names, also if its pool is restored after it and after another
+// A restored Service gets the IP that its annotation names, even if its pool is restored after it and after another
 // pool.
 func TestRestored(t *testing.T) {
 	t.Parallel()
@@ -168,7 +168,7 @@ func TestDrift(t *testing.T) {
 }
 
 // An IP that was announced stays the Service's, although its other IP is not announced.
-func TestHalfAnnounced(t *testing.T) {
+func TestOneOfTwoIPsAnnounced(t *testing.T) {
 	t.Parallel()
 	svc := converged(t, service("a")).Services[0]
 	half := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoSession, "text")}
@@ -180,7 +180,7 @@ func TestHalfAnnounced(t *testing.T) {
 }
 
 // Herald does not know whether the IP of another load balancer is announced.
-func TestNotAnnouncedForOthers(t *testing.T) {
+func TestNoAnnouncedConditionForForeignIP(t *testing.T) {
 	t.Parallel()
 	svc := &corev1.Service{
 		Status: corev1.ServiceStatus{

@@ -64,9 +64,9 @@ func TestReservations(t *testing.T) {
 	})
 }
 
-// TestReservationTrouble: a warning when something is wrong, once; the status
+// TestReservationWarnings: a warning when something is wrong, once; the status
 // of a pool counts what is reserved.
-func TestReservationTrouble(t *testing.T) {
+func TestReservationWarnings(t *testing.T) {
 	t.Parallel()
 	nine := int32(9)
 	o := cluster()

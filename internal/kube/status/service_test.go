@@ -8,8 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestReleaseOfOthers: every reconcile looks at all Services of the cluster, and most are no load balancers.
-func TestReleaseOfOthers(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
+// TestReleaseOfUnmanagedServices: every reconcile looks at all Services of the cluster, and most are no load balancers.
+func TestReleaseOfUnmanagedServices(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
 	svc := &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}}
 	if n := testing.AllocsPerRun(100, func() { release(svc) }); n != 0 {
 		t.Errorf("a Service that Herald has never written to costs %v allocations, want none", n)

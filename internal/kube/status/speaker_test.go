@@ -50,7 +50,7 @@ func announced(st metav1.ConditionStatus, r reason.Reason) metav1.Condition {
 }
 
 // One of two IPs is announced, and another host has the other one.
-func TestAnnouncedInPart(t *testing.T) {
+func TestPartiallyAnnounced(t *testing.T) {
 	t.Parallel()
 	svc := web(
 		metav1.Condition{Type: "ip.heraldlb.io/192.0.2.1", Reason: string(reason.NeverAnnounced)},
@@ -256,25 +256,25 @@ func TestSpeakerStateResult(t *testing.T) {
 func TestSpeakerState(t *testing.T) {
 	t.Parallel()
 	var have []*v1beta1.ConfigurationState
-	var told []string
+	var written []string
 	step := func(who status.Speaker, synced bool, unreachable, interfaces []string) {
 		t.Helper()
-		said := v1beta1.ConfigurationStateStatus{Unreachable: unreachable, Interfaces: interfaces}
-		w, ok := status.SpeakerState(who, have, nil, said, synced, now.Time)
+		reported := v1beta1.ConfigurationStateStatus{Unreachable: unreachable, Interfaces: interfaces}
+		w, ok := status.SpeakerState(who, have, nil, reported, synced, now.Time)
 		if !ok {
-			told = append(told, "-")
+			written = append(written, "-")
 			return
 		}
 		if w.Delete {
 			have = nil
-			told = append(told, "delete")
+			written = append(written, "delete")
 			return
 		}
 		s := w.Object.DeepCopyObject().(*v1beta1.ConfigurationState)
 		if err := json.Unmarshal(w.Patch, s); err != nil { // lists are replaced
 			t.Fatal(err)
 		}
-		told = append(told, fmt.Sprint(s.Status.Unreachable, s.Status.Interfaces))
+		written = append(written, fmt.Sprint(s.Status.Unreachable, s.Status.Interfaces))
 		have = []*v1beta1.ConfigurationState{s}
 	}
 	eth0 := []string{"eth0"}
@@ -289,15 +289,15 @@ func TestSpeakerState(t *testing.T) {
 	step(another, false, nil, eth0)
 	step(another, false, nil, eth0)
 	want := []string{"[] []", "[node2] [eth0]", "-", "-", "[] [eth0]", "delete", "[] [eth0]"}
-	if diff := cmp.Diff(want, told); diff != "" {
+	if diff := cmp.Diff(want, written); diff != "" {
 		t.Errorf("writes (-want +got):\n%s", diff)
 	}
 }
 
 func TestSpeakerStateChanges(t *testing.T) {
 	t.Parallel()
-	type says = v1beta1.ConfigurationStateStatus
-	change := func(before, after says) status.Write {
+	type stateStatus = v1beta1.ConfigurationStateStatus
+	change := func(before, after stateStatus) status.Write {
 		w, _ := status.SpeakerState(node1, nil, nil, before, true, now.Time)
 		have := w.Object.DeepCopyObject().(*v1beta1.ConfigurationState)
 		if err := json.Unmarshal(w.Patch, have); err != nil {
@@ -306,12 +306,13 @@ func TestSpeakerStateChanges(t *testing.T) {
 		w, _ = status.SpeakerState(node1, []*v1beta1.ConfigurationState{have}, nil, after, true, now.Time)
 		return w
 	}
-	if dead := (says{Unreachable: []string{"node2"}}); !change(says{}, dead).Urgent || change(dead, says{}).Urgent {
+	if dead := (stateStatus{Unreachable: []string{"node2"}}); !change(stateStatus{}, dead).Urgent ||
+		change(dead, stateStatus{}).Urgent {
 		t.Error("only the report of a dead node is urgent")
 	}
-	w := change(says{
+	w := change(stateStatus{
 		ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"},
-	}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
+	}, stateStatus{ControlPlane: &v1beta1.ControlPlaneStatus{}})
 	if want := `"controlPlane":{"problem":null,"serving":null}`; !strings.Contains(string(w.Patch), want) {
 		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}

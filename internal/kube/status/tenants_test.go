@@ -47,7 +47,7 @@ func reconcileWithQuotas(o snapshot.Objects, inFlight ...status.InFlight) []stat
 // TestQuotaCountsLeavingIPs lets Service a replace its IPs while b requests some. Only b may have to wait.
 func TestQuotaCountsLeavingIPs(t *testing.T) {
 	t.Parallel()
-	four := having("192.0.2.0", "192.0.2.1", "192.0.2.2", "192.0.2.3")
+	four := withIPs("192.0.2.0", "192.0.2.1", "192.0.2.2", "192.0.2.3")
 	for _, tt := range []struct {
 		name     string
 		a        *corev1.Service
@@ -56,12 +56,12 @@ func TestQuotaCountsLeavingIPs(t *testing.T) {
 	}{
 		{"no room yet", service("a", four), service("a"), 0},
 		{"no room if a write is still applied", service("a"), service("a", four), 0},
-		{"room for the old IP too", service("a", having("192.0.2.0")), service("a"), 2},
+		{"room for the old IP too", service("a", withIPs("192.0.2.0")), service("a"), 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			asking("192.0.2.15")(tt.a)
-			o := tenantCluster(tt.a, service("b", asking("192.0.2.4,192.0.2.5")))
+			requesting("192.0.2.15")(tt.a)
+			o := tenantCluster(tt.a, service("b", requesting("192.0.2.4,192.0.2.5")))
 			counts := func() [2]int {
 				return [2]int{len(snapshot.Assigned(o.Services[0])), len(snapshot.Assigned(o.Services[1]))}
 			}
@@ -100,7 +100,7 @@ type hostileTenant struct {
 func (h hostileTenant) play(t *testing.T) {
 	t.Helper()
 	both := dual(corev1.IPFamilyPolicyPreferDualStack)
-	victim := service("victim", both, asking(h.prefix+"1,"+h.prefix+"2"))
+	victim := service("victim", both, requesting(h.prefix+"1,"+h.prefix+"2"))
 	victim.Namespace = "bank"
 	victim.Annotations[api.AnnotationAllowSharedIP] = secretKey
 	o := tenantCluster(victim, service("a", both), service("b", both), service("c", both))

@@ -223,7 +223,7 @@ func TestNoProbesOnSegmentWithoutVIP(t *testing.T) {
 	}
 }
 
-// With a rate limit, a node with many VIPs stays within it, also while clients ask for all of them.
+// With a rate limit, a node with many VIPs stays within it, even while clients ask for all of them.
 func TestRateLimit(t *testing.T) {
 	t.Parallel()
 	w := newQuietWorld(t, sim.Config{Nodes: 3, RateLimit: switchLimit})

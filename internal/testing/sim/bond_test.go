@@ -68,7 +68,7 @@ func TestLoadBalancingBondRecovers(t *testing.T) {
 }
 
 // The bond of one node neither delays the failover of a node on a plain NIC, nor takes VIPs from it when it recovers.
-func TestPlainNICBesideBonds(t *testing.T) {
+func TestPlainNICAmongBonds(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.setBonds(arpMonitorBond, w.allExcept(owner)...)

@@ -77,9 +77,9 @@ func (cl *clients) sample(c *Cluster, answering []*node, cached *node) (added Co
 // sendThrough lets the known client use its connection through a node. It reports whether that gets a reset, after
 // which the client connects again.
 func (cl *clients) sendThrough(n *node, now time.Duration) (reset bool) {
-	current := connection{through: n, kernelStops: n.parts[Kernel].stops}
+	current := connection{through: n, kernelStops: n.components[Kernel].stops}
 	if cl.local {
-		current.podStops = n.parts[Pod].stops
+		current.podStops = n.components[Pod].stops
 	}
 	if cl.connection.through != nil && cl.connection != current {
 		reset = now-cl.connectedAt >= cl.minAge

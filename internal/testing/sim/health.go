@@ -59,7 +59,7 @@ func (c *Cluster) connects(from, to *node, seg Segment) bool {
 func (c *Cluster) checkUserSpace(from, to *node) (liveness.UserSpaceResult, time.Duration) {
 	var result liveness.UserSpaceResult
 	var took time.Duration
-	for _, daemon := range []Part{KubeProxy, Kubelet} {
+	for _, daemon := range []Component{KubeProxy, Kubelet} {
 		answer, latency := c.askDaemon(from, to, daemon)
 		if answer == liveness.UserSpaceServes {
 			return answer, latency
@@ -71,7 +71,7 @@ func (c *Cluster) checkUserSpace(from, to *node) (liveness.UserSpaceResult, time
 }
 
 // askDaemon returns what one daemon of a node shows to another node, and how long that takes.
-func (c *Cluster) askDaemon(from, to *node, daemon Part) (liveness.UserSpaceResult, time.Duration) {
+func (c *Cluster) askDaemon(from, to *node, daemon Component) (liveness.UserSpaceResult, time.Duration) {
 	haveIPs := from.runs(IP) && to.runs(IP)
 	switch {
 	case !haveIPs || !c.connects(from, to, LAN) || slices.Contains(c.cfg.ClosedPorts, daemon):

@@ -35,9 +35,9 @@ const (
 	toleratedSilence = 4 * time.Second
 	// claimSpreadTime is for how long after a takeover the previous owner, if it is back, may not know of it.
 	claimSpreadTime = 200 * ms
-	// aftermath is for how long after the end of a fault a VIP may still move because of it: the responder waits for
+	// settleTime is for how long after the end of a fault a VIP may still move because of it: the responder waits for
 	// 2 s after a conflict, and then probes the VIP for a second.
-	aftermath = 3500 * ms
+	settleTime = 3500 * ms
 	// maxFailedHistories is the number of failures after which runHistories gives up.
 	maxFailedHistories = 20
 )
@@ -53,15 +53,15 @@ func TestHistories(t *testing.T) {
 // that was met. Both are empty if all went well.
 type historyFunc func(seed uint64) (failure string, met limitation)
 
-// runHistories runs a number of histories. Only maxExcused of them may meet a known limitation, so that these cannot
-// hide a new bug.
-func runHistories(t *testing.T, history historyFunc, count, maxExcused uint64) {
+// runHistories runs a number of histories. Only maxLimited of them may hit a known limitation, so that limitations
+// cannot hide a new bug.
+func runHistories(t *testing.T, history historyFunc, count, maxLimited uint64) {
 	t.Helper()
 	first := *firstSeed
 	if first == 0 {
 		first = rand.Uint64() >> 1
 	}
-	run := &historyRun{t: t, history: history, count: count, firstSeed: first, excused: map[limitation][]uint64{}}
+	run := &historyRun{t: t, history: history, count: count, firstSeed: first, limited: map[limitation][]uint64{}}
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(run.work)
@@ -70,13 +70,13 @@ func runHistories(t *testing.T, history historyFunc, count, maxExcused uint64) {
 
 	t.Logf("%d histories from seed %d", min(run.taken.Load(), count), first)
 	var excused uint64
-	for _, met := range slices.Sorted(maps.Keys(run.excused)) {
-		seeds := run.excused[met]
+	for _, met := range slices.Sorted(maps.Keys(run.limited)) {
+		seeds := run.limited[met]
 		excused += uint64(len(seeds))
 		t.Logf("in %d of them, such as %d: %s", len(seeds), slices.Min(seeds), met)
 	}
-	if excused > maxExcused {
-		t.Errorf("%d histories have met a known limitation, want at most %d", excused, maxExcused)
+	if excused > maxLimited {
+		t.Errorf("%d histories have met a known limitation, want at most %d", excused, maxLimited)
 	}
 }
 
@@ -116,7 +116,7 @@ type historyRun struct {
 	failed    atomic.Uint64
 
 	mu      sync.Mutex              // guards excused
-	excused map[limitation][]uint64 // the seeds that have met each limitation
+	limited map[limitation][]uint64 // the seeds that have met each limitation
 }
 
 // work runs histories until no seed is left.
@@ -135,7 +135,7 @@ func (r *historyRun) work() {
 			r.t.Errorf("%s\nrepeat with: %s -run %s -first-seed %d", failure, command, r.t.Name(), seed)
 		case met != "":
 			r.mu.Lock()
-			r.excused[met] = append(r.excused[met], seed)
+			r.limited[met] = append(r.limited[met], seed)
 			r.mu.Unlock()
 		}
 	}
@@ -205,7 +205,7 @@ func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history 
 
 // settle waits for the end of all faults, and checks that the cluster converges.
 func (h *history) settle() {
-	h.Run(max(0, h.lastFaultEnd-h.Now()) + aftermath + 2500*ms)
+	h.Run(max(0, h.lastFaultEnd-h.Now()) + settleTime + 2500*ms)
 	h.wantConverged()
 }
 
@@ -215,7 +215,7 @@ func (h *history) checkMoves() {
 		if h.couldNotCarry(move.From, move) || h.endsPartition(move) {
 			continue
 		}
-		excuse := h.excuse(move, h.Moves[:i])
+		excuse := h.knownLimitation(move, h.Moves[:i])
 		if excuse == "" {
 			h.fail("%v left the healthy node %s for %s at %v", move.VIP, move.From, move.To, move.At)
 		}
@@ -378,12 +378,12 @@ func (h *history) disabling(vip netip.Addr) effects {
 
 // duringFaults reports whether a move is early enough to be caused by a fault. A client may notice a move only when the
 // last fault has ended.
-func (h *history) duringFaults(move sim.Move) bool { return move.At <= h.lastFaultEnd+aftermath }
+func (h *history) duringFaults(move sim.Move) bool { return move.At <= h.lastFaultEnd+settleTime }
 
 // couldNotCarry reports whether a node was unable to carry a VIP when it moved, or just before.
 func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
-		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+aftermath
+		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+settleTime
 		return i.node == node && i.effects.has(h.disabling(move.VIP)) && inTime
 	})
 }

@@ -35,7 +35,7 @@ const (
 	noFailback          limitation = "A VIP does not return to a node that has recovered, although its connections would."
 )
 
-// TestLimitationsAreDocumented checks that the simulation excuses nothing that users are not told.
+// TestLimitationsAreDocumented checks that every limitation that the simulation tolerates is documented for users.
 func TestLimitationsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const path = "../../../docs/reference/l2.md"
@@ -53,8 +53,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 }
 
-// excuse returns the limitation that explains why a VIP has left a healthy node. It is empty if there is none.
-func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
+// knownLimitation returns the limitation that explains why a VIP has left a healthy node. It is empty if there is none.
+func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limitation {
 	if singleFault := h.faultCount() < 2 && !h.lossy; singleFault {
 		return ""
 	}
@@ -81,7 +81,7 @@ func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
 func (h *history) followsSilenceInPartition(move sim.Move) bool {
 	for _, silence := range h.incidents {
 		ownerWasSilent := silence.node == move.From && silence.effects.has(stallsSpeaker|losesTable)
-		movedMeanwhile := silence.begin <= move.At && move.At <= silence.end+aftermath
+		movedMeanwhile := silence.begin <= move.At && move.At <= silence.end+settleTime
 		backupWasCutOff := slices.ContainsFunc(h.incidents, func(i incident) bool {
 			return i.node == move.To && i.effects.has(partitioned) && i.overlaps(silence)
 		})
@@ -149,7 +149,7 @@ func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bo
 }
 
 // followsFreshTakeover reports whether a move undoes one that the previous owner may not know of yet. A move that was
-// undone at once has the same node as From and To.
+// undone immediately has the same node as From and To.
 func followsFreshTakeover(move sim.Move, earlierMoves []sim.Move) bool {
 	return slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 		returns := move.To == earlier.From || move.To == move.From

@@ -121,7 +121,7 @@ func (h *history) undisturbed(begin time.Duration) bool {
 // Both sides had an owner. wantLargerSideToWin checks which of them stays.
 func (h *history) endsPartition(move sim.Move) bool {
 	return move.VIP != h.secondVIP && slices.ContainsFunc(h.incidents, func(i incident) bool {
-		justHealed := i.end <= move.At && move.At <= i.end+aftermath
+		justHealed := i.end <= move.At && move.At <= i.end+settleTime
 		toFarSide := i.node == move.To || move.From == move.To // the latter was undone at once
 		return i.effects.has(partitioned) && justHealed && toFarSide
 	})
@@ -138,7 +138,7 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	}
 	duration := h.Now() - begin
 	before := h.AllAnswering()
-	h.After(aftermath, func() {
+	h.After(settleTime, func() {
 		if !h.undisturbed(begin) {
 			return
 		}

@@ -28,7 +28,7 @@ type metalLB struct {
 
 // metalLBSpeaker is the speaker of the model on one node.
 type metalLBSpeaker struct {
-	// stops is the partState.stops of the node's Speaker, to notice a restart.
+	// stops is the componentState.stops of the node's Speaker, to notice a restart.
 	stops int
 	// startedAt is when the speaker has read the cluster. It is 0 until the speaker has reached the API server.
 	startedAt time.Duration
@@ -52,7 +52,7 @@ func newMetalLB(c *Cluster) *metalLB {
 func (m *metalLB) newSpeaker(n *node) metalLBSpeaker {
 	count := len(m.cluster.nodes)
 	return metalLBSpeaker{
-		stops:       n.parts[Speaker].stops,
+		stops:       n.components[Speaker].stops,
 		listedUntil: make([]time.Duration, count),
 		hasEndpoint: make([]bool, count),
 	}
@@ -63,7 +63,7 @@ func (m *metalLB) step() {
 	c := m.cluster
 	for i, n := range c.nodes {
 		s := &m.speakers[i]
-		if s.stops != n.parts[Speaker].stops {
+		if s.stops != n.components[Speaker].stops {
 			*s = m.newSpeaker(n)
 		}
 		if s.startedAt == 0 && n.runs(Speaker) && c.reachesAPIServer(n) {

@@ -35,7 +35,7 @@ type node struct {
 	hung      bool // none of its processes runs; it is paused too
 	rejecting bool // a firewall rejects all connections to it; it is firewalled too
 
-	parts          [partCount]partState
+	components     [componentCount]componentState
 	endpoint       endpoint
 	leftGracefully bool // its speaker has just got SIGTERM; the model of MetalLB resets it
 

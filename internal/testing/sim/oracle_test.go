@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// bootTime is how long after the end of all faults the parts of a node may need to start, one after the other, and
-	// the VIPs to settle.
+	// bootTime is how long after the end of all faults the components of a node may need to start, one after the other,
+	// and the VIPs to settle.
 	bootTime = 12 * time.Second
 	// maxRelearningTime is how long a speaker that was out of touch itself may need to give up on a silent owner.
 	maxRelearningTime = 6 * time.Second
@@ -94,7 +94,7 @@ func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 		Seed:        seed,
 		Nodes:       pick(rng, 2, 3, 3, 4),
 		IPv6:        pick(rng, true, false),
-		ClosedPorts: pick(rng, nil, nil, []sim.Part{sim.KubeProxy}, []sim.Part{sim.KubeProxy, sim.Kubelet}),
+		ClosedPorts: pick(rng, nil, nil, []sim.Component{sim.KubeProxy}, []sim.Component{sim.KubeProxy, sim.Kubelet}),
 	}
 	t := newTrial(cfg, func(format string, args ...any) { failure = cmp.Or(failure, fmt.Sprintf(format, args...)) })
 	for range pick(rng, 1, 1, 2, 2, 3) {
@@ -107,13 +107,13 @@ func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 		if answering := t.Answering(comparison.VIP); len(answering) != 1 {
 			t.fail("%v: in the end, %v answer for %v", t.events, answering, comparison.VIP)
 		}
-		met = cmp.Or(met, t.judge(comparison))
+		met = cmp.Or(met, t.checkNoWorse(comparison))
 	}
 	return failure, met
 }
 
-// judge checks that Herald was no worse for a VIP. It returns the limitation that excuses it if it was.
-func (t *trial) judge(comparison *sim.Comparison) limitation {
+// checkNoWorse checks that Herald was no worse for a VIP. If it was, it returns the known limitation that applies.
+func (t *trial) checkNoWorse(comparison *sim.Comparison) limitation {
 	herald := comparison.Herald()
 	metalLB := comparison.MetalLB()
 	if len(t.events) > 1 {
@@ -124,7 +124,7 @@ func (t *trial) judge(comparison *sim.Comparison) limitation {
 	if excess <= sim.Noticeable && !moreResets {
 		return ""
 	}
-	excuse := t.excuse(comparison, excess, moreResets)
+	excuse := t.knownLimitation(comparison, excess, moreResets)
 	if excuse == "" {
 		t.fail("%v: the cost for %v is %+v with Herald, and %+v with MetalLB", t.events, comparison.VIP, herald, metalLB)
 	}
@@ -144,9 +144,9 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 	return count
 }
 
-// excuse returns the limitation that could explain why Herald was worse. A single fault has no excuse. The last two
-// cases go by the size of the excess alone, and do not check its cause.
-func (t *trial) excuse(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
+// knownLimitation returns the limitation that could explain why Herald was worse. None applies to a single fault. The
+// last two cases consider only the size of the excess, not its cause.
+func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
 	switch {
 	case len(t.events) == 1:
 		return ""
@@ -193,10 +193,12 @@ func (t *trial) begin(kind eventKind, node model.NodeName, duration time.Duratio
 	kind.begin(t, node, duration)
 }
 
-// stop stops a part of a node after a delay, and keeps it from starting for a time.
-func (t *trial) stop(delay time.Duration, node model.NodeName, part sim.Part, how sim.Ending, hold time.Duration) {
+// stop stops a component of a node after a delay, and keeps it from starting for a time.
+func (t *trial) stop(
+	delay time.Duration, node model.NodeName, component sim.Component, how sim.Ending, hold time.Duration,
+) {
 	t.endsAt = max(t.endsAt, t.Now()+delay+hold)
-	t.After(delay, func() { t.StopPart(node, part, how, hold) })
+	t.After(delay, func() { t.StopComponent(node, component, how, hold) })
 }
 
 // during sets a fault now, and clears it after a time.
@@ -229,24 +231,24 @@ func eventKinds() []eventKind {
 		{name: "reboot", begin: (*trial).reboot},
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
 		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
-		{name: "terminated speaker", begin: stopPart(sim.Speaker, sim.Terminated)},
+		{name: "terminated speaker", begin: stopComponent(sim.Speaker, sim.Terminated)},
 		{name: "stalled speaker", begin: (*trial).stallSpeaker, keepsSpeakerDown: true},
-		{name: "deleted speaker", begin: stopPart(sim.Speaker, sim.Deleted), keepsSpeakerDown: true},
+		{name: "deleted speaker", begin: stopComponent(sim.Speaker, sim.Deleted), keepsSpeakerDown: true},
 		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, keepsSpeakerDown: true},
 	}
-	for part := sim.IP; part <= sim.Pod; part++ {
+	for component := sim.IP; component <= sim.Pod; component++ {
 		kinds = append(kinds, eventKind{
-			name:             "lost " + part.String(),
-			begin:            stopPart(part, sim.Killed),
-			keepsSpeakerDown: part == sim.Speaker || part == sim.Kubelet || part == sim.Runtime,
+			name:             "lost " + component.String(),
+			begin:            stopComponent(component, sim.Killed),
+			keepsSpeakerDown: component == sim.Speaker || component == sim.Kubelet || component == sim.Runtime,
 		})
 	}
 	return kinds
 }
 
-// stopPart returns an event in which a single part stops.
-func stopPart(part sim.Part, how sim.Ending) func(*trial, model.NodeName, time.Duration) {
-	return func(t *trial, node model.NodeName, duration time.Duration) { t.stop(0, node, part, how, duration) }
+// stopComponent returns an event in which a single component stops.
+func stopComponent(component sim.Component, how sim.Ending) func(*trial, model.NodeName, time.Duration) {
+	return func(t *trial, node model.NodeName, duration time.Duration) { t.stop(0, node, component, how, duration) }
 }
 
 // failLink returns an event that puts a node's port into a state.
@@ -269,7 +271,7 @@ func failLink(state sim.Port) func(*trial, model.NodeName, time.Duration) {
 func stopRuntime(how sim.Ending) func(*trial, model.NodeName, time.Duration) {
 	return func(t *trial, node model.NodeName, duration time.Duration) {
 		t.stop(0, node, sim.Runtime, sim.Killed, duration)
-		for _, container := range []sim.Part{sim.KubeProxy, sim.Speaker, sim.Pod} {
+		for _, container := range []sim.Component{sim.KubeProxy, sim.Speaker, sim.Pod} {
 			t.stop(t.upTo(500*ms), node, container, how, 0)
 		}
 	}
@@ -298,10 +300,10 @@ func (t *trial) deleteAllSpeakers(_ model.NodeName, duration time.Duration) {
 	}
 }
 
-// cutPower turns a node off for a part of the time. When it boots, one of its parts is late.
+// cutPower turns a node off for some of the time. When it boots, one of its components is late.
 func (t *trial) cutPower(node model.NodeName, duration time.Duration) {
 	t.stop(0, node, sim.Kernel, sim.Killed, t.upTo(duration+1))
-	late := sim.IP + sim.Part(t.rng.IntN(int(sim.Pod)))
+	late := sim.IP + sim.Component(t.rng.IntN(int(sim.Pod)))
 	t.stop(0, node, late, sim.Killed, duration)
 }
 
@@ -316,9 +318,9 @@ func (t *trial) coldStart(slow model.NodeName, duration time.Duration) {
 // reboot restarts a node without a drain. Its programs get SIGTERM in any order, and the network stays up for a while.
 func (t *trial) reboot(node model.NodeName, duration time.Duration) {
 	shutdown := t.upTo(duration + 1)
-	for _, part := range []sim.Part{sim.Kubelet, sim.Runtime, sim.KubeProxy, sim.Speaker, sim.Pod} {
+	for _, component := range []sim.Component{sim.Kubelet, sim.Runtime, sim.KubeProxy, sim.Speaker, sim.Pod} {
 		delay := t.upTo(min(shutdown, 2*time.Second) + 1)
-		t.stop(delay, node, part, sim.Terminated, shutdown-delay)
+		t.stop(delay, node, component, sim.Terminated, shutdown-delay)
 	}
 	t.stop(shutdown, node, sim.Kernel, sim.Killed, duration-shutdown)
 }
@@ -328,18 +330,18 @@ func (t *trial) reboot(node model.NodeName, duration time.Duration) {
 func TestKnownEvents(t *testing.T) {
 	t.Parallel()
 	const duration = 25 * time.Second
-	bothPorts := []sim.Part{sim.KubeProxy, sim.Kubelet}
+	bothPorts := []sim.Component{sim.KubeProxy, sim.Kubelet}
 	shutDown := func(t *trial, node model.NodeName, duration time.Duration) {
-		for part := sim.Kubelet; part <= sim.Pod; part++ {
-			if part != sim.Rules {
-				t.stop(0, node, part, sim.Terminated, duration)
+		for component := sim.Kubelet; component <= sim.Pod; component++ {
+			if component != sim.Rules {
+				t.stop(0, node, component, sim.Terminated, duration)
 			}
 		}
 	}
 	tests := []struct {
 		name        string
 		begin       func(*trial, model.NodeName, time.Duration)
-		closedPorts []sim.Part
+		closedPorts []sim.Component
 		// metalLB is for how long new connections fail with the real MetalLB, and herald is the most for Herald.
 		metalLB, herald time.Duration
 	}{
@@ -348,7 +350,7 @@ func TestKnownEvents(t *testing.T) {
 		{name: "hang, closed ports", begin: (*trial).hang, closedPorts: bothPorts, metalLB: 5200 * ms, herald: 5200 * ms},
 		{name: "shutdown", begin: shutDown, metalLB: 0, herald: 0},
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated), metalLB: 200 * ms, herald: 400 * ms},
-		{name: "lost IP", begin: stopPart(sim.IP, sim.Killed), metalLB: duration, herald: 5200 * ms},
+		{name: "lost IP", begin: stopComponent(sim.IP, sim.Killed), metalLB: duration, herald: 5200 * ms},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -374,11 +376,12 @@ func TestGainsOverMetalLB(t *testing.T) {
 	tests := []struct {
 		name        string
 		begin       func(*trial, model.NodeName, time.Duration)
-		closedPorts []sim.Part
+		closedPorts []sim.Component
 	}{
-		{name: "slow image pull", begin: stopPart(sim.Speaker, sim.Deleted)},
-		{"slow image pull, closed ports", stopPart(sim.Speaker, sim.Deleted), []sim.Part{sim.KubeProxy, sim.Kubelet}},
-		{name: "crash loop", begin: stopPart(sim.Speaker, sim.Killed)},
+		{name: "slow image pull", begin: stopComponent(sim.Speaker, sim.Deleted)},
+		{"slow image pull, closed ports", stopComponent(sim.Speaker, sim.Deleted),
+			[]sim.Component{sim.KubeProxy, sim.Kubelet}},
+		{name: "crash loop", begin: stopComponent(sim.Speaker, sim.Killed)},
 		{name: "stalled speaker", begin: (*trial).stallSpeaker},
 	}
 	for _, tt := range tests {

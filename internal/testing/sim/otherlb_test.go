@@ -123,7 +123,7 @@ func TestOwnerFollowsIncumbent(t *testing.T) {
 	})
 }
 
-// All nodes answer, as with kube-proxy in IPVS mode without strictARP. The VIP does not go round for ever.
+// All nodes answer, as with kube-proxy in IPVS mode without strictARP. The VIP does not go round forever.
 func TestAllNodesAreIncumbents(t *testing.T) {
 	t.Parallel()
 	runWithSeeds(t, sim.Config{}, []int{2, 4}, 2, func(w *world, _ model.NodeName) nodeList {

@@ -143,7 +143,7 @@ func TestOwnerThatCannotSendIsInformed(t *testing.T) {
 }
 
 // The other speakers have just been away, which looks like a partition. An owner that cannot send must not defend its
-// VIPs all the same.
+// VIPs anyway.
 func TestOwnerThatCannotSendDoesNotDefend(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {
@@ -222,7 +222,7 @@ func TestFirewall(t *testing.T) {
 // backup. When it gives the VIP back, the backup must not skip its probes: the owner still answers.
 func TestAbandonedTakeoverFromProbingNode(t *testing.T) {
 	t.Parallel()
-	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy, sim.Kubelet}}
+	cfg := sim.Config{ClosedPorts: []sim.Component{sim.KubeProxy, sim.Kubelet}}
 	runScenario(t, cfg, []int{3}, func(w *world, _ model.NodeName) nodeList {
 		owner := w.Owner(w.secondVIP)
 		var backup model.NodeName
@@ -262,7 +262,7 @@ func TestNodeFailsBehindFirewall(t *testing.T) {
 
 // The gossip port has been blocked for longer than the proxy timeout when the owner's speaker is replaced. Later the
 // owner is isolated for a while.
-func TestFirewallForLong(t *testing.T) {
+func TestProlongedFirewallBlock(t *testing.T) {
 	t.Parallel()
 	cfg := sim.Config{ProxyTimeout: 20 * time.Second}
 	runScenario(t, cfg, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {

@@ -9,12 +9,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Part is a part of a node that stops and starts by itself.
-type Part int
+// Component is something on a node that stops and starts independently.
+type Component int
 
-// The parts, in the order in which they start.
+// The components, in the order in which they start.
 const (
-	Kernel Part = iota
+	Kernel Component = iota
 	// IP is the node's IP on the LAN. The link stays up without it.
 	IP
 	Kubelet
@@ -29,15 +29,15 @@ const (
 	// Pod is the node's endpoint for the Services with externalTrafficPolicy Local.
 	Pod
 
-	partCount
+	componentCount
 )
 
-// String returns the name of the part.
-func (p Part) String() string {
+// String returns the name of the component.
+func (p Component) String() string {
 	return [...]string{"kernel", "IP", "kubelet", "runtime", "kube-proxy", "rules", "speaker", "Pod"}[p]
 }
 
-// Ending is how a part is stopped. It matters only to a speaker.
+// Ending is how a component is stopped. It matters only to a speaker.
 type Ending int
 
 const (
@@ -51,9 +51,9 @@ const (
 
 // The times of Kubernetes.
 const (
-	// kubeletInterval is how often the model starts parts and updates the endpoints.
+	// kubeletInterval is how often the model starts components and updates the endpoints.
 	kubeletInterval = 100 * time.Millisecond
-	// maxStartTime is the longest that a part needs to start once nothing keeps it from starting.
+	// maxStartTime is the longest that a component needs to start once nothing keeps it from starting.
 	maxStartTime = 1500 * time.Millisecond
 	// podStatusDelay is how long a kubelet needs to report that a Pod has stopped or started.
 	podStatusDelay = time.Second
@@ -61,14 +61,14 @@ const (
 	nodeMonitorGracePeriod = 50 * time.Second
 )
 
-// partState is the state of a Part. The zero value is a part that runs.
-type partState struct {
+// componentState is the state of a Component. The zero value is a component that runs.
+type componentState struct {
 	stopped bool
-	// holds counts the faults that keep the part from starting.
+	// holds counts the faults that keep the component from starting.
 	holds int
-	// startAt is when the part will have started. It is 0 unless the part is starting.
+	// startAt is when the component will have started. It is 0 unless the component is starting.
 	startAt time.Duration
-	// stops counts how often the part has stopped.
+	// stops counts how often the component has stopped.
 	stops int
 }
 
@@ -79,10 +79,10 @@ type endpoint struct {
 	accurateAt, reportedAt time.Duration
 }
 
-// runs reports whether all of these parts run on a node.
-func (n *node) runs(parts ...Part) bool {
-	for _, part := range parts {
-		if n.parts[part].stopped {
+// runs reports whether all of these components run on a node.
+func (n *node) runs(components ...Component) bool {
+	for _, component := range components {
+		if n.components[component].stopped {
 			return false
 		}
 	}
@@ -90,15 +90,17 @@ func (n *node) runs(parts ...Part) bool {
 }
 
 // responds reports whether a process on a node runs, and is scheduled.
-func (n *node) responds(part Part) bool { return n.runs(part) && !n.hung && !n.kernelDown }
+func (n *node) responds(component Component) bool {
+	return n.runs(component) && !n.hung && !n.kernelDown
+}
 
-// RunKubernetes lets stopped parts start again from now on, and makes the candidates of the local VIPs follow the
+// RunKubernetes lets stopped components start again from now on, and makes the candidates of the local VIPs follow the
 // readiness of the Pods, as with externalTrafficPolicy Local.
 func (c *Cluster) RunKubernetes() {
 	c.every(kubeletInterval, func() {
 		changed := false
 		for _, n := range c.nodes {
-			c.startParts(n)
+			c.startComponents(n)
 			changed = c.updateEndpoint(n) || changed
 		}
 		if changed {
@@ -107,37 +109,38 @@ func (c *Cluster) RunKubernetes() {
 	})
 }
 
-// StopPart stops a part of a node, and keeps it from starting for a time. All other parts stop with the kernel.
-func (c *Cluster) StopPart(name model.NodeName, part Part, how Ending, hold time.Duration) {
-	c.trace("%v of %s stops (ending %d) for %v", part, name, how, hold)
+// StopComponent stops a component of a node, and keeps it from starting for a time. All other components stop with the
+// kernel.
+func (c *Cluster) StopComponent(name model.NodeName, component Component, how Ending, hold time.Duration) {
+	c.trace("%v of %s stops (ending %d) for %v", component, name, how, hold)
 	n := c.byName[name]
-	n.parts[part].holds++
-	c.After(hold, func() { n.parts[part].holds-- })
-	if part != Kernel {
-		c.stopPart(n, part, how)
+	n.components[component].holds++
+	c.After(hold, func() { n.components[component].holds-- })
+	if component != Kernel {
+		c.stopComponent(n, component, how)
 		return
 	}
-	for other := range partCount {
-		c.stopPart(n, other, Killed)
+	for other := range componentCount {
+		c.stopComponent(n, other, Killed)
 	}
 }
 
-func (c *Cluster) stopPart(n *node, part Part, how Ending) {
-	state := &n.parts[part]
+func (c *Cluster) stopComponent(n *node, component Component, how Ending) {
+	state := &n.components[component]
 	state.startAt = 0
 	if state.stopped {
 		return
 	}
 	state.stopped = true
 	state.stops++
-	switch part {
+	switch component {
 	case Kernel:
 		n.hung = false
 		c.PowerOff(n.name)
 	case Speaker:
 		c.stopSpeaker(n, how)
 	default:
-		c.onPartChanged(n)
+		c.onComponentChanged(n)
 	}
 }
 
@@ -152,25 +155,25 @@ func (c *Cluster) stopSpeaker(n *node, how Ending) {
 	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
 }
 
-// startParts starts the stopped parts of a node, each a random time after it could.
-func (c *Cluster) startParts(n *node) {
-	for part := range partCount {
-		state := &n.parts[part]
+// startComponents starts the stopped components of a node, each a random time after it could.
+func (c *Cluster) startComponents(n *node) {
+	for component := range componentCount {
+		state := &n.components[component]
 		switch {
 		case !state.stopped:
-		case state.holds > 0 || !c.canStart(n, part):
+		case state.holds > 0 || !c.canStart(n, component):
 			state.startAt = 0
 		case state.startAt == 0:
 			state.startAt = c.now + c.upTo(maxStartTime)
 		case c.now >= state.startAt:
-			c.startPart(n, part)
+			c.startComponent(n, component)
 		}
 	}
 }
 
-// canStart reports whether all that a part needs to start is there.
-func (c *Cluster) canStart(n *node, part Part) bool {
-	switch part {
+// canStart reports whether all that a component needs to start is there.
+func (c *Cluster) canStart(n *node, component Component) bool {
+	switch component {
 	case Kernel:
 		return true
 	case IP, Kubelet, Runtime:
@@ -181,22 +184,22 @@ func (c *Cluster) canStart(n *node, part Part) bool {
 	return c.kubeletWorks(n)
 }
 
-func (c *Cluster) startPart(n *node, part Part) {
-	c.trace("%v of %s starts", part, n.name)
-	n.parts[part].stopped = false
-	n.parts[part].startAt = 0
-	switch part {
+func (c *Cluster) startComponent(n *node, component Component) {
+	c.trace("%v of %s starts", component, n.name)
+	n.components[component].stopped = false
+	n.components[component].startAt = 0
+	switch component {
 	case Kernel:
 		n.kernelDown = false
 	case Speaker:
 		c.Start(n.name)
 	default:
-		c.onPartChanged(n)
+		c.onComponentChanged(n)
 	}
 }
 
-// onPartChanged tells the speaker of a node what it can observe there.
-func (c *Cluster) onPartChanged(n *node) {
+// onComponentChanged tells the speaker of a node what it can observe there.
+func (c *Cluster) onComponentChanged(n *node) {
 	c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 	c.stepGate(n)
 	c.distributePlans()

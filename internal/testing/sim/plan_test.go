@@ -16,7 +16,7 @@ import (
 // The tests in this file are about Services that change, and about speakers whose plans are stale.
 
 // A Service has no endpoints for a while. Nobody answers meanwhile, and afterwards the VIP is on the same node.
-func TestNoEndpointsForAWhile(t *testing.T) {
+func TestTemporaryEndpointLoss(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.requestMove(w.vip, w.other(owner)) // away from where a new election would put it
@@ -100,7 +100,7 @@ func TestOwnerWithoutAPIServer(t *testing.T) {
 }
 
 // A VIP is given to a new Service long after the one in its owner's plan was deleted.
-func TestOwnerWithoutAPIServerForLong(t *testing.T) {
+func TestProlongedAPIServerOutage(t *testing.T) {
 	t.Parallel()
 	runWithSeeds(t, sim.Config{}, []int{3, 9}, 2, func(w *world, owner model.NodeName) nodeList {
 		w.SetAPIReachable(owner, false)

@@ -108,10 +108,10 @@ func TestProxyWithoutBackup(t *testing.T) {
 }
 
 // Where kube-proxy cannot be checked, nothing shows that the node of a crashed speaker still serves. It keeps its VIPs
-// for as long as with MetalLB, also if the new speaker appears while a backup is already probing them.
+// for as long as with MetalLB, even if the new speaker appears while a backup is already probing them.
 func TestCrashWithoutEvidence(t *testing.T) {
 	t.Parallel()
-	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy}}
+	cfg := sim.Config{ClosedPorts: []sim.Component{sim.KubeProxy}}
 	runScenario(t, cfg, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.Kill(owner)
 		w.Run(failoverTime)
@@ -132,7 +132,7 @@ func TestCrashWithoutEvidence(t *testing.T) {
 // succeeds, after that speaker has ended, is reported.
 func TestTakeoverIsReportedAfterItsProbes(t *testing.T) {
 	t.Parallel()
-	cfg := sim.Config{ClosedPorts: []sim.Part{sim.KubeProxy, sim.Kubelet}}
+	cfg := sim.Config{ClosedPorts: []sim.Component{sim.KubeProxy, sim.Kubelet}}
 	runScenario(t, cfg, []int{3}, func(w *world, owner model.NodeName) nodeList {
 		w.SetFirewalled(owner, true)
 		w.Run(15 * time.Second)
@@ -173,7 +173,7 @@ func TestOwnerProbesAgainWhileUnheard(t *testing.T) {
 // kube-proxy shows that the node serves.
 func TestOwnerOnlyAnswersARP(t *testing.T) {
 	t.Parallel()
-	for name, closed := range map[string][]sim.Part{"gossip": nil, "all": {sim.KubeProxy, sim.Kubelet}} {
+	for name, closed := range map[string][]sim.Component{"gossip": nil, "all": {sim.KubeProxy, sim.Kubelet}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runScenario(t, sim.Config{ClosedPorts: closed}, []int{3}, func(w *world, owner model.NodeName) nodeList {

@@ -191,7 +191,7 @@ func TestIsolatedNodeMonitorsFewPeers(t *testing.T) {
 }
 
 // The last node takes all VIPs, although it monitors only some of their owners at a time.
-func TestLastOfMany(t *testing.T) {
+func TestLastNodeTakesAllVIPs(t *testing.T) {
 	t.Parallel()
 	c := newLargeCluster(t, 30, 100)
 	c.start()
@@ -315,7 +315,7 @@ func TestSurvivorsAreNotMonitored(t *testing.T) {
 
 // The nine nodes of TestNeighboursFail fail in two waves. Those of the second wave have answered after the first one,
 // and no node that is left monitors them.
-func TestSecondWave(t *testing.T) {
+func TestNeighboursFailInTwoWaves(t *testing.T) {
 	t.Parallel()
 	c := newLargeCluster(t, 30, 60) // so many VIPs that no node is idle
 	c.start()

@@ -29,7 +29,7 @@
 //	otherlb.go            another load balancer on the nodes, as during a migration
 //	connectionhandoff.go  the nftables rules for connection handoff
 //	gate.go               the readiness gate
-//	parts.go              the parts of a node that stop and start separately, and what Kubernetes does about it
+//	components.go         node components that stop and start separately, and how Kubernetes reacts
 //	metallb.go            a model of MetalLB that goes through the same history
 //	comparison.go         what the clients experience with each of the two
 //	fingerprint.go        a hash of a whole run, to verify a refactoring
@@ -84,7 +84,7 @@ type Config struct {
 	// NoHealthChecks turns off the checks of user space.
 	NoHealthChecks bool
 	// ClosedPorts are the daemons that a firewall hides from the other nodes: KubeProxy, Kubelet, or both.
-	ClosedPorts []Part
+	ClosedPorts []Component
 	// Gated gives each speaker a readiness gate.
 	Gated bool
 	// AnnounceDelay is the Delay of that gate. 0 means the default.

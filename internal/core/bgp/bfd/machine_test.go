@@ -13,16 +13,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// fast are settings that differ from each other and from the defaults.
-// TestStates is the whole table of section 6.8.6: what a session in a state does when its peer says it is in another.
+// TestStates covers the state table of RFC 5880, section 6.8.6, for every local and remote state.
 func TestStates(t *testing.T) {
 	t.Parallel()
 	// reach brings side 1 to a state.
 	reach := map[State]func(p *pair){
 		AdminDown: func(p *pair) { p.change(1, func(s *Settings) { s.AdminDown = true }) },
 		Down:      func(*pair) {},
-		Init:      func(p *pair) { p.say(Down, nil) },
-		Up:        func(p *pair) { p.say(Init, nil) },
+		Init:      func(p *pair) { p.inject(Down, nil) },
+		Up:        func(p *pair) { p.inject(Init, nil) },
 	}
 	for _, tt := range []struct {
 		local, remote, want State
@@ -55,7 +54,7 @@ func TestStates(t *testing.T) {
 				t.Fatalf("is %v before", s.State)
 			}
 			p.take()
-			p.say(tt.remote, nil)
+			p.inject(tt.remote, nil)
 			b := p.take()
 			s := p.status(1)
 			if s.State != tt.want || s.Diagnostic != tt.diagnostic || s.Remote != tt.remote {
@@ -74,7 +73,7 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// checkChangeIsSent checks that a packet is sent at once if the state has changed, and only then (section 6.8.7).
+// checkChangeIsSent checks that a packet is sent immediately if the state has changed, and only then (section 6.8.7).
 func checkChangeIsSent(t *testing.T, sent []Outgoing, before, after State) {
 	t.Helper()
 	if changed := after != before; changed != (len(sent) == 1) {
@@ -85,8 +84,8 @@ func checkChangeIsSent(t *testing.T, sent []Outgoing, before, after State) {
 	}
 }
 
-// TestDropped has the checks of section 6.8.6, RFC 5881 and RFC 5883 that need a session.
-func TestDropped(t *testing.T) {
+// TestDiscardedPackets has the checks of section 6.8.6, RFC 5881 and RFC 5883 that need a session.
+func TestDiscardedPackets(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -200,8 +199,8 @@ func TestAdminDown(t *testing.T) {
 	p.up()
 }
 
-// TestRemoved: a session that is no longer desired sends AdminDown, and leaves nothing.
-func TestRemoved(t *testing.T) {
+// TestRemovedSession: a session that is no longer desired sends AdminDown, and leaves nothing.
+func TestRemovedSession(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, fast(), fast())
 	p.up()
@@ -243,8 +242,8 @@ func TestSetIdempotent(t *testing.T) {
 	}
 }
 
-// TestTwoOfOnePeer: sessions that differ in the local address, and one that leaves it open.
-func TestTwoOfOnePeer(t *testing.T) {
+// TestMultipleSessionsPerPeer covers sessions with different local addresses, and one with none.
+func TestMultipleSessionsPerPeer(t *testing.T) {
 	t.Parallel()
 	router := netip.MustParseAddr("192.0.2.9")
 	addr := func(i byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, i}) }

@@ -60,8 +60,8 @@ func TestParseFlags(t *testing.T) {
 	}
 }
 
-// TestParseRefuses has the checks of RFC 5880 section 6.8.6 that need no session, in its order.
-func TestParseRefuses(t *testing.T) {
+// TestParseRejectsInvalid has the checks of RFC 5880 section 6.8.6 that need no session, in its order.
+func TestParseRejectsInvalid(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		change func(b []byte) []byte
@@ -103,7 +103,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What was accepted obeys the checks, seen from the bytes, and comes back the same.
+		// An accepted packet must be valid, and survive a round trip.
 		badHeader := b[0]>>5 != 1 || b[1]&1 != 0 || int(b[3]) > len(b)
 		if badHeader || b[2] == 0 || binary.BigEndian.Uint32(b[4:]) == 0 {
 			t.Errorf("accepted % x", b)
@@ -115,7 +115,7 @@ func FuzzParse(f *testing.F) {
 		if !bytes.Equal(again, want) {
 			t.Errorf("came back as % x, was % x", again, want)
 		}
-		// And the state machine takes it, whoever it is from.
+		// The state machine must handle it, regardless of the sender.
 		pair := newPair(t, Settings{}, Settings{})
 		pair.up()
 		in := pair.arrival(0, p)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// pair is two state machines with one session between them, on a perfect line.
+// pair is two state machines with one session over a lossless link.
 type pair struct {
 	t    testing.TB
 	now  time.Time
@@ -56,7 +56,7 @@ func newPairOf(tb testing.TB, multihop bool, a, b Settings) *pair {
 }
 
 func (p *pair) set(i int) {
-	p.m[i].Set(p.now, []Session{{p.key[i], p.want[i].full()}})
+	p.m[i].Set(p.now, []Session{{p.key[i], p.want[i].withDefaults()}})
 	p.flush()
 }
 
@@ -146,8 +146,8 @@ func (p *pair) status(i int) Status {
 
 func (p *pair) discriminator(i int) uint32 { return p.m[i].sessions[0].discriminator }
 
-// say delivers to side 1 a packet that side 0 could send in a state.
-func (p *pair) say(s State, change func(*Packet)) {
+// inject delivers to side 1 a packet that side 0 could send in a state.
+func (p *pair) inject(s State, change func(*Packet)) {
 	packet := Packet{
 		State: s, Multiplier: 3, MyDiscriminator: p.discriminator(0), YourDiscriminator: p.discriminator(1),
 		DesiredMinTx: 300_000, RequiredMinRx: 300_000,
@@ -159,14 +159,14 @@ func (p *pair) say(s State, change func(*Packet)) {
 	p.m[1].Step(p.now, &in)
 }
 
-// take returns what side 1 wants to be done.
+// take returns the pending output of side 1.
 func (p *pair) take() Batch {
 	b := p.m[1].Ready()
 	return Batch{append([]Outgoing(nil), b.Send...), append([]Event(nil), b.Events...)}
 }
 
-// full returns settings with the defaults of a BFDProfile for what is left out.
-func (s Settings) full() Settings {
+// withDefaults returns settings with the defaults of a BFDProfile for what is left out.
+func (s Settings) withDefaults() Settings {
 	s.TransmitInterval = cmp.Or(s.TransmitInterval, 300*ms)
 	s.ReceiveInterval = cmp.Or(s.ReceiveInterval, 300*ms)
 	s.DetectMultiplier = cmp.Or(s.DetectMultiplier, 3)

@@ -31,12 +31,12 @@ type world struct {
 	maxLost int
 	cut     map[direction]bool
 	lost    map[direction]int
-	// lop[direction] is since when only the first of the two is Up.
-	lop      map[direction]time.Duration
-	limit    time.Duration // longest time that may last
-	received map[direction]time.Duration
-	failures []string // that were reported, with their time
-	ever     map[direction]bool
+	// halfUpSince[direction] is since when only the first of the two is Up.
+	halfUpSince map[direction]time.Duration
+	limit       time.Duration // longest time that may last
+	received    map[direction]time.Duration
+	failures    []string // that were reported, with their time
+	ever        map[direction]bool
 }
 
 type direction struct{ from, to int }
@@ -74,8 +74,8 @@ func newWorld(t *testing.T, seed uint64, nodes int) *world {
 	t.Helper()
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 5880)), maxLost: -1, cut: map[direction]bool{}, lost: map[direction]int{},
-		arrives: map[direction]time.Duration{},
-		lop:     map[direction]time.Duration{}, received: map[direction]time.Duration{}, ever: map[direction]bool{},
+		arrives:     map[direction]time.Duration{},
+		halfUpSince: map[direction]time.Duration{}, received: map[direction]time.Duration{}, ever: map[direction]bool{},
 	}
 	for i := range nodes {
 		n := &node{index: i, want: make([]Settings, nodes), last: map[int]sent{}}
@@ -125,7 +125,7 @@ func (w *world) collect(n *node) {
 	b := n.m.Ready()
 	for _, o := range b.Send {
 		to := int(o.Key.Peer.As4()[3])
-		w.obey(n, to, o.Packet)
+		w.checkSent(n, to, o.Packet)
 		v := direction{n.index, to}
 		mayLose := w.maxLost < 0 || w.lost[v] < w.maxLost
 		if w.cut[v] || (w.chance(w.loss) && mayLose) {
@@ -155,11 +155,11 @@ func (w *world) collect(n *node) {
 	if next := n.m.Next(); !next.IsZero() {
 		n.alarm = w.now + max(0, next.Sub(w.clock()))
 	}
-	w.watch()
+	w.checkInvariants()
 }
 
-// obey checks the rules of what goes out.
-func (w *world) obey(n *node, to int, p Packet) {
+// checkSent checks the rules for transmitted packets.
+func (w *world) checkSent(n *node, to int, p Packet) {
 	last, again := n.last[to]
 	n.last[to] = sent{w.now, p}
 	gap := w.now - last.at
@@ -175,8 +175,8 @@ func (w *world) obey(n *node, to int, p Packet) {
 	}
 }
 
-// run lets time pass, with something happening at random intervals.
-func (w *world) run(d, every time.Duration, happen func()) {
+// run lets time pass, and calls onEvent at random intervals.
+func (w *world) run(d, every time.Duration, onEvent func()) {
 	end := w.now + d
 	event := w.now + every
 	for {
@@ -192,7 +192,7 @@ func (w *world) run(d, every time.Duration, happen func()) {
 			return
 		}
 		if w.now == event {
-			happen()
+			onEvent()
 			event += time.Duration(w.rng.Int64N(int64(2 * every)))
 		}
 		for len(w.wire) > 0 && w.wire[0].at <= w.now {
@@ -273,19 +273,19 @@ func (w *world) eachDirection(do func(v direction)) {
 	}
 }
 
-// watch checks what must hold at any time.
-func (w *world) watch() {
+// checkInvariants checks what must hold at any time.
+func (w *world) checkInvariants() {
 	w.eachDirection(func(v direction) {
 		n := w.nodes[v.from]
 		if n.stopped > w.now {
-			delete(w.lop, v)
+			delete(w.halfUpSince, v)
 			return
 		}
 		up := w.isUp(v)
 		if !up || w.isUp(direction{v.to, v.from}) {
-			delete(w.lop, v)
-		} else if since, known := w.lop[v]; !known {
-			w.lop[v] = w.now
+			delete(w.halfUpSince, v)
+		} else if since, known := w.halfUpSince[v]; !known {
+			w.halfUpSince[v] = w.now
 		} else if w.limit > 0 && w.now-since > w.limit {
 			w.t.Fatalf("%v: only %d of %v is Up since %v", w.now, v.from, v, since)
 		}
@@ -318,10 +318,10 @@ func seeds(t *testing.T, n uint64, run func(t *testing.T, seed uint64)) {
 	}
 }
 
-// TestSimCalm: as long as fewer packets in a row are lost than the multiplier bridges, nothing ever goes down, whatever
-// else happens. Two kinds of worlds, because the protocol does not stand all of it at once: its packets have no
-// numbers, so an old one that comes last undoes a change until the next one comes, and that must not be lost, too.
-func TestSimCalm(t *testing.T) {
+// TestSimTolerableLoss checks that no session goes down while fewer consecutive packets are lost than the detect
+// multiplier tolerates. It uses two kinds of runs, because BFD cannot tolerate all faults at once: packets have no
+// sequence numbers, so a reordered one reverts a change until the next packet, which must not be lost as well.
+func TestSimTolerableLoss(t *testing.T) {
 	t.Parallel()
 	seeds(t, 120, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 2+int(seed%2))
@@ -354,9 +354,9 @@ func TestSimCalm(t *testing.T) {
 	})
 }
 
-// TestSimStorm: with every kind of fault, no side believes for longer than the detection time that it is Up when the
-// other is not, and when the faults end, all come up.
-func TestSimStorm(t *testing.T) {
+// TestSimArbitraryFaults: with every kind of fault, no side believes for longer than the detection time that it is Up
+// when the other is not, and when the faults end, all come up.
+func TestSimArbitraryFaults(t *testing.T) {
 	t.Parallel()
 	// Multipliers are up to 5, of intervals that are 1 s when one side is not Up, and all that again after a stop.
 	const detection = 10 * time.Second

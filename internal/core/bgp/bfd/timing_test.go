@@ -124,7 +124,7 @@ func TestDetection(t *testing.T) {
 		e[0].String() != "no BFD packets received from the router within the detection time" {
 		t.Errorf("events %+v", p.events[1])
 	}
-	// Side 0 is told at once, without a discriminator that may be wrong by now.
+	// Side 0 is told immediately, without a discriminator that may be wrong by now.
 	if got := p.last[1]; got.State != Down || got.Diagnostic != DetectionExpired || got.YourDiscriminator != 0 {
 		t.Errorf("packet %+v", got)
 	}
@@ -149,14 +149,14 @@ func TestPoll(t *testing.T) {
 		s.ReceiveInterval = 20 * ms
 	})
 	if got := p.last[0]; !got.Poll || got.DesiredMinTx != 200_000 || got.RequiredMinRx != 20_000 {
-		t.Fatalf("not asked at once: %+v", got)
+		t.Fatalf("no immediate Poll: %+v", got)
 	}
 	if s := p.status(0); s.TransmitInterval != 60*ms || s.DetectionTime != 4*60*ms {
 		t.Errorf("the old intervals hold until the answer, not %v, %v", s.TransmitInterval, s.DetectionTime)
 	}
 	p.run(100 * ms)
 	if got := p.last[0]; !got.Poll {
-		t.Errorf("asks only once: %+v", got)
+		t.Errorf("the Poll was not repeated: %+v", got)
 	}
 	// A second change waits for the answer to the first.
 	p.change(0, func(s *Settings) { s.TransmitInterval = 150 * ms })
@@ -199,14 +199,14 @@ func countPolls(t *testing.T, p *pair) (polls, finals int) {
 	return polls, finals
 }
 
-// TestFinalUnasked: an answer to nothing changes nothing.
-func TestFinalUnasked(t *testing.T) {
+// TestUnsolicitedFinal checks that a Final without a Poll is ignored.
+func TestUnsolicitedFinal(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, fast(), fast())
 	p.up()
 	p.cut = [2]bool{true, true}
 	before := p.status(1)
-	p.say(Up, func(p *Packet) {
+	p.inject(Up, func(p *Packet) {
 		p.Final = true
 		p.DesiredMinTx = 50_000
 		p.RequiredMinRx = 60_000
@@ -219,7 +219,8 @@ func TestFinalUnasked(t *testing.T) {
 	}
 }
 
-// TestPollAnswered: the answer goes out at once, whatever the state, and does not count as one of the regular packets.
+// TestPollAnswered: the answer goes out immediately, whatever the state, and does not count as one of the regular
+// packets.
 func TestPollAnswered(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{})
@@ -227,7 +228,7 @@ func TestPollAnswered(t *testing.T) {
 	p.take()
 	for _, state := range []State{Up, Down, Init, Init} { // Down, Init, Up, Up after each
 		next := p.m[1].Next()
-		p.say(state, func(p *Packet) { p.Poll = true })
+		p.inject(state, func(p *Packet) { p.Poll = true })
 		b := p.take()
 		if len(b.Send) != 1 || !b.Send[0].Packet.Final || b.Send[0].Packet.Poll {
 			t.Errorf("answer to %v: %+v", state, b.Send)
@@ -241,13 +242,14 @@ func TestPollAnswered(t *testing.T) {
 	}
 }
 
-// TestUpAtOnce: when a session comes up, the peer may rely on the new pace from the first packet that offers it.
-func TestUpAtOnce(t *testing.T) {
+// TestIntervalAppliesOnUp checks that when a session comes up, the new interval applies from the first packet that
+// advertises it.
+func TestIntervalAppliesOnUp(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, fast())
 	p.cut = [2]bool{true, true}
 	p.take()
-	p.say(Init, func(p *Packet) {
+	p.inject(Init, func(p *Packet) {
 		p.Poll = true
 		p.RequiredMinRx = 10_000
 	})
@@ -261,12 +263,12 @@ func TestUpAtOnce(t *testing.T) {
 	p.now = p.m[1].Next()
 	p.m[1].Tick(p.now)
 	if b := p.take(); len(b.Send) != 1 || !b.Send[0].Packet.Poll {
-		t.Errorf("did not ask: %+v", b.Send)
+		t.Errorf("no Poll: %+v", b.Send)
 	}
 }
 
-// TestPeerWantsNone: section 6.8.7, remote RequiredMinRx 0, and section 6.6, demand mode of the peer.
-func TestPeerWantsNone(t *testing.T) {
+// TestPeerDisablesPeriodicPackets: section 6.8.7, remote RequiredMinRx 0, and section 6.6, demand mode of the peer.
+func TestPeerDisablesPeriodicPackets(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Packet){
 		"RequiredMinRx 0": func(p *Packet) { p.RequiredMinRx = 0 },
@@ -279,20 +281,20 @@ func TestPeerWantsNone(t *testing.T) {
 				Settings{BFDProfile: model.BFDProfile{TransmitInterval: time.Second}},
 			)
 			p.cut = [2]bool{true, true}
-			p.say(Init, change)
+			p.inject(Init, change)
 			p.take()
 			for range 20 {
-				p.say(Up, change)
+				p.inject(Up, change)
 				p.now = p.now.Add(250 * ms)
 				p.m[1].Tick(p.now)
 			}
 			if b := p.take(); len(b.Send) != 0 {
 				t.Errorf("%d packets", len(b.Send))
 			}
-			p.say(Up, nil)
+			p.inject(Up, nil)
 			p.m[1].Tick(p.now.Add(time.Second))
 			if b := p.take(); len(b.Send) != 1 {
-				t.Errorf("%d packets when they are welcome again", len(b.Send))
+				t.Errorf("%d packets after the peer re-enabled them", len(b.Send))
 			}
 		})
 	}

@@ -134,8 +134,8 @@ func (w *world) decision(name string) ipam.Decision {
 	return w.plan.Services[slices.IndexFunc(w.plan.Services, func(d ipam.Decision) bool { return d.Key.Name == name })]
 }
 
-// has converges, and compares the addresses of a Service, or its reason if it has none.
-func (w *world) has(name, want string) {
+// wantAllocation converges, and compares the addresses of a Service, or its reason if it has none.
+func (w *world) wantAllocation(name, want string) {
 	w.Helper()
 	w.converge()
 	d := w.decision(name)
@@ -149,7 +149,7 @@ func (w *world) has(name, want string) {
 	}
 }
 
-func (w *world) happened(want string) {
+func (w *world) wantEvents(want string) {
 	w.Helper()
 	if got := strings.Join(w.events, " "); got != want {
 		w.Errorf("events are %s, want %s", got, want)
@@ -168,8 +168,8 @@ func following() model.Pool {
 	}}
 }
 
-// see gives the first nodes some subnets, of which the first ones are preferred.
-func (w *world) see(nodes, preferred int, subnets ...string) {
+// reportSubnets gives the first nodes some subnets, of which the first ones are preferred.
+func (w *world) reportSubnets(nodes, preferred int, subnets ...string) {
 	for i := range nodes {
 		w.nodes[i].Subnets = prefixes(subnets...)
 		w.nodes[i].Preferred = prefixes(subnets[:preferred]...)
@@ -185,68 +185,72 @@ func TestServiceKeepsItsSuffix(t *testing.T) {
 	w.Reservations = []model.Reservation{
 		{Key: key("kept"), Addresses: []netip.Addr{addr("::1:2")}, Services: []string{"later"}},
 	}
-	w.has("any", string(reason.NoEligiblePool))
-	w.see(3, 2, one, "fd00::/64")
-	w.has("any", "2001:db8:1::1:3")
-	w.happened("+2001:db8:1::1:7 +2001:db8:1::1:1 +2001:db8:1::1:3")
+	w.wantAllocation("any", string(reason.NoEligiblePool))
+	w.reportSubnets(3, 2, one, "fd00::/64")
+	w.wantAllocation("any", "2001:db8:1::1:3")
+	w.wantEvents("+2001:db8:1::1:7 +2001:db8:1::1:1 +2001:db8:1::1:3")
 
-	w.see(3, 2, two, one) // the router prefers both
-	w.has("any", "2001:db8:2::1:3 2001:db8:1::1:3")
-	w.happened("+2001:db8:2::1:7 +2001:db8:2::1:1 +2001:db8:2::1:3")
+	w.reportSubnets(3, 2, two, one) // the router prefers both
+	w.wantAllocation("any", "2001:db8:2::1:3 2001:db8:1::1:3")
+	w.wantEvents("+2001:db8:2::1:7 +2001:db8:2::1:1 +2001:db8:2::1:3")
 	w.add("later", model.IPv6)
-	w.has("later", "2001:db8:2::1:2")
+	w.wantAllocation("later", "2001:db8:2::1:2")
 	if w.again != w.now.Add(time.Hour) {
 		t.Errorf("the next reconcile is at %v", w.again)
 	}
 
 	w.now = w.again
 	w.events = nil
-	w.has("any", "2001:db8:2::1:3")
-	w.happened("-2001:db8:1::1:7 -2001:db8:1::1:1 -2001:db8:1::1:3")
+	w.wantAllocation("any", "2001:db8:2::1:3")
+	w.wantEvents("-2001:db8:1::1:7 -2001:db8:1::1:1 -2001:db8:1::1:3")
 }
 
-func TestWhichPrefix(t *testing.T) {
+func TestPrefixSelection(t *testing.T) {
 	t.Parallel()
 	const first, both = "2001:db8:1::1:1", "2001:db8:2::1:1 2001:db8:1::1:1"
 	for name, c := range map[string]struct {
 		change func(w *world)
 		want   string
 	}{
-		"one node has another":  {func(w *world) { w.see(1, 1, two) }, first},
-		"only one node has any": {func(w *world) { w.see(3, 0); w.see(1, 1, two) }, first},
+		"one node has another":  {func(w *world) { w.reportSubnets(1, 1, two) }, first},
+		"only one node has any": {func(w *world) { w.reportSubnets(3, 0); w.reportSubnets(1, 1, two) }, first},
 		"one calls the others dead": {func(w *world) {
-			w.see(1, 1, two)
+			w.reportSubnets(1, 1, two)
 			w.nodes[1].Dead = true
 			w.nodes[2].Dead = true
 		}, first},
-		"no router confirms it":     {func(w *world) { w.see(3, 1, one, two) }, first},
-		"withdrawn, no replacement": {func(w *world) { w.see(3, 0, one) }, first},
+		"no router confirms it":     {func(w *world) { w.reportSubnets(3, 1, one, two) }, first},
+		"withdrawn, no replacement": {func(w *world) { w.reportSubnets(3, 0, one) }, first},
 		"no speaker reports":        {func(w *world) { w.nodes = nil }, first},
-		"not within":                {func(w *world) { w.see(3, 1, "fd00::/64", one) }, first},
-		"most nodes":                {func(w *world) { w.see(2, 1, two, one) }, both},
-		"a cluster of one":          {func(w *world) { w.see(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
-		"the old one is not valid":  {func(w *world) { w.see(3, 1, two) }, "2001:db8:2::1:1"},
-		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.converge(); w.see(3, 1, one) }, first},
-		"twice": {func(w *world) {
-			w.see(3, 2, two, one)
+		"not within":                {func(w *world) { w.reportSubnets(3, 1, "fd00::/64", one) }, first},
+		"most nodes":                {func(w *world) { w.reportSubnets(2, 1, two, one) }, both},
+		"a cluster of one":          {func(w *world) { w.reportSubnets(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
+		"the old one is not valid":  {func(w *world) { w.reportSubnets(3, 1, two) }, "2001:db8:2::1:1"},
+		"and back": {func(w *world) {
+			w.reportSubnets(3, 1, two, one)
 			w.converge()
-			w.see(3, 3, three, two, one)
+			w.reportSubnets(3, 1, one)
+		}, first},
+		"twice": {func(w *world) {
+			w.reportSubnets(3, 2, two, one)
+			w.converge()
+			w.reportSubnets(3, 3, three, two, one)
 		}, "2001:db8:3::1:1 " + first},
 		"twice, the first ends": {func(w *world) {
-			w.see(3, 2, two, one)
+			w.reportSubnets(3, 2, two, one)
 			w.converge()
-			w.see(3, 2, three, two, one)
+			w.reportSubnets(3, 2, three, two, one)
 		}, "2001:db8:3::1:1 2001:db8:2::1:1"},
 		"one of two denies the current prefix": {func(w *world) {
 			w.nodes = w.nodes[:2]
 			w.Pools[0].Prefix.Unused = prefixes(two)
-			w.see(2, 2, one, two)
-			w.see(1, 1, two)
+			w.reportSubnets(2, 2, one, two)
+			w.reportSubnets(1, 1, two)
 		}, first},
 		"both have lost the current prefix": {func(w *world) {
 			w.nodes = w.nodes[:2]
 			w.Pools[0].Prefix.Unused = prefixes(two)
-			w.see(2, 1, two, one)
+			w.reportSubnets(2, 1, two, one)
 		}, both},
 		"the status is lost": {func(w *world) { w.Pools[0] = following() }, first},
 	} {
@@ -254,10 +258,10 @@ func TestWhichPrefix(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, following())
 			w.add("a", model.IPv6)
-			w.see(3, 1, one)
-			w.has("a", first)
+			w.reportSubnets(3, 1, one)
+			w.wantAllocation("a", first)
 			c.change(w)
-			w.has("a", c.want)
+			w.wantAllocation("a", c.want)
 		})
 	}
 }
@@ -322,44 +326,44 @@ func (w *world) lists(want string) {
 	}
 }
 
-func TestLifeOfALease(t *testing.T) {
+func TestLeaseLifecycle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
-	w.has("a", string(reason.LeasePending))
+	w.wantAllocation("a", string(reason.LeasePending))
 	if use := w.plan.Pools[0]; use.IPv4.Assigned != 0 || use.IPv4.Total != 2 || use.Services != 0 {
 		t.Errorf("the pool counts %+v", use)
 	}
 	w.answer("a", "", "no server")
-	w.has("a", string(reason.LeaseFailed))
+	w.wantAllocation("a", string(reason.LeaseFailed))
 	w.answer("a", "192.168.2.50", "")
-	w.has("a", "192.168.2.50")
-	w.happened("+192.168.2.50")
+	w.wantAllocation("a", "192.168.2.50")
+	w.wantEvents("+192.168.2.50")
 
 	w.now = w.now.Add(time.Minute)
 	w.answer("a", "192.168.2.51", "")
-	w.has("a", "192.168.2.51")
-	w.happened("+192.168.2.51 -192.168.2.50")
+	w.wantAllocation("a", "192.168.2.51")
+	w.wantEvents("+192.168.2.51 -192.168.2.50")
 	ends := w.now.Add(time.Hour)
 	if w.again != ends.Add(-time.Hour/8) {
 		t.Errorf("the next reconcile is at %v", w.again)
 	}
 	w.answer("a", "", "no server")
-	w.has("a", "192.168.2.51")
+	w.wantAllocation("a", "192.168.2.51")
 	if w.decision("a").Reason.Code != reason.LeaseNotRenewed ||
 		!strings.Contains(w.decision("a").Reason.Text, "is not being renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
 	w.now = ends
-	w.has("a", string(reason.LeaseFailed))
-	w.happened("-192.168.2.51")
+	w.wantAllocation("a", string(reason.LeaseFailed))
+	w.wantEvents("-192.168.2.51")
 	w.Services = nil
 	w.converge()
 	w.lists("[n1 n2 n3]")
 }
 
-func TestLeasesFollowTheRulesOfPools(t *testing.T) {
+func TestLeasesFollowPoolRules(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing(),
 		model.Pool{Name: "six", AutoAssign: true, Ranges: []model.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
@@ -368,25 +372,25 @@ func TestLeasesFollowTheRulesOfPools(t *testing.T) {
 	w.add("dual", model.IPv6, model.IPv4)
 	w.add("more", model.IPv4)
 	w.Reservations = []model.Reservation{{Key: key("r"), Pool: "dhcp", IPv4: 1}}
-	w.has("more", string(reason.PoolsExhausted))
-	w.has("dual", string(reason.LeasePending))
+	w.wantAllocation("more", string(reason.PoolsExhausted))
+	w.wantAllocation("dual", string(reason.LeasePending))
 	w.lists("[n1 n2 n3] a dual")
 	w.answer("a", "", "no server")
-	w.has("mate", string(reason.LeaseFailed))
+	w.wantAllocation("mate", string(reason.LeaseFailed))
 	w.answer("a", "192.168.2.50", "")
-	w.has("mate", "192.168.2.50")
+	w.wantAllocation("mate", "192.168.2.50")
 	w.answer("dual", "192.168.2.51", "")
-	w.has("dual", "fd00::1 192.168.2.51")
+	w.wantAllocation("dual", "fd00::1 192.168.2.51")
 
 	w.Services = w.Services[1:]
-	w.has("mate", "192.168.2.50")
+	w.wantAllocation("mate", "192.168.2.50")
 	w.lists("[n1 n2 n3] a dual")
 	w.Services = w.Services[1:]
-	w.has("more", string(reason.LeasePending)) // a lease of its own, with its own name
+	w.wantAllocation("more", string(reason.LeasePending)) // a lease of its own, with its own name
 	w.lists("[n1 n2 n3] dual more")
 	w.nodes = nil
-	w.has("more", string(reason.LeaseFailed))
-	w.has("dual", "fd00::1 192.168.2.51")
+	w.wantAllocation("more", string(reason.LeaseFailed))
+	w.wantAllocation("dual", "fd00::1 192.168.2.51")
 }
 
 // A pending lease has no IP, so no Service can request it and no message can name one.
@@ -402,14 +406,14 @@ func TestPendingLease(t *testing.T) {
 
 	want := ipam.PendingLease{Pool: "dhcp", Holder: key("a")}
 	for _, name := range []string{"a", "joins"} {
-		w.has(name, string(reason.LeasePending))
+		w.wantAllocation(name, string(reason.LeasePending))
 		if got := w.decision(name).PendingLease; got == nil || *got != want {
 			t.Errorf("%s waits for %v, want %v", name, got, want)
 		}
 	}
-	w.has("clashes", string(reason.SharingRefused))
-	w.says("clashes", `a pending lease of pool "dhcp" belongs to Service ns/a`)
-	w.has("requests", string(reason.AddressNotInPool))
+	w.wantAllocation("clashes", string(reason.SharingRefused))
+	w.wantMessage("clashes", `a pending lease of pool "dhcp" belongs to Service ns/a`)
+	w.wantAllocation("requests", string(reason.AddressNotInPool))
 	w.lists("[n1 n2 n3] a")
 }
 
@@ -455,12 +459,12 @@ func leased(t *testing.T) *world {
 	w.add("a", model.IPv4)
 	w.converge()
 	w.answer("a", "192.168.2.50", "")
-	w.has("a", "192.168.2.50")
+	w.wantAllocation("a", "192.168.2.50")
 	w.events = nil
 	return w
 }
 
-func (w *world) says(name, want string) {
+func (w *world) wantMessage(name, want string) {
 	w.Helper()
 	if got := w.decision(name).Reason.Text; !strings.Contains(got, want) {
 		w.Errorf("%s says %q, want %q", name, got, want)
@@ -474,14 +478,14 @@ func TestOccupiedLease(t *testing.T) {
 	w.Occupied = []model.Occupied{
 		{IP: a, By: "the control plane", Kind: model.ControlPlaneAddress},
 	}
-	w.has("a", string(reason.LeaseFailed))
-	w.says("a", "belongs to the control plane")
+	w.wantAllocation("a", string(reason.LeaseFailed))
+	w.wantMessage("a", "belongs to the control plane")
 	w.Occupied = nil
-	w.has("a", "192.168.2.50")
-	w.happened("-192.168.2.50 +192.168.2.50")
+	w.wantAllocation("a", "192.168.2.50")
+	w.wantEvents("-192.168.2.50 +192.168.2.50")
 }
 
-func TestWrongReports(t *testing.T) {
+func TestInvalidReports(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.Nodes = []model.Node{{Name: "n2", Addresses: []netip.Addr{addr("192.168.2.12")}}}
@@ -495,21 +499,21 @@ func TestWrongReports(t *testing.T) {
 		"fd00::1":      "not a valid IPv4 host",
 	} {
 		w.answer("b", a, "")
-		w.has("b", string(reason.LeaseFailed))
-		w.says("b", why)
+		w.wantAllocation("b", string(reason.LeaseFailed))
+		w.wantMessage("b", why)
 	}
 }
 
 func TestSubnetChanges(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
-	w.see(3, 0, "10.0.0.0/24")
+	w.reportSubnets(3, 0, "10.0.0.0/24")
 	w.add("b", model.IPv4)
-	w.has("b", string(reason.LeasePending))
+	w.wantAllocation("b", string(reason.LeasePending))
 	w.answer("b", "10.0.0.50", "")
-	w.has("b", "10.0.0.50")
+	w.wantAllocation("b", "10.0.0.50")
 	w.answer("a", "", "no interface")
-	w.has("a", "192.168.2.50")
+	w.wantAllocation("a", "192.168.2.50")
 	w.lists("[n1 n2 n3] a b")
 	w.grow(4)
 	w.Pools[0].DHCP.Subnet = prefixes("10.1.0.0/24")[0]
@@ -527,23 +531,23 @@ func TestWrongSubnet(t *testing.T) {
 	for range 4 {
 		w.now = w.now.Add(30 * time.Minute)
 		w.answer("a", "192.168.2.50", "")
-		w.has("a", "192.168.2.50")
+		w.wantAllocation("a", "192.168.2.50")
 		w.lists("[n1 n2 n3] a")
 	}
 	w.add("b", model.IPv4)
 	w.converge()
 	w.answer("b", "192.168.2.51", "")
-	w.has("b", string(reason.LeaseFailed))
-	w.says("b", "not in spec.dhcp.subnet")
+	w.wantAllocation("b", string(reason.LeaseFailed))
+	w.wantMessage("b", "not in spec.dhcp.subnet")
 }
 
-// A lease that is not renewed says so before it ends, also if no speaker reports a problem.
+// A lease that is not renewed says so before it ends, even if no speaker reports a problem.
 func TestOverdueLease(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(w *world){
 		"the client is stuck":      func(*world) {},
 		"the client says nothing":  (*world).forgetLeases,
-		"no node is in its subnet": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
+		"no node is in its subnet": func(w *world) { w.reportSubnets(3, 0, "10.0.0.0/24") },
 		"the clock of the client is slow": func(w *world) {
 			w.now = w.now.Add(-2 * time.Hour)
 			w.answer("a", "192.168.2.50", "")
@@ -556,18 +560,18 @@ func TestOverdueLease(t *testing.T) {
 			fault(w)
 			w.converge()
 			w.now = w.again
-			w.has("a", "192.168.2.50")
+			w.wantAllocation("a", "192.168.2.50")
 			if w.decision("a").Reason.Code != reason.LeaseNotRenewed {
 				t.Fatalf("it says %s", w.decision("a").Reason)
 			}
-			w.see(3, 0, "192.168.2.0/24")
+			w.reportSubnets(3, 0, "192.168.2.0/24")
 			w.converge()
 			w.answer("a", "192.168.2.50", "")
-			w.has("a", "192.168.2.50")
+			w.wantAllocation("a", "192.168.2.50")
 			if w.decision("a").Reason.Code != reason.AddressAssigned {
 				t.Errorf("it says %s", w.decision("a").Reason)
 			}
-			w.happened("")
+			w.wantEvents("")
 		})
 	}
 }
@@ -580,35 +584,35 @@ func TestFirstLeaseWithASlowClock(t *testing.T) {
 	w.converge()
 	w.answer("a", "192.168.2.50", "")
 	w.now = w.now.Add(2 * time.Hour)
-	w.has("a", string(reason.LeaseFailed))
-	w.says("a", "clocks")
+	w.wantAllocation("a", string(reason.LeaseFailed))
+	w.wantMessage("a", "clocks")
 }
 
 // A Service whose request is wrong keeps its address and its reason. It is still warned that its lease expires.
-func TestLeaseOfAWrongRequest(t *testing.T) {
+func TestLeaseWithInvalidRequest(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.Services[0].Request.Pool = "gone"
 	w.answer("a", "", "no server")
-	w.has("a", "192.168.2.50")
+	w.wantAllocation("a", "192.168.2.50")
 	if w.decision("a").Reason.Code != reason.UnknownPool {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
-	w.says("a", "is not being renewed: no server")
+	w.wantMessage("a", "is not being renewed: no server")
 }
 
-func TestNodesTakeTurns(t *testing.T) {
+func TestClientNodesRotate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
 	w.grow(5)
 	w.add("a", model.IPv4)
 	w.converge()
-	for _, meanwhile := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
+	for _, interim := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
 		clients := map[model.NodeName]bool{}
 		reasons := map[reason.Reason]bool{}
 		for range w.nodes {
 			w.answer("a", "", "no server")
-			w.has("a", meanwhile)
+			w.wantAllocation("a", interim)
 			clients[w.Pools[0].DHCP.Clients[0]] = true
 			clients[w.Pools[0].DHCP.Clients[2]] = true
 			reasons[w.decision("a").Reason] = true
@@ -620,7 +624,7 @@ func TestNodesTakeTurns(t *testing.T) {
 		w.converge()
 		good := fmt.Sprint(w.Pools[0].DHCP.Clients, " a")
 		w.answer("a", "192.168.2.50", "")
-		w.has("a", "192.168.2.50")
+		w.wantAllocation("a", "192.168.2.50")
 		w.now = w.now.Add(time.Minute)
 		w.converge()
 		w.lists(good)
@@ -643,33 +647,33 @@ func TestLeasesAreLost(t *testing.T) {
 	w := leased(t)
 	before := w.Pools[0].DHCP.Leases[0]
 	w.Pools[0] = leasing()
-	w.has("a", "192.168.2.50")
-	w.happened("")
+	w.wantAllocation("a", "192.168.2.50")
+	w.wantEvents("")
 	if w.Pools[0].DHCP.Leases[0] != before {
 		t.Errorf("the pool lists %v", w.Pools[0].DHCP.Leases)
 	}
 
 	w.Pools[0] = leasing()
 	w.forgetLeases() // and no server confirms the address
-	w.has("a", "192.168.2.50")
-	w.happened("")
+	w.wantAllocation("a", "192.168.2.50")
+	w.wantEvents("")
 	w.now = w.now.Add(5 * time.Minute)
 	w.answer("a", "", "no server")
-	w.has("a", string(reason.LeaseFailed))
+	w.wantAllocation("a", string(reason.LeaseFailed))
 }
 
 func TestAddressOfAnUnreadablePool(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, following(),
 		model.Pool{Name: "static", Ranges: []model.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
-	w.see(3, 1, one)
+	w.reportSubnets(3, 1, one)
 	w.add("pool", model.IPv6).Request.Pool = "static"
 	w.add("address", model.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:9::1:2")}
 	w.converge()
 	w.Pools[1].Ranges = nil
 	w.Pools[1].Frozen = true
-	w.has("pool", "2001:db8:9::1:1")
-	w.has("address", "2001:db8:9::1:2")
+	w.wantAllocation("pool", "2001:db8:9::1:1")
+	w.wantAllocation("address", "2001:db8:9::1:2")
 }
 
 func TestSuffixOfTheRequestedPool(t *testing.T) {
@@ -677,7 +681,7 @@ func TestSuffixOfTheRequestedPool(t *testing.T) {
 	w := newWorld(t, following(), following())
 	w.Pools[1].Name = "local"
 	w.Pools[1].Prefix.Within = netip.MustParsePrefix("fd00::/8")
-	w.see(3, 2, one, "fd00::/64")
+	w.reportSubnets(3, 2, one, "fd00::/64")
 	w.add("a", model.IPv6).Request = model.Request{Pool: "local", Addresses: []netip.Addr{addr("::1:7")}}
-	w.has("a", "fd00::1:7")
+	w.wantAllocation("a", "fd00::1:7")
 }

@@ -55,17 +55,17 @@ func TestOneReportChangesNoLease(t *testing.T) {
 			w.converge()
 			for _, ip := range []string{otherIP, "198.51.100.1"} {
 				w.report(0, "a", ip, "")
-				w.has("a", leasedIP)
+				w.wantAllocation("a", leasedIP)
 				w.report(0, "a", leasedIP, "")
 				w.report(0, "b", ip, "")
-				w.has("b", string(reason.LeasePending))
-				w.says("b", "a second node to confirm")
+				w.wantAllocation("b", string(reason.LeasePending))
+				w.wantMessage("b", "a second node to confirm")
 			}
 			for _, until := range []time.Duration{time.Second, 1e5 * time.Hour} {
 				w.report(0, "a", leasedIP, "").Until = w.now.Add(until)
 				w.leaseEnds(ends)
 			}
-			w.happened("")
+			w.wantEvents("")
 		})
 	}
 }
@@ -74,17 +74,17 @@ func TestSecondNodeConfirmsAnotherIP(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.report(0, "a", otherIP, "")
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 	if got := w.Pools[0].DHCP.Leases[0].Unconfirmed; got != addr(otherIP) {
 		t.Errorf("the other clients are asked to confirm %v", got)
 	}
 	w.report(1, "a", otherIP, "")
-	w.has("a", otherIP)
+	w.wantAllocation("a", otherIP)
 
 	// A stolen token and the outdated report of n3 do not take it back.
 	w.grow(4)
 	w.report(3, "a", leasedIP, "")
-	w.has("a", otherIP)
+	w.wantAllocation("a", otherIP)
 }
 
 func TestNodesGetDifferentIPs(t *testing.T) {
@@ -94,8 +94,8 @@ func TestNodesGetDifferentIPs(t *testing.T) {
 	w.converge()
 	w.report(0, "a", leasedIP, "")
 	w.report(1, "a", "10.0.0.50", "")
-	w.has("a", string(reason.LeaseFailed))
-	w.says("a", "set spec.dhcp.subnet")
+	w.wantAllocation("a", string(reason.LeaseFailed))
+	w.wantMessage("a", "set spec.dhcp.subnet")
 }
 
 func TestOnlySpeakerDecidesAlone(t *testing.T) {
@@ -106,11 +106,11 @@ func TestOnlySpeakerDecidesAlone(t *testing.T) {
 	w.add("a", model.IPv4)
 	w.converge()
 	w.answer("a", leasedIP, "")
-	w.has("a", string(reason.LeasePending))
+	w.wantAllocation("a", string(reason.LeasePending))
 	_, w.now = w.missing.Await(w.Nodes, w.nodes, w.now)
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 	w.answer("a", otherIP, "")
-	w.has("a", otherIP)
+	w.wantAllocation("a", otherIP)
 }
 
 func TestRestartingSpeakerStillVotesOnThePrefix(t *testing.T) {
@@ -118,11 +118,11 @@ func TestRestartingSpeakerStillVotesOnThePrefix(t *testing.T) {
 	w := newWorld(t, following())
 	w.Nodes = []model.Node{{Name: "n1"}, {Name: "n2"}}
 	w.add("a", model.IPv6)
-	w.see(3, 1, one)
-	w.has("a", "2001:db8:1::1:1")
+	w.reportSubnets(3, 1, one)
+	w.wantAllocation("a", "2001:db8:1::1:1")
 	w.nodes = w.nodes[:1]
-	w.see(1, 1, two)
-	w.has("a", "2001:db8:1::1:1")
+	w.reportSubnets(1, 1, two)
+	w.wantAllocation("a", "2001:db8:1::1:1")
 }
 
 func TestOneNodeRenews(t *testing.T) {
@@ -140,11 +140,11 @@ func TestOneNodeRenews(t *testing.T) {
 				t.Fatal("the node does not announce the IP")
 			}
 		}
-		w.says("a", "only one node reports a renewal")
+		w.wantMessage("a", "only one node reports a renewal")
 
 		w.nodes = w.nodes[:1] // Kubernetes has lost the others
 		w.leaseEnds(w.now.Add(time.Hour))
-		w.happened("")
+		w.wantEvents("")
 	})
 	t.Run("two others get no renewal", func(t *testing.T) {
 		t.Parallel()
@@ -152,7 +152,7 @@ func TestOneNodeRenews(t *testing.T) {
 		w.answer("a", "", "refused")
 		w.now = w.now.Add(time.Hour)
 		w.report(0, "a", leasedIP, "")
-		w.has("a", string(reason.LeaseFailed))
+		w.wantAllocation("a", string(reason.LeaseFailed))
 	})
 }
 
@@ -173,9 +173,9 @@ func TestNodeOutsideTheSubnetHasNoVote(t *testing.T) {
 		w.add("a", model.IPv4)
 		w.converge()
 		w.report(0, "a", c.ip, "")
-		w.has("a", string(reason.LeasePending))
+		w.wantAllocation("a", string(reason.LeasePending))
 		ends := w.report(1, "a", leasedIP, "").Until
-		w.has("a", leasedIP)
+		w.wantAllocation("a", leasedIP)
 		w.report(0, "a", leasedIP, "").Until = w.now.Add(1e5 * time.Hour)
 		w.leaseEnds(ends)
 	}
@@ -216,13 +216,13 @@ func TestOneFailureEndsNoLease(t *testing.T) {
 	w := leased(t)
 	w.report(0, "a", "", "no server")
 	w.now = w.now.Add(5 * time.Hour)
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 	w.report(0, "a", otherIP, "")
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 
 	w.report(1, "a", leasedIP, "no server") // its lease is valid, although its last request has failed
-	w.has("a", leasedIP)
-	w.happened("")
+	w.wantAllocation("a", leasedIP)
+	w.wantEvents("")
 }
 
 // forge replaces the report of n1 with a random one.
@@ -245,7 +245,7 @@ func (w *world) forge(random *rand.Rand) {
 
 // n1 lies at random, and the other nodes report their leases late and in any order. The Service gets the server's IP
 // and keeps it, and the pool lists nothing that only n1 reports.
-func TestOneNodeLies(t *testing.T) {
+func TestOneNodeForgesReports(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -285,15 +285,15 @@ func oneNodeLies(t *testing.T, seed uint64) {
 		w.leaseEnds(end)
 	}
 	if len(w.nodes) > 2 || len(w.events) > 0 {
-		w.happened("+" + leasedIP)
+		w.wantEvents("+" + leasedIP)
 	}
 }
 
-func TestOneFailingClientIsNoProblem(t *testing.T) {
+func TestOneFailingClientIsTolerated(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.report(0, "a", "", "no server")
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 	if w.decision("a").Reason.Code != reason.AddressAssigned {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
@@ -308,10 +308,10 @@ func TestLeaseFromTheFutureIsCorrected(t *testing.T) {
 	w.now = w.now.Add(-1e5 * time.Hour)
 	w.answer("a", leasedIP, "")
 	w.leaseEnds(w.now.Add(time.Hour))
-	w.happened("")
+	w.wantEvents("")
 }
 
-func TestControllerIsAway(t *testing.T) {
+func TestControllerIsDown(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	announcesUntil := func(own map[string][]model.Lease, want time.Time) {
@@ -330,25 +330,25 @@ func TestControllerIsAway(t *testing.T) {
 	w.answer("a", leasedIP, "")
 	announcesUntil(w.nodes[0].Leases, w.now.Add(time.Hour))
 
-	w.has("a", leasedIP) // it is back
-	w.happened("")
+	w.wantAllocation("a", leasedIP) // it is back
+	w.wantEvents("")
 }
 
 // After an outage of the API server, the controller may read before the speakers have written. A controller whose clock
 // jumps ahead sees the same.
-func TestReportsAreOutdated(t *testing.T) {
+func TestStaleReports(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.now = w.now.Add(5 * time.Hour)
-	w.has("a", leasedIP)
+	w.wantAllocation("a", leasedIP)
 	if !w.again.IsZero() {
 		t.Errorf("the next reconcile is at %v", w.again)
 	}
 	w.answer("a", leasedIP, "")
 	w.leaseEnds(w.now.Add(time.Hour))
-	w.happened("")
+	w.wantEvents("")
 
 	w.now = w.now.Add(5 * time.Hour)
-	w.see(3, 0, "10.0.0.0/24") // no node can renew it
-	w.has("a", string(reason.LeaseFailed))
+	w.reportSubnets(3, 0, "10.0.0.0/24") // no node can renew it
+	w.wantAllocation("a", string(reason.LeaseFailed))
 }
