@@ -75,8 +75,8 @@ func (o *Options) prepare() error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	if os.Geteuid() != 0 {
-		return errors.New("a lab needs root: it makes network namespaces")
+	if err := CheckPrivileges(); err != nil {
+		return err
 	}
 	if err := o.complete(); err != nil {
 		return err

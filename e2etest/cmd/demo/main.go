@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/internal/demo"
 	"github.com/heraldlb/herald/e2etest/internal/repo"
+	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 func main() {
@@ -29,8 +30,8 @@ func main() {
 func run(root string, keep, vip bool) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if os.Geteuid() != 0 {
-		fmt.Fprintln(os.Stderr, "demo: it makes network namespaces, and needs root for that: run it with sudo")
+	if err := lab.CheckPrivileges(); err != nil {
+		fmt.Fprintln(os.Stderr, "demo:", err)
 		return 1
 	}
 	root, err := findRoot(root)
@@ -44,7 +45,7 @@ func run(root string, keep, vip bool) int {
 		return 130
 	case err != nil:
 		fmt.Fprintf(os.Stderr, "\ndemo: %v\n\n", err)
-		fmt.Fprint(os.Stderr, "What to do: `make deps build lab-programs` builds and installs what it needs.\n"+
+		fmt.Fprint(os.Stderr, "To check the kernel for missing features, run `tools/check-host.sh` on the host.\n"+
 			"To look around in the same lab, run `bin/lab up`, `bin/lab shell` and `bin/lab logs`,\n"+
 			"or `bin/demo -keep`, which leaves its lab running.\n")
 		return 1

@@ -22,23 +22,26 @@ import (
 // inNamespace runs fn on a thread with a network namespace of its own, which ends with the thread.
 func inNamespace(t *testing.T, fn func()) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs root for a network namespace, and CI must not skip it")
-		}
-		t.Skip("SKIPPED: needs root for a network namespace")
-	}
-	done := make(chan struct{})
+	unavailable := make(chan error, 1)
 	go func() {
-		defer close(done)
+		defer close(unavailable)
 		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			t.Errorf("unshare: %v", err)
+			unavailable <- err
+			return
+		}
+		if err := exec.Command("ip", "link", "set", "lo", "up").Run(); err != nil {
+			unavailable <- err
 			return
 		}
 		fn()
 	}()
-	<-done
+	if err := <-unavailable; err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("set up a network namespace: %v", err)
+		}
+		t.Skipf("needs ip, CAP_SYS_ADMIN and CAP_NET_ADMIN: %v", err)
+	}
 }
 
 func ip(t *testing.T, commands string) {

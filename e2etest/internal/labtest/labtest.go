@@ -9,6 +9,7 @@ package labtest
 import (
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -18,16 +19,25 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// Require skips the test unless this host can start a lab, which takes root and "make lab-programs". With CI=true, it
-// fails the test instead.
+// Require skips the test unless this host can start a lab, which takes root and "make lab-programs". It also skips the
+// test unless -run is set: a plain "go test ./..." would start the labs of all suites in parallel, and time out. With
+// CI=true, it fails the test instead.
 func Require(t *testing.T) {
 	t.Helper()
-	if err := lab.Check(lab.Options{}); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("tests must not be skipped in CI: %v", err)
-		}
-		t.Skipf("NOT TESTED: %v", err)
+	if flag.Lookup("test.run").Value.String() == "" {
+		skip(t, "this test starts a lab: use its make target, or select it with -run")
 	}
+	if err := lab.Check(lab.Options{}); err != nil {
+		skip(t, err.Error())
+	}
+}
+
+func skip(t *testing.T, reason string) {
+	t.Helper()
+	if os.Getenv("CI") == "true" {
+		t.Fatalf("tests must not be skipped in CI: %s", reason)
+	}
+	t.Skip(reason)
 }
 
 // Up starts a lab in a temporary directory, and stops it when the test ends.

@@ -15,20 +15,24 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/netdev"
 )
 
+// errUnshare is set if TestMain could not create a network namespace.
+var errUnshare error
+
 // TestMain runs the tests while the first thread, on which it begins, is in another namespace.
 func TestMain(m *testing.M) {
 	runtime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil && !errors.Is(err, unix.EPERM) {
-		panic(err)
-	}
+	errUnshare = unix.Unshare(unix.CLONE_NEWNET)
 	os.Exit(m.Run())
 }
 
 // TestHere: the first thread of a process may be in another namespace just now.
 func TestHere(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("only root may change the network namespace")
+	if errors.Is(errUnshare, unix.EPERM) {
+		t.Skip("creating a network namespace requires CAP_SYS_ADMIN")
+	}
+	if errUnshare != nil {
+		t.Fatal(errUnshare)
 	}
 	own, err := os.Readlink("/proc/thread-self/ns/net")
 	if err != nil {

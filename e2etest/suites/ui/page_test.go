@@ -134,7 +134,11 @@ func TestKeyboard(t *testing.T) {
 // open shows the dump in a browser.
 func open(t *testing.T, dump string) *browser.Page {
 	t.Helper()
-	ctl := exec.CommandContext(t.Context(), repo.Path("bin/heraldctl"), "ui", "--from", dump)
+	heraldctl := repo.Path("bin/heraldctl")
+	if _, err := os.Stat(heraldctl); err != nil && os.Getenv("CI") != "true" {
+		t.Skip("bin/heraldctl is missing: run make build")
+	}
+	ctl := exec.CommandContext(t.Context(), heraldctl, "ui", "--from", dump)
 	out, err := ctl.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
