@@ -88,7 +88,7 @@ test-arm64: deps bin/gotestsum bin/arm64
 	GOARCH=arm64 go build -trimpath -ldflags "-s -w" -o bin/arm64/bin/ ./cmd/speaker
 	@tools/test.sh arm64-unit arm64-drivers arm64-failover
 
-test-images: bin/gotestsum
+test-images: bin/gotestsum bin/ko
 	@tools/test.sh images
 
 # The unit tests already cover the first 700 seeds.
@@ -112,24 +112,22 @@ api-programs: bin/helm bin/gotestsum build
 
 ##@ Release
 
-# PLATFORMS=linux/amd64,darwin/arm64 builds only these. PLAIN_HTTP=1 allows a registry without TLS.
-IMAGES_TOOL = bin/images-tool --version "$(VERSION)" --registry "$(REGISTRY)"$(if $(PLATFORMS), --arch "$(PLATFORMS)")$(if $(filter 1,$(PLAIN_HTTP)), --plain-http)
-
-# The images are tagged with VERSION, so bin/heraldctl installs the images that were built from the same clone.
-.PHONY: images
-images: bin/images-tool ## Build the images, and push them if REGISTRY is set
-	$(IMAGES_TOOL)
-
+# docs/development/releasing.md describes these variables.
 RELEASE_DIR ?= bin/release
-.PHONY: release release-docs
-release: $(if $(filter 1,$(ALLOW_VULNERABLE_GO)),,vuln-go) bin/images-tool bin/helm ## Publish VERSION to REGISTRY
-	$(IMAGES_TOOL) --out "$(RELEASE_DIR)" release
-	$(if $(filter 0,$(UPDATE_DOCS)),,$(IMAGES_TOOL) docs)
-release-docs: bin/images-tool
-	$(IMAGES_TOOL) docs
+RELEASE_TOOL = bin/release-tool --version "$(VERSION)" --registry "$(REGISTRY)" --platforms "$(PLATFORMS)" \
+	--ko-flags "$(KO_FLAGS)" $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
 
-bin/images-tool: FORCE
-	go build -C tools/images -o ../../$@ .
+.PHONY: images release release-docs
+images: bin/release-tool bin/ko ## Build the images, and push them if REGISTRY is set
+	@$(RELEASE_TOOL) images
+
+release: $(if $(filter 1,$(ALLOW_VULNERABLE_GO)),,vuln-go) release-tools ## Publish VERSION to REGISTRY
+	@$(if $(filter bin/release,$(RELEASE_DIR)),rm -rf bin/release)
+	@$(RELEASE_TOOL) --out "$(RELEASE_DIR)" publish
+	@$(if $(filter 0,$(UPDATE_DOCS)),,$(RELEASE_TOOL) docs)
+
+release-docs: bin/release-tool
+	@$(RELEASE_TOOL) docs
 
 # A URL, or "module" to read golang.org/x/vulndb through the Go module proxy, which can be a few days behind.
 VULNDB ?= https://vuln.go.dev

@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /e2etest, /tools/images]
+    directories: [/, /e2etest, /tools/release]
     schedule: {interval: weekly}
     groups:
       kubernetes:
@@ -24,6 +24,9 @@ updates:
       - dependency-name: k8s.io/kubernetes
       - dependency-name: sigs.k8s.io/controller-tools
       - dependency-name: sigs.k8s.io/kind
+  - package-ecosystem: docker
+    directory: /
+    schedule: {interval: monthly}
   - package-ecosystem: npm
     directory: /tools/site
     schedule: {interval: monthly}

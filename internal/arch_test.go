@@ -153,7 +153,7 @@ func layers() []layer {
 			why: "it walks the command trees and the lists of reasons and metrics, and reads the rest from files",
 		},
 		{dir: "internal", why: "this test reads files and imports nothing"},
-		{dir: "tools/images"},
+		{dir: "tools/release"},
 		{dir: "e2etest", may: []string{"e2etest"},
 			why: "the lab sees Herald as a user does: through the API, the network and the binaries' output"},
 	}

@@ -105,7 +105,7 @@ suite() {
 	arm64-unit) run_arm64 user "$1" . $(packages_except "$drivers|$simulations|$source_checks") ;;
 	arm64-drivers) run_arm64 system "$1" . $(packages "$drivers") ;;
 	arm64-failover) run_arm64 system "$1" e2etest -run '^TestARM64$' ./suites/kernels -arm64 ;;
-	images) run images tools/images ./... ;;
+	images) run images tools/release ./... ;;
 	*)
 		echo "unknown suite \"$1\"" >&2
 		return 2

@@ -110,6 +110,27 @@ bin/argocd:
 		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@ argocd-cli=3.4.3 redis-server=8.8.0; \
 	fi
 
+# Release tools. They come from conda-forge if micromamba can get them, and are compiled otherwise.
+
+.PHONY: release-tools
+release-tools: bin/release-tool bin/goreleaser bin/ko bin/syft bin/helm
+
+bin/release-tool: FORCE
+	go build -C tools/release -o ../../$@ .
+
+bin/goreleaser: PINNED = github.com/goreleaser/goreleaser/v2@v2.11.2
+bin/ko: PINNED = github.com/google/ko@v0.18.1
+bin/syft: PINNED = github.com/anchore/syft/cmd/syft@v1.44.0
+PINNED_VERSION = $(lastword $(subst @v, ,$(PINNED)))
+bin/goreleaser bin/ko bin/syft: FORCE
+	@prefix=$(CURDIR)/$@-$(PINNED_VERSION); \
+	if [[ ! -x $$prefix/$@ ]]; then \
+		echo "installing $(@F) $(PINNED_VERSION)"; \
+		command -v micromamba >/dev/null && $(MICROMAMBA_CREATE) --prefix $$prefix $(@F)=$(PINNED_VERSION) || \
+			GOBIN=$$prefix/bin go install $(PINNED); \
+	fi
+	@ln -sf $(@F)-$(PINNED_VERSION)/$@ $@
+
 # Go programs, built from pinned versions.
 
 TOOL_helm := helm.sh/helm/v4/cmd/helm

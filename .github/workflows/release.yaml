@@ -1,4 +1,4 @@
-# Publishes a release for a tag such as v1.2.3, or a pre-release for v1.2.3-rc.1. See "How to release" in CONTRIBUTING.md.
+# Publishes a release for a tag such as v1.2.3, or a pre-release for v1.2.3-rc.1. See docs/development/releasing.md.
 name: release
 on:
   push: {tags: ["v*"]}
@@ -29,7 +29,7 @@ jobs:
   release:
     needs: [test, vuln]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     permissions:
       contents: write # the release
       packages: write # the images, the chart and their signatures
@@ -43,6 +43,8 @@ jobs:
         # A tag can only restore caches from main, so weekly.yaml fills this one.
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: '**/go.sum'}
       - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
+      - name: Build GoReleaser, ko, Syft and Helm # from pinned modules, which Go's checksum database verifies
+        run: make release-tools
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         env:
           GH_TOKEN: ${{ github.token }}

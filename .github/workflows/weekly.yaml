@@ -23,7 +23,7 @@ jobs:
         version=$(curl -fsSL https://dl.k8s.io/release/stable-1.31.txt)
         curl -fsSL "https://dl.k8s.io/$version/kubernetes-server-linux-amd64.tar.gz" | tar -xz -C /opt
         make test-e2e KUBERNETES=/opt/kubernetes/server/bin RUN='$(CORE_SCENARIOS)'
-  release-cache: # cross-compiles the images, so that release.yaml does not start from scratch
+  release-cache: # compiles the release tools and the images, so that release.yaml does not start from scratch
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -31,4 +31,4 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: '**/go.sum'}
-      - run: make images
+      - run: make release-tools images

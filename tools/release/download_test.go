@@ -53,13 +53,16 @@ func archiveWith(t *testing.T, text string) []byte {
 // serveRelease returns the URL of a release. A replacement overwrites the archive after the checksums were written.
 func serveRelease(t *testing.T, replacement []byte) string {
 	t.Helper()
-	files := map[string][]byte{downloadedArchive: archiveWith(t, "genuine"), "herald.yaml": nil}
-	r := release{options: options{out: t.TempDir()}, files: files}
-	must(t, r.write())
-	if replacement != nil {
-		must(t, os.WriteFile(filepath.Join(r.out, downloadedArchive), replacement, 0o600))
+	dir := t.TempDir()
+	files := map[string][]byte{downloadedArchive: archiveWith(t, "genuine"), "herald.yaml": nil, "checksums.txt": nil}
+	for name, data := range files {
+		must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
-	server := httptest.NewServer(http.FileServer(http.Dir(r.out)))
+	must(t, completeChecksums(dir))
+	if replacement != nil {
+		must(t, os.WriteFile(filepath.Join(dir, downloadedArchive), replacement, 0o600))
+	}
+	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(server.Close)
 	return server.URL
 }

@@ -1,4 +1,4 @@
-module github.com/heraldlb/herald/tools/images
+module github.com/heraldlb/herald/tools/release
 
 go 1.26.0
 

@@ -5,35 +5,37 @@ package main
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
 // TestImages builds all images, pushes them to a registry on loopback, pulls them and runs
 // the programs in them, without anything else of this machine.
 func TestImages(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(newRegistry(true))
+	server := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, 0))))
 	t.Cleanup(server.Close)
-	platforms, err := parsePlatforms(cmp.Or(os.Getenv("PLATFORMS"), allPlatforms))
+	platforms, err := parsePlatforms(os.Getenv("PLATFORMS"))
 	must(t, err)
 	o := options{
 		source:    "../..",
-		platforms: slices.DeleteFunc(platforms, func(p platform) bool { return !p.isLinux() }),
+		platforms: platforms,
+		out:       t.TempDir(),
 		version:   "v0.0.0-test",
 		registry:  server.Listener.Addr().String() + "/herald",
 	}
@@ -74,8 +76,7 @@ func check(t *testing.T, o options, program string) v1.Hash {
 	t.Helper()
 	ref := reference(t, o, program)
 	digest := head(t, o, program).Digest
-	for _, p := range o.platforms {
-		arch := p.arch
+	for _, arch := range o.imageArchitectures() {
 		img, err := remote.Image(ref, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 		if err != nil {
 			t.Fatalf("%s for %s: %v", program, arch, err)
@@ -88,22 +89,32 @@ func check(t *testing.T, o options, program string) v1.Hash {
 			cfg.Config.Labels["org.opencontainers.image.version"] != o.version {
 			t.Errorf("%s for %s: it is for %s, with %+v", program, arch, cfg.Architecture, cfg.Config)
 		}
+		checkMediaTypes(t, img)
+		checkSBOM(t, ref.Context(), img)
 		if arch == runtime.GOARCH {
 			runs(t, img, cfg.Config.Entrypoint[0])
 		}
 	}
-	attached, err := remote.Referrers(ref.Context().Digest(digest.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := attached.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(list.Manifests) != 1 {
-		t.Errorf("%s: %d lists of modules are attached, not 1", program, len(list.Manifests))
-	}
 	return digest
+}
+
+// checkMediaTypes fails on a mix of Docker and OCI media types, which strict registries reject.
+func checkMediaTypes(t *testing.T, img v1.Image) {
+	t.Helper()
+	manifest, err := img.RawManifest()
+	must(t, err)
+	if bytes.Contains(manifest, []byte(types.DockerVendorPrefix)) {
+		t.Errorf("the manifest has Docker media types: %s", manifest)
+	}
+}
+
+func checkSBOM(t *testing.T, repo name.Repository, img v1.Image) {
+	t.Helper()
+	digest, err := img.Digest()
+	must(t, err)
+	if _, err := remote.Head(repo.Tag("sha256-" + digest.Hex + ".sbom")); err != nil {
+		t.Errorf("%s has no SBOM: %v", repo, err)
+	}
 }
 
 // runs unpacks an image and starts its program there, as its user.
@@ -122,6 +133,9 @@ func runs(t *testing.T, img v1.Image, program string) {
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		if h.Typeflag == tar.TypeDir {
+			continue
 		}
 		path := filepath.Join(dir, filepath.Clean("/"+h.Name))
 		data, err := io.ReadAll(r)
@@ -149,7 +163,7 @@ func runs(t *testing.T, img v1.Image, program string) {
 	cmd.Path = program
 	cmd.Dir = "/"
 	cmd.Err = nil
-	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: dir, Credential: &syscall.Credential{Uid: nonroot, Gid: nonroot}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: dir, Credential: &syscall.Credential{Uid: 65532, Gid: 65532}}
 	out, err := cmd.CombinedOutput()
 	if err != nil || (!bytes.Contains(out, []byte("--node-name")) && !bytes.Contains(out, []byte("--namespace"))) {
 		t.Errorf("%s --help: %v\n%s", program, err, out)

@@ -15,11 +15,11 @@ import (
 )
 
 // The Mozilla Public License, which memberlist uses, requires saying where to get the source.
-const licensesHeader = `This program contains code from the Go modules below. To get the source of a module,
+const licensesHeader = `Herald's programs contain code from the Go modules below. To get the source of a module,
 run "go mod download MODULE@VERSION", or follow the links at https://pkg.go.dev/MODULE@VERSION.
-They are unmodified, except that armv7 builds add a type conversion to github.com/google/nftables.
+They are unmodified.
 
-It also contains the Go runtime and standard library (https://go.dev). Their copyright notice,
+The programs also contain the Go runtime and standard library (https://go.dev). Their copyright notice,
 license and patent grant are the same as those of golang.org/x/sys, below.
 
 The container images also contain Mozilla's root certificates (https://hg.mozilla.org/projects/nss),
@@ -28,10 +28,30 @@ under the Mozilla Public License 2.0 (https://mozilla.org/MPL/2.0/).
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|patents)([.-].*)?$`)
 
-// thirdPartyLicenses concatenates the licenses and notices of all packages that are linked into a program.
-func thirdPartyLicenses(ctx context.Context, o options, program string, p platform) (string, error) {
+// listPackages returns a line for each third-party package that any program links on any platform: its module, the
+// module's directory and its own directory, separated by tabs.
+func listPackages(ctx context.Context, o options) (string, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
-	packages, err := o.output(ctx, p.goEnv(), "go", "list", "-deps", "-f", format, "./cmd/"+program)
+	var all strings.Builder
+	for _, platform := range o.platforms {
+		goos, goarch, _ := strings.Cut(platform, "/")
+		programs := "./cmd/heraldctl"
+		if goos == "linux" {
+			programs = "./cmd/..."
+		}
+		env := []string{"CGO_ENABLED=0", "GOWORK=off", "GOOS=" + goos, "GOARCH=" + goarch}
+		lines, err := o.output(ctx, env, "go", "list", "-buildvcs=false", "-deps", "-f", format, programs)
+		if err != nil {
+			return "", err
+		}
+		all.WriteString(lines)
+	}
+	return all.String(), nil
+}
+
+// thirdPartyLicenses concatenates the licenses and notices of all linked packages.
+func thirdPartyLicenses(ctx context.Context, o options) (string, error) {
+	packages, err := listPackages(ctx, o)
 	if err != nil {
 		return "", err
 	}

@@ -5,93 +5,70 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"crypto/sha256"
-	_ "embed"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
-
-//go:embed krew.yaml
-var krewHeader string
-
-const krewPlatform = `    - selector: {matchLabels: {os: %s, arch: %s}}
-      uri: %s/releases/download/%s/%s
-      sha256: %x
-      bin: heraldctl
-`
 
 var relativeLink = regexp.MustCompile(`\]\(([^):#][^):]*)\)`)
 
-// release collects the artifacts of a release.
+// release writes the files of a release to the output directory.
 type release struct {
-	options
-	commit     commit
-	stamp      stamp
-	stage      string // temporary directory
-	components []component
-	files      map[string][]byte // for the output directory, by name
+	build
+	stamp stamp
 }
 
-// makeRelease builds everything before it pushes anything, so that a failed build publishes nothing.
+// makeRelease pushes the chart after the images, so that a failed release cannot be installed.
 func makeRelease(ctx context.Context, o options) (err error) {
-	r := &release{options: o, files: map[string][]byte{}}
+	r := &release{}
 	if r.stamp, err = newStamp(o); err != nil {
 		return err
 	}
-	if r.plainHTTP, err = pingRegistry(ctx, o); err != nil {
-		return err
+	if o.registry == "" {
+		return errors.New("set REGISTRY to a host and path, such as registry.example.com/herald")
 	}
-	if r.commit, err = readCommit(ctx, o); err != nil {
-		return err
+	if entries, _ := os.ReadDir(o.out); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty: choose a different RELEASE_DIR", o.out)
 	}
-	if err := removePreviousRelease(o.out); err != nil {
-		return err
-	}
-	if r.stage, err = os.MkdirTemp("", "herald-release"); err != nil {
+	if r.build, err = newBuild(ctx, o); err != nil {
 		return err
 	}
 	defer os.RemoveAll(r.stage)
 	if err := errors.Join(r.addManifest(), r.addDocuments()); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{r.addChart, r.addImages, r.addHeraldctl, r.publish} {
+	for _, step := range []func(context.Context) error{r.addChart, r.addBinaries, r.push} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	return r.write()
+	fmt.Printf("pushed to %s; the files are in %s\n", r.registry, r.out)
+	return completeChecksums(r.out)
 }
 
-// removePreviousRelease deletes the files that checksums.txt lists, and leaves the user's own files alone.
-func removePreviousRelease(dir string) error {
-	checksums, err := os.ReadFile(filepath.Join(dir, "checksums.txt"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return os.MkdirAll(dir, 0o755)
-	}
+func (r *release) write(name, text string) error {
+	return os.WriteFile(filepath.Join(r.out, name), []byte(text), 0o644)
+}
+
+// copy adds a file from the source tree, and keeps its permissions.
+func (r *release) copy(from, name string) error {
+	info, err := os.Stat(filepath.Join(r.source, from))
 	if err != nil {
 		return err
 	}
-	if !bytes.Contains(checksums, []byte("  herald.yaml\n")) {
-		return fmt.Errorf("%s contains another project's checksums.txt: choose a different RELEASE_DIR", dir)
+	text, err := r.read(from)
+	if err != nil {
+		return err
 	}
-	for line := range strings.Lines(string(checksums)) {
-		_, name, _ := strings.Cut(strings.TrimSpace(line), "  ")
-		if err := os.Remove(filepath.Join(dir, filepath.Base(name))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	return os.WriteFile(filepath.Join(r.out, name), []byte(text), info.Mode())
 }
 
 // addManifest adds the objects of config/default as one file.
@@ -109,11 +86,10 @@ func (r *release) addManifest() error {
 		}
 		b.WriteString("---\n" + r.stamp.apply(text))
 	}
-	r.files["herald.yaml"] = b.Bytes()
-	return nil
+	return r.write("herald.yaml", b.String())
 }
 
-// addDocuments adds the release notes and the VEX document.
+// addDocuments adds the release notes, the standalone speaker's licenses and the VEX document.
 func (r *release) addDocuments() error {
 	changelog, err := r.read("CHANGELOG.md")
 	if err != nil {
@@ -121,10 +97,12 @@ func (r *release) addDocuments() error {
 	}
 	notes := cmp.Or(section(changelog, r.version), section(changelog, "Unreleased"))
 	notes = relativeLink.ReplaceAllString(notes, "]("+r.repositoryURL()+"/blob/"+r.version+"/$1)")
-	r.files["notes.md"] = []byte(notes + "\n")
-	vex, err := r.read(".vex/herald.openvex.json")
-	r.files["herald.openvex.json"] = []byte(vex)
-	return err
+	licenses := fmt.Sprintf("%s\n%s", r.rootFS[licensePath].Data, r.rootFS[thirdPartyPath].Data)
+	return errors.Join(
+		r.write("notes.md", notes+"\n"),
+		r.write("speaker.licenses.txt", licenses),
+		r.copy(".vex/herald.openvex.json", "herald.openvex.json"),
+	)
 }
 
 func section(markdown, heading string) string {
@@ -132,8 +110,6 @@ func section(markdown, heading string) string {
 	body, _, _ := strings.Cut(rest, "\n## ")
 	return strings.TrimSpace(body)
 }
-
-func (r *release) chartFile() string { return "herald-" + r.stamp.to.version + ".tgz" }
 
 func (r *release) helm(ctx context.Context, args ...string) error {
 	_, err := r.output(ctx, []string{"TZ=UTC"}, append([]string{"bin/helm"}, args...)...)
@@ -157,81 +133,62 @@ func (r *release) addChart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.helm(ctx, "package", dir, "--destination", r.stage); err != nil {
+	return r.helm(ctx, "package", dir, "--destination", r.out)
+}
+
+// addBinaries runs GoReleaser, and collects its artifacts. A snapshot needs no Git tag, remote or GitHub token.
+func (r *release) addBinaries(ctx context.Context) error {
+	licenses := filepath.Join(r.source, "bin/THIRD_PARTY_LICENSES")
+	if err := os.WriteFile(licenses, r.rootFS[thirdPartyPath].Data, 0o644); err != nil {
 		return err
 	}
-	r.files[r.chartFile()], err = os.ReadFile(filepath.Join(r.stage, r.chartFile()))
-	return err
-}
-
-func (r *release) addImages(ctx context.Context) (err error) {
-	if r.components, err = buildComponents(ctx, r.options, r.commit); err != nil {
+	// Parallel builds would each compile the shared packages.
+	argv := []string{"bin/goreleaser", "release", "--snapshot", "--clean", "--parallelism=1", "--timeout=2h"}
+	if _, err := r.output(ctx, r.env(), argv...); err != nil {
 		return err
 	}
-	for _, c := range r.components {
-		r.files[c.program+".spdx.json"] = c.sbom
-		if c.program != "speaker" {
-			continue
-		}
-		// For nodes that run "speaker vip" with systemd.
-		for _, img := range c.images {
-			r.files["herald-speaker-"+img.binary.platform.String()] = img.binary.data
-		}
-		first := c.images[0].binary
-		r.files["speaker.licenses.txt"] = []byte(first.license + "\n" + first.thirdParty)
+	list, err := r.read("bin/dist/artifacts.json")
+	if err != nil {
+		return err
 	}
-	return nil
+	var artifacts []struct{ Name, Path string }
+	if err := json.Unmarshal([]byte(list), &artifacts); err != nil {
+		return fmt.Errorf("parse bin/dist/artifacts.json: %w", err)
+	}
+	checksums, err := r.read("bin/dist/checksums.txt")
+	if err != nil {
+		return err
+	}
+	for _, artifact := range artifacts {
+		if !hasChecksum(checksums, artifact.Name) {
+			continue // an intermediate file
+		}
+		if err := r.copy(artifact.Path, artifact.Name); err != nil {
+			return err
+		}
+	}
+	return errors.Join(r.write("checksums.txt", checksums), r.copy("bin/dist/krew/herald.yaml", "krew.yaml"))
 }
 
-// addHeraldctl adds an archive for each platform, and the manifest with which krew installs it as kubectl herald.
-func (r *release) addHeraldctl(ctx context.Context) error {
-	krew := []byte(strings.Replace(krewHeader, "VERSION", r.version, 1))
-	for i, p := range r.platforms {
-		b, err := compile(ctx, r.options, "heraldctl", p)
-		if err != nil {
-			return err
-		}
-		var archive bytes.Buffer
-		w := gzip.NewWriter(&archive)
-		if err := writeTar(w, r.commit.at, b.files("")); err != nil {
-			return err
-		}
-		if err := w.Close(); err != nil {
-			return err
-		}
-		name := "heraldctl-" + p.String() + ".tar.gz"
-		r.files[name] = archive.Bytes()
-		sum := sha256.Sum256(archive.Bytes())
-		krew = fmt.Appendf(krew, krewPlatform, p.os, p.arch, r.repositoryURL(), r.version, name, sum)
-		if i == 0 {
-			if r.files["heraldctl.spdx.json"], err = moduleList(b, r.version, r.commit); err != nil {
-				return err
-			}
-		}
-	}
-	r.files["krew.yaml"] = krew
-	return nil
-}
+func hasChecksum(checksums, name string) bool { return strings.Contains(checksums, "  "+name+"\n") }
 
-// publish pushes the images and the chart, and records their digests.
-func (r *release) publish(ctx context.Context) error {
-	var digests []byte
-	for _, c := range r.components {
-		pinned, err := push(ctx, r.options, c)
-		if err != nil {
-			return err
-		}
-		digests = fmt.Appendln(digests, pinned)
+// push pushes the images and the chart, and records their digests.
+func (r *release) push(ctx context.Context) error {
+	images, err := r.pushImages(ctx, "--sbom-dir="+r.out)
+	if err != nil {
+		return err
 	}
-	pinned, err := r.pushChart(ctx)
-	r.files["digests.txt"] = fmt.Appendln(digests, pinned)
-	return err
+	chart, err := r.pushChart(ctx)
+	if err != nil {
+		return err
+	}
+	return r.write("digests.txt", strings.Join(images, "\n")+"\n"+chart+"\n")
 }
 
 // pushChart returns the chart's name, with tag and digest.
 func (r *release) pushChart(ctx context.Context) (string, error) {
 	// Helm writes the file's modification time into the manifest.
-	chart := filepath.Join(r.stage, r.chartFile())
+	chart := filepath.Join(r.out, "herald-"+r.stamp.to.version+".tgz")
 	if err := os.Chtimes(chart, r.commit.at, r.commit.at); err != nil {
 		return "", err
 	}
@@ -239,30 +196,30 @@ func (r *release) pushChart(ctx context.Context) (string, error) {
 	if err := r.helm(ctx, "push", chart, "oci://"+registry, fmt.Sprintf("--plain-http=%t", r.plainHTTP)); err != nil {
 		return "", err
 	}
-	name := registry + "/herald:" + r.stamp.to.version
-	ref, err := r.reference(name)
-	if err != nil {
-		return "", err
-	}
-	pushed, err := remote.Get(ref, remoteOptions(ctx)...)
-	if err != nil {
-		return "", err
-	}
-	return name + "@" + pushed.Digest.String(), nil
+	return r.pin(ctx, registry+"/herald:"+r.stamp.to.version)
 }
 
-func (r *release) write() error {
-	var checksums []byte
-	for _, name := range slices.Sorted(maps.Keys(r.files)) {
-		mode := fs.FileMode(0o644)
-		if strings.HasPrefix(name, "herald-speaker-") {
-			mode = 0o755
+// completeChecksums adds the files that GoReleaser's checksums.txt lacks, so that its signature covers all of them.
+func completeChecksums(dir string) error {
+	path := filepath.Join(dir, "checksums.txt")
+	checksums, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if name == "checksums.txt" || hasChecksum(string(checksums), name) {
+			continue
 		}
-		if err := os.WriteFile(filepath.Join(r.out, name), r.files[name], mode); err != nil {
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
 			return err
 		}
-		checksums = fmt.Appendf(checksums, "%x  %s\n", sha256.Sum256(r.files[name]), name)
+		checksums = fmt.Appendf(checksums, "%x  %s\n", sha256.Sum256(data), name)
 	}
-	fmt.Printf("pushed to %s; the files are in %s\n", r.registry, r.out)
-	return os.WriteFile(filepath.Join(r.out, "checksums.txt"), checksums, 0o644)
+	return os.WriteFile(path, checksums, 0o644)
 }

@@ -109,7 +109,7 @@ func updateDocs(ctx context.Context, o options) error {
 		pathspecs string
 		rewrite   func(string) string
 	}{
-		{"README.md SECURITY.md docs :!docs/development/decisions examples charts/herald config", s.apply},
+		{"README.md SECURITY.md docs :!docs/development examples charts/herald config", s.apply},
 		{"CHANGELOG.md", s.closeChangelog},
 		// The default registry of heraldctl, and of the tests, must match the chart's.
 		{"charts/*.go cmd internal e2etest", s.replaceRegistry},

@@ -154,7 +154,7 @@ func (v inspector) service() {
 func (v inspector) kubectl() {
 	v.Helper()
 	v.contains(
-		"--node-name", "kubectl", "exec", "-n", "metallb-system", "daemonset/herald-speaker", "--", "/speaker",
+		"--node-name", "kubectl", "exec", "-n", "metallb-system", "daemonset/herald-speaker", "--", "speaker",
 		"--help",
 	)
 	v.contains("HTTP on", "kubectl", "logs", "deployment/web")

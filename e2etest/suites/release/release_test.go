@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ func TestRelease(t *testing.T) {
 	thisPlatform := "PLATFORMS=linux/" + runtime.GOARCH
 	first := release(t, host, "VERSION="+firstVersion, thisPlatform)
 	again := release(t, host, "VERSION="+firstVersion, thisPlatform)
-	if a, b := read(t, first, "checksums.txt"), read(t, again, "checksums.txt"); a != b {
+	if a, b := reproducibleChecksums(t, first), reproducibleChecksums(t, again); a != b {
 		t.Errorf("the release is not reproducible (-first +second):\n-%s\n+%s", a, b)
 	}
 	second := release(t, host, "VERSION="+secondVersion)
@@ -65,7 +66,7 @@ func TestRelease(t *testing.T) {
 	v.contains("pod=my-lb-", "client1:curl", "-sS", "-m2", "http://"+releaseVIP)
 
 	v.underTraffic(func() { v.prints(firstVersion+" to "+secondVersion, newCLI, "upgrade") })
-	v.prints(secondVersion, "kubectl", "exec", "-n", "metallb-system", "ds/herald-speaker", "--", "/speaker", "version")
+	v.prints(secondVersion, "kubectl", "exec", "-n", "metallb-system", "ds/herald-speaker", "--", "speaker", "version")
 	v.prints("no pool would keep the IPs of default/my-lb",
 		"sh", "-c", `! "$0" upgrade --addresses=192.168.2.150/32`, newCLI)
 	v.prints(releasePool, "helm", "get", "values", "herald", "-n", "metallb-system")
@@ -147,6 +148,25 @@ func release(t *testing.T, host string, variables ...string) string {
 		t.Fatalf("make release: %v", err)
 	}
 	return dir
+}
+
+// reproducibleChecksums checks that checksums.txt covers every file of a release. It returns the checksums without
+// those of heraldctl's SBOMs, in which Syft records the time and a random ID.
+func reproducibleChecksums(t *testing.T, dir string) string {
+	t.Helper()
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checksums := read(t, dir, "checksums.txt")
+	for _, file := range files {
+		name := file.Name()
+		line := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(read(t, dir, name))), name)
+		if name != "checksums.txt" && !strings.Contains(checksums, line) {
+			t.Errorf("checksums.txt lacks %q", line)
+		}
+	}
+	return regexp.MustCompile(`.*heraldctl-.*\.spdx\.json\n`).ReplaceAllString(checksums, "")
 }
 
 func read(t *testing.T, dir, name string) string {
