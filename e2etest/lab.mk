@@ -91,9 +91,8 @@ test-all: check-lab ## Run every test suite, which takes hours
 		test-arm64 test-k3s test-noalpha
 
 .PHONY: bench
-bench: DEBIAN_PACKAGES += chromium python3
-bench: check-lab deps bin/bench kubeadm-programs bin/keepalived bin/firewalls ## Run the benchmarks
-	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
+bench: lab-programs bin/bench ## Run the benchmarks, and update the published figures
+	bin/bench $(BENCH_ARGS)
 
 # Pictures for the documentation. DEMO_LOG=FILE reuses the saved output of make demo.
 

@@ -22,9 +22,7 @@ chromium:
 bin/containerd: PACKAGES = containerd crun libyajl2 containernetworking-plugins
 bin/docker: PACKAGES = docker.io containerd runc libdevmapper1.02.1
 bin/prometheus: PACKAGES = prometheus
-bin/keepalived: PACKAGES = keepalived libnl-3-200 libnl-genl-3-200 libsnmp40 libsensors5 libwrap0 libpci3 libnsl2 \
-	libnftnl11 libmnl0 libglib2.0-0
-bin/containerd bin/docker bin/prometheus bin/keepalived: tools/unpack.sh | bin
+bin/containerd bin/docker bin/prometheus: tools/unpack.sh | bin
 	tools/unpack.sh $@ $(PACKAGES)
 	@touch $@
 

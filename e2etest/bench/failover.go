@@ -6,349 +6,148 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/heraldlb/herald/e2etest/internal/checker"
-	"github.com/heraldlb/herald/e2etest/internal/frames"
+	"github.com/heraldlb/herald/e2etest/bench/report"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
-	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 const (
-	// failLimit is how long a failover may take before it counts as never.
-	failLimit = 30 * time.Second
-	// afterward is watched after a failover and after the way back, for two owners; and that long nothing must be
-	// written before another.
-	afterward = 3 * time.Second
+	// settleTime is how long a VIP must have had the same owner before a fault.
+	settleTime = 5 * time.Second
+	// healthCheckSettleTime replaces settleTime before a node hangs. Herald only relies on a health check that has
+	// passed, which takes 10 s (docs/development/protocol.md, section 4.5).
+	healthCheckSettleTime = 12 * time.Second
+	// minOutage is shorter than any failover. A shorter outage means that the fault missed the client's path.
+	minOutage = 100 * time.Millisecond
 )
 
-// fault is a way to lose an owner. Each is told by what it does to a node, and how that is undone.
+// A fault takes a node out of service.
 type fault struct {
-	name     string // of the results
-	title    string
-	runs     int
-	do, undo func(ctx context.Context, node string) error
-	// anew: the speaker is started again at once, and may well be the first to answer. Otherwise it lives, and misses
-	// the change.
-	anew bool
-	// stays: the node still forwards, so an answer with its MAC address counts.
-	stays bool
+	inject, repair lab.Action
+	settle         time.Duration
 }
 
-func (f *failing) faults() []fault {
-	act := func(a lab.Action) func(context.Context, string) error {
-		return func(ctx context.Context, node string) error { return f.Act(ctx, a, node) }
-	}
-	signal := func(s unix.Signal) func(context.Context, string) error {
-		return func(_ context.Context, node string) error {
-			_, err := f.signal(node, "speaker", s)
-			return err
-		}
-	}
-	few := max(1, f.Cuts/2)
-	return []fault{
-		{"l2_cable_cut", "cut the cable", f.Cuts, act(lab.Cut), act(lab.Plug), false, false},
-		{"l2_freeze", "freeze the speaker", few, signal(unix.SIGSTOP), signal(unix.SIGCONT), false, true},
-		{"l2_kill", "kill the speaker", few, f.kill, f.replace, true, true},
-	}
+func cableCut() fault { return fault{inject: lab.Cut, repair: lab.Plug, settle: settleTime} }
+
+// A recovery waits until a Service works, and returns the start time of the first successful request.
+type recovery func(context.Context) (time.Time, error)
+
+// nodeFailure measures the outage when a VIP's owner loses its link.
+func nodeFailure(ctx context.Context, c *cluster) error {
+	return c.measureFailover(ctx, report.NodeFailure, cableCut(), c.opts.Size.FailureSamples)
 }
 
-// kill returns when the speaker of a node cannot answer any more.
-func (f *failing) kill(ctx context.Context, node string) error {
-	p, err := f.signal(node, "speaker", unix.SIGKILL)
-	for err == nil && p.read("cmdline") != "" {
-		err = wait.Sleep(ctx, time.Millisecond)
-	}
-	return err
+// nodeHang measures the outage when all processes on a VIP's owner stop, while its kernel keeps running.
+func nodeHang(ctx context.Context, c *cluster) error {
+	hang := fault{inject: lab.Freeze, repair: lab.Thaw, settle: healthCheckSettleTime}
+	return c.measureFailover(ctx, report.NodeHang, hang, c.opts.Size.HangSamples)
 }
 
-// replace deletes the Pod of a speaker that was killed, and waits until a new Pod is ready. The kubelet restarts a
-// container at once only the first time. After that it waits, longer each time (CrashLoopBackOff), and the runs would
-// not be alike.
-func (f *failing) replace(ctx context.Context, node string) error {
-	old, err := f.speakerPod(ctx, node)
+// measureFailover uses the Local traffic policy, so that the Pod on the failed node does not prolong the outage.
+func (c *cluster) measureFailover(ctx context.Context, metric report.Metric, f fault, samples int) error {
+	vip, err := c.deployFailoverService(ctx, "Local")
 	if err != nil {
 		return err
 	}
-	if err := f.kube.CoreV1().Pods(f.Namespace).Delete(ctx, old.Name, metav1.DeleteOptions{}); err != nil {
-		return fmt.Errorf("delete the speaker of %s: %w", node, err)
-	}
-	return await(ctx, func(ctx context.Context) error {
-		p, err := f.speakerPod(ctx, node)
-		if err == nil && (p.UID == old.UID || notReady(p)) {
-			return fmt.Errorf("no new speaker on %s is ready", node)
-		}
-		return err
-	})
-}
-
-// speakerPod returns the Pod of a node that belongs to a DaemonSet.
-func (f *failing) speakerPod(ctx context.Context, node string) (corev1.Pod, error) {
-	list, err := f.kube.CoreV1().Pods(f.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
-	if err != nil {
-		return corev1.Pod{}, fmt.Errorf("list the Pods of %s: %w", node, err)
-	}
-	for _, p := range list.Items {
-		if owner := metav1.GetControllerOf(&p); owner != nil && owner.Kind == "DaemonSet" {
-			return p, nil
-		}
-	}
-	return corev1.Pod{}, fmt.Errorf("%s has no speaker", node)
-}
-
-// failing is a lab whose addresses are all at one of two nodes.
-type failing struct {
-	*cluster
-	answers *probe.Answers
-	targets []netip.Addr
-	names   map[frames.MAC]string
-
-	overlaps []time.Duration // without a partition or pause
-	healing  []time.Duration // after one, or after a pause
-	requests []float64
-}
-
-// failovers measures how long it takes until all 1,000 addresses are answered again when their owner is lost, and, in
-// the same lab, that nothing moves and no connection fails when it should not.
-func failovers(ctx context.Context, c *cluster) ([]Result, error) {
-	f := &failing{cluster: c, names: map[frames.MAC]string{}}
-	if err := f.prepare(ctx); err != nil {
-		return nil, err
-	}
-	var steps []measurement
-	for _, ft := range f.faults() {
-		wanted := c.wantsAny(ft.name+"_p50_ms", ft.name+"_p99_ms", ft.name+"_client_p50_ms",
-			"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover")
-		steps = append(steps,
-			measurement{wanted, func(ctx context.Context) ([]Result, error) { return f.lose(ctx, ft) }})
-	}
-	rs, err := c.measureAll(ctx, append(steps,
-		measurement{c.wantsAny("l2_handover_failed_connections"), f.handOvers},
-		measurement{c.wantsAny("speaker_cpu_percent_idle"), f.idleCPU},
-		measurement{c.wantsAny("speaker_cpu_percent_arp_storm"), f.storm},
-		measurement{c.wantsAny("l2_false_moves_under_load", "l2_load_machine_stall_ms_max"), f.load},
-	))
-	if len(f.overlaps) > 0 {
-		rs = append(rs, Result{"l2_two_owner_ms_max", milliseconds(slices.Max(f.overlaps)), "ms"})
-	}
-	if len(f.healing) > 0 {
-		rs = append(rs, Result{"l2_two_owner_healing_ms_max", milliseconds(slices.Max(f.healing)), "ms"})
-	}
-	if len(f.requests) > 0 {
-		rs = append(rs, Result{"api_requests_per_failover", probe.Percentile(f.requests, 50), "requests"})
-	}
-	return rs, err
-}
-
-// prepare creates the Services, gathers their addresses at node1, and begins to ask for them. Then node2 may announce
-// too. The Pods are on node3, which stays.
-func (f *failing) prepare(ctx context.Context) error {
-	if err := f.serve(ctx, pool(thousandAddresses), byL2(onlyAt("node1")), servers("node3", 2)); err != nil {
-		return err
-	}
-	if _, _, err := f.burst(ctx, f.Services, "server"); err != nil {
-		return err
-	}
-	for _, n := range f.status.Nodes {
-		mac, err := frames.ParseMAC(n.MAC)
+	// The kernel of a hung node still accepts connections, so the client needs a response.
+	client := probe.NewHTTP(netip.AddrPortFrom(vip, 80), c.From(clientHost))
+	responds := func(ctx context.Context) (time.Time, error) { return client.Responds(ctx, 1) }
+	for range samples {
+		outage, err := c.outage(ctx, vip, f, responds)
 		if err != nil {
 			return err
 		}
-		f.names[mac] = n.Name
-	}
-	f.targets = f.addresses()
-	err := f.Do("client1", func() (err error) {
-		f.answers, err = probe.NewAnswers("eth0", f.status.Clients[0].IPs[0], f.targets)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	go func() { _ = f.answers.Run(ctx) }() // an error shows as addresses that are never answered
-	if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
-		return err
-	}
-	return f.apply(ctx, byL2(onlyAt("node1, node2")))
-}
-
-// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered
-// before.
-func (f *failing) gathered(ctx context.Context) (node string, mac frames.MAC, err error) {
-	err = await(ctx, func(ctx context.Context) error {
-		f.answers.Except(frames.MAC{}) // ask for all of them once more
-		if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
-			return err
-		}
-		mac = f.answers.Owner(f.targets[0])
-		node = f.names[mac]
-		if node == "" || f.answers.By()[mac] != len(f.targets) {
-			return fmt.Errorf("no single node answers for all addresses: %v", f.answers.By())
-		}
-		return nil
-	})
-	return node, mac, err
-}
-
-func (f *failing) lose(ctx context.Context, ft fault) ([]Result, error) {
-	f.rest(ctx, afterward)
-	var all, client []float64
-	for i := range ft.runs {
-		took, seen, err := f.loseOnce(ctx, ft)
-		if err != nil {
-			return nil, fmt.Errorf("%s, run %d: %w", ft.title, i+1, err)
-		}
-		all = append(all, milliseconds(took))
-		client = append(client, milliseconds(seen))
-		f.say(
-			"%s %d: all answered after %.0f ms; a client's gap %.0f ms; two owners for %v; "+
-				"API requests in all runs: %v",
-			ft.title,
-			i+1,
-			all[i],
-			client[i],
-			f.overlaps[len(f.overlaps)-1].Round(time.Millisecond),
-			f.requests,
-		)
-	}
-	return []Result{
-		{ft.name + "_p50_ms", probe.Percentile(all, 50), "ms"},
-		{ft.name + "_p99_ms", probe.Percentile(all, 99), "ms"},
-		{ft.name + "_client_p50_ms", probe.Percentile(client, 50), "ms"},
-	}, nil
-}
-
-// loseOnce returns how long it took from the fault until the last of the addresses was answered by another node, and
-// the gap that a client saw who opens a connection to one of them every 5 ms.
-func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Duration, err error) {
-	node, mac, err := f.gathered(ctx)
-	if err != nil {
-		return 0, 0, err
-	}
-	s, err := f.connect(ctx, f.targets[0])
-	if err != nil {
-		return 0, 0, fmt.Errorf("before the fault: %w", err)
-	}
-	defer func() { _ = s.Stop() }()
-	overlaps, err := f.watch(ctx)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer func() {
-		if err != nil { // what is measured next finds a whole cluster, and nobody who asks for more than it does itself
-			_ = overlaps()
-			err = errors.Join(err, ft.undo(ctx, node))
-			f.answers.Except(frames.MAC{})
-		}
-	}()
-	f.answers.Except(mac)
-	begun := time.Now()
-	if err := ft.do(ctx, node); err != nil {
-		return 0, 0, err
-	}
-	if ft.stays {
-		f.answers.Except(frames.MAC{})
-	}
-	last, err := f.answers.Wait(ctx, failLimit)
-	if err != nil {
-		return 0, 0, err
-	}
-	if err := f.count(ft, begun, last); err != nil {
-		return 0, 0, err
-	}
-	if err := wait.Sleep(ctx, afterward); err != nil {
-		return 0, 0, err
-	}
-	if err := answered(ctx, s); err != nil {
-		return 0, 0, fmt.Errorf("after the fault: %w", err)
-	}
-	gap := s.LongestSince(begun).Duration()
-	f.overlaps = append(f.overlaps, overlaps())
-	return last.Sub(begun), gap, f.heal(ctx, ft, node)
-}
-
-// heal undoes the fault and watches what happens then, until nothing is written any more. A node whose cable is plugged
-// in again, or whose speaker goes on after a pause, does not know yet what it has missed: two owners are allowed for a
-// second. A new speaker has no such excuse.
-func (f *failing) heal(ctx context.Context, ft fault, node string) error {
-	overlaps, err := f.watch(ctx)
-	if err != nil {
-		return err
-	}
-	if err := ft.undo(ctx, node); err != nil {
-		return err
-	}
-	f.rest(ctx, afterward)
-	if !ft.anew {
-		f.healing = append(f.healing, overlaps())
-	} else {
-		f.overlaps = append(f.overlaps, overlaps())
+		c.record(metric, outage.Seconds())
 	}
 	return nil
 }
 
-// count reads from the audit log what Herald asked of the API server in that time. A speaker that starts anew asks for
-// everything, which is not the failover's doing.
-func (f *failing) count(ft fault, begun, end time.Time) error {
-	if ft.anew {
-		return nil
-	}
-	log, err := os.Open(filepath.Join(f.LogDir(), "audit.log"))
+// podFailure measures how long some connections fail when a VIP's owner dies with one of the Service's two Pods.
+func podFailure(ctx context.Context, c *cluster) error {
+	const interval, consecutive = 5 * time.Millisecond, 200
+	vip, err := c.deployFailoverService(ctx, "Cluster")
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	rs, err := probe.Requests(log, begun, end)
-	f.requests = append(f.requests, float64(len(rs)))
-	for _, r := range rs {
-		f.say("asked of the API server meanwhile: %s", r)
+	// This client does not reuse source ports, whose conntrack entries could still point to the dead Pod.
+	client := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip, 80), interval, c.From(clientHost)))
+	defer func() { _ = client.Stop() }()
+	outage, err := c.outage(ctx, vip, cableCut(), func(ctx context.Context) (time.Time, error) {
+		return client.WaitStable(ctx, time.Now(), consecutive)
+	})
+	if err != nil {
+		return err
 	}
-	return err
+	c.record(report.PodFailure, outage.Seconds())
+	return nil
 }
 
-// watch starts the two-owners checker; the returned function ends it and returns the longest time for which two
-// hosts answered for one address.
-func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
-	mine := map[netip.Addr]bool{}
-	for _, a := range f.targets {
-		mine[a] = true
+// deployFailoverService creates a Service that has a Pod on each of the two nodes that may announce it.
+func (c *cluster) deployFailoverService(ctx context.Context, trafficPolicy string) (netip.Addr, error) {
+	spec := "nodeSelectors: [" + selectNodes("node1, node2") + "]"
+	if c.setup != report.MetalLB {
+		// Fail back, as MetalLB does, so that every fault hits the same node. If two of three nodes fail within a
+		// minute, Herald's controller leaves their Pods alone.
+		spec += ", preferredNodeSelectors: [{weight: 1, preference: " + selectNodes("node1") + "}]"
 	}
-	var w *checker.Watcher
-	err := f.Do("lan", func() (err error) {
-		w, err = checker.Listen(checker.Config{
-			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] },
-			SourceIP: f.status.LAN[0].Addr().Next(),
-			Name:     func(m frames.MAC) string { return f.names[m] },
-		})
+	vips, err := c.deploy(ctx, 1, pool(l2Range), l2Advertisement(spec))
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	patch := fmt.Sprintf(`{"spec": {"externalTrafficPolicy": %q}}`, trafficPolicy)
+	return vips[0], c.kubectl(ctx, "patch", "service", c.services[0].Name, "-p", patch)
+}
+
+// outage injects a fault into the VIP's owner, waits for the Service to recover, and repairs the node.
+func (c *cluster) outage(ctx context.Context, vip netip.Addr, f fault, recovered recovery) (time.Duration, error) {
+	var owner string
+	err := await(ctx, func(ctx context.Context) (err error) {
+		owner, err = c.settledOwner(ctx, vip, f.settle)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("two-owners checker: %w", err)
+		return 0, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() { defer close(ended); _ = w.Run(ctx) }()
-	return func() time.Duration {
-		cancel()
-		<-ended
-		found, err := w.Overlaps()
-		if err != nil {
-			f.say("two owners: %v", err)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if _, err := recovered(ctx); err != nil {
+		return 0, fmt.Errorf("before the fault: %w", err)
+	}
+	start := time.Now()
+	if err := c.Act(ctx, f.inject, owner); err != nil {
+		return 0, err
+	}
+	injected := time.Now()
+	end, err := recovered(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("after the fault on %s: %w", owner, err)
+	}
+	if end.Sub(injected) < minOutage {
+		return 0, fmt.Errorf("the fault on %s did not affect the client", owner)
+	}
+	return end.Sub(start), c.Act(ctx, f.repair, owner)
+}
+
+// settledOwner waits until one node has owned the VIP for d, and points the client at it.
+func (c *cluster) settledOwner(ctx context.Context, vip netip.Addr, d time.Duration) (string, error) {
+	found, err := c.stableOwners(ctx, d, vip)
+	if err != nil {
+		return "", err
+	}
+	var owner string
+	for _, node := range c.Topology.Nodes {
+		if node.MAC == found[vip].String() {
+			owner = node.Name
 		}
-		longest, ok := checker.Longest(found)
-		if ok && longest.Duration() > checker.Limit {
-			f.say("%s", w.Explain(longest))
-		}
-		return longest.Duration()
-	}, nil
+	}
+	if c.setup != report.MetalLB && owner != "node1" {
+		return "", fmt.Errorf("%s has not failed back from %s to node1", vip, owner)
+	}
+	// While a repaired node rejoins, two nodes can answer, and the client may have cached the wrong one.
+	_, err = c.Exec(ctx, clientHost, "ip", "neighbour", "flush", "to", vip.String())
+	return owner, err
 }

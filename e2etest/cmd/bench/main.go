@@ -2,8 +2,7 @@
 
 //go:build linux
 
-// Command bench measures Herald, or another implementation of the same API, in a lab: a table for people, and
-// JSON lines for programs in the file named by BENCH_OUT.
+// Command bench measures Herald and MetalLB in a lab, and updates the published figures.
 package main
 
 import (
@@ -12,15 +11,15 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/e2etest/bench"
-	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/bench/report"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 func main() {
@@ -32,80 +31,76 @@ func main() {
 	}
 }
 
+type flags struct {
+	setups                []string
+	events, profileDir    string
+	speakers              uint16
+	render, noSave, smoke bool
+}
+
 func command() *cobra.Command {
-	o := bench.Options{Progress: os.Stderr}
-	var run, events, out string
-	var images []string
-	var check bool
+	var f flags
 	cmd := &cobra.Command{
-		Use:   "bench",
-		Short: "Measure Herald, or another implementation of the same API, in a lab",
-		Example: `  bench --run 'arp|rss'
-  bench --manifests metallb-native.yaml --image metallb/controller=bin/mc --image metallb/speaker=bin/ms`,
-		Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if os.Geteuid() != 0 {
-				return errors.New("it makes network namespaces, and needs root for that")
-			}
-			if o.Run, err = regexp.Compile(run); err != nil {
-				return fmt.Errorf("--run: %w", err)
-			}
-			if o.Events, err = regexp.Compile("^(" + events + ")$"); err != nil {
-				return fmt.Errorf("--events: %w", err)
-			}
-			if err := o.Validate(); err != nil { // before the file of results is written
-				return fmt.Errorf("--run: %w", err)
-			}
-			if min(o.Nodes, o.Services, o.Many, o.Cuts) < 1 {
-				return errors.New("--nodes, --services, --many and --cuts: want at least 1")
-			}
-			var lo lab.Options
-			for _, arg := range images {
-				if err := lo.ParseImage(arg); err != nil {
-					return err
-				}
-			}
-			o.Images = lo.Images
-			if o.Root, err = filepath.Abs(o.Root); err != nil {
-				return err
-			}
-			return measure(cmd.Context(), o, out, check)
-		},
+		Use: "bench [BENCHMARK...]",
+		Long: "Measure Herald and MetalLB in a lab, and update the published figures. See e2etest/bench/README.md." +
+			"\n\nBenchmarks:\n  " + strings.Join(bench.Names(), "\n  "),
+		Example:      "  bench cold-start --setup default --no-save",
+		SilenceUsage: true, SilenceErrors: true,
+		RunE: func(cmd *cobra.Command, names []string) error { return f.run(cmd.Context(), names) },
 	}
-	f := cmd.Flags()
-	f.StringVar(&run, "run", ".", "measure only what matches this regular expression")
-	f.StringVar(&events, "events", ".*", "regular expression for the whole names of the everyday events to run")
-	f.BoolVar(&o.NoLabs, "no-labs", false, "start no lab; everyday events are compared by their recorded costs")
-	f.IntVar(&o.Nodes, "nodes", 3, "nodes of the labs")
-	f.IntVar(&o.Services, "services", 1000, "Services of the burst; the names of the values go on saying 1000")
-	f.IntVar(&o.Many, "many", 10_000, "Services to measure the scale with; the names of the values go on saying 10k")
-	f.IntVar(&o.Cuts, "cuts", 20, "how often the cable is cut; speakers are frozen and killed half as often")
-	f.DurationVar(&o.Load, "load", 10*time.Minute, "how long all cores are kept busy to see whether an address moves")
-	f.StringArrayVar(&o.Manifests, "manifests", nil,
-		"install this file or directory instead of Herald's chart; may be repeated")
-	f.StringArrayVar(&images, "image", nil,
-		"NAME=PATH: a program to pack into the image of that name, or a .tar file with images; may be repeated")
-	f.StringVar(&o.Namespace, "namespace", "metallb-system", "where the pools and the load balancer live")
-	f.String("runtime", "containerd", "")
-	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")
-	f.StringVar(&o.Root, "root", ".", "top of the source tree")
-	f.StringVar(&out, "out", os.Getenv("BENCH_OUT"), "file for the JSON lines (environment BENCH_OUT)")
-	f.BoolVar(&check, "check", false, "fail when a value misses its target")
+	set := cmd.Flags()
+	set.StringSliceVar(&f.setups, "setup", nil, "measure only these setups: default, fast or metallb")
+	set.BoolVar(&f.render, "render", false, "update the pages from the stored results, without measuring")
+	set.BoolVar(&f.noSave, "no-save", false, "only print the results")
+	set.BoolVar(&f.smoke, "smoke", false, "take one sample, with few speakers; implies --no-save")
+	set.Uint16Var(&f.speakers, "speakers", 0, "run idle and cold-start with this many speakers; implies --no-save")
+	set.StringVar(&f.profileDir, "profile", "", "`directory` for CPU profiles of speakers; implies --no-save")
+	set.StringVar(&f.events, "events", ".*", "regular expression for the events of the everyday benchmark")
 	return cmd
 }
 
-func measure(ctx context.Context, o bench.Options, out string, check bool) error {
-	results, runErr := bench.Run(ctx, o)
-	missed, err := bench.Table(os.Stdout, results, bench.Targets())
-	if err = errors.Join(runErr, err); err == nil && check && missed > 0 {
-		err = fmt.Errorf("%d values miss their target", missed)
-	}
-	if out == "" {
+func (f flags) run(ctx context.Context, names []string) error {
+	root, err := repo.Root()
+	if err != nil {
 		return err
 	}
-	file, createErr := os.Create(out)
-	if createErr != nil {
-		return errors.Join(err, createErr)
+	if f.render {
+		return report.Render(root)
 	}
-	return errors.Join(err, bench.WriteJSON(file, results), file.Close())
+	if os.Geteuid() != 0 {
+		return errors.New("creating network namespaces requires root: run it with sudo")
+	}
+	o := bench.Options{Benchmarks: names, Size: f.size(), ProfileDir: f.profileDir, Root: root, Log: os.Stdout}
+	if o.Events, err = regexp.Compile("^(" + f.events + ")$"); err != nil {
+		return fmt.Errorf("--events: %w", err)
+	}
+	for _, setup := range f.setups {
+		o.Setups = append(o.Setups, report.Setup(setup))
+	}
+	if f.saves() {
+		o.Publish = func(results report.Results) error {
+			if err := report.Save(root, results); err != nil {
+				return err
+			}
+			return report.Render(root)
+		}
+	}
+	return bench.Run(ctx, o)
+}
+
+// saves reports whether to publish the results. A run that departs from the published method is never saved.
+func (f flags) saves() bool {
+	return !f.noSave && !f.smoke && f.speakers == 0 && f.profileDir == ""
+}
+
+func (f flags) size() bench.Size {
+	size := bench.FullSize()
+	if f.smoke {
+		size = bench.SmokeSize()
+	}
+	if f.speakers > 0 {
+		size.IdleSpeakers = int(f.speakers)
+		size.ColdStartSpeakers = int(f.speakers)
+	}
+	return size
 }

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/heraldlb/herald/e2etest/bench/report"
+	"github.com/heraldlb/herald/e2etest/internal/probe"
+)
+
+const (
+	coldStartTimeout = 90 * time.Second
+	// coldStartStableTime is how long no owner may change before a cold start counts as complete.
+	coldStartStableTime  = 20 * time.Second
+	coldStartProfileTime = 30 * time.Second
+)
+
+// coldStart measures the time from the start of the first speaker until every VIP has its final owner.
+func coldStart(ctx context.Context, c *cluster) error {
+	speakers := c.opts.Size.ColdStartSpeakers
+	vips, err := c.deployHollowServices(ctx, servicesPerSpeaker*speakers, l2Advertisement(""))
+	if err != nil {
+		return err
+	}
+	nodes, err := c.addHollowNodes(ctx, speakers)
+	if err != nil {
+		return err
+	}
+	if err := c.awaitNoWrites(ctx, time.Second, 30*time.Second); err != nil {
+		c.logf("WARNING: %v", err)
+	}
+	before := c.readLoad(ctx)
+	awaitProfiles := c.startProfiles(ctx, "cold-start", nodes, coldStartProfileTime)
+	defer awaitProfiles()
+
+	start := time.Now()
+	if err := startSpeakers(ctx, nodes); err != nil {
+		return err
+	}
+	_, end, err := c.awaitConvergence(ctx, convergence{
+		vips: vips, deadline: start.Add(coldStartTimeout), stableFor: coldStartStableTime,
+		progress: func(found owners) {
+			c.logf("after %.0f s, %d of %d VIPs have one owner, and the host has used %.0f s of CPU time",
+				time.Since(start).Seconds(), len(found), len(vips), (hostCPUTime() - before.host).Seconds())
+		},
+	})
+	c.logLoadSince(ctx, before)
+	if err := c.checkSpeakers(speakers); err != nil {
+		return err
+	}
+	switch {
+	case errors.Is(err, errNotConverged):
+		c.recordTimeout(report.ColdStart, coldStartTimeout)
+	case err != nil:
+		return err
+	default:
+		c.record(report.ColdStart, end.Sub(start).Seconds())
+	}
+	return nil
+}
+
+// load holds the counters that explain where the time of a cold start goes.
+type load struct {
+	host     time.Duration
+	programs map[string]time.Duration
+	writes   map[string]float64
+}
+
+func (c *cluster) readLoad(ctx context.Context) load {
+	l := load{host: hostCPUTime(), programs: map[string]time.Duration{}}
+	for _, name := range []string{"speaker", "controller", "kube-apiserver", "kube-controller-manager", "etcd"} {
+		for _, p := range c.processes(name) {
+			l.programs[name] += p.cpuTime()
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // The API server may be overloaded.
+	defer cancel()
+	var err error
+	if l.writes, err = probe.Writes(ctx, c.Kube); err != nil {
+		c.logf("WARNING: %v", err)
+	}
+	return l
+}
+
+func (c *cluster) logLoadSince(ctx context.Context, before load) {
+	after := c.readLoad(ctx)
+	for _, name := range slices.Sorted(maps.Keys(after.programs)) {
+		c.logf("CPU time of %s: %.1f s", name, (after.programs[name] - before.programs[name]).Seconds())
+	}
+	_, writes := probe.WritesBetween(before.writes, after.writes)
+	c.logf("API writes: %s", strings.Join(writes, ", "))
+}

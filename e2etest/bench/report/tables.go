@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	notMeasured = "not measured"
+	// kube-vip was measured by hand, as docs/benchmarks.md describes.
+	kubeVIPTitle = "kube-vip 1.2.3"
+	kubeVIPDate  = "2026-12-29"
+)
+
+// row describes how a metric is presented.
+type row struct {
+	title    string
+	decimals int
+	unit     string
+	kubeVIP  string
+}
+
+func (m Metric) row() row {
+	return map[Metric]row{
+		NodeFailure:      {"Outage when a node dies", 1, " s", "17 to 20 s"},
+		PodFailure:       {"Errors when half of the Pods die with it", 1, " s", "52 s"},
+		NodeHang:         {"Outage when a node hangs", 1, " s", ""},
+		L2Rollout:        {"L2 connections broken by a rolling restart", 0, " of 12", "0 or 12 of 12"},
+		BGPRollout:       {"BGP connections broken by a rolling restart", 0, " of 100", ""},
+		BGPNodeAdded:     {"BGP connections broken by adding a node", 0, " of 100", ""},
+		SpeakerCPU:       {"Idle speaker CPU, in millicores", 1, "", ""},
+		SpeakerMemory:    {"Idle speaker memory", 0, " MB", ""},
+		ControllerCPU:    {"Idle controller CPU, in millicores", 1, "", ""},
+		ControllerMemory: {"Idle controller memory", 0, " MB", ""},
+		ColdStart:        {"Cold start of 60 speakers", 0, " s", ""},
+	}[m]
+}
+
+func (m Metric) format(value float64) string {
+	return strconv.FormatFloat(value, 'f', m.row().decimals, 64)
+}
+
+// figure returns the median with its unit.
+func (r Result) figure() string {
+	if len(r.Samples) == 0 {
+		return notMeasured
+	}
+	text := r.Metric.format(r.median()) + r.Metric.row().unit
+	if r.TimedOut {
+		return "over " + text
+	}
+	return text
+}
+
+// figureWithRange adds the range and the number of samples, if there are several.
+func (r Result) figureWithRange() string {
+	if len(r.Samples) < 2 {
+		return r.figure()
+	}
+	lowest := r.Metric.format(slices.Min(r.Samples))
+	highest := r.Metric.format(slices.Max(r.Samples))
+	if lowest == highest {
+		return fmt.Sprintf("%s (n=%d)", r.figure(), len(r.Samples))
+	}
+	return fmt.Sprintf("%s (%s to %s, n=%d)", r.figure(), lowest, highest, len(r.Samples))
+}
+
+// summary returns a table of medians that includes kube-vip, followed by the dates.
+func (rs Results) summary(metrics ...Metric) string {
+	table := [][]string{append(header(), kubeVIPTitle)}
+	for _, m := range metrics {
+		kubeVIP := cmp.Or(m.row().kubeVIP, notMeasured)
+		table = append(table, append(rs.cells(m, Result.figure), kubeVIP))
+	}
+	dates := rs.distinct(func(r Result) string { return r.Date })
+	caption := fmt.Sprintf("Measured on %s; kube-vip by hand on %s.\n", strings.Join(dates, ", "), kubeVIPDate)
+	return markdown(table) + "\n" + caption
+}
+
+// details returns a table of medians with their ranges.
+func (rs Results) details(metrics ...Metric) string {
+	table := [][]string{header()}
+	for _, m := range metrics {
+		table = append(table, rs.cells(m, Result.figureWithRange))
+	}
+	return markdown(table)
+}
+
+// runs returns a paragraph for each run that contributed a result. After a complete run, there is only one.
+func (rs Results) runs() string {
+	paragraphs := rs.distinct(func(r Result) string {
+		return fmt.Sprintf("Measured on %s at commit `%s` (%s).\n", r.Date, r.Commit, r.Host)
+	})
+	return strings.Join(paragraphs, "\n")
+}
+
+// distinct returns the sorted descriptions of the results, without duplicates.
+func (rs Results) distinct(describe func(Result) string) []string {
+	var texts []string
+	for _, r := range rs {
+		texts = append(texts, describe(r))
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
+func header() []string {
+	cells := []string{""}
+	for _, setup := range Setups() {
+		cells = append(cells, setup.title())
+	}
+	return cells
+}
+
+func (rs Results) cells(m Metric, format func(Result) string) []string {
+	cells := []string{m.row().title}
+	for _, setup := range Setups() {
+		r, _ := rs.find(m, setup)
+		cells = append(cells, format(r))
+	}
+	return cells
+}
+
+// markdown formats a table whose first row is the header.
+func markdown(table [][]string) string {
+	var b strings.Builder
+	for i, cells := range table {
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
+		if i == 0 {
+			fmt.Fprintf(&b, "|---|%s\n", strings.Repeat("--:|", len(cells)-1))
+		}
+	}
+	return b.String()
+}
