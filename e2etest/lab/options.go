@@ -62,9 +62,6 @@ type Options struct {
 	Links []Link
 	// MonitorGrace is kube-controller-manager's --node-monitor-grace-period, for example "10s"; empty is its default.
 	MonitorGrace string
-	// Audit makes the API server write each request of the ServiceAccounts of Namespace, with its time, to audit.log
-	// among the logs.
-	Audit bool
 
 	// NoInstall leaves the cluster without any load balancer.
 	NoInstall bool
@@ -186,10 +183,10 @@ func (o Options) Ranges(v4, v6 string) []netip.Prefix {
 // Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each
 // other: see Reset.
 type Cluster struct {
-	Nodes                                                               int
-	Kubernetes, ProxyMode, Families, MonitorGrace                       string
-	Subnet, Subnet6                                                     netip.Prefix
-	ControlPlaneNode, NoCNIInterface, SecondSubnet, Audit, Kubeadm, K3s bool
+	Nodes                                                        int
+	Kubernetes, ProxyMode, Families, MonitorGrace                string
+	Subnet, Subnet6                                              netip.Prefix
+	ControlPlaneNode, NoCNIInterface, SecondSubnet, Kubeadm, K3s bool
 }
 
 // Cluster returns the part of the options that Reset cannot change.
@@ -206,7 +203,6 @@ func (o Options) Cluster() Cluster {
 		ControlPlaneNode: o.ControlPlaneNode,
 		NoCNIInterface:   o.NoCNIInterface,
 		SecondSubnet:     o.SecondSubnet,
-		Audit:            o.Audit,
 		Kubeadm:          o.Kubeadm,
 		K3s:              o.K3s,
 	}
@@ -230,9 +226,7 @@ func (o Options) validate() error {
 	check(o.Subnet.Addr().Is4() && o.Subnet.Bits() <= 24, "subnet %s: want an IPv4 prefix of /24 or shorter", o.Subnet)
 	check(o.Subnet6.Addr().Is6() && o.Subnet6.Bits() <= 64, "subnet %s: want an IPv6 prefix of /64 or shorter",
 		o.Subnet6)
-	tunesControlPlane := o.Audit || o.MonitorGrace != ""
-	check(!o.Kubeadm || !tunesControlPlane,
-		"kubeadm: its control plane has neither an audit log nor another grace period")
+	check(!o.Kubeadm || o.MonitorGrace == "", "kubeadm: the node monitor grace period cannot be changed")
 	check(!o.Kubeadm || !o.K3s, "kubeadm and k3s are mutually exclusive")
 	errs = append(errs, o.overlaps()...)
 	for name, path := range o.Images {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,14 +42,12 @@ func TestRun(t *testing.T) {
 		N:         40,
 		Namespace: "default",
 		Prefix:    "load",
-		Every:     time.Millisecond,
 	}.Run(t.Context(), allocating(ip))
 	if err != nil || len(all) != 40 {
 		t.Fatalf("%d Services, error %v; want 40", len(all), err)
 	}
 	for i, c := range all {
-		outOfOrder := c.Answered.Before(c.Begun) || c.Allocated.Before(c.Begun)
-		if c.Name != name("load", i) || c.Addr.String() != ip(i) || outOfOrder {
+		if c.Name != name("load", i) || c.Addr.String() != ip(i) {
 			t.Errorf("Service %d: %+v", i, c)
 		}
 	}
@@ -65,17 +62,5 @@ func TestRunWantsDistinctAddresses(t *testing.T) {
 	}.Run(t.Context(), allocating(func(int) string { return "192.0.2.1" }))
 	if err == nil || !strings.Contains(err.Error(), "both have 192.0.2.1") {
 		t.Errorf("error %v does not name the address", err)
-	}
-}
-
-func TestTook(t *testing.T) {
-	t.Parallel()
-	at := func(s int64) time.Time { return time.Unix(s, 0) }
-	begun, created, allocated := Took([]Created{
-		{Begun: at(11), Answered: at(12), Allocated: at(17)},
-		{Begun: at(10), Answered: at(13), Allocated: at(14)},
-	})
-	if !begun.Equal(at(10)) || created != 3*time.Second || allocated != 7*time.Second {
-		t.Errorf("begun %v, created after %v, allocated after %v; want %v, 3s, 7s", begun, created, allocated, at(10))
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -16,31 +14,24 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	watchtools "k8s.io/client-go/tools/watch"
-
-	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// Plan says which Services to create, and how fast.
+// Plan says which Services to create.
 type Plan struct {
 	// N Services are created in Namespace. Their names are PREFIX-0000 and so on.
 	N                 int
 	Namespace, Prefix string
 	// Selector makes them select the Pods labelled app=SELECTOR. Without it, they have no endpoints.
 	Selector string
-	// Every is the time between two creations, however long each takes. If it is zero, all Clients create as fast as
-	// they can.
-	Every time.Duration
-	// Also is called after the creation of each Service, and counts as a part of it. It may be nil.
+	// Also is called after the creation of each Service. It may be nil.
 	Also func(ctx context.Context, name string) error
 }
 
-// Created is a new Service, with the times of its creation.
+// Created is a new Service.
 type Created struct {
 	Name string
 	// Addr is its first LoadBalancer IP.
 	Addr netip.Addr
-	// Begun is when the create request was sent, Answered when it returned, and Allocated when a watch showed the IP.
-	Begun, Answered, Allocated time.Time
 }
 
 // Run creates the Services, and returns them in the order of their names when each has an address of its own.
@@ -65,41 +56,25 @@ func (p Plan) Run(ctx context.Context, kube kubernetes.Interface) ([]Created, er
 	return all, g.Wait()
 }
 
-// create fills in Name, Begun and Answered.
+// create fills in Name.
 func (p Plan) create(ctx context.Context, kube kubernetes.Interface, all []Created) error {
-	clients := Clients
-	if p.Every > 0 {
-		clients = p.N // a slow creation must not delay the next one
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(clients)
-	begun := time.Now()
-	for i := range all {
-		g.Go(func() error {
-			if err := wait.Sleep(ctx, time.Until(begun.Add(time.Duration(i)*p.Every))); err != nil {
-				return err
-			}
-			svc := LoadBalancer(name(p.Prefix, i), p.Selector)
-			// Services that come one by one are measured beside thousands of others, which may have all node ports.
-			svc.Spec.AllocateLoadBalancerNodePorts = new(p.N <= nodePorts && p.Every == 0)
-			all[i].Name = svc.Name
-			all[i].Begun = time.Now()
-			_, err := kube.CoreV1().Services(p.Namespace).Create(ctx, svc, metav1.CreateOptions{})
-			if err == nil && p.Also != nil {
-				err = p.Also(ctx, svc.Name)
-			}
-			all[i].Answered = time.Now()
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
+	err := Each(ctx, p.N, func(ctx context.Context, i int) error {
+		svc := LoadBalancer(name(p.Prefix, i), p.Selector)
+		svc.Spec.AllocateLoadBalancerNodePorts = new(p.N <= nodePorts)
+		all[i].Name = svc.Name
+		_, err := kube.CoreV1().Services(p.Namespace).Create(ctx, svc, metav1.CreateOptions{})
+		if err == nil && p.Also != nil {
+			err = p.Also(ctx, svc.Name)
+		}
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("create %d Services: %w", p.N, err)
 	}
 	return nil
 }
 
-// allocated returns a condition that fills in Addr and Allocated. The condition is true when all Services have an
-// address.
+// allocated returns a condition that fills in Addr. It is true when all Services have an address.
 func (p Plan) allocated(all []Created) watchtools.ConditionFunc {
 	waiting := map[string]*Created{}
 	for i := range all {
@@ -117,19 +92,7 @@ func (p Plan) allocated(all []Created) watchtools.ConditionFunc {
 		}
 		holders[addr] = s.Name
 		waiting[s.Name].Addr = addr
-		waiting[s.Name].Allocated = time.Now()
 		delete(waiting, s.Name)
 		return len(waiting) == 0, err
 	}
-}
-
-// Took returns when the first request was sent, and the times from then until the last Service was created, and had an
-// address.
-func Took(all []Created) (begun time.Time, created, allocated time.Duration) {
-	begun = slices.MinFunc(all, func(a, b Created) int { return a.Begun.Compare(b.Begun) }).Begun
-	for _, c := range all {
-		created = max(created, c.Answered.Sub(begun))
-		allocated = max(allocated, c.Allocated.Sub(begun))
-	}
-	return begun, created, allocated
 }

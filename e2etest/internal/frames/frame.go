@@ -7,7 +7,6 @@ package frames
 import (
 	"encoding/binary"
 	"fmt"
-	"net"
 	"net/netip"
 
 	"github.com/heraldlb/herald/e2etest/internal/checksum"
@@ -19,15 +18,6 @@ type MAC [6]byte
 // String returns the MAC in the usual notation.
 func (m MAC) String() string {
 	return fmt.Sprintf("%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5])
-}
-
-// ParseMAC reads the usual notation.
-func ParseMAC(text string) (MAC, error) {
-	hw, err := net.ParseMAC(text)
-	if err != nil || len(hw) != len(MAC{}) {
-		return MAC{}, fmt.Errorf("%q is no Ethernet address", text)
-	}
-	return MAC(hw), nil
 }
 
 const (

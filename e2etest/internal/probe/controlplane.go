@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -87,28 +86,6 @@ func (a API) Answered(ctx context.Context) (time.Time, error) {
 		case <-time.After(requestEvery):
 		}
 	}
-}
-
-// Flood lets some clients list a large kind, again and again, until ctx ends. It fails if none gets an answer.
-func (a API) Flood(ctx context.Context, clients int) error {
-	client := kubernetes.NewForConfigOrDie(a.config).Discovery().RESTClient()
-	var requests sync.WaitGroup
-	var answered atomic.Bool
-	const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-	for range clients {
-		requests.Go(func() {
-			for ctx.Err() == nil {
-				if _, err := client.Get().AbsPath(path).DoRaw(ctx); err == nil {
-					answered.Store(true)
-				}
-			}
-		})
-	}
-	requests.Wait()
-	if !answered.Load() {
-		return fmt.Errorf("%s has answered no request", a.config.Host)
-	}
-	return nil
 }
 
 // Watch lets an informer of client-go follow a ConfigMap, which another client changes again and again, until ctx ends.

@@ -2,6 +2,5 @@
 
 //go:build linux
 
-// Package probe measures what a client sees of an address: for how long it gets no answer (TCP), and how quickly
-// the address is resolved (Resolve).
+// Package probe observes a load balancer from outside: outages, broken connections and API writes.
 package probe

@@ -40,19 +40,6 @@ func TestLongestGap(t *testing.T) {
 	}
 }
 
-func TestPercentile(t *testing.T) {
-	t.Parallel()
-	values := []int{50, 15, 40, 20, 35}
-	for p, want := range map[float64]int{0: 15, 5: 15, 30: 20, 40: 20, 50: 35, 99: 50, 100: 50} {
-		if got := Percentile(values, p); got != want {
-			t.Errorf("percentile %v of %v is %d, want %d", p, values, got, want)
-		}
-	}
-	if got := Percentile([]int(nil), 50); got != 0 {
-		t.Errorf("percentile of nothing is %d, want 0", got)
-	}
-}
-
 func here(fn func() error) error { return fn() }
 
 func TestTCP(t *testing.T) {

@@ -5,8 +5,6 @@
 package probe
 
 import (
-	"cmp"
-	"math"
 	"slices"
 	"time"
 )
@@ -27,16 +25,4 @@ func LongestGap(answers []time.Time) Gap {
 		}
 	}
 	return longest
-}
-
-// Percentile returns the smallest value that at least p percent of the values do not exceed (nearest rank), and the
-// zero value if there are none. It does not change values.
-func Percentile[T cmp.Ordered](values []T, p float64) T {
-	var zero T
-	if len(values) == 0 {
-		return zero
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	rank := int(math.Ceil(p / 100 * float64(len(sorted))))
-	return sorted[min(max(rank, 1), len(sorted))-1]
 }

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"sort"
 	"sync"
 	"time"
 
@@ -328,13 +327,8 @@ func (s *Session) Stop() error {
 }
 
 // Longest returns the longest gap so far.
-func (p *TCP) Longest() Gap { return p.LongestSince(time.Time{}) }
-
-// LongestSince returns the longest gap that ended after t.
-func (p *TCP) LongestSince(t time.Time) Gap {
+func (p *TCP) Longest() Gap {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The last answer before t is the beginning of a gap that t falls into.
-	first := max(0, sort.Search(len(p.answers), func(i int) bool { return p.answers[i].After(t) })-1)
-	return LongestGap(p.answers[first:])
+	return LongestGap(p.answers)
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -57,11 +56,7 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	flags, err := s.auditFlags()
-	if err != nil {
-		return err
-	}
-	api, err := s.startComponent("kube-apiserver", ns, append(s.apiServerFlags(), flags...)...)
+	api, err := s.startComponent("kube-apiserver", ns, s.apiServerFlags()...)
 	if err != nil {
 		return err
 	}
@@ -106,26 +101,6 @@ func (s *Supervisor) startDatastore(ns string) (*component, error) {
 	}
 	flags := controlplane.EtcdFlags(s.private)
 	return s.startComponent("etcd", ns, append([]string{s.program("etcd")}, flags...)...)
-}
-
-// auditPolicy records who asked for what and when, of the ServiceAccounts of one namespace.
-const auditPolicy = `apiVersion: audit.k8s.io/v1
-kind: Policy
-omitStages: [RequestReceived]
-rules:
-- {level: Metadata, userGroups: ["system:serviceaccounts:%s"]}
-- {level: None}
-`
-
-func (s *Supervisor) auditFlags() ([]string, error) {
-	if !s.opts.Audit {
-		return nil, nil
-	}
-	policy := s.creds.File("audit.yaml")
-	if err := os.WriteFile(policy, fmt.Appendf(nil, auditPolicy, s.opts.Namespace), 0o600); err != nil {
-		return nil, fmt.Errorf("audit policy: %w", err)
-	}
-	return []string{"--audit-policy-file=" + policy, "--audit-log-path=" + filepath.Join(s.logs, "audit.log")}, nil
 }
 
 func (s *Supervisor) apiServerFlags() []string {
