@@ -57,7 +57,8 @@ func (v *View) AskSpeakers(ctx context.Context, key model.ServiceKey, read Metri
 	})
 	speakers = speakers[:min(len(speakers), maxSpeakersAsked)]
 
-	ctx, cancel := context.WithTimeout(ctx, cluster.BestEffortTimeout) // a firewall may drop the API server's connections
+	// A firewall may drop the API server's connections.
+	ctx, cancel := context.WithTimeout(ctx, cluster.BestEffortTimeout)
 	defer cancel()
 	v.clients = make([]clientReport, len(speakers))
 	labels := fmt.Sprintf("{service=%q}", key)

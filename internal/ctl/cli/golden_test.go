@@ -64,31 +64,45 @@ func runGoldenFile(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var objects []string
-	commands := 0
-	for i, section := range archive.Files {
-		switch section.Name {
-		case "three nodes":
-			objects = append(objects, threeNodes(t))
-		case "cluster":
-			objects = append(objects, string(section.Data))
-		default:
-			commands++
-			got := runGoldenCommand(t, strings.Join(objects, "---\n"), strings.Fields(section.Name))
-			archive.Files[i].Data = []byte(got)
-			if diff := cmp.Diff(string(section.Data), got); diff != "" && !*update {
-				t.Errorf("%s (-want +got):\n%s", section.Name, diff)
-			}
-		}
+	objects, commands := splitGoldenFile(t, archive)
+	dir := t.TempDir()
+	dumps := []string{filepath.Join(dir, "dump.yaml"), filepath.Join(dir, "dump.json")}
+	for _, dump := range dumps {
+		execute(t, ctltest.NewServer(t, objects), "dump", dump)
 	}
-	if commands == 0 || len(bytes.TrimSpace(archive.Comment)) == 0 {
-		t.Error("the file needs a description and at least one command")
+	for _, section := range commands {
+		got := runGoldenCommand(t, objects, dumps, strings.Fields(section.Name))
+		if *update {
+			section.Data = []byte(got)
+		} else if diff := cmp.Diff(string(section.Data), got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", section.Name, diff)
+		}
 	}
 	if *update {
 		if err := os.WriteFile(file, txtar.Format(archive), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// splitGoldenFile returns the cluster's objects as YAML, and the sections that are command lines.
+func splitGoldenFile(t *testing.T, archive *txtar.Archive) (objects string, commands []*txtar.File) {
+	t.Helper()
+	var documents []string
+	for i, section := range archive.Files {
+		switch section.Name {
+		case "three nodes":
+			documents = append(documents, threeNodes(t))
+		case "cluster":
+			documents = append(documents, string(section.Data))
+		default:
+			commands = append(commands, &archive.Files[i])
+		}
+	}
+	if len(commands) == 0 || len(bytes.TrimSpace(archive.Comment)) == 0 {
+		t.Fatal("the file needs a description and at least one command")
+	}
+	return strings.Join(documents, "---\n"), commands
 }
 
 func threeNodes(t *testing.T) string {
@@ -104,7 +118,7 @@ func threeNodes(t *testing.T) string {
 var clientsSection = regexp.MustCompile(`\nClients\n(  .*\n)+`)
 
 // runGoldenCommand returns the output of a command line, and checks that dumps give the same output.
-func runGoldenCommand(t *testing.T, objects string, args []string) string {
+func runGoldenCommand(t *testing.T, objects string, dumps, args []string) string {
 	t.Helper()
 	server := ctltest.NewServer(t, objects)
 	server.OnPatch = fakeSpeakers{server}.onPatch
@@ -112,12 +126,10 @@ func runGoldenCommand(t *testing.T, objects string, args []string) string {
 	if !acceptsDump(args) {
 		return live
 	}
-	for _, name := range []string{"dump.yaml", "dump.json"} {
-		file := filepath.Join(t.TempDir(), name)
-		execute(t, server, "dump", file)
+	for _, file := range dumps {
 		got := execute(t, server, slices.Concat(args, []string{"--from", file})...)
 		if diff := cmp.Diff(clientsSection.ReplaceAllString(live, ""), got); diff != "" {
-			t.Errorf("%s --from %s (-live +dump):\n%s", args, name, diff)
+			t.Errorf("%s --from %s (-live +dump):\n%s", args, file, diff)
 		}
 	}
 	return live

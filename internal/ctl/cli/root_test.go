@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -31,6 +33,11 @@ services:
   spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1]}
   status: {loadBalancer: {ingress: [{ip: 192.0.2.0}]}}
 `
+
+func TestMain(m *testing.M) {
+	ctrllog.SetLogger(logr.Discard()) // as in main; without a logger, controller-runtime prints a stack trace
+	m.Run()
+}
 
 // command returns the root command of a development build.
 func command() *cobra.Command { return New(charts.Build{}) }
