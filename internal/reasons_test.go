@@ -68,6 +68,9 @@ func (u reasonUses) scan(root fs.FS, file string) error {
 	}
 	pkg := strings.TrimSuffix(dir, "/testdata")
 	test := strings.HasSuffix(file, "_test.go") || dir != pkg
+	if dir == "internal/ctl/cli/testdata" {
+		pkg = "internal/ctl" // the golden files test its reports
+	}
 	if !test && path.Ext(file) != ".go" {
 		return nil
 	}
