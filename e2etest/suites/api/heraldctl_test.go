@@ -26,12 +26,12 @@ func TestHeraldctlConnectionFlags(t *testing.T) {
 	heraldctl := binaryPath(t, "heraldctl", "build")
 	c := sharedCluster(t)
 	c.apply(t, `{apiVersion: v1, kind: Service, metadata: {name: db, namespace: shop}, spec: {ports: [{port: 5432}]}}`)
-	kubeconfig := writeFile(t, t.TempDir(), "kubeconfig", fmt.Sprintf(twoContexts, c.config.Host, token))
+	kubeconfig := writeFile(t, t.TempDir(), "kubeconfig", fmt.Sprintf(twoContexts, c.config.Host, adminToken))
 	for _, tc := range []struct{ flags, wantErr string }{
 		{flags: "", wantErr: "rejected your credentials"},
 		{flags: "--context admin"},
 		{flags: "--user admin -n shop"},
-		{flags: "--token " + token + " -n shop"},
+		{flags: "--token " + adminToken + " -n shop"},
 		{flags: "--context admin --as jane", wantErr: `User "jane" cannot list`},
 		{flags: "--context admin --as jane --as-group system:masters"},
 		{flags: "--context admin --request-timeout 5m"},
