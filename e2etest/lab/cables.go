@@ -26,9 +26,9 @@ func (o Options) checkCables() []error {
 			errs = append(errs,
 				fmt.Errorf("behind %s=%s: %[1]s is neither a client nor a router", name, o.Behind[name]))
 		case !routers[o.Behind[name]]:
-			errs = append(errs, fmt.Errorf("behind %s=%s: %[2]s is no router", name, o.Behind[name]))
+			errs = append(errs, fmt.Errorf("behind %s=%s: %[2]s is not a router", name, o.Behind[name]))
 		case o.lanRouter(name) == "":
-			errs = append(errs, fmt.Errorf("behind %s=%s: no way from there to the LAN", name, o.Behind[name]))
+			errs = append(errs, fmt.Errorf("behind %s=%s: no path to the LAN", name, o.Behind[name]))
 		}
 	}
 	seen := map[Link]bool{}

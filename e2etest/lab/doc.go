@@ -14,10 +14,9 @@
 //	           apiserver    kube-proxy
 //	           kcm, sched   Pods
 //
-// Everything lives below the supervisor. When it ends, in whatever way, the kernel ends all of it: no process, no
-// interface, no mount and no address of a lab can be left behind, and two labs may use the same addresses side by side.
-// Only the state directory (logs, control socket) is visible outside; the next lab removes it if its supervisor is
-// gone.
+// Everything runs under the supervisor. However it exits, the kernel removes all of the lab's processes, interfaces,
+// mounts and addresses. Several labs can use the same addresses concurrently. Only the state directory, with the logs
+// and the control socket, is visible outside. Starting a lab removes any stale state directories.
 //
 //	l, err := lab.Up(ctx, lab.Options{Progress: os.Stderr})
 //	if err != nil { ... }

@@ -79,10 +79,9 @@ func (l *Lab) Exec(ctx context.Context, where string, argv ...string) ([]byte, e
 	return out.Bytes(), nil
 }
 
-// Command prepares a command inside the lab: at node1, client1, router1, cp, or lan (where the bridge is, named "lan",
-// with one port per host, named like it). It runs in that host's network, process and mount namespaces, with
-// kubectl and helm in its PATH and KUBECONFIG set. The caller sets Stdin, Stdout, Stderr and runs it. Cancelling ctx
-// kills the command and its children.
+// Command returns an unstarted command that runs on a host such as node1, client1, router1, cp or lan. On lan, the
+// bridge is named "lan", and each port is named after its host. The command runs in the host's network, PID and mount
+// namespaces, with KUBECONFIG set and kubectl and helm in its PATH. Canceling ctx kills it and its children.
 func (l *Lab) Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error) {
 	enter, err := l.enter(ctx, where)
 	if err != nil {
@@ -98,7 +97,7 @@ func (l *Lab) Command(ctx context.Context, where string, argv ...string) (*exec.
 	return cmd, nil
 }
 
-// enter is the command line in front of a command's own.
+// enter returns the nsenter prefix that runs a command on a host.
 func (l *Lab) enter(ctx context.Context, where string) ([]string, error) {
 	spaces := fmt.Sprintf("/proc/%d/ns", l.pid)
 	st, err := l.Status(ctx)
@@ -129,7 +128,7 @@ func (l *Lab) enter(ctx context.Context, where string) ([]string, error) {
 // no others.
 func (l *Lab) ProcDir() string { return fmt.Sprintf("/proc/%d/root/proc", l.pid) }
 
-// NetnsPath returns the file of the network namespace of that place, valid in this process.
+// NetnsPath returns the path of a host's network namespace, as seen from this process.
 func (l *Lab) NetnsPath(where string) (string, error) {
 	dir := fmt.Sprintf("/proc/%d/root%s", l.pid, netdev.Dir)
 	entries, err := os.ReadDir(dir)
@@ -141,14 +140,14 @@ func (l *Lab) NetnsPath(where string) (string, error) {
 		names[i] = e.Name()
 	}
 	if !slices.Contains(names, where) {
-		return "", fmt.Errorf("lab %s: no place %q (or it is powered off); there are: %s", l.name, where,
+		return "", fmt.Errorf("lab %s: no host %q (or it is powered off); available: %s", l.name, where,
 			strings.Join(names, ", "))
 	}
 	return filepath.Join(dir, where), nil
 }
 
-// Do runs fn on a thread that has joined the network namespace of that place. Sockets made by fn itself belong to that
-// namespace and may be used outside of fn; goroutines that fn starts do not.
+// Do runs fn on a thread in a host's network namespace. Sockets that fn opens stay in that namespace after it returns.
+// Goroutines that fn starts run outside it.
 func (l *Lab) Do(where string, fn func() error) error {
 	path, err := l.NetnsPath(where)
 	if err != nil {
@@ -157,8 +156,7 @@ func (l *Lab) Do(where string, fn func() error) error {
 	return netdev.Do(path, fn)
 }
 
-// Logs returns what a container has written so far, of all its runs if several. container may be empty if the Pod has
-// only one.
+// Logs returns a container's logs across all restarts. container may be empty if the Pod has only one.
 func (l *Lab) Logs(ns, pod, container string) ([]byte, error) {
 	if container == "" {
 		container = "*"
@@ -173,11 +171,11 @@ func (l *Lab) Logs(ns, pod, container string) ([]byte, error) {
 	}
 	switch {
 	case len(files) == 0:
-		return nil, fmt.Errorf("no logs of %s/%s, container %s; there are: %s", ns, pod, container, l.logNames())
+		return nil, fmt.Errorf("no logs of %s/%s, container %s; available: %s", ns, pod, container, l.logNames())
 	case len(containers) > 1:
 		return nil, fmt.Errorf("pod %s/%s has several containers: name one", ns, pod)
 	}
-	slices.SortFunc(files, func(a, b string) int { return run(a) - run(b) })
+	slices.SortFunc(files, func(a, b string) int { return restartCount(a) - restartCount(b) })
 	var out bytes.Buffer
 	for _, f := range files {
 		data, err := os.ReadFile(f)
@@ -192,13 +190,13 @@ func (l *Lab) Logs(ns, pod, container string) ([]byte, error) {
 // containerdPrefix is what containerd puts before each line: a time, the stream, and whether the line is complete.
 var containerdPrefix = regexp.MustCompile(`(?m)^\d{4}-\S+ std(?:out|err) [FP] `)
 
-// run is the number of a log file.
-func run(path string) int {
+// restartCount parses the name of a container's log file.
+func restartCount(path string) int {
 	n, _ := strconv.Atoi(strings.TrimSuffix(filepath.Base(path), ".log"))
 	return n
 }
 
-// logNames lists what there are logs of, for messages: components, and Pods as NAMESPACE/POD.
+// logNames lists the available logs for error messages: components, and Pods as NAMESPACE/POD.
 func (l *Lab) logNames() string {
 	components, _ := filepath.Glob(filepath.Join(l.LogDir(), "*.log"))
 	pods, _ := filepath.Glob(filepath.Join(l.LogDir(), PodLogsDir, "*_*_*"))
@@ -221,7 +219,7 @@ func (l *Lab) logNames() string {
 func (l *Lab) ComponentLog(name string) ([]byte, error) {
 	data, err := os.ReadFile(filepath.Join(l.LogDir(), filepath.Base(name)+".log"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no log of %s; there are: %s", name, l.logNames())
+		return nil, fmt.Errorf("no log of %s; available: %s", name, l.logNames())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("log of %s: %w", name, err)

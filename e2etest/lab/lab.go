@@ -28,7 +28,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// Lab is a handle on a running lab. Its methods may be called from several goroutines.
+// Lab is a handle to a running lab. It is safe for concurrent use.
 type Lab struct {
 	name   string
 	dir    string
@@ -41,10 +41,10 @@ type Lab struct {
 	ended chan struct{}  // closed when cmd has ended
 }
 
-// ErrNotRunning says that there is no lab of that name.
+// ErrNotRunning indicates that no lab with the given name is running.
 var ErrNotRunning = errors.New("not running")
 
-// ErrDirty says that Reset could not undo what was done to a lab. Only a new lab helps.
+// ErrDirty indicates that Reset could not restore a lab, which must be replaced.
 var ErrDirty = errors.New("dirty")
 
 // Attach finds a running lab by name; "" means the default name, and also the default directory.
@@ -86,7 +86,7 @@ func newLab(dir, name string) *Lab {
 	return l
 }
 
-// peer asks the kernel who listens on the control socket. The answer is in this process's own PID namespace.
+// peer returns the PID of the control socket's listener, in this process's PID namespace.
 func (l *Lab) peer(ctx context.Context) (int, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(l.dir, ControlSocket))
 	if err != nil {
@@ -132,17 +132,17 @@ func (l *Lab) Detach() error {
 	return nil
 }
 
-// downTimeout is how long a supervisor may take to end by itself.
+// downTimeout is the supervisor's grace period before it is killed.
 const downTimeout = 10 * time.Second
 
-// Down ends the lab and removes its state directory. It is no error if the lab is gone already.
+// Down stops the lab and removes its state directory. It is idempotent.
 func (l *Lab) Down(ctx context.Context) error {
-	machine := l.machinePID()
+	pid := l.initPID()
 	group := cgroups(l.dir)
-	// A supervisor that does not answer is ended anyway.
+	// An unresponsive supervisor is killed below.
 	_, _ = l.call(ctx, http.MethodPost, "/v1/down", nil)
-	if machine != 0 {
-		if err := endProcess(ctx, machine); err != nil {
+	if pid != 0 {
+		if err := waitOrKill(ctx, pid); err != nil {
 			return fmt.Errorf("end lab %s: %w", l.name, err)
 		}
 	}
@@ -161,8 +161,8 @@ func (l *Lab) Down(ctx context.Context) error {
 	return nil
 }
 
-// machinePID is the first process of the lab; 0 if the lab is gone.
-func (l *Lab) machinePID() int {
+// initPID returns the PID of the lab's init process, or 0 if the lab is gone.
+func (l *Lab) initPID() int {
 	if l.cmd != nil {
 		return l.cmd.Process.Pid
 	}
@@ -179,8 +179,8 @@ func (l *Lab) machinePID() int {
 	return parent
 }
 
-// endProcess waits for the end of a process, and after a while enforces it.
-func endProcess(ctx context.Context, pid int) error {
+// waitOrKill waits for a process to exit, and kills it after downTimeout.
+func waitOrKill(ctx context.Context, pid int) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
@@ -281,7 +281,7 @@ const (
 	Suspend Action = "suspend"
 	// Resume undoes Suspend.
 	Resume Action = "resume"
-	// Kill cuts the power: processes and network are gone at once.
+	// Kill cuts the power: processes and network are gone immediately.
 	Kill Action = "kill"
 	// Reboot cuts the power, if it is on, and starts the node again with the same name and addresses. The volumes of
 	// its Pods stay.
@@ -294,7 +294,7 @@ const (
 // Switch is the target of Act that stands for all ports of the switch.
 const Switch = "switch"
 
-// Act does something to a node, to its second NIC, or to the Switch.
+// Act applies an action to a node, its second NIC, or the Switch.
 func (l *Lab) Act(ctx context.Context, action Action, target string) error {
 	_, err := l.call(ctx, http.MethodPost, "/v1/nodes/"+target+"/"+string(action), nil)
 	return err
@@ -309,9 +309,8 @@ func (l *Lab) Pause(ctx context.Context, node string, d time.Duration) error {
 	return errors.Join(interrupted, l.Act(context.WithoutCancel(ctx), Resume, node))
 }
 
-// Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables,
-// deletes all that runs in the cluster, and checks that each host is as it was at the start. Then it connects new
-// clients and routers, and installs the chart again.
+// Reset is a faster equivalent of Down and Up. It repairs nodes and cables, deletes all workloads, and checks that each
+// host is back in its initial state. Then it connects new clients and routers, and reinstalls the chart.
 //
 // The options must describe the same Cluster as before. The error is ErrDirty if the lab does not return to its initial
 // state.

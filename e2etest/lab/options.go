@@ -14,8 +14,8 @@ import (
 	"strings"
 )
 
-// Options say what lab is wanted. The zero value is a lab with three nodes, one client, IPv4 and nftables, with Herald
-// installed from this repository's chart. What is really running is a Status, a type of its own.
+// Options configure a lab. The zero value selects three nodes, one client, IPv4 and nftables, and installs Herald from
+// this repository's chart. Status describes the running lab.
 type Options struct {
 	// Name tells labs on one host apart; default "lab".
 	Name string
@@ -32,7 +32,7 @@ type Options struct {
 	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default
 	// bin/kubernetes.
 	Kubernetes string
-	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an
+	// NoCNIInterface omits mesh_host, which imitates a CNI's interface: it is on every node, always up, with an
 	// address.
 	NoCNIInterface bool
 	// SecondSubnet gives each node, and each client on the LAN, the NIC pub0. Its addresses are in SecondRange4 and
@@ -50,7 +50,7 @@ type Options struct {
 	// default 1. NoClients asks for none.
 	Clients   int
 	NoClients bool
-	// Routers are further hosts on the LAN that run a routing daemon.
+	// Routers are additional hosts on the LAN that run a routing daemon.
 	Routers []Router
 	// Behind takes clients and routers off the LAN: a name here is connected to the router whose name is its value, and
 	// to nothing else. Such a host's subnet is 10.99.N.0/24 and fd00:99:0:N::/64, where N is what would be the last
@@ -75,8 +75,8 @@ type Options struct {
 	ChartFiles []string
 	// Manifests, if set, are applied instead of the chart: files, or directories with or without kustomization.yaml.
 	Manifests []string
-	// Images says which program is packed into the image of a name. Registry host and tag do not matter. A path may
-	// also be a .tar archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
+	// Images maps image names, ignoring registry host and tag, to a binary to package or to a .tar archive of images.
+	// By default, heraldlb/controller and heraldlb/speaker use the binaries in bin/.
 	Images map[string]string
 
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.
@@ -85,11 +85,11 @@ type Options struct {
 	Progress io.Writer `json:"-"`
 	// StateDir is the directory that holds one directory per lab; default $HERALD_LAB_DIR or /run/herald-lab.
 	StateDir string
-	// Root is the top of the source tree; default: found from the working directory.
+	// Root is the repository root; default: found from the working directory.
 	Root string
 }
 
-// Router is a host on the LAN that runs a routing daemon with a configuration written by the caller. It is asked with
+// Router is a LAN host that runs a routing daemon with the caller's configuration. To query it, run:
 //
 //	lab exec router1 birdc -s /run/lab/routers/router1/bird.ctl show protocols
 //	lab exec router1 vtysh -N router1 -c 'show bgp summary'
@@ -126,8 +126,8 @@ const (
 	SecondRange6  = "2001:db8:113::/64"
 )
 
-// otherPlace matches the names of the places that are no routers.
-var otherPlace = regexp.MustCompile(`^(cp|lan|pub|gateway|switch|(node|client)[0-9]+)$`)
+// reservedName matches the host names that a router must not use.
+var reservedName = regexp.MustCompile(`^(cp|lan|pub|gateway|switch|(node|client)[0-9]+)$`)
 
 var namePattern = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,30}[a-z0-9])?$`)
 
@@ -208,7 +208,7 @@ func (o Options) Cluster() Cluster {
 	}
 }
 
-// validate expects options that have their defaults.
+// validate expects defaults to have been applied.
 func (o Options) validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -235,7 +235,7 @@ func (o Options) validate() error {
 	check(len(o.Routers) <= maxRouters, "routers %d: want up to %d", len(o.Routers), maxRouters)
 	taken := map[string]bool{}
 	for _, r := range o.Routers {
-		check(!taken[r.Name] && !otherPlace.MatchString(r.Name), "router %s: another place has this name", r.Name)
+		check(!taken[r.Name] && !reservedName.MatchString(r.Name), "router %s: another place has this name", r.Name)
 		taken[r.Name] = true
 		check(r.Daemon == "bird" || r.Daemon == "frr", "router %s: daemon %q: want bird or frr", r.Name, r.Daemon)
 		check(namePattern.MatchString(r.Name) && len(r.Name) <= 15, "router name %q: want up to 15 characters", r.Name)

@@ -45,9 +45,9 @@ func TestOptionsValidate(t *testing.T) {
 		{"a node behind a router", Options{Routers: frrs("a"), Behind: map[string]string{"node1": "a"}},
 			"node1 is neither a client nor a router"},
 		{"behind a client", Options{Routers: frrs("a"), Behind: map[string]string{"a": "client1"}},
-			"client1 is no router"},
+			"client1 is not a router"},
 		{"a circle", Options{Routers: frrs("a", "b"), Behind: map[string]string{"a": "b", "b": "a"}},
-			"no way from there to the LAN"},
+			"no path to the LAN"},
 		{"a link with a client", Options{Routers: frrs("a"), Links: []Link{{Node: "client1", Router: "a"}}},
 			"link client1=a: want a node and a router"},
 		{"two links", Options{Routers: frrs("a"),
@@ -104,15 +104,15 @@ func TestLogs(t *testing.T) {
 	want := map[string]string{
 		"web/": "first\nsecond\nlast\n", "two/b": "b\n",
 		"two/":  "error: pod ns/two has several containers: name one",
-		"none/": "error: no logs of ns/none, container *; there are: ns/two, ns/web-b, ns/web",
+		"none/": "error: no logs of ns/none, container *; available: ns/two, ns/web-b, ns/web",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// TestListSkipsTheDead: a directory whose lock nobody holds is no lab, and the next start removes it.
-func TestListSkipsTheDead(t *testing.T) {
+// TestListSkipsStaleLabs checks that an unlocked state directory is not listed, and that the next start removes it.
+func TestListSkipsStaleLabs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "dead"), 0o755); err != nil {
@@ -134,7 +134,7 @@ func TestListSkipsTheDead(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "dead")); !os.IsNotExist(err) {
-		t.Errorf("the dead lab's directory: %v, want that it is gone", err)
+		t.Errorf("the dead lab's directory: %v, want it removed", err)
 	}
 	if _, second, err := claim(Options{Name: "alive", StateDir: dir}); err == nil {
 		second.Close()
@@ -142,7 +142,7 @@ func TestListSkipsTheDead(t *testing.T) {
 	}
 }
 
-// TestCheckFilesNamesTargets: what to run is a target that the Makefile has.
+// TestCheckFilesNamesTargets checks that error messages suggest make targets that exist.
 func TestCheckFilesNamesTargets(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()

@@ -26,7 +26,7 @@ const frrConfig = `router bgp 65002
  neighbor 192.168.2.200 remote-as 65001
 `
 
-// routers has BIRD and FRR, each from the configuration it was given, hold a BGP session with each other.
+// routers checks that BIRD and FRR load their configurations and peer with each other.
 func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 	ctx := t.Context()
 	o.Routers = []lab.Router{{Daemon: "bird", Config: birdConfig}, {Daemon: "frr", Config: frrConfig}}
@@ -50,8 +50,7 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 	})
 }
 
-// cables: a client behind a router that is behind another, and a cable between a node and a router, which a reboot lays
-// anew.
+// cables checks a client behind two routers, and a link between a node and a router, before and after a reboot.
 func cables(t *testing.T, l *lab.Lab, o lab.Options) {
 	ctx := t.Context()
 	o.Routers = []lab.Router{

@@ -44,8 +44,7 @@ metadata: {name: web}
 spec: {type: NodePort, clusterIP: 10.96.10.10, selector: {app: web}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}
 `
 
-// TestLab shows that a lab is a cluster, that all of it can be broken and repaired, and that nothing is left of it in
-// the end.
+// TestLab checks that a lab runs workloads, that each fault can be injected and repaired, and that nothing leaks.
 func TestLab(t *testing.T) {
 	t.Parallel()
 	o := lab.Options{Name: "test-lab", Nodes: 2, Families: "dual", SecondSubnet: true, NoInstall: true}
@@ -56,7 +55,7 @@ func TestLab(t *testing.T) {
 	}{
 		{"streaming lists", streamingLists},
 		{"Pods", runPods}, {"side by side", sideBySide}, {"networks", breakNetworks}, {"nodes", breakNodes},
-		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"spoiled", spoil},
+		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"dirty", resetDirty},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(t, l, o) }) {
 			return
@@ -80,8 +79,8 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 		t.Fatal(err)
 	}
 	run(t, l, "cp", "kubectl rollout status deployment/web --timeout=60s")
-	answers(t, l, "client1", "http://192.168.2.11:30080/")
-	answers(t, l, "node2", "http://10.96.10.10/")
+	expectResponse(t, l, "client1", "http://192.168.2.11:30080/")
+	expectResponse(t, l, "node2", "http://10.96.10.10/")
 
 	pods := podNames(t, l)
 	if len(pods) != 2 {
@@ -100,8 +99,7 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 	}
 }
 
-// sideBySide starts a second lab with the same addresses. Neither knows of the other, and one can end while the other
-// goes on.
+// sideBySide checks that a second lab with the same addresses is isolated, and can be stopped independently.
 func sideBySide(t *testing.T, left *lab.Lab, _ lab.Options) {
 	right := up(t, lab.Options{Name: "test-right", Nodes: 1, NoInstall: true})
 	run(t, right, "cp", "kubectl label node node1 side=right")
@@ -110,23 +108,23 @@ func sideBySide(t *testing.T, left *lab.Lab, _ lab.Options) {
 	}
 	run(t, right, "client1", "ping -c1 -w10 192.168.2.11 && ! curl -sS -m5 http://192.168.2.11:30080/")
 	down(t, right)
-	answers(t, left, "client1", "http://192.168.2.11:30080/")
+	expectResponse(t, left, "client1", "http://192.168.2.11:30080/")
 }
 
-// down ends a lab, and looks for what it has left.
+// down stops a lab, and checks for leaks.
 func down(t *testing.T, l *lab.Lab) {
 	t.Helper()
-	if machines(t, l.Name()) == "" {
+	if labProcesses(t, l.Name()) == "" {
 		t.Error("no process of the lab is found while it runs: the search below would prove nothing")
 	}
 	if err := l.Down(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if left := machines(t, l.Name()); left != "" {
+	if left := labProcesses(t, l.Name()); left != "" {
 		t.Errorf("processes left after Down:\n%s", left)
 	}
 	if _, err := os.Stat(l.Dir()); !os.IsNotExist(err) {
-		t.Errorf("state directory after Down: %v, want that it does not exist", err)
+		t.Errorf("state directory after Down: %v, want it removed", err)
 	}
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), l.Dir()) {
 		t.Errorf("a mount below %s is left: %v", l.Dir(), err)
@@ -138,21 +136,21 @@ func down(t *testing.T, l *lab.Lab) {
 	}
 }
 
-// A step does something to a node or the switch, and says what follows for node2.
+// A step is an action on a node or the switch, and its expected effect on node2.
 type step struct {
 	action lab.Action
 	target string
 	state  string // of its two networks: + a client reaches it, - not, ? no carrier
 }
 
-// take does a step, and looks at node2 from both sides.
-func take(t *testing.T, l *lab.Lab, s step) {
+// runStep applies a step, and checks node2's carrier and reachability.
+func runStep(t *testing.T, l *lab.Lab, s step) {
 	t.Helper()
 	if err := l.Act(t.Context(), s.action, s.target); err != nil {
 		t.Fatal(err)
 	}
 	for i, nic := range []struct{ name, address string }{{"eth0", "192.168.2.12"}, {"pub0", "203.0.113.12"}} {
-		// Without what it knows of MAC addresses, the client's kernel asks at once, and gives up soon.
+		// Flush the neighbor cache, so that the client resolves the address immediately.
 		ping := "ip neighbour flush all; ping -c1 -w10 " + nic.address
 		if s.state[i] != '+' {
 			ping = "! ping -c1 -W0.3 " + nic.address
@@ -174,15 +172,15 @@ func breakNetworks(t *testing.T, l *lab.Lab, _ lab.Options) {
 		{lab.Unblock, "node2-pub0", "++"},
 		{lab.Block, lab.Switch, "--"}, {lab.Unblock, lab.Switch, "++"},
 	} {
-		t.Run(string(s.action)+" "+s.target, func(t *testing.T) { take(t, l, s) })
+		t.Run(string(s.action)+" "+s.target, func(t *testing.T) { runStep(t, l, s) })
 	}
 }
 
 func breakNodes(t *testing.T, l *lab.Lab, _ lab.Options) {
-	take(t, l, step{lab.Freeze, "node2", "++"})
-	frozen(t, l)
+	runStep(t, l, step{lab.Freeze, "node2", "++"})
+	expectFrozen(t, l)
 	for _, s := range []step{{lab.Thaw, "node2", "++"}, {lab.Kill, "node2", "--"}, {lab.Reboot, "node2", "++"}} {
-		t.Run(string(s.action), func(t *testing.T) { take(t, l, s) })
+		t.Run(string(s.action), func(t *testing.T) { runStep(t, l, s) })
 	}
 	labtest.Eventually(t, func() (bool, string) { // its Pod runs again
 		out, err := l.Exec(t.Context(), "node2", "pgrep", "-f", "^/podhelper echo")
@@ -204,11 +202,11 @@ func reset(t *testing.T, l *lab.Lab, o lab.Options) {
 		"} | grep "+"'left\\|used\\|Disabled\\|web'")
 }
 
-// spoil: Reset notices what it cannot undo.
-func spoil(t *testing.T, l *lab.Lab, o lab.Options) {
+// resetDirty checks that Reset detects changes that it cannot undo.
+func resetDirty(t *testing.T, l *lab.Lab, o lab.Options) {
 	run(t, l, "lan", "ip link add other type bridge")
 	if err := l.Reset(t.Context(), o); !errors.Is(err, lab.ErrDirty) || !strings.Contains(err.Error(), "other") {
-		t.Errorf("Reset: %v, want that the lab is spoiled by the bridge other", err)
+		t.Errorf("Reset: %v, want ErrDirty that names the extra bridge", err)
 	}
 }
 
@@ -218,8 +216,8 @@ func run(t *testing.T, l *lab.Lab, where, command string) string {
 	return labtest.Run(t, l, where, "sh", "-c", command)
 }
 
-// frozen looks for a process of the node that still runs.
-func frozen(t *testing.T, l *lab.Lab) {
+// expectFrozen waits until all of node2's processes are stopped.
+func expectFrozen(t *testing.T, l *lab.Lab) {
 	t.Helper()
 	labtest.Eventually(t, func() (bool, string) { // a process stops when it runs next
 		out := run(t, l, "lan", "ps -eo stat,args | grep '[n]ode2'")
@@ -246,7 +244,7 @@ func TestParentDies(t *testing.T) {
 	if _, err := out.Read(buffer); err != nil {
 		t.Fatalf("the helper has not started a lab: %v", err)
 	}
-	if machines(t, "test-orphan") == "" {
+	if labProcesses(t, "test-orphan") == "" {
 		t.Error("no process of the lab is found while it runs")
 	}
 	if err := cmd.Process.Kill(); err != nil {
@@ -254,11 +252,11 @@ func TestParentDies(t *testing.T) {
 	}
 	_ = cmd.Wait()
 	labtest.Eventually(t, func() (bool, string) {
-		left := machines(t, "test-orphan")
+		left := labProcesses(t, "test-orphan")
 		return left == "", "still running:\n" + left
 	})
 	if _, err := os.Stat(filepath.Join(dir, "test-orphan")); !os.IsNotExist(err) {
-		t.Errorf("state directory: %v, want that it does not exist", err)
+		t.Errorf("state directory: %v, want it removed", err)
 	}
 }
 
@@ -285,8 +283,8 @@ func up(t *testing.T, o lab.Options) *lab.Lab {
 	return labtest.Up(t, o)
 }
 
-// answers waits until a server in the lab says which Pod it is: kube-proxy follows the endpoints with a delay.
-func answers(t *testing.T, l *lab.Lab, from, url string) {
+// expectResponse waits until a Pod responds, because kube-proxy programs endpoints asynchronously.
+func expectResponse(t *testing.T, l *lab.Lab, from, url string) {
 	t.Helper()
 	labtest.Eventually(t, func() (bool, string) {
 		out, err := l.Exec(t.Context(), from, "curl", "-sS", "-m", "2", url)
@@ -310,8 +308,8 @@ func podNames(t *testing.T, l *lab.Lab) []string {
 	return names
 }
 
-// hosts lists the processes on this host that belong to a lab of that name.
-func machines(t *testing.T, name string) string {
+// labProcesses lists the processes that belong to the named lab.
+func labProcesses(t *testing.T, name string) string {
 	t.Helper()
 	out, err := exec.Command("ps", "-eo", "pid,args").Output()
 	if err != nil {

@@ -29,7 +29,7 @@ const (
 	BinDir         = "bin"    // first in PATH of commands inside the lab
 )
 
-// Programs are what a lab needs of Kubernetes: the files in Options.Kubernetes.
+// Programs lists the binaries that Options.Kubernetes must contain.
 func Programs() []string {
 	return []string{
 		"etcd",
@@ -84,8 +84,7 @@ func List(dir string) ([]string, error) {
 	return names, nil
 }
 
-// alive reports whether a supervisor holds the lock of that state directory. A lab that is not ours to look at counts
-// as alive.
+// alive reports whether a supervisor holds the state directory's lock. An inaccessible lab counts as alive.
 func alive(dir string) bool {
 	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_RDWR, 0)
 	if err != nil {
@@ -95,7 +94,7 @@ func alive(dir string) bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil
 }
 
-// makeCgroups makes the directory for the lab's cgroups, and notes it in the state directory.
+// makeCgroups creates the directory for the lab's cgroups, and notes it in the state directory.
 func makeCgroups(dir string) (string, error) {
 	group, err := cgroup.Make("herald-lab-" + filepath.Base(dir))
 	if err != nil {
@@ -111,10 +110,10 @@ func cgroups(dir string) string {
 	return string(group)
 }
 
-// lockParent lets one start or end of a lab at a time change the directory of all labs, until the file is closed. The
-// lock is on the parent, because the directory itself comes and goes.
+// lockParent serializes changes to the directory of all labs, until the returned file is closed. It locks the parent,
+// because the directory itself may not exist.
 func lockParent(stateDir string) (*os.File, error) {
-	_ = os.MkdirAll(filepath.Dir(stateDir), 0o755) // Open says what is wrong
+	_ = os.MkdirAll(filepath.Dir(stateDir), 0o755) // Open reports any error
 	parent, err := os.Open(filepath.Dir(stateDir))
 	if err != nil {
 		return nil, fmt.Errorf("state directory: %w", err)
@@ -125,8 +124,8 @@ func lockParent(stateDir string) (*os.File, error) {
 	return parent, nil
 }
 
-// claim makes the state directory of a new lab and removes what dead labs have left. It returns the lab's lock, which
-// the supervisor inherits, so that there is no moment in which a living lab looks dead.
+// claim creates a new lab's state directory, and removes stale ones. It returns the lab's lock, which the supervisor
+// inherits, so that a running lab never appears stale.
 func claim(o Options) (dir string, lock *os.File, err error) {
 	all, err := lockParent(o.StateDir)
 	if err != nil {
@@ -140,7 +139,7 @@ func claim(o Options) (dir string, lock *os.File, err error) {
 	for _, e := range entries {
 		old := filepath.Join(o.StateDir, e.Name())
 		if e.IsDir() && !alive(old) {
-			// These may fail: a lab that is ending just now does the same.
+			// Ignore errors: this can race with a lab that is shutting down.
 			_ = cgroup.Remove(cgroups(old))
 			_ = os.RemoveAll(old)
 		}
@@ -148,7 +147,7 @@ func claim(o Options) (dir string, lock *os.File, err error) {
 	dir = filepath.Join(o.StateDir, o.Name)
 	if _, statErr := os.Stat(dir); statErr == nil {
 		err = errors.Join(err, fmt.Errorf(
-			"lab %q is running already: end it with 'lab down -n %s', or start another with 'lab up -n NAME'",
+			"lab %q is already running: end it with 'lab down -n %s', or start another with 'lab up -n NAME'",
 			o.Name, o.Name))
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	return l, nil
 }
 
-// Check says what keeps this host from starting such a lab.
+// Check returns an error if this host cannot start a lab with these options.
 func Check(o Options) error {
 	if err := o.prepare(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func Check(o Options) error {
 	return cgroup.Remove(group)
 }
 
-// prepare fills in the defaults, and checks the options, and that all is there that they need.
+// prepare applies defaults, validates the options, and checks their prerequisites.
 func (o *Options) prepare() error {
 	*o = o.WithDefaults()
 	if err := o.validate(); err != nil {
@@ -136,7 +136,7 @@ func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.Fi
 		_ = cmd.Process.Kill()
 		<-l.ended
 		err = errors.Join(err, cgroup.Remove(group))
-		if ctx.Err() != nil { // nobody is going to read the logs of what was not wanted any more
+		if ctx.Err() != nil { // the logs of a canceled start are of no use
 			err = errors.Join(err, os.RemoveAll(l.dir))
 		}
 		return err
@@ -218,7 +218,7 @@ func (o *Options) complete() error {
 	return o.checkFiles()
 }
 
-// checkFiles says what is missing, and how to get it.
+// checkFiles reports missing files, and how to build them.
 func (o *Options) checkFiles() error {
 	var errs []error
 	need := func(path, how string) {
@@ -289,8 +289,8 @@ func checkTools(o Options) error {
 		strings.Join(missing, ", "), strings.Join(slices.Sorted(maps.Keys(packages)), " "))
 }
 
-// buildProgram returns the lab program, built from this source tree unless this process is it already. Every other
-// program, a test say, cannot be re-executed as supervisor and node.
+// buildProgram builds the lab binary, unless this process is that binary, and returns its path. Other binaries, such as
+// tests, cannot be re-executed as the supervisor or a node.
 func buildProgram(ctx context.Context, root string) (string, error) {
 	program := filepath.Join(root, "bin", "lab")
 	if exe, err := os.Executable(); err == nil && exe == program {

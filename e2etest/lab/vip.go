@@ -12,7 +12,7 @@ import (
 	"net/netip"
 )
 
-// VIPNode is what "heraldctl vip status" says of a node.
+// VIPNode is a node in the output of "heraldctl vip status".
 type VIPNode struct {
 	Name   string
 	Addr   netip.Addr

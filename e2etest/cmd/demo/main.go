@@ -21,7 +21,7 @@ import (
 
 func main() {
 	keep := flag.Bool("keep", false, "leave the lab running at the end")
-	root := flag.String("root", "", "top of the source tree; default: found from the working directory")
+	root := flag.String("root", "", "repository root; default: found from the working directory")
 	vip := flag.Bool("vip", false, "show the address of the control plane instead")
 	flag.Parse()
 	os.Exit(run(*root, *keep, *vip))

@@ -24,12 +24,12 @@ kubelet, containerd and kube-proxy, with nodes, clients and routers as network n
 installed in it from its own Helm chart. It needs root, changes nothing outside, and leaves nothing behind.
 
   lab up                              start one, three nodes and a client, and keep it running
-  lab kubectl get nodes               ask it
-  lab exec client1 curl 192.168.2.128 be a client on the network
+  lab kubectl get nodes               query it
+  lab exec client1 curl 192.168.2.128 connect from a client
   lab node cut node1                  break something
-  lab down                            end it
+  lab down                            stop it
 
-Places for exec and shell: cp (the control plane), node1, node2, ..., client1, ..., gateway, lan (the switch), and
+Hosts for exec and shell: cp (the control plane), node1, node2, ..., client1, ..., gateway, lan (the switch), and
 routers by name.`
 
 // newCommand builds the command tree. Flags are variables of this call, not of the package.
@@ -56,7 +56,7 @@ func downCommand(name *string) *cobra.Command {
 	all := false
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "End a lab and everything in it",
+		Short: "Stop a lab and everything in it",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			names := []string{*name}
@@ -86,7 +86,7 @@ func downCommand(name *string) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "end every lab of this machine")
+	cmd.Flags().BoolVar(&all, "all", false, "stop all labs on this host")
 	return cmd
 }
 
@@ -155,7 +155,7 @@ func kubectlCommand(name *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return become(cmd.Context(), l, "cp", append([]string{"kubectl"}, args...))
+			return execInPlace(cmd.Context(), l, "cp", append([]string{"kubectl"}, args...))
 		},
 	}
 }
@@ -168,7 +168,7 @@ func startsWithLabName(args []string) bool {
 	return (args[0] == "--name" || args[0] == "-n") && beforeKubectl(args[0])
 }
 
-// beforeKubectl says whether the flag stood before the word kubectl on our command line.
+// beforeKubectl reports whether the flag precedes the word kubectl on the command line.
 func beforeKubectl(flag string) bool {
 	for _, arg := range os.Args[1:] {
 		if arg == "kubectl" {
@@ -198,7 +198,7 @@ func shellCommand(attach attachFunc) *cobra.Command {
 			if err := os.Setenv("PS1", fmt.Sprintf("[%s %s] \\w# ", l.Name(), where)); err != nil {
 				return err
 			}
-			return become(cmd.Context(), l, where, []string{"bash", "--norc"})
+			return execInPlace(cmd.Context(), l, where, []string{"bash", "--norc"})
 		},
 	}
 }
@@ -213,15 +213,15 @@ func execCommand(attach attachFunc) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return become(cmd.Context(), l, args[0], args[1:])
+			return execInPlace(cmd.Context(), l, args[0], args[1:])
 		},
 	}
 	cmd.Flags().SetInterspersed(false) // what follows PLACE is the command's
 	return cmd
 }
 
-// become replaces this process by the command, so that terminal, signals and exit code are the command's own.
-func become(ctx context.Context, l *lab.Lab, where string, argv []string) error {
+// execInPlace replaces this process with the command, which takes over the terminal, signals and exit code.
+func execInPlace(ctx context.Context, l *lab.Lab, where string, argv []string) error {
 	cmd, err := l.Command(ctx, where, argv...)
 	if err != nil {
 		return err

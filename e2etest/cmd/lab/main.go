@@ -5,7 +5,7 @@
 // Command lab runs a real Kubernetes cluster in network namespaces of this host, with Herald
 // installed in it. See 'lab help'.
 //
-// The same program is also everything inside a lab: its first argument then names the role.
+// The lab re-executes this binary for its internal processes, with the role as the first argument.
 package main
 
 import (

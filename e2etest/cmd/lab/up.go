@@ -35,7 +35,7 @@ log is shown.
   lab up --manifests other.yaml --image example/speaker=bin/other-speaker
   lab up --router tor1=bird:tor1.conf --router tor2=frr:tor2.conf
 
-Routers are further hosts on the LAN, with the addresses .200, .201, ... and a daemon that runs the given file:
+Routers are additional hosts on the LAN, with the addresses .200, .201, ... and a daemon that runs the given file:
 
   lab exec tor1 birdc -s /run/lab/routers/tor1/bird.ctl show protocols
   lab exec tor2 vtysh -N tor2 -c 'show bgp summary'
@@ -65,7 +65,7 @@ to a router (--link node1=tor1: interface tor1 on node1, interface node1 on tor1
 	f.BoolVar(&o.SecondSubnet, "second-subnet", false,
 		"give nodes and clients a second NIC, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
 	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false,
-		"leave out mesh_host, the interface that stands for that of a CNI")
+		"leave out mesh_host, which imitates a CNI's interface")
 	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables",
 		"kube-proxy's mode: nftables or iptables; ebpf replaces kube-proxy with an imitation of Cilium")
 	f.StringVar(&o.Families, "families", "ipv4", "address families: ipv4, ipv6 or dual")
@@ -87,7 +87,7 @@ to a router (--link node1=tor1: interface tor1 on node1, interface node1 on tor1
 	f.StringArrayVar(&o.Manifests, "manifests", nil, "apply this file or directory instead of the chart (repeatable)")
 	f.StringArrayVar(&lists.images, "image", nil,
 		"NAME=PATH: a program to pack into the image of that name, or a .tar file with images (repeatable)")
-	f.BoolVar(&foreground, "foreground", false, "stay, and end the lab with Ctrl-C")
+	f.BoolVar(&foreground, "foreground", false, "run in the foreground until Ctrl-C")
 	return cmd
 }
 
@@ -139,7 +139,7 @@ func up(cmd *cobra.Command, o lab.Options, foreground bool) error {
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "lab: Ctrl-C ends it")
 	waitErr := l.Wait(cmd.Context())
-	// The context is over after Ctrl-C, and ending the lab needs one that is not.
+	// Ctrl-C has canceled the context, but the teardown must still run.
 	if err := l.Down(context.WithoutCancel(cmd.Context())); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/echo"
 )
 
-// callInterval is the time between two datagrams of the role call.
+// callInterval is the interval between datagrams of the call role.
 const callInterval = 50 * time.Millisecond
 
 func main() {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package background runs programs that go on until they are killed.
+// Package background runs long-lived child processes.
 package background
 
 import (
@@ -36,7 +36,7 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	return p, nil
 }
 
-// Err returns nil while the program runs. Afterwards, the error has the end of its log.
+// Err returns nil while the process is running. After it exits, the error includes the tail of its log.
 func (p *Process) Err() error {
 	select {
 	case <-p.ended:
@@ -45,14 +45,14 @@ func (p *Process) Err() error {
 	}
 	const enough = 1000
 	output, _ := os.ReadFile(p.log)
-	return fmt.Errorf("%s has ended: %s; the end of its log:\n%s", p.cmd, p.cmd.ProcessState,
+	return fmt.Errorf("%s exited: %s; the tail of its log:\n%s", p.cmd, p.cmd.ProcessState,
 		output[max(0, len(output)-enough):])
 }
 
 // Signal sends a signal to the program.
 func (p *Process) Signal(signal os.Signal) error { return p.cmd.Process.Signal(signal) }
 
-// Kill returns when the program has ended. It is an error if it had ended before.
+// Kill kills the process and waits for it. It returns an error if the process had already exited.
 func (p *Process) Kill() error {
 	err := p.Err()
 	_ = p.cmd.Process.Kill() // it fails only if the program has ended

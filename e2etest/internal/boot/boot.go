@@ -2,9 +2,9 @@
 
 //go:build linux
 
-// Package boot is the first process of a host of the lab: of the lab itself and of each node. It is PID 1 of its PID
-// namespace, so everything in the host dies with it. It prepares the mounts, starts the one program that matters,
-// and reaps orphans, which Go programs that start children themselves cannot do without disturbing os/exec.
+// Package boot is the init process of the lab and of each node. It runs as PID 1 of a PID namespace, so all other
+// processes die with it. It sets up the mounts, starts one program, and reaps orphans, which that program could not do
+// without interfering with os/exec.
 package boot
 
 import (
@@ -22,22 +22,21 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
 )
 
-// Role is the hidden first argument that makes the lab program a Main.
+// Role is the hidden first argument that makes the lab binary run Main.
 const Role = "machine"
 
-// Self is the program of the process that starts it, also if somebody has built a newer one meanwhile.
+// Self refers to the running executable, even if the file has since been rebuilt.
 const Self = "/proc/self/exe"
 
 // CgroupDir is where the host sees the directory of Command's cgroup.
 const CgroupDir = "/run/cgroup"
 
-// LockFD is the descriptor of a lock that the host's program inherits, if the command's ExtraFiles say so.
+// LockFD is the lock file descriptor that the host's program inherits, if it is in the command's ExtraFiles.
 const LockFD = 3
 
-// Command prepares a host: self is the lab program, hostname the host's name, keep the directories below /run
-// that stay visible in it, program and args what runs in it. If group is not empty it is the directory of a cgroup: the
-// host may make others below it, and removes it in the end. The host inherits the network namespace of the thread that
-// starts the command.
+// Command returns the command that boots a host and runs program on it. self is the lab binary, and keep lists the
+// directories under /run that stay visible. group is an optional cgroup directory, in which the host may create
+// children, and which it removes on exit. The host inherits the network namespace of the thread that starts it.
 func Command(self, hostname string, keep []string, group, program string, args ...string) *exec.Cmd {
 	argv := []string{Role, hostname}
 	for _, dir := range keep {
@@ -83,7 +82,7 @@ func run(args []string) (int, error) {
 	if err := unix.Sethostname([]byte(hostname)); err != nil {
 		return 0, fmt.Errorf("host name: %w", err)
 	}
-	group, err := reach(group)
+	group, err := stablePath(group)
 	if err != nil {
 		return 0, fmt.Errorf("cgroup: %w", err)
 	}
@@ -97,11 +96,11 @@ func run(args []string) (int, error) {
 		return 0, fmt.Errorf("cgroup: %w", err)
 	}
 	code, err := supervise(args[1:])
-	return code, errors.Join(err, endAll(), cgroup.Remove(group))
+	return code, errors.Join(err, killAll(), cgroup.Remove(group))
 }
 
-// reach returns a path to a directory that stays valid when something is mounted above it.
-func reach(dir string) (string, error) {
+// stablePath returns a path to a directory that stays valid when something is mounted above it.
+func stablePath(dir string) (string, error) {
 	if dir == "" {
 		return "", nil
 	}
@@ -109,8 +108,8 @@ func reach(dir string) (string, error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", parent, filepath.Base(dir)), err
 }
 
-// endAll ends all other processes of the host. The kernel does that, too, but only after this one has ended.
-func endAll() error {
+// killAll kills the host's other processes. The kernel would do so only after this process has exited.
+func killAll() error {
 	if err := unix.Kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("end all processes: %w", err)
 	}
@@ -121,7 +120,7 @@ func endAll() error {
 	}
 }
 
-// mounts gives the host a /proc, a /sys and a /run of its own. Nothing that is mounted here reaches the host.
+// mounts sets up a private /proc, /sys and /run. These mounts do not propagate to the real host.
 func mounts(keep []string) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
@@ -170,7 +169,7 @@ func bind(source, target string) error {
 	return unix.Mount(source, target, "", unix.MS_BIND|unix.MS_REC, "")
 }
 
-// supervise runs the program, passes termination on to it, and reaps until it ends.
+// supervise runs the program, forwards termination signals to it, and reaps children until it exits.
 func supervise(argv []string) (int, error) {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, unix.SIGTERM, unix.SIGINT)
@@ -181,7 +180,7 @@ func supervise(argv []string) (int, error) {
 	pid := p.Pid
 	go func() {
 		for s := range signals {
-			// Not by p: the process is reaped below, behind its back.
+			// Bypass p, which does not know that the loop below reaps the process.
 			_ = unix.Kill(pid, s.(syscall.Signal))
 		}
 	}()
@@ -200,8 +199,8 @@ func supervise(argv []string) (int, error) {
 	}
 }
 
-// files are the program's first descriptors: ours, and if there is one, the lock file at 3 (see Command's caller),
-// which lives as long as any process that holds it. Only the program may: the host's other processes must not keep it.
+// files returns the descriptors that the program inherits: the standard ones and, if present, the lock file. The lock
+// is held for as long as any process has it open, so no other process may inherit it.
 func files() []*os.File {
 	list := []*os.File{os.Stdin, os.Stdout, os.Stderr}
 	if _, err := unix.FcntlInt(LockFD, unix.F_GETFD, 0); err == nil {

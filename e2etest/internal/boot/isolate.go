@@ -16,8 +16,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
 )
 
-// Isolate runs a command in namespaces and a cgroup of its own. All that it starts ends with it, and with this process.
-// This program must call Main when its first argument is Role.
+// Isolate runs a command in new namespaces and a new cgroup. Its descendants are killed when it or this process exits.
+// The calling program must call Main when its first argument is Role.
 func Isolate(ctx context.Context, args []string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -29,7 +29,7 @@ func Isolate(ctx context.Context, args []string) error {
 	}
 	cmd := Command(self, "isolated", nil, group, args[0], args[1:]...)
 	cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWNET
-	// If this process is killed, the kernel tells the host to end. It means the thread, so the thread must stay.
+	// The parent-death signal fires when the parent thread exits, so keep this thread alive.
 	runtime.LockOSThread()
 	cmd.SysProcAttr.Pdeathsig = unix.SIGTERM
 	cmd.Stdin = os.Stdin

@@ -26,7 +26,7 @@ func Args(dir string) []string {
 	}
 }
 
-// Page is an open page. Its methods may not be called at the same time.
+// Page is an open page. It is not safe for concurrent use.
 type Page struct {
 	cmd     *exec.Cmd
 	to      *os.File
@@ -35,8 +35,8 @@ type Page struct {
 	session string
 	lastID  int // of the last command
 
-	complaints []string
-	closed     sync.Once
+	consoleErrors []string
+	closed        sync.Once
 }
 
 // message is a command, its answer, or an event.
@@ -51,7 +51,7 @@ type message struct {
 	} `json:"error,omitempty"`
 }
 
-// Open starts the browser, a command with Args that has not been started, and opens a page.
+// Open starts the browser, which must be an unstarted command built from Args, and opens a page.
 func Open(cmd *exec.Cmd, url string) (*Page, error) {
 	in, to, err := os.Pipe()
 	if err != nil {
@@ -153,12 +153,12 @@ func (p *Page) Do(method string, params, into any) error {
 func (p *Page) recordError(method string, data []byte) {
 	loggedError := method == "Log.entryAdded" && strings.Contains(string(data), `"level":"error"`)
 	if method == "Runtime.exceptionThrown" || loggedError {
-		p.complaints = append(p.complaints, string(data[:len(data)-1]))
+		p.consoleErrors = append(p.consoleErrors, string(data[:len(data)-1]))
 	}
 }
 
-// Complaints are the errors that a user would see in the browser's console.
-func (p *Page) Complaints() []string { return p.complaints }
+// ConsoleErrors returns the errors in the browser's console.
+func (p *Page) ConsoleErrors() []string { return p.consoleErrors }
 
 // Eval runs JavaScript in the page, and returns its value as text.
 func (p *Page) Eval(script string) (string, error) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package burst creates many Services at once, and looks at the addresses they get.
+// Package burst creates Services in bulk, and tracks the IPs that they are assigned.
 package burst
 
 import (
@@ -33,7 +33,7 @@ func LoadBalancer(name, selector string) *corev1.Service {
 	return s
 }
 
-// nodePorts is what the default range of node ports, 30000 to 32767, is enough for.
+// nodePorts is the number of Services that fit in the default node port range, 30000 to 32767.
 const nodePorts = 2000
 
 // Create creates Services of type LoadBalancer named PREFIX-0000 and so on. It does not wait for their addresses. See
@@ -53,7 +53,7 @@ func Each(ctx context.Context, n int, do func(context.Context, int) error) error
 	return g.Wait()
 }
 
-// Service is a Service of type LoadBalancer and what it got.
+// Service is a LoadBalancer Service and its assigned IPs.
 type Service struct {
 	Namespace, Name string
 	IPs             []string

@@ -53,7 +53,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestRunWantsDistinctAddresses(t *testing.T) {
+func TestRunRejectsDuplicateIPs(t *testing.T) {
 	t.Parallel()
 	_, err := Plan{
 		N:         2,

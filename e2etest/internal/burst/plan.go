@@ -37,7 +37,7 @@ type Created struct {
 // Run creates the Services, and returns them in the order of their names when each has an address of its own.
 func (p Plan) Run(ctx context.Context, kube kubernetes.Interface) ([]Created, error) {
 	services := kube.CoreV1().Services(p.Namespace)
-	// The watch begins here. It need not go through the Services that are there already.
+	// Start the watch here, to skip the existing Services.
 	list, err := services.List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
 		return nil, fmt.Errorf("list Services: %w", err)

@@ -2,9 +2,8 @@
 
 //go:build linux
 
-// Package cgroup makes and removes the cgroups of a lab's nodes. All of them are below one directory, which is below
-// the cgroup of whoever starts the lab. There they have no controllers: nothing is limited, and nothing of the host's
-// own cgroups changes.
+// Package cgroup creates and removes the cgroups of a lab's nodes. They share one directory under the caller's cgroup,
+// and have no controllers, so they impose no limits and do not affect the host's cgroups.
 package cgroup
 
 import (
@@ -19,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Make makes a cgroup with a new name below the one of this process, and returns its directory.
+// Make creates a cgroup with a new name below the one of this process, and returns its directory.
 func Make(prefix string) (string, error) {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -40,8 +39,7 @@ func Make(prefix string) (string, error) {
 	return dir, nil
 }
 
-// directory finds the process's own cgroup of version 2. The arguments are the texts of /proc/self/mountinfo and
-// /proc/self/cgroup.
+// directory returns this process's cgroup v2 directory, given /proc/self/mountinfo and /proc/self/cgroup.
 func directory(mountinfo, cgroups string) (string, error) {
 	own := ""
 	found := false
@@ -52,7 +50,7 @@ func directory(mountinfo, cgroups string) (string, error) {
 		}
 	}
 	if !found {
-		return "", errors.New("this kernel has no cgroups of version 2, which the kubelet needs")
+		return "", errors.New("this kernel lacks cgroup v2, which the kubelet needs")
 	}
 	for line := range strings.Lines(mountinfo) {
 		// ID PARENT MAJOR:MINOR ROOT MOUNTPOINT OPTIONS ... - TYPE SOURCE ...
@@ -65,11 +63,10 @@ func directory(mountinfo, cgroups string) (string, error) {
 			return filepath.Join(f[4], rel), nil
 		}
 	}
-	return "", errors.New("the cgroups of version 2 are not mounted: mount -t cgroup2 none /sys/fs/cgroup")
+	return "", errors.New("cgroup v2 is not mounted: mount -t cgroup2 none /sys/fs/cgroup")
 }
 
-// Remove removes a cgroup and those below it. Their processes must have ended, or be about to: it waits for a second.
-// It is no error if there is none.
+// Remove recursively removes a cgroup, if it exists. It waits up to a second for its processes to exit.
 func Remove(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

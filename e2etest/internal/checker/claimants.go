@@ -37,8 +37,7 @@ func (w *Watcher) Claimants() (string, error) {
 	return Claimants(claims, w.cfg.Name), err
 }
 
-// Owners returns the hosts that have answered for an address, in the order in which they began. So it has one more than
-// there were moves.
+// Owners returns the successive owners of an address. Each move adds one entry.
 func Owners(claims []Claim, addr netip.Addr, deadInterval time.Duration) []frames.MAC {
 	var owners []frames.MAC
 	for _, p := range periods(group(claims)[addr], deadInterval) {

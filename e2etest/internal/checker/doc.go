@@ -2,11 +2,10 @@
 
 //go:build linux
 
-// Package checker notices when two hosts answer for one address.
+// Package checker detects split brain: two hosts that answer ARP or NDP for the same address.
 //
-// A change of owner is normal: A answers, then B does. It is wrong when the older owner still answers after the newer
-// one has begun (A..B..A): clients then send packets to a host that no longer expects them, or send half of them here
-// and half there. The time for which that lasts is the overlap.
+// A change of owner is normal: A answers, then B does. If A still answers after B has started (A..B..A), clients send
+// some or all of their traffic to the wrong host. That interval is called an overlap.
 //
 //	A  ######################                     ######         A again, a left-over: overlap from B's start to here
 //	B                    ########################################

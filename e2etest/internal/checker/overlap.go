@@ -34,7 +34,7 @@ type Overlap struct {
 // Duration returns how long it lasted.
 func (o Overlap) Duration() time.Duration { return o.To.Sub(o.From) }
 
-// period is a time in which one host answered without a pause.
+// period is an interval in which one host answered continuously.
 type period struct {
 	mac         frames.MAC
 	first, last time.Time
@@ -121,9 +121,8 @@ func group(claims []Claim) map[netip.Addr][]Claim {
 
 // periods returns the periods of one address, sorted by their beginning. The claims are sorted by time.
 //
-// A host that announces the address anew, after another one has answered and it has not, had stopped too: an address
-// may go away and come back faster than deadInterval. The proof is a request that only another one answered, or a third
-// of deadInterval, which is two requests.
+// A VIP can move away and back within deadInterval. So a new announcement also starts a new period if the host has
+// missed a request that another host answered, or was silent for a third of deadInterval (two requests).
 func periods(claims []Claim, deadInterval time.Duration) []period {
 	var ps []period
 	current := map[frames.MAC]int{}

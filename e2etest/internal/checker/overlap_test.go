@@ -95,7 +95,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestFindKeepsAddressesApart(t *testing.T) {
+func TestFindPerAddress(t *testing.T) {
 	t.Parallel()
 	claims := history(t, "A 0-5000, B 0-5000")
 	for i := range claims {
@@ -111,7 +111,7 @@ func TestFindKeepsAddressesApart(t *testing.T) {
 func TestLongest(t *testing.T) {
 	t.Parallel()
 	if _, ok := Longest(nil); ok {
-		t.Error("no overlap has no longest")
+		t.Error("found a longest overlap in an empty list")
 	}
 	o, ok := Longest(Find(history(t, "A 0-5000, B 1000-5050, C 2000-5100"), deadInterval))
 	if !ok || o.Duration() != 4*time.Second {

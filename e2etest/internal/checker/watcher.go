@@ -25,7 +25,7 @@ const (
 	tick          = 25 * time.Millisecond
 	probesPerTick = 4
 	probeInterval = 100 * time.Millisecond
-	// maxProbed is how many VIPs are probed. Of further ones, only the answers to other hosts are seen.
+	// maxProbed limits the number of probed VIPs. Additional VIPs are only observed passively.
 	maxProbed = probesPerTick * int(probeInterval/tick)
 	// deadInterval is the time without a claim after which a host counts as having given a VIP up.
 	deadInterval = 6 * probeInterval
@@ -33,11 +33,11 @@ const (
 	maxClaims = 500_000
 )
 
-// Config says what to watch.
+// Config specifies what to watch.
 type Config struct {
 	// Interface is the bridge, in the network namespace of the thread that calls Listen.
 	Interface string
-	// Watch says for which addresses there must be one owner; for all others nothing is kept.
+	// Watch selects the addresses that must have a single owner. All others are ignored.
 	Watch func(netip.Addr) bool
 	// SourceIP is the sender of the ARP requests: an unused IPv4 address of the subnet.
 	SourceIP netip.Addr
@@ -60,7 +60,7 @@ type Watcher struct {
 	known  map[netip.Addr]bool
 }
 
-// Listen opens the socket. Frames are kept by Run, which must be called.
+// Listen opens the socket. Call Run to start recording frames.
 func Listen(cfg Config) (*Watcher, error) {
 	sock, err := frames.Open(cfg.Interface, true)
 	if err != nil {
@@ -72,7 +72,7 @@ func Listen(cfg Config) (*Watcher, error) {
 	return &Watcher{cfg: cfg, sock: sock, start: time.Now(), known: map[netip.Addr]bool{}}, nil
 }
 
-// Run listens and probes until ctx ends.
+// Run listens and probes until ctx is done.
 func (w *Watcher) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.probe(ctx) })
@@ -139,7 +139,7 @@ func (w *Watcher) send(addr netip.Addr) {
 	_ = w.sock.Solicit(from, addr)
 }
 
-// Overlaps returns all overlaps seen so far, and an error if not everything could be kept.
+// Overlaps returns the overlaps so far, and an error if any claims were dropped.
 func (w *Watcher) Overlaps() ([]Overlap, error) {
 	claims, err := w.snapshot()
 	return Find(claims, deadInterval), err

@@ -55,8 +55,8 @@ func ip(t *testing.T, commands string) {
 	}
 }
 
-// Two NICs of one kernel stand for two hosts: both are plugged into the bridge, and the kernel answers on both
-// for an address it has, each time with the MAC of that NIC.
+// Two NICs of one kernel stand in for two hosts: both are plugged into the bridge, and the kernel answers on both for
+// an address it has, each time with the MAC of that NIC.
 func TestWatcherNoticesTwoOwners(t *testing.T) {
 	t.Parallel()
 	inNamespace(t, func() {
@@ -120,7 +120,7 @@ func eventually(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-func TestRecordKeepsABound(t *testing.T) {
+func TestRecordIsBounded(t *testing.T) {
 	t.Parallel()
 	w := &Watcher{known: map[netip.Addr]bool{}}
 	for range maxClaims + 1 {

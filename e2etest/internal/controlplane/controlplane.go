@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package controlplane has the credentials and the flags of etcd and kube-apiserver for a cluster of the tests.
+// Package controlplane provides the credentials and flags for a test cluster's etcd and kube-apiserver.
 package controlplane
 
 import (
@@ -27,7 +27,7 @@ type User struct {
 // Credentials are the keys of a control plane, written to files.
 type Credentials struct {
 	Authority *pki.Authority
-	// Tokens has the bearer token of each user, by the name of who uses it.
+	// Tokens maps client names to bearer tokens.
 	Tokens map[string]string
 
 	dir string
@@ -39,8 +39,8 @@ func (c *Credentials) File(name string) string { return filepath.Join(c.dir, nam
 // Kubeconfig returns the path of a user's kubeconfig.
 func (c *Credentials) Kubeconfig(name string) string { return c.File(name + ".kubeconfig") }
 
-// NewCredentials writes keys, tokens and kubeconfigs into dir. server is the HOST:PORT of the API server in these, and
-// ips are those of its certificate. The keys of users are the names of who uses them.
+// NewCredentials writes keys, tokens and kubeconfigs to dir. server is the API server's HOST:PORT, and ips are the SANs
+// of its certificate. users is keyed by client name.
 func NewCredentials(dir, server string, ips []netip.Addr, users map[string]User) (*Credentials, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("credentials: %w", err)
@@ -121,7 +121,7 @@ func (c *Credentials) APIServerFlags(dir string, ip netip.Addr, services string)
 		"--service-account-signing-key-file=" + c.File("service-account.key"),
 		"--service-cluster-ip-range=" + services,
 		"--kubelet-certificate-authority=" + c.File("ca.crt"), "--kubelet-preferred-address-types=InternalIP",
-		// Work in the background that no test needs.
+		// Disable background work that no test needs.
 		"--profiling=false", "--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0",
 	}
 }

@@ -20,7 +20,7 @@ import (
 func (d *demo) controlPlane(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*waitLimit)
 	defer cancel()
-	d.step("Ask a node who serves the VIP. That needs no API server")
+	d.step("Look up the VIP's owner, without using the API server")
 	var owner lab.VIPNode
 	var others []lab.VIPNode
 	err := poll(ctx, func(ctx context.Context) (err error) {
@@ -34,7 +34,7 @@ func (d *demo) controlPlane(ctx context.Context) error {
 		return err
 	}
 
-	d.step("Cut the power of " + owner.Name + ", while a client watches an object through the VIP")
+	d.step("Power off " + owner.Name + ", while a client watches an object through the VIP")
 	config, err := d.lab.RESTConfig()
 	if err != nil {
 		return err
@@ -65,12 +65,12 @@ func (d *demo) controlPlane(ctx context.Context) error {
 		return err
 	}
 	d.highlight(fmt.Sprintf("the open watch delivers the next event after %d ms. "+
-		"etcd may have to elect first; without Herald, client-go waits 30 to 45 s", event.Sub(begun).Milliseconds()))
+		"etcd may have to elect a leader; without Herald, client-go waits 30 to 45 s", event.Sub(begun).Milliseconds()))
 	if err := d.lab.Act(ctx, lab.Kill, owner.Name); err != nil {
 		return err
 	}
 
-	d.step("See who serves now")
+	d.step("Check the new owner")
 	return poll(ctx, func(ctx context.Context) error {
 		out, err := d.lab.Exec(ctx, others[0].Name, "heraldctl", "vip", "status") // its exit code reports the dead node
 		if !strings.Contains(string(out), "unreachable") {

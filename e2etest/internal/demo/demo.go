@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package demo shows Herald at work in a lab, from nothing to a cut cable, and says what it does as it does it.
+// Package demo runs a narrated demonstration of Herald in a lab, from installation to failover.
 package demo
 
 import (
@@ -26,11 +26,11 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// Options say how to run the demo.
+// Options configure how to run the demo.
 type Options struct {
 	// Out receives the narration.
 	Out io.Writer
-	// Root is the top of the source tree.
+	// Root is the repository root.
 	Root string
 	// Keep leaves the lab running at the end.
 	Keep bool
@@ -53,13 +53,13 @@ const (
 // vip is the first address of the sample pool.
 func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 
-// Run plays the demo. The lab is gone when it returns, however it ends, unless Keep asks otherwise.
+// Run runs the demo. It always tears down the lab, unless Keep is set.
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{narrator: newNarrator(o.Out), opts: o}
-	title := "Herald: a cluster without a cloud, a Service with a LoadBalancer IP, and a cable that is cut"
+	title := "Herald: a LoadBalancer Service on bare metal, from installation to failover"
 	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.pause, d.cut, d.after}
 	if o.VIP {
-		title = "Herald: one VIP for three API servers, and a node that loses its power"
+		title = "Herald: one VIP for three API servers, and a node that loses power"
 		steps = []func(context.Context) error{d.controlPlane}
 	}
 	d.title(title)
@@ -135,7 +135,7 @@ func (d *demo) apply(ctx context.Context) error {
 }
 
 func (d *demo) inspect(ctx context.Context) error {
-	d.step("Look at it with kubectl")
+	d.step("Inspect it with kubectl")
 	if err := d.kubectl(ctx, "get", "ipaddresspools,l2advertisements,servicel2statuses", "-n", namespace); err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (d *demo) inspect(ctx context.Context) error {
 }
 
 func (d *demo) reach(ctx context.Context) error {
-	d.step("Reach both Pods from the client, a host outside the cluster that knows nothing but its LAN")
+	d.step("Reach both Pods from a client on the LAN, outside the cluster")
 	seen := map[string]int{}
 	err := poll(ctx, func(ctx context.Context) error {
 		out, err := d.lab.Exec(ctx, client, "curl", "-sS", "-f", "--max-time", "2", "http://"+vip().String()+"/")
@@ -263,7 +263,7 @@ func (d *demo) cut(ctx context.Context) error {
 }
 
 func (d *demo) after(ctx context.Context) error {
-	d.step("See who answers now")
+	d.step("Check the new owner")
 	if err := d.findOwner(ctx, d.owner); err != nil {
 		return err
 	}
@@ -282,10 +282,10 @@ func (d *demo) finish(ctx context.Context) error {
 	defer cancel()
 	if d.opts.Keep {
 		d.step("Leave the lab running: bin/lab --name " + keptName + " shell, " +
-			"and bin/lab --name " + keptName + " down to end it")
+			"and bin/lab --name " + keptName + " down to stop it")
 		return d.lab.Detach()
 	}
-	d.step("Clean up: end the lab, which leaves nothing behind")
+	d.step("Tear down the lab")
 	err := d.lab.Down(ctx)
 	d.end()
 	return err
@@ -298,8 +298,8 @@ func (d *demo) findOwner(ctx context.Context, old string) error {
 		if err != nil {
 			return err
 		}
-		// The report of a dead node stays until the leader of the controllers removes it. The leader may have died with
-		// the node.
+		// A dead node's status remains until the leading controller removes it, and the leader may have died with the
+		// node.
 		owners = slices.DeleteFunc(owners, func(node string) bool { return node == old })
 		if len(owners) != 1 {
 			return fmt.Errorf("%s is announced by %q", vip(), owners)

@@ -30,7 +30,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// Role is the hidden first argument that makes the lab program a Main. It is also the name of the process.
+// Role is the hidden first argument that makes the lab binary run Main. It is also the name of the process.
 const Role = "ebpf-agent"
 
 // Main runs the agent. Its arguments are the name of the node and a kubeconfig.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package echo is the server that stands for every image the lab does not know. It answers each request, over HTTP or
-// UDP, with who it is and who asked, one key=value per line:
+// Package echo implements the server that stands in for any image unknown to the lab. It responds to HTTP and UDP
+// requests with its own identity and the client's, one key=value per line:
 //
 //	pod=test-pod-x7k2p
 //	namespace=default
@@ -9,7 +9,7 @@
 //	client=192.168.2.101
 //	port=80
 //
-// It reads all that is sent to it. With ?bytes=N, so many zeros follow the answer.
+// It reads the whole request. With ?bytes=N, it appends N zero bytes to the response.
 package echo
 
 import (
@@ -28,7 +28,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Serve serves until ctx ends: HTTP on port 80, as nearly all images do, and the other ports that its Pod declares.
+// Serve serves until ctx is done: HTTP on port 80, as nearly all images do, and the other ports that its Pod declares.
 func Serve(ctx context.Context) error {
 	name := os.Getenv("HOSTNAME")
 	self := sync.OnceValue(func() pod {
@@ -80,7 +80,7 @@ func Handler(who func() string, port string) http.Handler {
 
 func serveHTTP(ctx context.Context, who func() string, port string) error {
 	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: Handler(who, port)}
-	// No keep-alive: a connection on which nobody asks is to be idle, as those of many servers are.
+	// Disable TCP keep-alives, so that an idle connection carries no packets.
 	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", ":"+port)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func serveHTTP(ctx context.Context, who func() string, port string) error {
 	go func() {
 		defer close(done)
 		<-ctx.Done()
-		// Requests that have begun are answered; ctx is over, so the time for that needs its own.
+		// Let in-flight requests finish. ctx is already done, so this needs a new deadline.
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
 		_ = server.Shutdown(last)

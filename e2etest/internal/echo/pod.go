@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// pod is what the server reads of its Pod. The types of Kubernetes would make the program ten times as large.
+// pod holds the Pod fields that the server needs. The Kubernetes types would make the binary ten times as large.
 type pod struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
@@ -28,8 +28,8 @@ type pod struct {
 	}
 }
 
-// findPod asks the kubelet for the Pod of this process. In the lab, a kubelet answers everybody, and has the first
-// address of the network of its Pods.
+// findPod looks up this process's Pod. The lab's kubelets allow anonymous requests, and are reachable at the first
+// address of their Pod CIDR.
 func findPod(ctx context.Context, name string) (pod, error) {
 	route, err := net.Dial("udp", net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), "443")) // this sends nothing
 	if err != nil {

@@ -42,15 +42,15 @@ const (
 
 func broadcast() MAC { return MAC{0xff, 0xff, 0xff, 0xff, 0xff, 0xff} }
 
-// Answer is a frame that says at which MAC an address is.
+// Answer is a frame that maps an IP to a MAC address.
 type Answer struct {
 	Addr netip.Addr
 	MAC  MAC
-	// Announcement means that nobody asked: a gratuitous ARP packet or an unsolicited neighbour advertisement.
+	// Announcement marks a gratuitous ARP packet or an unsolicited neighbor advertisement.
 	Announcement bool
 }
 
-// Decode returns what the frame says about an address, and false for every other frame.
+// Decode parses an Answer. It returns false for any other frame.
 func Decode(frame []byte) (Answer, bool) {
 	if len(frame) < ethLen {
 		return Answer{}, false
@@ -106,8 +106,8 @@ func decodeAdvertisement(from MAC, p []byte) (Answer, bool) {
 	return a, true
 }
 
-// Request returns the frame with which a host asks who has an address: an ARP request, or a neighbour solicitation.
-// from and fromMAC are the asker's own. The asker must use an address of the target's family.
+// Request returns an ARP request or a neighbor solicitation. from and fromMAC are the sender's addresses, and from must
+// be in the target's family.
 func Request(fromMAC MAC, from, target netip.Addr) []byte {
 	if target.Is4() {
 		return arpFrame(fromMAC, from, target)

@@ -151,7 +151,7 @@ func (s *Socket) receive() ([]byte, time.Time, error) {
 	}
 }
 
-// Listen passes each result of Next to handle until ctx ends. Then it closes the socket.
+// Listen passes each result of Next to handle until ctx is done. Then it closes the socket.
 func (s *Socket) Listen(ctx context.Context, handle func(Answer, time.Time)) error {
 	context.AfterFunc(ctx, s.Close)
 	for {

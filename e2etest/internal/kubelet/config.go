@@ -44,16 +44,15 @@ func writeFiles(cfg Config) error {
 	return errors.Join(append(errs, os.WriteFile(runtime, fmt.Appendf(nil, crun, cfg.Containerd), 0o700))...)
 }
 
-// crun starts a container in a fraction of the time of runc. It gets no cgroup of its own: that needs a limit that not
-// everybody may raise.
+// crun starts containers much faster than runc. They get no cgroups, because that requires raising a resource limit,
+// which some hosts forbid.
 const crun = `#!/bin/sh
 LD_LIBRARY_PATH=$(echo '%[1]s'/usr/lib/*-linux-*) exec '%[1]s/usr/bin/crun' --cgroup-manager=disabled "$@"
 `
 
 // containerd returns the configuration of containerd 1.6, whose programs are below dir.
 //
-// The cgroups of the lab have no controllers. With disable_cgroup containerd sets no limits. Nor may everybody lower an
-// OOM score.
+// The lab's cgroups have no controllers, so disable_cgroup turns off limits. Some hosts forbid lowering OOM scores.
 func containerd(dir string) string {
 	const cri = `plugins."io.containerd.grpc.v1.cri"`
 	return fmt.Sprintf(`version = 2
@@ -77,7 +76,7 @@ func containerd(dir string) string {
 `, cri, dir, plugins, registries, runtime)
 }
 
-// networkConfig gives each Pod a cable to its node. The nodes have routes to each other's Pods.
+// networkConfig connects each Pod to its node with a veth pair. The nodes route to each other's Pods.
 func networkConfig(pods []netip.Prefix) ([]byte, error) {
 	type object = map[string]any
 	var ranges [][]object
@@ -112,7 +111,7 @@ func configuration(cfg Config) ([]byte, error) {
 		// Only the conformance tests run this server. Without an address, the kubelet writes an event for each Pod
 		// every minute.
 		"clusterDNS": []string{"10.96.0.10"}, "clusterDomain": "cluster.local",
-		// Whoever reaches the port is in the lab.
+		// The port is only reachable from inside the lab.
 		"authentication": map[string]any{
 			"anonymous": map[string]any{"enabled": true},
 			"webhook":   map[string]any{"enabled": false},
@@ -120,7 +119,7 @@ func configuration(cfg Config) ([]byte, error) {
 		"authorization": map[string]any{"mode": "AlwaysAllow"},
 		// The cgroups have no controllers.
 		"cgroupDriver": "cgroupfs", "cgroupsPerQOS": false, "enforceNodeAllocatable": []string{},
-		// The host belongs to others, too: do not judge its memory and disks, and do not change its kernel.
+		// The host is shared: ignore its memory and disk pressure, and leave its kernel settings alone.
 		"failSwapOn": false, "protectKernelDefaults": true, "oomScoreAdj": 0, "makeIPTablesUtilChains": false,
 		"imageGCHighThresholdPercent": 100, "imageGCLowThresholdPercent": 99,
 		"evictionHard": map[string]string{

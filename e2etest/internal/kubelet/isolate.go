@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 )
 
-// kernelSettings are what the kubelet sets for the whole host unless it reads that they are so.
+// kernelSettings are the host-wide sysctls that the kubelet writes unless they already have these values.
 func kernelSettings() map[string]string {
 	return map[string]string{
 		"vm/overcommit_memory": "1", "vm/panic_on_oom": "0", "kernel/panic": "10", "kernel/panic_on_oops": "1",
@@ -23,8 +23,8 @@ func kernelSettings() map[string]string {
 	}
 }
 
-// isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the
-// lab's state directory, its own cgroups, and the kernel parameters of its own network.
+// isolate restricts the node's write access to its in-memory /run and /var, the lab's state directory, its own cgroups,
+// and its network sysctls.
 func isolate(c *Config) error {
 	state := c.StateDir
 	if err := unix.Mount(state, state, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
@@ -59,7 +59,7 @@ func isolate(c *Config) error {
 	return hideKernelSettings()
 }
 
-// mountDisk puts what kubeadm writes into a directory, if there is one. The node gets an /etc of its own for that.
+// mountDisk persists kubeadm's files in a directory, if one is configured. This requires a private /etc.
 func mountDisk(disk string) error {
 	if disk == "" {
 		return nil
@@ -84,8 +84,7 @@ func mountVolumes(disk string) error {
 		unix.Mount("", root, "", unix.MS_SHARED, ""), unix.Mount(disk, volumes, "", unix.MS_BIND, ""))
 }
 
-// hideKernelSettings makes all parameters but those of the network read-only, and shows the kubelet what it wants to
-// see.
+// hideKernelSettings makes all non-network sysctls read-only, and fakes the values that the kubelet expects.
 func hideKernelSettings() error {
 	const dir = "/proc/sys"
 	entries, err := os.ReadDir(dir)
@@ -119,7 +118,7 @@ func hideKernelSettings() error {
 	return nil
 }
 
-// readOnly changes a mount, here only.
+// readOnly makes a mount read-only in this mount namespace.
 func readOnly(path string) error {
 	if err := unix.Mount("", path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""); err != nil {
 		return fmt.Errorf("make %s read-only: %w", path, err)

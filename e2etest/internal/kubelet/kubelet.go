@@ -2,9 +2,9 @@
 
 //go:build linux
 
-// Package kubelet runs a node of the lab as real nodes are: with containerd, the kubelet and kube-proxy.
+// Package kubelet runs a lab node: containerd, the kubelet and kube-proxy.
 //
-// These programs expect a host of their own. Here they get one that they cannot leave: see isolate.
+// These daemons expect a dedicated host, so they run in a sandbox. See isolate.
 package kubelet
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// Role is the hidden first argument that makes the lab program a Main.
+// Role is the hidden first argument that makes the lab binary run Main.
 const Role = "kubelet"
 
 // run is the directory for the files of this package, and socket containerd's.
@@ -34,7 +34,7 @@ const (
 // Started is a file that exists in a node when the node has all its mounts.
 const Started = kubeconfig
 
-// Main runs a node; the one argument is the file of its Config.
+// Main runs a node; the only argument is the file of its Config.
 func Main(ctx context.Context, args []string) int {
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	if err := start(ctx, log, args); err != nil {
@@ -84,7 +84,7 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	return group.Wait()
 }
 
-// await waits for a file. The kubelet ends if containerd does not listen yet.
+// await waits for a file to exist. The kubelet exits if containerd is not listening yet.
 func await(ctx context.Context, path string) error {
 	for {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -25,7 +25,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// Config is what a node has to know.
+// Config configures a node.
 type Config struct {
 	Node      string
 	IPs       []netip.Addr
@@ -36,7 +36,7 @@ type Config struct {
 	Token     string
 	// ServingCert and ServingKey are for the kubelet port, where the API server fetches logs.
 	ServingCert, ServingKey []byte
-	// Root is the top of the source tree.
+	// Root is the repository root.
 	Root string
 	// Programs is the directory with the kubelet and kube-proxy.
 	Programs    string
@@ -57,7 +57,7 @@ type Config struct {
 	Volumes string
 }
 
-// readConfig reads the one argument of the role.
+// readConfig reads the only argument of the role.
 func readConfig(args []string) (Config, error) {
 	var c Config
 	if len(args) != 1 {
@@ -73,7 +73,7 @@ func readConfig(args []string) (Config, error) {
 	return c, nil
 }
 
-// writeKubeconfig writes the access of the user with that token.
+// writeKubeconfig writes a kubeconfig that authenticates with a token.
 func (c Config) writeKubeconfig(path, token string) error {
 	config := clientcmdapi.NewConfig()
 	config.Clusters["lab"] = &clientcmdapi.Cluster{Server: c.APIServer, CertificateAuthorityData: c.CA}
@@ -110,7 +110,7 @@ func (c Config) runProxy(ctx context.Context, log *slog.Logger, dir string) erro
 	return c.keepRunning(ctx, log, "kube-proxy", argv...)
 }
 
-// keepRunning runs a program, and starts it again a second after it has ended. Its output goes to NAME-NODE.log.
+// keepRunning runs a program, and restarts it a second after it exits. Its output goes to NAME-NODE.log.
 func (c Config) keepRunning(ctx context.Context, log *slog.Logger, name string, argv ...string) error {
 	output, err := os.OpenFile(filepath.Join(c.LogDir, name+"-"+c.Node+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND,
 		0o644)

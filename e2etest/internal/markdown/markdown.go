@@ -15,7 +15,7 @@ import (
 
 // Page is a Markdown file.
 type Page struct {
-	// Path is relative to the top of the source tree.
+	// Path is relative to the repository root.
 	Path   string
 	Text   string
 	Blocks []Block
@@ -61,7 +61,7 @@ func (b Block) HereDocuments() []Block {
 	return found
 }
 
-// ReadAll reads README.md and all pages below docs, charts and examples. root is the top of the source tree.
+// ReadAll reads README.md and all pages below docs, charts and examples. root is the repository root.
 func ReadAll(root string) ([]Page, error) {
 	var pages []Page
 	visit := func(path string, _ fs.DirEntry, err error) error {
@@ -120,7 +120,7 @@ func Parse(path, text string) (Page, error) {
 		}
 	}
 	if fence != "" {
-		return page, fmt.Errorf("%s: the code block has no end", open)
+		return page, fmt.Errorf("%s: unterminated code block", open)
 	}
 	return page, nil
 }

@@ -26,10 +26,10 @@ func in(path string, fn func(*netlink.Handle) error) error {
 	})
 }
 
-// Up sets an interface up.
+// Up brings an interface up.
 func Up(path, link string) error { return setUp(path, link, true) }
 
-// Down sets an interface down. The other end of a veth pair loses its carrier.
+// Down brings an interface down. Its veth peer loses carrier.
 func Down(path, link string) error { return setUp(path, link, false) }
 
 func setUp(path, name string, up bool) error {
@@ -49,7 +49,7 @@ func setUp(path, name string, up bool) error {
 	})
 }
 
-// Bridge makes a switch that forwards at once and to everybody: no spanning tree, no multicast snooping.
+// Bridge creates a bridge without STP or multicast snooping.
 func Bridge(path, name string) error {
 	return in(path, func(h *netlink.Handle) error {
 		snooping := false
@@ -68,7 +68,7 @@ type Cable struct {
 	FarMAC            net.HardwareAddr
 }
 
-// Connect makes the pair. Both ends are still down.
+// Connect creates the pair. Both ends are still down.
 func (c Cable) Connect() error {
 	return in(c.Near, func(h *netlink.Handle) error {
 		far, err := unix.Open(c.Far, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -89,7 +89,7 @@ func (c Cable) Connect() error {
 	})
 }
 
-// Attach makes an interface a port of a bridge; an empty bridge takes it off.
+// Attach adds an interface to a bridge, or detaches it if bridge is empty.
 func Attach(path, name, bridge string) error {
 	return in(path, func(h *netlink.Handle) error {
 		port, err := h.LinkByName(name)
@@ -121,7 +121,7 @@ func Remove(path, name string) error {
 	})
 }
 
-// Address gives an interface an address, at once usable: no duplicate address detection.
+// Address assigns an address to an interface, skipping duplicate address detection.
 func Address(path, name string, addr netip.Prefix) error {
 	return in(path, func(h *netlink.Handle) error {
 		link, err := h.LinkByName(name)
@@ -139,7 +139,7 @@ func Address(path, name string, addr netip.Prefix) error {
 	})
 }
 
-// AddRoute adds a route by way of a router, or replaces the one to the same destination.
+// AddRoute adds a route via a router, or replaces the one to the same destination.
 func AddRoute(path string, dst netip.Prefix, via netip.Addr) error {
 	return in(path, func(h *netlink.Handle) error {
 		if err := h.RouteReplace(&netlink.Route{Dst: ipNet(dst), Gw: via.AsSlice()}); err != nil {
@@ -153,7 +153,7 @@ func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// Mute makes an interface lose all frames that it sends, while it keeps its carrier. The kernel must have netem.
+// Mute drops all outgoing frames on an interface, without affecting its carrier. It requires netem.
 func Mute(path, name string) error {
 	return in(path, func(h *netlink.Handle) error {
 		link, err := h.LinkByName(name)

@@ -20,8 +20,8 @@ import (
 // Dir is where named namespaces are mounted, the place where ip(8) looks for them too.
 const Dir = "/run/netns"
 
-// Here stands for the namespace that this process was started in. Only Do and what uses it know that: as a file, it is
-// the namespace of the first thread, which Do may have taken elsewhere.
+// Here denotes the namespace in which this process started. Only pass it to Do and its callers: the file itself refers
+// to the main thread, which Do may have moved to another namespace.
 const Here = "/proc/self/ns/net"
 
 var here, errHere = netns.Get() //nolint:gochecknoglobals // nobody can find it any more once Do has been called
@@ -29,7 +29,7 @@ var here, errHere = netns.Get() //nolint:gochecknoglobals // nobody can find it 
 // Path returns the file of a named namespace.
 func Path(name string) string { return filepath.Join(Dir, name) }
 
-// Create makes a named network namespace with its loopback interface up.
+// Create creates a named network namespace with its loopback interface up.
 func Create(name string) error {
 	runtime.LockOSThread()
 	orig, err := netns.Get()
@@ -49,7 +49,7 @@ func Create(name string) error {
 	return Up(Path(name), "lo")
 }
 
-// Delete removes the name. The namespace itself ends with its last process, and with it its end of each cable.
+// Delete unlinks a named namespace. The kernel destroys it, and its veth pairs, when its last process exits.
 func Delete(name string) error {
 	if err := netns.DeleteNamed(name); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("network namespace %s: %w", name, err)
@@ -115,7 +115,7 @@ func Sysctl(path string, settings ...string) error {
 		for _, s := range settings {
 			key, value, _ := strings.Cut(s, "=")
 			key, optional := strings.CutPrefix(key, "-")
-			// Interface names may hold no dot, so that every dot separates.
+			// Every dot is a separator, so interface names must not contain one.
 			file := filepath.Join("/proc/sys/net", strings.ReplaceAll(key, ".", "/"))
 			err := os.WriteFile(file, []byte(value), 0)
 			if err != nil && !(optional && os.IsNotExist(err)) {

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestHere: the first thread of a process may be in another namespace just now.
+// TestHere checks that Here works while the main thread is in another namespace.
 func TestHere(t *testing.T) {
 	t.Parallel()
 	if errors.Is(errUnshare, unix.EPERM) {

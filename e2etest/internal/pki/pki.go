@@ -28,7 +28,7 @@ type Authority struct {
 
 const lifetime = 30 * 24 * time.Hour
 
-// NewAuthority makes a certificate authority.
+// NewAuthority creates a certificate authority.
 func NewAuthority(name string, now time.Time) (*Authority, error) {
 	key, keyPEM, err := NewKey()
 	if err != nil {
@@ -54,7 +54,7 @@ func NewAuthority(name string, now time.Time) (*Authority, error) {
 	return &Authority{key: key, cert: cert, PEM: encode("CERTIFICATE", der), KeyPEM: keyPEM}, nil
 }
 
-// Serving makes a server's certificate and key for these names and addresses.
+// Serving creates a server's certificate and key for these names and addresses.
 func (a *Authority) Serving(name string, dns []string, ips []netip.Addr, now time.Time) (cert, key []byte, err error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 100))
 	if err != nil {
@@ -83,7 +83,7 @@ func (a *Authority) Serving(name string, dns []string, ips []netip.Addr, now tim
 	return encode("CERTIFICATE", der), keyPEM, nil
 }
 
-// NewKey makes a private key, also as PEM.
+// NewKey creates a private key, also as PEM.
 func NewKey() (*ecdsa.PrivateKey, []byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -96,7 +96,7 @@ func NewKey() (*ecdsa.PrivateKey, []byte, error) {
 	return key, encode("EC PRIVATE KEY", der), nil
 }
 
-// Token makes a random bearer token.
+// Token creates a random bearer token.
 func Token() string {
 	b := make([]byte, 16)
 	_, _ = rand.Read(b) // never fails, see crypto/rand

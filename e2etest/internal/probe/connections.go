@@ -29,7 +29,7 @@ type Connections struct {
 	busy   sync.WaitGroup
 }
 
-// Health counts connections by their state. Lost ones were reset or closed. On those that TimedOut, no response came.
+// Health counts connections by state. Lost connections were reset or closed, and TimedOut ones got no response.
 type Health struct{ Alive, Lost, TimedOut int }
 
 // connection is one of the Connections.
@@ -67,7 +67,7 @@ func Connect(
 	})
 	if err == nil {
 		if got := h.Check(); got.Alive != n {
-			err = fmt.Errorf("open connections: of %d only %d work from the beginning", n, got.Alive)
+			err = fmt.Errorf("open connections: of %d, only %d work initially", n, got.Alive)
 		}
 	}
 	if err != nil {
@@ -82,7 +82,7 @@ func Connect(
 	return h, nil
 }
 
-// SetTimeout sets how long each further response may take.
+// SetTimeout sets the timeout for subsequent responses.
 func (h *Connections) SetTimeout(timeout time.Duration) {
 	for _, c := range h.conns {
 		c.mu.Lock()
@@ -103,7 +103,7 @@ func (c *connection) keepBusy(ctx context.Context, every time.Duration) {
 	}
 }
 
-// Check makes a request on each of the connections that have not failed yet, and says how all of them are.
+// Check sends a request on each connection that has not failed yet, and returns the totals.
 func (h *Connections) Check() Health {
 	errs := make([]error, len(h.conns))
 	var requests sync.WaitGroup
@@ -125,7 +125,7 @@ func (h *Connections) Check() Health {
 	return out
 }
 
-// check makes one request and reads the answer. What has failed once stays so: a client would have given it up.
+// check performs one request. A failure is permanent, because a real client would abandon the connection.
 func (c *connection) check() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,7 +135,7 @@ func (c *connection) check() error {
 	return c.err
 }
 
-// request sends a head and so many zeros, and reads the answer.
+// request sends a header and a body of zeros, and reads the response.
 func (c *connection) request(head string, size int) error {
 	if err := c.conn.SetDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
@@ -155,7 +155,7 @@ func (c *connection) request(head string, size int) error {
 	return errors.Join(err, answer.Body.Close())
 }
 
-// Upload sends zeros on the first connection, and returns how many bytes a second arrive.
+// Upload sends zeros on the first connection, and returns the throughput in bytes per second.
 func (h *Connections) Upload(size int) (float64, error) {
 	c := h.conns[0]
 	c.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-func TestHeld(t *testing.T) {
+func TestConnections(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
@@ -51,7 +51,7 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-func TestHeldSilent(t *testing.T) {
+func TestConnectionsTimeOut(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -61,6 +61,6 @@ func TestHeldSilent(t *testing.T) {
 	h, err := Connect(t.Context(), l.Addr().(*net.TCPAddr).AddrPort(), 1, 0, here)
 	if err == nil {
 		h.Close()
-		t.Fatal("connections that nobody answers count as held")
+		t.Fatal("unresponsive connections count as alive")
 	}
 }

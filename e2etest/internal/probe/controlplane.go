@@ -27,7 +27,7 @@ const (
 	// A new request begins each requestEvery, and may take requestTimeout: less than the first retransmission of a SYN.
 	requestEvery   = 20 * time.Millisecond
 	requestTimeout = 900 * time.Millisecond
-	// writeEvery is the time between two changes of the object that is watched.
+	// writeEvery is the interval between changes of the object that is watched.
 	writeEvery = 50 * time.Millisecond
 )
 

@@ -31,7 +31,7 @@ type httpAttempt struct {
 }
 
 // Responds sends a request on a new connection every requestEvery, until n in a row have got a response within
-// connectTimeout. It returns when the first of those was begun.
+// connectTimeout. It returns when the first of those was started.
 func (h HTTP) Responds(ctx context.Context, n int) (since time.Time, err error) {
 	var requests sync.WaitGroup
 	defer requests.Wait()

@@ -84,8 +84,8 @@ func TestTCP(t *testing.T) {
 	}
 }
 
-// TestTCPCut: a connection that is accepted and reset at once was accepted, whenever the prober looks.
-func TestTCPCut(t *testing.T) {
+// TestTCPResetAfterHandshake checks that a connection counts as accepted even if it is reset right away.
+func TestTCPResetAfterHandshake(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -118,7 +118,7 @@ func TestTCPCut(t *testing.T) {
 	}
 }
 
-// TestTCPSourcePorts: probers choose their ports themselves, and two in a row use none twice.
+// TestTCPSourcePorts checks that probers pick their own source ports, and that consecutive probers reuse none.
 func TestTCPSourcePorts(t *testing.T) { // not parallel: other probers would want the same ports
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

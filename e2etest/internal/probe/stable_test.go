@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestSteady(t *testing.T) {
+func TestStable(t *testing.T) {
 	t.Parallel()
 	cut := time.Now().Add(-time.Minute)
 	p := &TCP{timeout: connectTimeout}

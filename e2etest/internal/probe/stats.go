@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Gap is a time without an answer: from the last one before it to the first one after it.
+// Gap is the interval between two consecutive responses.
 type Gap struct{ From, To time.Time }
 
 // Duration returns how long the gap lasted.

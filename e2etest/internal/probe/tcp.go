@@ -19,8 +19,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// TCP opens a new connection to one address, or to several in turn, again and again, each independent of the others,
-// and keeps when it was accepted. A Service's address accepts nothing by itself: who accepts is a Pod behind it.
+// TCP keeps opening independent connections to one or more addresses, round-robin, and records when each is accepted. A
+// VIP accepts nothing by itself, so an accepted connection has reached a Pod.
 type TCP struct {
 	targets []netip.AddrPort
 	every   time.Duration
@@ -54,15 +54,15 @@ func NewClients(target netip.AddrPort, do func(func() error) error) *TCP {
 	return &TCP{targets: []netip.AddrPort{target}, every: 200 * time.Millisecond, timeout: 5 * time.Second, do: do}
 }
 
-// Counts returns how many connections were begun, accepted and refused.
+// Counts returns how many connections were started, accepted and refused.
 func (p *TCP) Counts() (tried, accepted, refused int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.tried, len(p.answers), p.refused
 }
 
-// Run probes until ctx ends. It occupies one thread, and waits for all its connections at once with epoll: while nobody
-// answers, a hundred of them are open.
+// Run probes until ctx is done. It occupies one thread, and waits for all its connections at once with epoll: while
+// nobody answers, a hundred of them are open.
 func (p *TCP) Run(ctx context.Context) error {
 	return p.do(func() error {
 		ep, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
@@ -92,7 +92,7 @@ func (p *TCP) Run(ctx context.Context) error {
 				return os.NewSyscallError("epoll_wait", err)
 			}
 			p.finish(ep, open, events[:max(n, 0)], time.Now())
-			// Not the present time: if this thread was paused since EpollWait, it has missed answers.
+			// Do not use the current time: if this thread stalled after EpollWait, it has missed responses.
 			p.expire(ep, open, now)
 		}
 		return nil
@@ -165,8 +165,7 @@ func (p *TCP) failedAt(begun time.Time) {
 	p.lastBad = later(begun, p.lastBad)
 }
 
-// Line draws the connections that were begun since a moment: a character for each step of time, '.' if all were
-// accepted and 'x' if one failed.
+// Line draws a timeline with one character per step: '.' if all connections were accepted, and 'x' otherwise.
 func (p *TCP) Line(since time.Time, step time.Duration) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -189,7 +188,7 @@ func (p *TCP) Line(since time.Time, step time.Duration) string {
 }
 
 // Stable reports whether the last n connections after a moment, or more, were all accepted, and when the first of them
-// was begun. Connections of the last half second do not count: some of them may still fail.
+// was started. Connections of the last half second do not count: some of them may still fail.
 func (p *TCP) Stable(after time.Time, n int) (since time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -215,9 +214,8 @@ func (p *TCP) Failed() int {
 	return p.failed
 }
 
-// ResetAfterHandshake returns how many of the accepted connections were reset before the prober looked: they fell into
-// the move of an address. The first packet after the handshake went to a node that does not know the connection, a
-// tenth of a millisecond after it was accepted.
+// ResetAfterHandshake returns the number of connections that were accepted and then reset immediately. This happens
+// when a VIP moves mid-handshake, so that the next packet reaches a node that does not know the connection.
 func (p *TCP) ResetAfterHandshake() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,8 +233,7 @@ func (p *TCP) finish(ep int, open map[int]time.Time, events []unix.EpollEvent, n
 			p.answers = append(p.answers, now)
 			p.good = append(p.good, open[fd])
 		case err == nil && code == int(unix.ECONNRESET):
-			// Until a connection is accepted a reset means ECONNREFUSED. With the prober a moment earlier, this is the
-			// case above.
+			// A reset before the handshake would be ECONNREFUSED, so this connection was accepted.
 			p.answers = append(p.answers, now)
 			p.good = append(p.good, open[fd])
 			p.resetAfterHandshake++
@@ -250,8 +247,8 @@ func (p *TCP) finish(ep int, open map[int]time.Time, events []unix.EpollEvent, n
 	}
 }
 
-// forget closes a connection. It takes it out of epoll itself: a process that was forked just now, and has not executed
-// its program yet, has the socket open too, and the events would go on.
+// forget closes a connection. It explicitly removes the socket from epoll, because a child process between fork and
+// exec may hold a copy, which would keep generating events.
 func forget(ep int, open map[int]time.Time, fd int) {
 	delete(open, fd)
 	_ = unix.EpollCtl(ep, unix.EPOLL_CTL_DEL, fd, nil)
@@ -296,15 +293,14 @@ func (s *Session) WaitAnswers(ctx context.Context, n int) error {
 	})
 }
 
-// WaitStable waits until n connections in a row are accepted that were begun after a moment, and returns when the first
-// of them was.
+// WaitStable waits for n consecutive accepted connections after a given time, and returns when the first one started.
 func (s *Session) WaitStable(ctx context.Context, after time.Time, n int) (since time.Time, err error) {
 	err = s.until(ctx, 50*time.Millisecond, func() (ok bool) {
 		since, ok = s.Stable(after, n)
 		return ok
 	})
 	if err != nil {
-		return time.Time{}, fmt.Errorf("never %d connections in a row were accepted: %w", n, err)
+		return time.Time{}, fmt.Errorf("waiting for %d consecutive accepted connections: %w", n, err)
 	}
 	return since, nil
 }

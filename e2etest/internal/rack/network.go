@@ -32,7 +32,7 @@ const (
 // port returns the name of the switch's port for a NIC of a host.
 func port(host, nic string) string { return host + "-" + nic }
 
-// setup collects commands of ip and of bridge for one namespace. A guest is slow to start a program, so each runs once.
+// setup batches the ip and bridge commands for one namespace, because starting a process in a guest is slow.
 type setup struct {
 	namespace   string
 	links, vlan strings.Builder
@@ -89,7 +89,7 @@ func runAll(ctx context.Context, setups []*setup) error {
 	return nil
 }
 
-// addNamespace makes a network namespace, in which IPv6 addresses are usable at once.
+// addNamespace creates a network namespace, in which IPv6 addresses are usable immediately.
 func (r *Rack) addNamespace(name string, sysctls ...string) error {
 	if err := netdev.Create(name); err != nil {
 		return err
@@ -162,7 +162,7 @@ func needsAggregation(bond string) bool {
 	})
 }
 
-// plugNode makes the cables of a node, and their ports.
+// plugNode creates the cables of a node, and their ports.
 func (r *Rack) plugNode(sw *setup, node host) {
 	var ports []string
 	for i, nic := range r.nics() {

@@ -42,7 +42,7 @@ type program struct{ host, name string }
 func (r *Rack) Start(ctx context.Context, host, name string, args ...string) error {
 	key := program{host: host, name: name}
 	if r.programs[key] != nil {
-		return fmt.Errorf("%s runs on %s already", name, host)
+		return fmt.Errorf("%s is already running on %s", name, host)
 	}
 	cmd, err := r.Command(context.WithoutCancel(ctx), host, append(r.commandLine(key), args...)...)
 	if err != nil {

@@ -13,7 +13,7 @@
 //	======================= switch "lan" ===========================
 //	  VLAN 10: 192.168.2.0/24, fd00:2::/64    VLAN 20: 203.0.113.0/24, 2001:db8:113::/64
 //
-// Hosts have the same names and IPs as in a lab. A rack changes the machine that it is built on, so only a guest does.
+// Hosts have the same names and IPs as in a lab. Building a rack modifies the machine, so only do it in a guest.
 package rack
 
 import (
@@ -43,7 +43,7 @@ const dir = "/run/rack"
 
 // Options describe a rack.
 type Options struct {
-	// Root is the top of the source tree.
+	// Root is the repository root.
 	Root string
 	// Name is also the namespace of the Pods.
 	Name           string
@@ -56,13 +56,13 @@ type Options struct {
 	VLAN bool
 	// SecondSubnet gives each host the interface pub0. On a node, that is a tagged VLAN on the same cables.
 	SecondSubnet bool
-	// Without names modules that the kernel has to do without. All hosts share the kernel.
+	// Without lists kernel modules to make unavailable. All hosts share the kernel.
 	Without []string
 	// ControlPlane makes the nodes a cluster. If it is nil, each has a stand-in for an API server, for "speaker vip".
 	ControlPlane ControlPlane
 }
 
-// ControlPlane runs outside the guest, where it is many times faster. It is the place "cp".
+// ControlPlane runs outside the guest, where it is much faster. Scenarios address it as "cp".
 type ControlPlane interface {
 	// Start starts an API server and Herald's controller, and creates the Nodes and their Pods. It returns the path of
 	// a kubeconfig.
@@ -71,9 +71,9 @@ type ControlPlane interface {
 	Exec(ctx context.Context, argv ...string) ([]byte, error)
 }
 
-var errNoCluster = errors.New("this rack has no cluster: add the option cluster to the command rack")
+var errNoCluster = errors.New("this rack has no cluster: add the cluster option to the rack command")
 
-// Rack is a rack that was built. Its methods are those of a lab.Lab, as far as scenarios use them.
+// Rack is a running rack. It implements the subset of lab.Lab that scenarios use.
 type Rack struct {
 	opts           Options
 	nodes, clients []host
@@ -87,7 +87,7 @@ type Rack struct {
 	programs   map[program]*background.Process
 }
 
-// Build makes a rack in which no program runs yet. The caller must close it.
+// Build creates a rack in which no program runs yet. The caller must close it.
 func Build(ctx context.Context, o Options) (*Rack, error) {
 	r := &Rack{
 		opts:     o,
@@ -124,7 +124,7 @@ func (r *Rack) build(ctx context.Context) (err error) {
 	return err
 }
 
-// Close removes the rack, with its logs. It is an error if one of its programs has ended by itself.
+// Close removes the rack, with its logs. It is an error if one of its programs has exited unexpectedly.
 func (r *Rack) Close() error {
 	var errs []error
 	for _, p := range r.programs {
@@ -167,7 +167,7 @@ func (r *Rack) status() lab.Status {
 	return st
 }
 
-// RESTConfig returns the administrator's client configuration. Without a cluster, each request fails, and says so.
+// RESTConfig returns the administrator's client configuration. Without a cluster, each request fails, and reports it.
 func (r *Rack) RESTConfig() (*rest.Config, error) {
 	if r.opts.ControlPlane == nil {
 		refuse := func(context.Context, string, string) (net.Conn, error) { return nil, errNoCluster }
@@ -187,7 +187,7 @@ func (*Rack) Do(where string, fn func() error) error { return netdev.Do(netdev.P
 // Command prepares a command on a host, or on the switch "lan".
 func (r *Rack) Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error) {
 	if !slices.Contains(r.namespaces, where) {
-		return nil, fmt.Errorf("no place %q; there are: %s", where, strings.Join(r.namespaces, ", "))
+		return nil, fmt.Errorf("no host %q; available: %s", where, strings.Join(r.namespaces, ", "))
 	}
 	// Unlike Do, ip also gives the command the /sys of the namespace.
 	return exec.CommandContext(ctx, "ip", append([]string{"netns", "exec", where}, argv...)...), nil

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package registry is the lab's image registry. Nodes with containerd pull from it whatever the name of the image says:
-// it has the images that it was given, and one that stands for all others.
+// Package registry implements the lab's image registry. Nodes pull every image from it, regardless of the registry host
+// in the name. It serves a fallback image for unknown names.
 //
 // It speaks the part of the OCI distribution specification that a pull needs.
 package registry
@@ -40,11 +40,11 @@ type Registry struct {
 	dir string // its files are named by their digests
 
 	mu sync.Mutex // guards manifests
-	// manifests holds digests by the image's name without host and tag; "" stands for images that are not there.
+	// manifests maps image names, without host and tag, to digests. The key "" is the fallback image.
 	manifests map[string]string
 }
 
-// New makes an empty registry that keeps its files in dir.
+// New creates an empty registry that keeps its files in dir.
 func New(dir string) (*Registry, error) {
 	return &Registry{dir: dir, manifests: map[string]string{}}, os.MkdirAll(dir, 0o755)
 }
@@ -62,8 +62,8 @@ type manifest struct {
 	Layers        []descriptor `json:"layers"`
 }
 
-// AddProgram adds an image that holds one program, which runs with args, and the libraries that it needs. The name ""
-// is that of all images that are not there.
+// AddProgram adds an image that contains a binary and its libraries, and runs it with args. The name "" sets the
+// fallback image.
 func (r *Registry) AddProgram(name, program string, args ...string) error {
 	layer, err := pack(program)
 	if err != nil {
@@ -204,7 +204,7 @@ func (r *Registry) store(kind string, data []byte) (descriptor, error) {
 	return d, os.WriteFile(filepath.Join(r.dir, d.Digest), data, 0o644)
 }
 
-// Name strips what does not tell images apart in the lab: registry host, tag and digest.
+// Name strips the registry host, tag and digest from an image reference.
 func Name(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {

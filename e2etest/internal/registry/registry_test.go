@@ -31,7 +31,7 @@ func TestName(t *testing.T) {
 	}
 }
 
-// TestPull asks as containerd does: for the manifest of a tag, then for what it lists.
+// TestPull pulls like containerd: first a tag's manifest, then its blobs.
 func TestPull(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -17,7 +17,7 @@ import (
 
 const metricsPort = "9120"
 
-// keptKinds are the objects that a reader of a failed scenario may want.
+// keptKinds are the resources that are saved when a scenario fails.
 const keptKinds = "nodes,services,endpointslices,pods,deployments,replicasets,daemonsets,configmaps,leases," +
 	"ipaddresspools,l2advertisements,bgpadvertisements,bgppeers,bfdprofiles,communities,servicel2statuses," +
 	"servicebgpstatuses,configurationstates,bgpsessions,ipreservations"

@@ -95,7 +95,7 @@ func expectConnected(ctx context.Context, s *session, args []string) (string, er
 	return "", errors.Join(s.monitor.brokenSoFar(), err)
 }
 
-// connectionGroup holds the connections of one command open-connections, by client and target.
+// connectionGroup holds the connections of one open-connections command, by client and target.
 type connectionGroup []*probe.Connections
 
 func (g connectionGroup) close() {
@@ -121,7 +121,7 @@ func (g connectionGroup) check() probe.Health {
 	return total
 }
 
-// groupSpec holds the arguments of the command open-connections.
+// groupSpec holds the arguments of the open-connections command.
 type groupSpec struct {
 	name    string
 	clients []string
@@ -158,7 +158,7 @@ func parseGroup(args []string) (groupSpec, error) {
 func parseCount(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q: want a number from 1", text)
+		return 0, fmt.Errorf("%q: want a positive number", text)
 	}
 	return n, nil
 }
@@ -171,7 +171,7 @@ func durationFlag(flags map[string]string, name string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("-%s %q: want a time", name, text)
+		return 0, fmt.Errorf("-%s %q: want a duration", name, text)
 	}
 	return d, nil
 }
@@ -209,7 +209,7 @@ func checkConnections(_ context.Context, s *session, names []string) (string, er
 	var all connectionGroup
 	for _, name := range names {
 		if s.opened[name] == nil {
-			return "", fmt.Errorf("%q is no NAME of open-connections", name)
+			return "", fmt.Errorf("%q is not a NAME from open-connections", name)
 		}
 		all = append(all, s.opened[name]...)
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// monitorInterval is the time between two requests on a monitored connection.
+// monitorInterval is the interval between requests on a monitored connection.
 const monitorInterval = 300 * time.Millisecond
 
 // connMonitor holds a connection from client1 to each announced VIP of the scenario's Services. It records those that
@@ -76,7 +76,8 @@ func (s *session) startMonitor() {
 		cancel:    cancel,
 		conns:     map[netip.Addr]*monitoredConn{},
 	}
-	source := cache.NewListWatchFromClient(s.cluster.Kube.CoreV1().RESTClient(), "services", s.name, fields.Everything())
+	client := s.cluster.Kube.CoreV1().RESTClient()
+	source := cache.NewListWatchFromClient(client, "services", s.name, fields.Everything())
 	services := cache.NewSharedInformer(source, &corev1.Service{}, 0)
 	m.running.Go(func() { services.RunWithContext(ctx) })
 	m.running.Go(func() {
@@ -133,7 +134,7 @@ func (m *connMonitor) drop(which func(netip.Addr) bool) {
 	}
 }
 
-// stayConnected connects again and again until ctx ends, and records each connection that breaks.
+// stayConnected connects repeatedly until ctx is done, and records each connection that breaks.
 func (m *connMonitor) stayConnected(ctx context.Context, c *monitoredConn, to netip.AddrPort) {
 	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, time.Second) {
 		pod, err := m.useConnection(ctx, c, to)

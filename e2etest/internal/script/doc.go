@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package script runs the end-to-end scenarios: text files that ask for a lab, do something to it, and state what
-// must be observed. An operator should be able to read them like a runbook.
+// Package script runs the end-to-end scenarios: text files that request a lab, act on it, and assert the results. They
+// should read like a runbook.
 //
 //	# The owner's cable is cut.
 //	lab nodes=3
@@ -22,9 +22,9 @@
 // Each scenario gets an empty cluster, a new installation of Herald with only its own chart values, and a namespace
 // of its own, $ns. Scenarios that ask for the same kind of cluster take turns in one lab, which is reset between them.
 //
-// A scenario asserts causes and order. Its deadlines only tell Herald's failover from that of Kubernetes. Herald runs
-// with a relaxed dead interval, so that a host that stalls for a second moves no VIP. Only a strict scenario has the
-// default interval, or sets a shorter one, and it runs alone.
+// Scenarios assert causality and order, not speed. Their deadlines are only tight enough to distinguish Herald's
+// failover from that of Kubernetes. Herald runs with a relaxed dead interval, so that a one-second stall of the host
+// does not move a VIP. Strict scenarios use the default interval or a shorter one, and run alone.
 //
 // During every scenario, a checker watches the LAN for two owners of one VIP, and the LAN is captured. When a scenario
 // fails, the captures, all logs, the last plans and all objects are kept. Their directory is printed, with the

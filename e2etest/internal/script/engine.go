@@ -25,28 +25,28 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/stall"
 )
 
-// Options say how to run scenarios.
+// Options configure how to run scenarios.
 type Options struct {
-	// Root is the top of the source tree.
+	// Root is the repository root.
 	Root string
-	// Artefacts is the directory that keeps what a failed scenario leaves, one directory each.
-	Artefacts string
-	// All is the condition [all]: also run the scenarios that only make test-all runs.
+	// Artifacts is the directory in which each failed scenario gets a subdirectory.
+	Artifacts string
+	// All is the [all] condition: also run the scenarios that only make test-all runs.
 	All bool
-	// K3s is the condition [k3s]: every lab is configured like k3s.
+	// K3s is the [k3s] condition: every lab is configured like k3s.
 	K3s bool
-	// Break stops at the end of every scenario, BreakOnFailure when one fails, until the operator goes on.
+	// Break pauses after every scenario, and BreakOnFailure after a failed one, until the user presses Enter.
 	Break, BreakOnFailure bool
 	// Trace receives every command as it runs.
 	Trace io.Writer
-	// ControlPlane is for the command rack. It is nil except in a guest of make test-kernels.
+	// ControlPlane is for the rack command. It is nil except in a guest of make test-kernels.
 	ControlPlane rack.ControlPlane
 }
 
 const (
 	// scenarioTimeout is the longest time that one scenario may take.
 	scenarioTimeout = 10 * time.Minute
-	// collectTimeout limits the collection of the artefacts of a failed scenario.
+	// collectTimeout limits the collection of the artifacts of a failed scenario.
 	collectTimeout = time.Minute
 	// maxVoid is how many runs of a scenario may be void. On a host that stalls more often, it fails.
 	maxVoid = 2
@@ -66,7 +66,7 @@ type Result struct {
 // Run runs one scenario in the lab of its batch.
 func (o Options) Run(ctx context.Context, shared *SharedLab, sc Scenario) Result {
 	return repeatIfVoid(sc.Name, func(run int) (Result, time.Duration) {
-		dir := filepath.Join(o.Artefacts, sc.Name)
+		dir := filepath.Join(o.Artifacts, sc.Name)
 		if run > 1 { // keep what the void run has left
 			dir += fmt.Sprint("-run", run)
 		}
@@ -90,7 +90,7 @@ func repeatIfVoid(name string, run func(attempt int) (Result, time.Duration)) Re
 	}
 }
 
-// runOnce runs a scenario and keeps its artefacts in dir if it fails. It also returns the longest CPU stall during the
+// runOnce runs a scenario and keeps its artifacts in dir if it fails. It also returns the longest CPU stall during the
 // run, which is measured only for strict scenarios.
 func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, dir string) (Result, time.Duration) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -193,7 +193,7 @@ func (r *recorder) Run(_ string, f func(testscript.T)) {
 type command struct {
 	usage     string // the arguments
 	help      string // paragraphs for the manual, separated by newlines
-	beforeLab bool   // it may run before the command lab
+	beforeLab bool   // it may run before the lab command
 	// run returns the output that stdout and retry -match look at.
 	run func(ctx context.Context, s *session, args []string) (string, error)
 }
@@ -229,10 +229,10 @@ func (s *session) dispatch(ctx context.Context, argv []string) (string, error) {
 	}
 	c, ok := commands()[argv[0]]
 	if !ok {
-		return "", fmt.Errorf("%q is no command of the scenarios that can be run here", argv[0])
+		return "", fmt.Errorf("unknown command %q (testscript's built-in commands cannot be nested)", argv[0])
 	}
 	if s.lab == nil && !c.beforeLab {
-		return "", errors.New("there is no lab yet: begin the scenario with the command lab")
+		return "", errors.New("there is no lab yet: begin the scenario with the lab command")
 	}
 	return c.run(ctx, s, argv[1:])
 }

@@ -167,7 +167,7 @@ func TestSplitBrain(t *testing.T) {
 	}
 }
 
-// TestSplitBrainAfterCut: an isolated previous owner has the limit to yield, from when it is back.
+// TestSplitBrainAfterCut checks that an isolated owner's overlap is measured from when it reconnects.
 func TestSplitBrainAfterCut(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -187,8 +187,8 @@ func TestSplitBrainAfterCut(t *testing.T) {
 	}
 }
 
-// TestVoid: only a run that has failed during a stall is repeated, and not for ever.
-func TestVoid(t *testing.T) {
+// TestRepeatIfVoid checks that only runs that fail during a CPU stall are retried, and at most maxVoid times.
+func TestRepeatIfVoid(t *testing.T) {
 	t.Parallel()
 	type run struct {
 		failed  bool
@@ -282,7 +282,7 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// TestFewLabs: each further kind of lab costs make test-e2e half a minute, and each strict scenario all of its time.
+// TestFewLabs limits the number of cluster configurations, because each adds half a minute to make test-e2e.
 func TestFewLabs(t *testing.T) {
 	t.Parallel()
 	all, err := Load(repo.Path("e2etest/suites/scenarios"))
@@ -296,7 +296,7 @@ func TestFewLabs(t *testing.T) {
 		}
 	}
 	if len(kinds) > 7 { // six with kube-proxy, and one with the eBPF imitation
-		t.Errorf("the scenarios ask for %d kinds of labs; use one of the usual ones: %v", len(kinds),
+		t.Errorf("the scenarios use %d cluster configurations; reuse one from CONTRIBUTING.md: %v", len(kinds),
 			slices.Collect(maps.Values(kinds)))
 	}
 }

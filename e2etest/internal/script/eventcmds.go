@@ -42,8 +42,7 @@ func events(ctx context.Context, s *session, args []string) (string, error) {
 	return reported(list.Items), nil
 }
 
-// reported sums up how often each fact was reported: an event that is repeated may be a new object, or count higher in
-// the old one.
+// reported counts the occurrences of each event. A repeat is either a new object or a higher count in the old one.
 func reported(list []corev1.Event) string {
 	count := map[string]int32{}
 	for i := range list {

@@ -49,7 +49,7 @@ func words(line string) []string {
 	return out
 }
 
-// A scenario takes a minute to find out about a typo in its last line; this takes none.
+// TestScenarioFiles catches typos in scenarios without starting a lab.
 func TestScenarioFiles(t *testing.T) {
 	t.Parallel()
 	inLab, _ := filepath.Glob(repo.Path("e2etest/suites/scenarios/*.txtar"))
@@ -66,7 +66,7 @@ func TestScenarioFiles(t *testing.T) {
 			}
 			text := string(a.Comment)
 			if !strings.HasPrefix(text, "# ") {
-				t.Error("the first line does not say what the scenario is about")
+				t.Error("the first line must be a comment that describes the scenario")
 			}
 			for i, line := range strings.Split(text, "\n") {
 				if err := checkLine(words(line), a); err != "" {
@@ -128,7 +128,7 @@ func checkFiles(names []string, a *txtar.Archive) string {
 	return ""
 }
 
-// Only make test-all runs the command other-version. This notices sooner if the source that it patches has changed.
+// Only make test-all runs the other-version command. This notices sooner if the source that it patches has changed.
 func TestOtherVersionApplies(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(repo.Path(wireSchema))

@@ -26,7 +26,7 @@ func hostCommands() map[string]command {
 				"client2 and node1 to node3 are short for it.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) < 2 {
-					return "", fmt.Errorf("want a place and a command, got %q", args)
+					return "", fmt.Errorf("want a host and a command, got %q", args)
 				}
 				return s.exec(ctx, args[0], args[1:]...)
 			},
@@ -52,7 +52,7 @@ func hostCommands() map[string]command {
 
 func (s *session) exec(ctx context.Context, where string, argv ...string) (string, error) {
 	if len(argv) > 0 && argv[0] == "curl" {
-		// Quiet, but not about failures; and never for longer than a scenario can wait.
+		// Print only errors, and never hang.
 		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3", "--local-port",
 			fmt.Sprint(s.sourcePort(), "-", lastPort)}, argv[1:])
 	}
@@ -83,7 +83,7 @@ func expectBackends(ctx context.Context, s *session, args []string) (string, err
 	}
 	want, err := strconv.Atoi(rest[0])
 	if err != nil || want < 1 {
-		return "", fmt.Errorf("%q Pods: want a number from 1", rest[0])
+		return "", fmt.Errorf("%q Pods: want a positive number", rest[0])
 	}
 	seen := map[string]int{}
 	begun := time.Now()

@@ -33,7 +33,7 @@ func kubeCommands() map[string]command {
 			usage: "ARGS...",
 			help:  "Run heraldctl as administrator; heraldctl check on client1.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
-				// To move a VIP breaks its connections.
+				// Moving a VIP breaks its connections.
 				if len(args) > 1 && (args[1] == "move" || args[1] == "balance") {
 					previous := s.monitor.setExemption(exemption{all: true})
 					defer s.monitor.setExemption(previous)
@@ -52,13 +52,13 @@ func kubeCommands() map[string]command {
 		},
 		"owner": {
 			usage: "[-not NODE] [-n NAMESPACE] SERVICE",
-			help: "Wait until exactly one node (another than NODE) reports that it announces the Service, and put " +
+			help: "Wait until exactly one node (other than NODE) reports that it announces the Service, and put " +
 				"its name into $owner.",
 			run: owner,
 		},
 		"leader": {
 			usage: "[-not POD]",
-			help:  "Wait until a controller (another than POD) leads, and put its Pod's name into $leader.",
+			help:  "Wait until a controller (other than POD) leads, and put its Pod's name into $leader.",
 			run:   leader,
 		},
 		"speaker": {
@@ -86,7 +86,7 @@ func (s *session) kubectl(ctx context.Context, args ...string) (string, error) {
 }
 
 func apply(ctx context.Context, s *session, args []string) (string, error) {
-	// To find unknown fields, kubectl reads the schemas, which takes most of its time. make test-all has the time.
+	// Validation dominates kubectl's run time, so only make test-all enables it.
 	kargs := []string{"apply", fmt.Sprint("--validate=", s.opts.All), "--openapi-patch=false"}
 	for _, arg := range args {
 		if filepath.Ext(arg) != ".yaml" {
@@ -102,7 +102,7 @@ func apply(ctx context.Context, s *session, args []string) (string, error) {
 	return s.kubectl(ctx, kargs...)
 }
 
-// file finds a file of the archive, else of the samples.
+// file looks up a file in the scenario's archive, then in config/samples and config/crd.
 func (s *session) file(name string) (string, error) {
 	config := filepath.Join(s.opts.Root, "config")
 	paths := []string{s.script.MkAbs(name), filepath.Join(config, "samples", name), filepath.Join(config, "crd", name)}
@@ -123,7 +123,7 @@ func parseFlags(args []string, allowed ...string) (values map[string]string, res
 			return nil, nil, fmt.Errorf("no such flag -%s", name)
 		}
 		if len(args) < 2 {
-			return nil, nil, fmt.Errorf("flag -%s wants a value", name)
+			return nil, nil, fmt.Errorf("flag -%s requires a value", name)
 		}
 		values[name] = args[1]
 		args = args[2:]
@@ -159,9 +159,10 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil || len(rest) != 0 {
 		return "", errors.Join(err, fmt.Errorf("unexpected %q", rest))
 	}
+	namespace := s.cluster.Topology.Namespace
 	var pod string
 	err = poll(ctx, defaultWait, func() error {
-		leases, err := s.cluster.Kube.CoordinationV1().Leases(s.cluster.Topology.Namespace).List(ctx, metav1.ListOptions{})
+		leases, err := s.cluster.Kube.CoordinationV1().Leases(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
@@ -174,8 +175,8 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 				}
 			}
 		}
-		return fmt.Errorf("none of %d leases in %s is held by another than %q",
-			len(leases.Items), s.cluster.Topology.Namespace, f["not"])
+		return fmt.Errorf("none of %d leases in %s is held by a Pod other than %q",
+			len(leases.Items), namespace, f["not"])
 	})
 	s.script.Setenv("leader", pod)
 	return pod + "\n", err

@@ -90,7 +90,7 @@ func labCommands() map[string]command {
 		},
 		"break": {
 			usage: "",
-			help:  "Stop here until the operator goes on, and say how to look around. Needs a terminal.",
+			help:  "Stop here until you press Enter, and print how to inspect the lab. Needs a terminal.",
 			run: func(_ context.Context, s *session, _ []string) (string, error) {
 				return "", s.prompt("break")
 			},
@@ -98,7 +98,7 @@ func labCommands() map[string]command {
 	}
 }
 
-// labSpec holds the arguments of the command lab.
+// labSpec holds the arguments of the lab command.
 type labSpec struct {
 	lab.Options
 	// strict keeps Herald's default failover time. Such a scenario runs alone.
@@ -110,7 +110,7 @@ func (w labSpec) shareable() bool {
 	return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm && !w.NoInstall
 }
 
-// parseLab reads the arguments of the command lab.
+// parseLab reads the arguments of the lab command.
 func parseLab(args []string) (w labSpec, err error) {
 	for _, arg := range args {
 		k, v, _ := strings.Cut(arg, "=")

@@ -18,8 +18,8 @@ import (
 // cells is how many kinds of sessions are tested with routers: 17 with FRR, 16 with BIRD.
 const cells = 33
 
-// TestMatrix: every cell of the table of routers in the scenarios' README is a step of the scenario that it names.
-func TestMatrix(t *testing.T) {
+// TestRouterMatrix checks that each cell of the router table in the scenarios' README matches a scenario step.
+func TestRouterMatrix(t *testing.T) {
 	t.Parallel()
 	dir := repo.Path("e2etest/suites/scenarios")
 	text, err := os.ReadFile(filepath.Join(dir, "README.md"))

@@ -32,13 +32,13 @@ func measureCommands() map[string]command {
 		},
 		"wait-accepted": {
 			usage: "[-from WHERE] [-for TIME] [N]",
-			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
+			help:  "Wait until N (20) more connections of measure are accepted. Fails after TIME (1m).",
 			run:   waitAccepted,
 		},
 		"wait-stable": {
 			usage: "[-max TIME] [N]",
 			help: "Wait until N (200) connections of measure in a row are accepted, and print how long after the " +
-				"last command node the first of them began. Fails if that is longer than -max (1m).",
+				"last node command the first of them began. Fails if that is longer than -max (1m).",
 			run: waitStable,
 		},
 		"gap": {
@@ -66,7 +66,7 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 	}
 	from := cmp.Or(f["from"], defaultClient)
 	if s.measured[from] != nil {
-		return "", errors.New("measure is running already: end it with gap")
+		return "", errors.New("measure is already running: end it with gap")
 	}
 	targets, err := parseTargets(rest)
 	if err != nil {
@@ -75,7 +75,7 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 	every := measureEvery
 	if v, ok := f["every"]; ok {
 		if every, err = time.ParseDuration(v); err != nil || every <= 0 {
-			return "", fmt.Errorf("-every %q: want a time", v)
+			return "", fmt.Errorf("-every %q: want a duration", v)
 		}
 	}
 	inClient := s.cluster.From(from)
@@ -143,7 +143,7 @@ func waitStable(ctx context.Context, s *session, args []string) (string, error) 
 		return "", err
 	}
 	if s.measured[defaultClient] == nil || s.lastFault.IsZero() {
-		return "", errors.New("want measure and node before")
+		return "", errors.New("run the measure and node commands first")
 	}
 	limit := defaultWait
 	n := 200
@@ -196,7 +196,7 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d failed\n",
 		longest, tried, accepted, refused, m.Failed())
 	if cut := m.ResetAfterHandshake(); cut > 0 {
-		out += fmt.Sprintf("%d of those accepted fell into a move, and were reset right after the handshake\n", cut)
+		out += fmt.Sprintf("%d of those accepted coincided with a move, and were reset after the handshake\n", cut)
 	}
 	fmt.Fprintf(s.opts.Trace, "        %s", out)
 	if v, ok := f["max"]; ok {
@@ -217,7 +217,7 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 			return out, fmt.Errorf("%s, want at most %d failed", out, limit)
 		}
 		if m.ResetAfterHandshake() > limit+maxHandshakeResets {
-			return out, fmt.Errorf("%s, want at most %d reset: a move can meet one handshake",
+			return out, fmt.Errorf("%s, want at most %d reset: a move can interrupt one handshake",
 				out, limit+maxHandshakeResets)
 		}
 	}

@@ -17,7 +17,7 @@ func pageCommands() map[string]command {
 	return map[string]command{
 		"browse": {
 			usage: "",
-			help:  "Open the page of heraldctl ui in Chromium.",
+			help:  "Open heraldctl ui in Chromium.",
 			run:   browse,
 		},
 		"page": {
@@ -29,10 +29,10 @@ func pageCommands() map[string]command {
 	}
 }
 
-// browse runs both programs where the API server is. They end with the scenario.
+// browse runs heraldctl ui and Chromium on the control plane host until the scenario ends.
 func browse(_ context.Context, s *session, _ []string) (string, error) {
 	if s.page != nil {
-		return "", errors.New("a page is open already")
+		return "", errors.New("a page is already open")
 	}
 	ui, err := s.lab.Command(s.ctx, "cp", filepath.Join(s.opts.Root, "bin", "heraldctl"), "ui")
 	if err != nil {

@@ -22,8 +22,7 @@ import (
 	"k8s.io/client-go/util/jsonpath"
 )
 
-// queryCommands ask without starting a program. Scenarios wait by asking again and again: with kubectl and vtysh, that
-// took a quarter of the CPU time.
+// queryCommands run in-process. Scenarios poll a lot, and spawning kubectl and vtysh took a quarter of the CPU time.
 func queryCommands() map[string]command {
 	return map[string]command{
 		"get": {
@@ -38,7 +37,7 @@ func queryCommands() map[string]command {
 		},
 		"show": {
 			usage: "ROUTER bgp|bfd ARGS...",
-			help: "Print what the command show of FRR prints on that router. JSON comes without spaces and in " +
+			help: "Print what the show command of FRR prints on that router. JSON comes without spaces and in " +
 				"one line.",
 			run: show,
 		},
@@ -76,7 +75,7 @@ func get(ctx context.Context, s *session, args []string) (string, error) {
 	return out.String(), err
 }
 
-// kind finds a kind of objects by its name in the singular or the plural.
+// kind looks up a resource by its singular or plural name.
 func (s *session) kind(name string) (kind schema.GroupVersionResource, namespaced bool, err error) {
 	for range 2 { // the scenario may have added a CRD
 		for _, list := range s.kinds {

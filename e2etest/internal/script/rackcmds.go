@@ -38,7 +38,7 @@ func rackCommands() map[string]command {
 		},
 		"kill-program": {
 			usage: "[-on HOST,...] PROGRAM",
-			help:  "Kill a program of the command start.",
+			help:  "Kill a program that the start command launched.",
 			run: func(_ context.Context, s *session, args []string) (string, error) {
 				return "", s.onHosts(args, func(host string, argv []string) error { return s.rack.Stop(host, argv[0]) })
 			},
@@ -59,7 +59,7 @@ func rackCommands() map[string]command {
 	}
 }
 
-// rackSpec holds the arguments of the command rack.
+// rackSpec holds the arguments of the rack command.
 type rackSpec struct {
 	rack.Options
 	cluster bool
@@ -141,7 +141,7 @@ func startRack(ctx context.Context, s *session, args []string) (string, error) {
 	return "", s.watch(rack.FirstMAC)
 }
 
-// closeRack removes the rack. The scenario fails if one of its programs has ended by itself.
+// closeRack removes the rack. The scenario fails if one of its programs has exited unexpectedly.
 func (s *session) closeRack() {
 	if err := s.rack.Close(); err != nil {
 		s.result.Log(err)
@@ -149,7 +149,7 @@ func (s *session) closeRack() {
 	}
 }
 
-// onHosts calls do for each host of the flag -on, or else for each node. argv are the other arguments.
+// onHosts calls do for each host of the -on flag, or else for each node. argv are the other arguments.
 func (s *session) onHosts(args []string, do func(host string, argv []string) error) error {
 	f, argv, err := parseFlags(args, "on")
 	switch {
@@ -158,7 +158,7 @@ func (s *session) onHosts(args []string, do func(host string, argv []string) err
 	case len(argv) == 0:
 		return errors.New("want a program")
 	case s.rack == nil:
-		return errors.New("this needs the command rack")
+		return errors.New("this needs the rack command")
 	}
 	var hosts []string
 	for _, node := range s.cluster.Topology.Nodes {

@@ -29,7 +29,7 @@ func serviceCommands() map[string]command {
 		},
 		"save": {
 			usage: "NAME",
-			help:  "Put what the last command printed into $NAME.",
+			help:  "Store the previous command's output in $NAME.",
 			run: func(_ context.Context, s *session, args []string) (string, error) {
 				if len(args) != 1 {
 					return "", fmt.Errorf("want a name, got %q", args)

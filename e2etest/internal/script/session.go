@@ -40,7 +40,7 @@ type session struct {
 	shared *SharedLab
 	ctx    context.Context
 	timer  *time.Timer // cancels ctx after scenarioTimeout
-	dir    string      // for the artefacts
+	dir    string      // for the artifacts
 	begun  time.Time
 	script *testscript.TestScript
 	result recorder
@@ -50,7 +50,7 @@ type session struct {
 	stopStallWatch func() (time.Duration, error)
 	longestStall   time.Duration
 
-	// The commands lab and rack set these.
+	// The lab and rack commands set these.
 	lab         harness.Testbed
 	rack        *rack.Rack // the same as lab, or nil
 	cluster     *harness.Cluster
@@ -63,17 +63,17 @@ type session struct {
 	portsUsed atomic.Uint32 // calls of sourcePort; the monitor calls it, too
 
 	measured   map[string]*probe.Session  // running measurements, by the host that they connect from
-	lastFault  time.Time                  // when the command node ran last
+	lastFault  time.Time                  // when the node command ran last
 	reconnects []reconnect                // in order of time
 	opened     map[string]connectionGroup // of open-connections, by name
-	page       *browser.Page              // nil until the command browse
+	page       *browser.Page              // nil until the browse command
 
 	splitBrain splitBrainPolicy
-	// announced is true once the command owner has seen an owner. Then the checker must have received answers.
+	// announced is true once the owner command has seen an owner. Then the checker must have received answers.
 	announced bool
 }
 
-// splitBrainPolicy says what the checker may or must see of two owners of one VIP.
+// splitBrainPolicy defines how much split brain a scenario tolerates or expects.
 type splitBrainPolicy struct {
 	limit    time.Duration // the longest overlap that is allowed, unless one is expected
 	expected bool          // the scenario fails without an overlap
@@ -91,7 +91,7 @@ func (s *session) note(format string, args ...any) {
 	s.result.Notes = append(s.result.Notes, fmt.Sprintf(format, args...))
 }
 
-// enter gets a lab, makes the namespace of the scenario in it, and begins to watch its LAN.
+// enter acquires a lab, creates the scenario's namespace, and starts monitoring the LAN.
 func (s *session) enter(ctx context.Context, w labSpec) error {
 	w.Root = s.opts.Root
 	w.Progress = s.opts.Trace
@@ -126,7 +126,7 @@ func (s *session) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// useNamespace makes the namespace of the scenario, and makes it the default of kubectl.
+// useNamespace creates the scenario's namespace, and sets it as kubectl's default.
 func (s *session) useNamespace(ctx context.Context) error {
 	namespace := corev1apply.Namespace(s.name)
 	_, err := s.cluster.Kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
@@ -166,7 +166,7 @@ func (s *session) watch(hostMAC func(frames.MAC) frames.MAC) error {
 	return err
 }
 
-// capture keeps what passes the LAN in a ring of files, without the load of the API server's own traffic.
+// capture records LAN traffic, except for the API server's, in rotating files.
 func (s *session) capture(ctx context.Context) (wait func(), err error) {
 	cmd, err := s.lab.Command(ctx, "lan", "tcpdump", "-i", "lan", "-w", filepath.Join(s.dir, "lan.pcap"),
 		"-s", "256", "-C", "20", "-W", "3", "-U", "-Z", "root", "not", "port", "6443")
@@ -211,7 +211,7 @@ func (m labHosts) name(mac frames.MAC) string {
 }
 
 // finish ends the scenario: it stops what runs in the background, waits at a breakpoint if asked to, and keeps the
-// artefacts if the scenario has failed. It leaves a lab as it is, and removes a rack.
+// artifacts if the scenario has failed. It leaves a lab as it is, and removes a rack.
 func (s *session) finish() {
 	if s.rack != nil {
 		defer s.closeRack()
@@ -285,7 +285,7 @@ type overlapSource interface {
 	Received() int
 }
 
-// checkSplitBrain returns an error unless the overlaps of two owners are as the scenario's policy wants them.
+// checkSplitBrain returns an error if the overlaps violate the scenario's policy.
 func (s *session) checkSplitBrain(w overlapSource) error {
 	overlaps, err := w.Overlaps()
 	if err != nil {

@@ -30,14 +30,14 @@ func versionCommands() map[string]command {
 			usage: "[frr|frr-k8s]",
 			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and " +
 				"$metallb_bin that of the programs controller and speaker, and of frr.tar or frr-k8s.tar, the " +
-				"images for that BGP mode, if they are asked for. The time that it takes does not count.",
+				"images for that BGP mode, if they are asked for. The scenario's timeout is suspended.",
 			beforeLab: true,
 			run:       buildMetalLB,
 		},
 	}
 }
 
-// previousRelease is what installs the previous release, and the condition that there is one.
+// previousRelease is both the install= value and the condition for the previous release.
 const previousRelease = "previous"
 
 // previousDir is where tools/previous.sh puts the programs and the chart of the previous release.
@@ -53,7 +53,7 @@ func installPrevious(o *lab.Options, root string) {
 	}
 }
 
-// wireSchema is the file that defines the messages between speakers, relative to the top of the source tree.
+// wireSchema is the file that defines the messages between speakers, relative to the repository root.
 const wireSchema = "internal/driver/gossip/wire.go"
 
 // replicationType matches the line of wireSchema that numbers the message type which carries the claims.

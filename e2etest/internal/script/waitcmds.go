@@ -18,8 +18,7 @@ import (
 // defaultWait is how long a command waits, unless the scenario says otherwise.
 const defaultWait = time.Minute
 
-// pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as
-// kubectl keeps a processor busy that other labs need.
+// pause backs off between attempts, based on when the first one started, to leave CPU time for other labs.
 func pause(ctx context.Context, begun time.Time) error {
 	return wait.Sleep(ctx, min(200*time.Millisecond+time.Since(begun)/10, time.Second))
 }
@@ -28,19 +27,19 @@ func waitCommands() map[string]command {
 	return map[string]command{
 		"retry": {
 			usage: "[-for TIME] [-match REGEXP] [-not REGEXP] [!] COMMAND...",
-			help: "Run a command again and again, until it succeeds (with !: until it fails), its output matches " +
-				"-match and does not match -not. After TIME (1m) it fails, and shows the last try.",
+			help: "Retry a command until it succeeds (with !: until it fails), its output matches " +
+				"-match and does not match -not. After TIME (1m) it fails, and shows the last attempt.",
 			run: retry,
 		},
 		"always": {
 			usage: "[-for TIME] [-match REGEXP] [-not REGEXP] [!] COMMAND...",
-			help:  "Like retry, but the command must be as wanted every time for that long (5s).",
+			help:  "Like retry, but the expectation must hold on every attempt for TIME (5s).",
 			run:   always,
 		},
 	}
 }
 
-// poll runs try until it succeeds, and returns its last error when the time is over.
+// poll retries until try succeeds, and returns the last error on timeout.
 func poll(ctx context.Context, limit time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not within %v", limit))
 	defer cancel()
@@ -93,13 +92,13 @@ func parseExpectation(args []string, limit time.Duration) (expectation, error) {
 	return t, nil
 }
 
-// errOutput says that a command has run, but has not printed what it should.
+// errOutput indicates that a command ran, but printed unexpected output.
 var errOutput = errors.New("wrong output")
 
 // check returns an error unless the output and the error of the command are as expected.
 func (t expectation) check(out string, err error) error {
 	if err != nil && t.mustFail {
-		// A command that must fail says in its error what the operator would see.
+		// For an expected failure, also match against the error message.
 		out += err.Error()
 		err = nil
 	} else if t.mustFail {

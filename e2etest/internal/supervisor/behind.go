@@ -35,7 +35,7 @@ func buildExternalHosts(p plan) error {
 	return nil
 }
 
-// buildBehind makes a host whose only cable leads to a router.
+// buildBehind creates a host whose only cable leads to a router.
 func buildBehind(h host, p plan) error {
 	if err := netdev.Create(h.name); err != nil {
 		return err
@@ -55,7 +55,7 @@ func buildBehind(h host, p plan) error {
 		}
 	}
 	for f, lan := range p.lan {
-		// Beside the default route: routing daemons resolve no next hop by way of that one.
+		// The default route is not enough, because routing daemons do not resolve next hops through it.
 		if err := netdev.AddRoute(ns, lan, gateways[f]); err != nil {
 			return err
 		}
@@ -80,8 +80,8 @@ func routesBehind(at host, p plan) error {
 	return nil
 }
 
-// nextHop returns the router to which at sends what is for a host at the end of a path; none is needed for hosts on the
-// LAN, hosts that are behind at itself, and if at is behind something: it has a default route.
+// nextHop returns the router through which at reaches the host at the end of a path. No route is needed if that host is
+// on the LAN or directly behind at, or if at is itself behind a router and so has a default route.
 func nextHop(at host, path []host) (host, bool) {
 	for i, r := range path {
 		if r.name == at.name {
@@ -101,7 +101,10 @@ func nextHop(at host, path []host) (host, bool) {
 func joinRouters(node host, p plan) error {
 	errs := []error{routesBehind(node, p)}
 	for _, router := range node.links {
-		cable := netdev.Cable{Near: netdev.Path(router), NearName: node.name, Far: netdev.Path(node.name), FarName: router}
+		cable := netdev.Cable{
+			Near: netdev.Path(router), NearName: node.name,
+			Far: netdev.Path(node.name), FarName: router,
+		}
 		// After a reboot of the node, the router may still have its end of the old cable.
 		errs = append(errs, netdev.Remove(cable.Near, cable.NearName), connect(cable, "", nil))
 	}

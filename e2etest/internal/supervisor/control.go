@@ -57,7 +57,7 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 	return nil
 }
 
-// forward joins each connection to one to the API server.
+// forward proxies each connection to the API server.
 func (s *Supervisor) forward(ctx context.Context, l net.Listener) {
 	dial := netdev.Dialer(netdev.Path(s.plan.cp.name))
 	for {

@@ -35,7 +35,7 @@ func makeCredentials(dir string, p plan) (*controlplane.Credentials, error) {
 	return controlplane.NewCredentials(dir, p.apiServer(), ips, users)
 }
 
-// restConfig is the administrator's access from the supervisor itself, which is not on the LAN.
+// restConfig returns an admin client configuration for the supervisor, which is not on the LAN.
 func (s *Supervisor) restConfig() *rest.Config {
 	return &rest.Config{
 		Host:            "https://" + s.plan.apiServer(),

@@ -55,7 +55,7 @@ func (s *Supervisor) helm(ctx context.Context) error {
 		"install", release, s.opts.Chart, "--namespace=" + s.opts.Namespace,
 		"--take-ownership", // of the CRDs, which stay when a reset uninstalls the chart
 	}
-	// To apply the CRDs again would be a third of the work of a reset.
+	// Reapplying the CRDs would account for a third of a reset's work.
 	if s.crds != "" && s.crds == s.listCRDs(ctx) {
 		args = append(args, "--set=crds.enabled=false", "--disable-openapi-validation")
 	}
@@ -70,7 +70,7 @@ func (s *Supervisor) helm(ctx context.Context) error {
 	return err
 }
 
-// listCRDs returns a text that changes when somebody deletes or replaces a CRD; it is empty if they cannot be read.
+// listCRDs returns a fingerprint that changes when a CRD is deleted or replaced, or "" on error.
 func (s *Supervisor) listCRDs(ctx context.Context) (text string) {
 	crds := schema.GroupVersionResource{
 		Group:    "apiextensions.k8s.io",
@@ -87,8 +87,7 @@ func (s *Supervisor) listCRDs(ctx context.Context) (text string) {
 	return text
 }
 
-// apply repeats a failed attempt: objects of a kind whose definition comes from the same manifests are refused until
-// the API server serves that kind.
+// apply retries on failure, because the API server rejects custom resources until their CRD is established.
 func (s *Supervisor) apply(ctx context.Context, path string) error {
 	s.progress("applying %s", path)
 	source := "--filename=" + path
@@ -110,12 +109,12 @@ func (s *Supervisor) apply(ctx context.Context, path string) error {
 	return err
 }
 
-// tool runs a program to its end in the control plane's namespace, with its output in a log.
+// tool runs a command to completion in the control plane's namespace, and logs its output.
 func (s *Supervisor) tool(ctx context.Context, name, program string, args ...string) error {
 	return s.runIn(ctx, name, s.plan.cp.name, program, args...)
 }
 
-// runIn is tool for any place.
+// runIn is like tool, but runs on any host.
 func (s *Supervisor) runIn(ctx context.Context, name, where, program string, args ...string) error {
 	cmd := exec.Command(program, args...)
 	home := filepath.Join(s.private, "home")

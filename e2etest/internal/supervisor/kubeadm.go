@@ -17,8 +17,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// kubeadmConfig is for init and join. The lab's authority and tokens let its usual clients in. The kubelet has the
-// lab's settings anyway, and kube-proxy is no Pod here.
+// kubeadmConfig configures kubeadm init and join. It reuses the lab's CA and tokens, so that the usual clients work.
+// The lab configures the kubelet itself, and does not run kube-proxy as a Pod.
 const kubeadmConfig = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: $version

@@ -26,8 +26,8 @@ const (
 	cniInterface = "mesh_host"
 )
 
-// buildLAN makes the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be run
-// there.
+// buildLAN creates the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be
+// run there.
 func buildLAN() error {
 	if err := os.MkdirAll(netdev.Dir, 0o755); err != nil {
 		return err
@@ -42,8 +42,7 @@ func buildLAN() error {
 	if err := netdev.Up(netdev.Here, "lo"); err != nil {
 		return err
 	}
-	// The switch itself is no host: without addresses it sends nothing of its own. The bridge module, if the host
-	// has loaded its packet filter, must not filter either.
+	// The switch has no addresses, so it originates no traffic. Disable br_netfilter, in case the host has loaded it.
 	err := netdev.Sysctl(netdev.Here, "-ipv6.conf.all.disable_ipv6=1", "-ipv6.conf.default.disable_ipv6=1",
 		"-bridge.bridge-nf-call-iptables=0", "-bridge.bridge-nf-call-ip6tables=0", "-bridge.bridge-nf-call-arptables=0")
 	if err != nil {
@@ -52,7 +51,7 @@ func buildLAN() error {
 	return errors.Join(netdev.Bridge(netdev.Here, lanName), netdev.Bridge(netdev.Here, secondBridge))
 }
 
-// buildHost makes a host on the LAN with eth0, and its NIC in the second subnet.
+// buildHost creates a host on the LAN with eth0, and its NIC in the second subnet.
 func buildHost(h host) error {
 	if err := netdev.Create(h.name); err != nil {
 		return err
@@ -81,7 +80,7 @@ func connect(c netdev.Cable, bridge string, ips []netip.Prefix) error {
 	return errors.Join(append(errs, netdev.Up(c.Near, c.NearName), netdev.Up(c.Far, c.FarName))...)
 }
 
-// buildGateway makes the default gateway of the nodes. It is a router without another subnet.
+// buildGateway creates the default gateway of the nodes. It is a router without another subnet.
 func buildGateway(h host) error {
 	if err := buildHost(h); err != nil {
 		return err
@@ -89,7 +88,8 @@ func buildGateway(h host) error {
 	return netdev.Sysctl(netdev.Path(h.name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1")
 }
 
-// addCNIInterface makes an interface as Cilium does: one end of a veth pair, with one address of the node's Pod range.
+// addCNIInterface creates an interface as Cilium does: one end of a veth pair, with one address of the node's Pod
+// range.
 func addCNIInterface(h host) error {
 	var ips []netip.Prefix
 	for _, pods := range h.pods {
@@ -105,7 +105,7 @@ func buildNode(h host, p plan) error {
 		return err
 	}
 	ns := netdev.Path(h.name)
-	// Loose reverse path filtering, as distributions set it; everything about ARP as the kernel has it.
+	// Use loose reverse path filtering, like most distributions, and the kernel's default ARP settings.
 	err := netdev.Sysctl(ns, "ipv4.ip_forward=1", "ipv4.conf.all.rp_filter=2", "ipv4.conf.default.rp_filter=2",
 		"-ipv6.conf.all.forwarding=1", "-ipv6.conf.default.forwarding=1",
 		"-ipv4.ip_local_port_range=32768 60999")
@@ -143,8 +143,8 @@ func defaultRoutes(ns string, gateways []netip.Addr) error {
 	return nil
 }
 
-// buildControlPlane makes the control plane's host. It has routes to Pods and Services of the nodes, as it would
-// on a node: the API server calls webhooks and aggregated APIs.
+// buildControlPlane creates the control plane's host. It has routes to Pods and Services of the nodes, as it would on a
+// node: the API server calls webhooks and aggregated APIs.
 func buildControlPlane(p plan) error {
 	if err := buildHost(p.cp); err != nil {
 		return err

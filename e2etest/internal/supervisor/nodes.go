@@ -157,7 +157,7 @@ func (s *Supervisor) volumesDir(node string) string {
 	return filepath.Join(s.dir, "nodes", node+"-volumes")
 }
 
-// nodeNames are all nodes, also those that are off.
+// nodeNames lists all nodes, including those that are powered off.
 func (s *Supervisor) nodeNames() []string {
 	names := make([]string, len(s.plan.nodes))
 	for i, n := range s.plan.nodes {
@@ -179,7 +179,7 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	s.mu.Unlock()
 	switch {
 	case !ok:
-		return fmt.Errorf("no node %q; there are: %s", name, strings.Join(s.nodeNames(), ", "))
+		return fmt.Errorf("no node %q; available: %s", name, strings.Join(s.nodeNames(), ", "))
 	case second:
 		_, err := setPort(target, secondBridge, action)
 		return err
@@ -228,7 +228,7 @@ func setPort(port, bridge string, action lab.Action) (lab.Cable, error) {
 	case lab.Plug, lab.Unblock:
 		return lab.CablePlugged, errors.Join(netdev.Attach(netdev.Here, port, bridge), netdev.Up(netdev.Here, port))
 	default:
-		return "", fmt.Errorf("%q is nothing that can be done to %s", action, port)
+		return "", fmt.Errorf("%q is not a valid action for %s", action, port)
 	}
 }
 
@@ -236,7 +236,7 @@ func setPort(port, bridge string, action lab.Action) (lab.Cable, error) {
 func (s *Supervisor) blockSwitch(ctx context.Context, action lab.Action) error {
 	policy, ok := map[lab.Action]string{lab.Block: "drop", lab.Unblock: "accept"}[action]
 	if !ok {
-		return fmt.Errorf("%q is nothing that can be done to the switch", action)
+		return fmt.Errorf("%q is not a valid action for the switch", action)
 	}
 	return s.runIn(ctx, "switch", lanName, "nft",
 		"add table bridge lab; add chain bridge lab forward { type filter hook forward priority 0; "+
@@ -281,7 +281,7 @@ func (s *Supervisor) reroute(h host) error {
 	return nil
 }
 
-// powerOff takes the port away first: whatever the dying processes still send goes nowhere.
+// powerOff removes the switch port first, so that nothing the dying processes send reaches the network.
 func (s *Supervisor) powerOff(n *node) error {
 	if err := unplug(n.host); err != nil {
 		return err
@@ -298,8 +298,8 @@ func (s *Supervisor) powerOff(n *node) error {
 	return netdev.Delete(n.host.name)
 }
 
-// signalAll reaches every process of the node, from the first one down. Stopping is repeated until no process shows
-// up that was not there before: one may have been forking.
+// signalAll signals every process on the node, parents first. It repeats a stop until no new processes appear, because
+// one may have been forking.
 func (s *Supervisor) signalAll(n *node, signal unix.Signal, power lab.Power) error {
 	seen := map[int]bool{}
 	for {

@@ -28,7 +28,7 @@ const (
 	behindHost  = 2  // and its router 1, on the subnet between the two
 )
 
-// host is one host.
+// host holds the name and addresses of a lab host.
 type host struct {
 	name   string
 	ips    []netip.Prefix // on the LAN, or on the subnet behind its router; with the length
@@ -40,7 +40,7 @@ type host struct {
 	links  []string       // nodes only: the routers with a point-to-point link
 }
 
-// plan is everything that follows from the options alone. In each list of families IPv4 comes first.
+// plan is the address plan, derived from the options. Per-family lists start with IPv4.
 type plan struct {
 	lan, second    []netip.Prefix
 	pods, services []netip.Prefix
@@ -121,7 +121,7 @@ func (p plan) placed(name string, n int, behind map[string]string) host {
 	return h
 }
 
-// router returns the one of that name; there is one, or the options were not valid.
+// router returns the named router, which exists if the options are valid.
 func (p plan) router(name string) host {
 	i := slices.IndexFunc(p.routers, func(h host) bool { return h.name == name })
 	return p.routers[i]

@@ -42,8 +42,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestPlanKeepsOutOfThePool: the quickstart's pool must be free for Services in the biggest lab.
-func TestPlanKeepsOutOfThePool(t *testing.T) {
+// TestPlanAvoidsPool: the quickstart's pool must be free for Services in the biggest lab.
+func TestPlanAvoidsPool(t *testing.T) {
 	t.Parallel()
 	p := newPlan(lab.Options{Nodes: 80, Clients: 20, Routers: make([]lab.Router, 10)}.WithDefaults())
 	pool := netip.MustParsePrefix("192.168.2.128/28")
@@ -59,7 +59,7 @@ func TestPlanKeepsOutOfThePool(t *testing.T) {
 	}
 }
 
-// TestPlanBehind: where hosts behind routers are, and who sends what is for them to whom.
+// TestPlanBehind checks the addresses and next hops of hosts behind routers.
 func TestPlanBehind(t *testing.T) {
 	t.Parallel()
 	p := newPlan(lab.Options{

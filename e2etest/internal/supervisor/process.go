@@ -31,7 +31,7 @@ type component struct {
 func (s *Supervisor) startComponent(name, netns string, argv ...string) (*component, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	// The API server above all is short of CPU time when it starts, never of memory.
+	// Trade memory for CPU time, which is the bottleneck while the API server starts.
 	cmd.Env = append(os.Environ(), "GOGC=300")
 	return s.startCommand(name, netns, cmd)
 }
@@ -66,7 +66,7 @@ func (c *component) ended() bool {
 	}
 }
 
-// failure wraps err with what a person needs in order to look further: the last lines of the log, and where it is.
+// failure wraps err with the tail and the path of the component's log.
 func (c *component) failure(err error) error {
 	if c.ended() {
 		err = fmt.Errorf("ended: %s", c.cmd.ProcessState)
@@ -91,8 +91,7 @@ func tail(path string, lines int) string {
 	return "    | " + strings.Join(all, "\n    | ") + "\n    log: " + path
 }
 
-// until calls ok every interval until it says true. It fails when one of the components has ended, when ok returns
-// an error, or with ctx.
+// until polls ok until it returns true. It fails if a component exits, ok returns an error, or ctx is done.
 func until(ctx context.Context, every time.Duration, components []*component, ok func() (bool, error)) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -79,8 +79,8 @@ func (s *Supervisor) uninstall(ctx context.Context) error {
 	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, namespace, "--ignore-not-found")
 }
 
-// clear deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves
-// stay, because Kubernetes needs many seconds to delete one.
+// clear deletes all namespaced objects, and waits for the Pods to exit. It keeps the namespaces, which are slow to
+// delete.
 func (s *Supervisor) clear(ctx context.Context) error {
 	served, err := s.client.Discovery().ServerPreferredNamespacedResources()
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	var left []string
 	err = until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		left = nil
-		// A Pod may have begun to end with its whole grace period. This process sees only those of its lab.
+		// A Pod may already be terminating with its full grace period. Only this lab's processes are visible here.
 		_ = exec.CommandContext(ctx, "pkill", "-f", "^/podhelper linger").Run() // it fails if there is none
 		for kind := range kinds {
 			found, err := deleteAll(ctx, kind.Resource, client.Resource(kind))
@@ -180,8 +180,8 @@ func (s *Supervisor) disconnect(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// What a test may have changed in a host, as shell commands. Link-local addresses of veth pairs are random. kube-proxy
-// makes its tables, and containerd and the kubelet remove the mounts of a Pod, in their own time.
+// Shell commands that print the host state that a test may have changed. Link-local addresses of veth pairs are random.
+// kube-proxy's tables are created, and Pod mounts removed, asynchronously.
 const (
 	networkState = `ip -brief link | awk '{sub(/@.*/, "", $1); print $1, $2}'
 ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route show type unicast | grep -v ^fe80
@@ -212,7 +212,7 @@ func (s *Supervisor) recordBaseline(ctx context.Context) error {
 	return nil
 }
 
-// checkBaseline fails unless each host is as recordBaseline has found it. A node that is not gets a reboot first.
+// checkBaseline fails unless every host matches its baseline. It first reboots any node that does not.
 func (s *Supervisor) checkBaseline(ctx context.Context) error {
 	for _, place := range slices.Sorted(maps.Keys(s.baseline)) {
 		err := s.awaitBaseline(ctx, place)
@@ -229,7 +229,7 @@ func (s *Supervisor) checkBaseline(ctx context.Context) error {
 	return nil
 }
 
-// awaitBaseline leaves a host the time to clean up after a Pod that was deleted by force.
+// awaitBaseline gives a host time to clean up after a force-deleted Pod.
 func (s *Supervisor) awaitBaseline(ctx context.Context, place string) error {
 	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -50,8 +50,8 @@ func (s *Supervisor) startBIRD(ctx context.Context, name, dir, config string) er
 // frrDir has a directory for each router, with the sockets of its daemons.
 const frrDir = "/run/frr"
 
-// startFRR starts each daemon without a configuration and then loads the whole file into them: a daemon by itself
-// stumbles over the lines that are meant for the others.
+// startFRR starts the daemons unconfigured and then loads the file, because each daemon would reject the lines that are
+// meant for the others.
 func (s *Supervisor) startFRR(ctx context.Context, name, _, config string) error {
 	for _, daemon := range []string{"zebra", "bfdd", "bgpd"} {
 		socket := filepath.Join(frrDir, name, daemon+".vty")
@@ -66,7 +66,8 @@ func (s *Supervisor) startFRR(ctx context.Context, name, _, config string) error
 
 // startDaemon starts a program of a router, and waits until it has made its socket.
 func (s *Supervisor) startDaemon(ctx context.Context, router, socket, program string, args ...string) error {
-	c, err := s.startComponent(router+"-"+program, netdev.Path(router), append([]string{s.program(program)}, args...)...)
+	argv := append([]string{s.program(program)}, args...)
+	c, err := s.startComponent(router+"-"+program, netdev.Path(router), argv...)
 	if err != nil {
 		return err
 	}

@@ -2,11 +2,10 @@
 
 //go:build linux
 
-// Package supervisor is the process that a lab consists of: it builds the LAN, starts the control plane and the
-// nodes, installs what was asked for, and then obeys its control socket until it is told to end or until
-// whoever started it is gone.
+// Package supervisor implements a lab's main process. It builds the LAN, starts the control plane and the nodes, and
+// installs the load balancer. It then serves the control socket until it is stopped or its parent exits.
 //
-// It runs as the only program of a "host" (package boot) in namespaces of its own, so ending it ends the lab.
+// It is the only program that the boot package starts in the lab's namespaces, so its exit tears down the lab.
 package supervisor
 
 import (
@@ -33,7 +32,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// Role is the hidden first argument that makes the lab program a Main.
+// Role is the hidden first argument that makes the lab binary run Main.
 const Role = "serve"
 
 // stepTimeout bounds each step of a start, and a reset. A step takes up to 15 seconds of CPU time.
@@ -63,7 +62,7 @@ type Supervisor struct {
 	version string // of Kubernetes
 }
 
-// Main runs a lab; the one argument is its state directory.
+// Main runs a lab; the only argument is its state directory.
 func Main(ctx context.Context, args []string) int {
 	if len(args) != 1 {
 		fmt.Fprintln(os.Stderr, "serve: this is started by the lab only")
@@ -106,7 +105,7 @@ func newSupervisor(dir string, report *json.Encoder) (*Supervisor, error) {
 
 // run starts everything and waits for the end.
 func (s *Supervisor) run(ctx context.Context) error {
-	// Our children must not inherit the lock: whoever holds it says "this lab lives".
+	// Children must not inherit the lock, because holding it marks the lab as running.
 	unix.CloseOnExec(boot.LockFD)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -123,7 +122,7 @@ func (s *Supervisor) run(ctx context.Context) error {
 
 var errDown = errors.New("asked to end")
 
-// watchParent ends the lab when the pipe from whoever started it closes, unless it has said "detach".
+// watchParent stops the lab when the pipe from the parent closes, unless the parent has detached.
 func (s *Supervisor) watchParent(r io.Reader, stop context.CancelCauseFunc) {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
@@ -278,8 +277,7 @@ func (s *Supervisor) publish() error {
 // program returns the path of a program that publish has made a link for.
 func (s *Supervisor) program(name string) string { return filepath.Join(s.dir, lab.BinDir, name) }
 
-// keepPodLogs gives each log of a container a second name among the lab's logs. The kubelet deletes the first one with
-// the Pod.
+// keepPodLogs hard-links container logs into the lab's log directory, because the kubelet deletes them with the Pod.
 func (s *Supervisor) keepPodLogs(ctx context.Context) {
 	_ = until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
 		files, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*", "*", "*.log")) // NODE/POD/CONTAINER/RUN.log

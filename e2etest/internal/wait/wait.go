@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wait waits for a time to pass, or for something to become true.
+// Package wait provides context-aware sleeping and polling.
 package wait
 
 import (
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Sleep returns after d, or with an error as soon as ctx ends.
+// Sleep returns after d, or with an error as soon as ctx is done.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
@@ -19,8 +19,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Until calls try, with a pause between the calls, until it succeeds. When ctx ends, the error holds that of the last
-// call.
+// Until polls try until it succeeds. If ctx is done first, it returns the last error from try, wrapped.
 func Until(ctx context.Context, pause time.Duration, try func() error) error {
 	for {
 		err := try()
@@ -33,7 +32,7 @@ func Until(ctx context.Context, pause time.Duration, try func() error) error {
 	}
 }
 
-// Within is Until with a time limit. The context of try ends at that limit.
+// Within is like Until, with a timeout that also applies to the context passed to try.
 func Within(ctx context.Context, limit, pause time.Duration, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("gave up after %v", limit))
 	defer cancel()

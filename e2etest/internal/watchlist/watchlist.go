@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// MustServe fails the test unless a streaming list of the namespaces comes to its end.
+// MustServe fails the test unless a streaming list of namespaces completes.
 func MustServe(t *testing.T, config *rest.Config) {
 	t.Helper()
 	client := kubernetes.NewForConfigOrDie(config)

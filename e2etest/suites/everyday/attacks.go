@@ -39,7 +39,7 @@ func (t *trial) forgeRetransmissions(port uint16, ttl byte) {
 		round++
 		return t.sendSYNs(flows, func(i int) syn { return syn{flow: first + i, port: port, ttl: ttl} })
 	})
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // synFlood: each IPv4 VIP gets about 500 SYNs a second from forged sources.

@@ -146,7 +146,7 @@ func proxyGone(t *trial) {
 	}
 	t.sleep(reactionTime)
 	t.signal(t.bystander(), "speaker", "KILL")
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // controllerRestart: the load balancer's controller is rolled out.
@@ -219,7 +219,7 @@ func reboot(t *trial) {
 	t.awaitBoot(node)
 	t.watch()
 	t.dial(allVIPs()...)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // awaitBoot waits until the speaker and the web Pod of a node run again after a reboot.

@@ -43,7 +43,7 @@ func TestEvents(t *testing.T) {
 		fastCosts = runEvents(t, suite, FastFailoverEvents(), nil)
 	})
 	if len(defaultCosts)+len(netAdminCosts)+len(fastCosts) == 0 && !t.Failed() {
-		t.Error("no event has such a name")
+		t.Error("the -run pattern matches no event")
 	}
 }
 
@@ -145,7 +145,7 @@ exception   none           broken-l2=20   worse, accepted
 		t.Errorf("table (-want +got):\n%s", diff)
 	}
 	if _, err := Compare(&table, []Event{{Name: "unmeasured"}}, herald, metallb); err == nil {
-		t.Error("an event that was never measured is no error")
+		t.Error("want an error for an unmeasured event")
 	}
 }
 

@@ -21,7 +21,7 @@ func clientsOnlyFirewall(t *trial) {
 	t.change(t.owner(), fmt.Sprintf(`nft 'table inet event { chain prerouting {
 		type filter hook prerouting priority -150; iifname eth0 ip daddr %s ip saddr != { %s } drop; }; }'`,
 		l2Cluster, clientRanges), deleteEventTable)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // ipv6ForwardingBlocked: the owner of a dual-stack Service stops forwarding IPv6, as when Docker sets the policy of
@@ -34,9 +34,9 @@ func ipv6ForwardingBlocked(t *trial) {
 	t.serveOnly(ipv4)
 	t.watchAlarm("dual")
 	t.dialUncounted(ipv6)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.change(owner, dropForwarded("meta nfproto ipv6"), deleteEventTable)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 const deleteEventTable = "nft delete table inet event"
@@ -175,7 +175,7 @@ func ufwLimit(t *trial) {
 	t.watch()
 	t.hold(requestEvery, allVIPs()...)
 	t.withFirewalls(owner, "ufw --force enable")
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	for range fewDials {
 		t.dialOnce(l2Local)
 	}

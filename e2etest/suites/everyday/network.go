@@ -142,7 +142,7 @@ func cniRestart(t *trial) {
 	label := "kubectl label pod " + t.daemonPods(metav1.NamespaceDefault)[others[0]].Name
 	t.change("cp", label+" event=remote", label+" event-")
 	t.kubectl(`patch service remote -p '{"spec": {"selector": {"event": "remote"}}}'`)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.awaitResponse(remote)
 
 	t.watch()
@@ -176,12 +176,12 @@ func subnetIPFailover(t *trial) {
 	const offSubnet vip = "198.51.100.11"
 	t.addOffSubnetService(offSubnet)
 	t.addSubnetIP(offSubnet)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	owner := t.ownerOf(offSubnet)
 	t.watchOutage(offSubnet)
 	t.act(lab.Cut, owner)
 	t.cleanup(func() { t.act(lab.Plug, owner) })
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // addOffSubnetService creates a Service with an IP in 198.51.100.0/24, which the client resolves with ARP.

@@ -43,11 +43,11 @@ func hungNodeFirewalled(t *trial) {
 	owner := t.owners[l2Local]
 	t.change(owner, `nft 'table inet event { chain input {
 		type filter hook input priority 0; iifname != lo tcp dport { 10250, 10256 } drop; }; }'`, deleteEventTable)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.watchOutage(l2Local)
 	t.act(lab.Freeze, owner)
 	t.cleanup(func() { t.act(lab.Thaw, owner) })
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // leaseExpiry: the owner's DHCP lease expires. Its link stays up.
@@ -56,7 +56,7 @@ func leaseExpiry(t *trial) {
 	t.change(t.owners[l2Local],
 		"ip route save >/run/routes; ip -4 address save dev eth0 >/run/addresses; ip -4 address flush dev eth0",
 		"ip address restore </run/addresses; ip route restore </run/routes")
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // powerCut: all nodes lose power and boot again, but on the former owner only the kernel comes up, as when a mount

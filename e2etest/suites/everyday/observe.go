@@ -96,7 +96,7 @@ func (t *trial) hold(every time.Duration, vips ...vip) {
 			if err != nil {
 				return fmt.Errorf("connect to %s: %w", v, err)
 			}
-			broken, _ := v.harms()
+			broken, _ := v.costKinds()
 			t.held = append(t.held, heldConnections{connections, broken})
 			return nil
 		})
@@ -143,7 +143,7 @@ func (t *trial) dial(vips ...vip) {
 // dialOnce opens one connection, and counts it if it fails.
 func (t *trial) dialOnce(v vip) {
 	if t.request(v.client(), v.http()) != nil {
-		_, failed := v.harms()
+		_, failed := v.costKinds()
 		t.charge(failed, 1)
 	}
 }
@@ -202,7 +202,7 @@ func (t *trial) expectResponse(v vip) {
 			return t.request(v.client(), v.http())
 		})
 		if err != nil {
-			_, failed := v.harms()
+			_, failed := v.costKinds()
 			t.charge(failed, 1)
 		}
 		return nil

@@ -32,9 +32,9 @@ import (
 const (
 	// reactionTime is how long the observation continues after an event, so that a wrong reaction can show.
 	reactionTime = 8 * time.Second
-	// patience limits each wait for a condition.
-	patience  = 90 * time.Second
-	pollEvery = 200 * time.Millisecond
+	// awaitTimeout limits each wait for a condition.
+	awaitTimeout = 90 * time.Second
+	pollEvery    = 200 * time.Millisecond
 	// stableFor is how long the owners must stay the same before an event begins.
 	stableFor = time.Second
 
@@ -124,8 +124,8 @@ func (v vip) client() string {
 	return "client1"
 }
 
-// harms returns the kinds under which the VIP's established and new connections count.
-func (v vip) harms() (broken, failed Kind) {
+// costKinds returns the kinds under which the VIP's established and new connections count.
+func (v vip) costKinds() (broken, failed Kind) {
 	if v.routed() {
 		return brokenBGP, failedBGP
 	}
@@ -199,7 +199,7 @@ func (s *Suite) Measure(ctx context.Context, e Event) (Cost, error) {
 		return nil, err
 	}
 	t := s.newTrial(ctx)
-	t.forgetConnections()
+	t.clearConntrack()
 	t.settle()
 	if t.err != nil {
 		return nil, fmt.Errorf("the lab is not healthy before the event: %w", t.err)
@@ -212,9 +212,9 @@ func (s *Suite) Measure(ctx context.Context, e Event) (Cost, error) {
 	return t.cost, s.record.save(e, t.cost)
 }
 
-// forgetConnections deletes the conntrack entries that earlier events have left behind. Such an entry could send a new
+// clearConntrack deletes the conntrack entries that earlier events have left behind. Such an entry could send a new
 // connection with the same source port to a Pod that no longer exists.
-func (t *trial) forgetConnections() {
+func (t *trial) clearConntrack() {
 	for _, node := range nodes() {
 		t.step(func() error {
 			return t.lab.Do(node, func() error {

@@ -105,7 +105,7 @@ func (t *trial) sleep(d time.Duration) {
 // await repeats try until it succeeds.
 func (t *trial) await(try func() error) {
 	t.step(func() error {
-		return wait.Within(t.ctx, patience, pollEvery, func(context.Context) error { return try() })
+		return wait.Within(t.ctx, awaitTimeout, pollEvery, func(context.Context) error { return try() })
 	})
 }
 

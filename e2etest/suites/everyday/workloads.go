@@ -31,8 +31,8 @@ import (
 const (
 	// clientRanges contain the IPv4 addresses of all clients, and of no node.
 	clientRanges = "192.168.2.96/27, " + lab.BehindRange4
-	// learningTime lets a load balancer see a new Service work before the event breaks it.
-	learningTime = 5 * time.Second
+	// warmUpTime lets a load balancer see a new Service work before the event breaks it.
+	warmUpTime = 5 * time.Second
 	// fewDials is below the limit of "ufw limit", which is 6 connections in 30 s.
 	fewDials = 5
 )
@@ -76,7 +76,7 @@ func podRateLimit(t *trial) {
 // networkPolicy: a policy admits only clients and, as always, the Pod's own node. It takes effect on the owner first.
 // The rules are written here, because a real controller needs the queue statement of nftables.
 func networkPolicy(t *trial) {
-	const head = 6 * time.Second
+	const headStart = 6 * time.Second
 	admitClients := func(node string) {
 		status, _ := t.cluster.Topology.Node(node)
 		t.filterPod(node, fmt.Sprintf("ct state established accept; ip saddr { %s, %s, %s } accept; tcp dport 80 drop",
@@ -86,7 +86,7 @@ func networkPolicy(t *trial) {
 	t.watchAlarm("l2-local")
 	first := t.owners[l2Local]
 	admitClients(first)
-	t.sleep(head)
+	t.sleep(headStart)
 	for _, node := range slices.DeleteFunc(nodes(), func(node string) bool { return node == first }) {
 		admitClients(node)
 	}
@@ -100,11 +100,11 @@ func fullServer(t *trial) {
 	}
 	t.addService("full", localOnly+"ports: [{port: 80, targetPort: 8080}]", full)
 	t.awaitResponse(full)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.serve()
 	t.hold(requestEvery, full)
 	t.dialUncounted(full)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // podPause: the owner's Pod pauses for 12 s, as in a long garbage collection, and its backlog fills.
@@ -122,7 +122,7 @@ func podPause(t *trial) {
 	t.watchAlarm("paused")
 	t.holdThroughStall(paused)
 	t.dialUncounted(paused)
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.step(func() error { return servers[owner].pause(t.ctx, 12*time.Second) })
 }
 
@@ -135,13 +135,13 @@ func ftpPassivePorts(t *trial) {
 	}
 	t.addService("ftp", "ports: [{name: control, port: 80}, {name: a, port: 30010}, {name: b, port: 30011}]", ftp)
 	t.await(func() error { return t.request(ftp.client(), netip.AddrPortFrom(ftp.addr(), 30010)) })
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 	t.serveOnly(ftp)
 	t.watchAlarm("ftp")
 	for _, transfer := range transfers {
 		t.step(transfer.Close)
 	}
-	t.sleep(learningTime)
+	t.sleep(warmUpTime)
 }
 
 // podServer is an HTTP server that can be paused.

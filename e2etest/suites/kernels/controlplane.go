@@ -161,7 +161,7 @@ func (c *controlPlane) keepLogs(dir string) error {
 	return os.CopyFS(dir, os.DirFS(c.logDir()))
 }
 
-// stop removes the control plane, if there is one. It is an error if a part of it has ended by itself.
+// stop removes the control plane, if there is one. It is an error if a part of it has exited unexpectedly.
 func (c *controlPlane) stop() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -118,7 +118,7 @@ func preload(path string) error {
 func (g *guest) Run(sc script.Scenario, result *script.Result) error {
 	o := script.Options{
 		Root:         g.cfg.Root,
-		Artefacts:    g.cfg.Artefacts,
+		Artifacts:    g.cfg.Artifacts,
 		Trace:        os.Stdout,
 		ControlPlane: remoteControlPlane{host: g.host},
 	}

@@ -77,7 +77,7 @@ func TestScenarios(t *testing.T) {
 	cfg := Config{
 		Root:      realPath(t, repo.Path()),
 		Kernel:    realPath(t, *kernel),
-		Artefacts: cmp.Or(os.Getenv("HERALD_ARTEFACTS"), filepath.Join(os.TempDir(), "herald-kernels")),
+		Artifacts: cmp.Or(os.Getenv("HERALD_ARTIFACTS"), filepath.Join(os.TempDir(), "herald-kernels")),
 	}
 	jobs := loadJobs(t, filepath.Join(cfg.Root, "e2etest", "suites", "kernels", "scenarios"))
 	var running sync.WaitGroup
@@ -105,7 +105,7 @@ func TestARM64(t *testing.T) {
 	}
 	o := script.Options{
 		Root:         root,
-		Artefacts:    t.TempDir(),
+		Artifacts:    t.TempDir(),
 		Trace:        t.Output(),
 		ControlPlane: remoteControlPlane{}, // allows a rack; this scenario has no cluster, so it is never called
 	}

@@ -9,7 +9,7 @@
 //	controlPlane    <-- RPC, virtio port 2 --      commands at "cp": kubectl, heraldctl
 //	kube-apiserver  <-- tap device --              speakers, kube-proxy
 //
-// The guest's root is the host's, read-only, and its first process is the program that has started it.
+// The guest mounts the host's root file system read-only, and runs the calling binary as init.
 package kernels
 
 import (
@@ -36,16 +36,16 @@ import (
 // callTimeout limits the boot and each scenario, on the host's clock. It only ends a guest that hangs.
 const callTimeout = 20 * time.Minute
 
-// Config says what to boot. All paths are absolute, and mean the same in the guest.
+// Config specifies what to boot. All paths are absolute, and mean the same in the guest.
 type Config struct {
 	// Name is that of the network namespace with the guest's tap device.
 	Name string
-	// Root is the top of the source tree.
+	// Root is the repository root.
 	Root string
 	// Kernel is a directory that tools/kernel.sh has made.
 	Kernel string
-	// Artefacts keeps what a failed scenario leaves.
-	Artefacts string
+	// Artifacts is the directory for the files of failed scenarios.
+	Artifacts string
 	// RealTime makes the clock of an idle guest run as the host's does, which a guest needs if it waits for an API
 	// server. Otherwise it jumps to the next timer: waiting takes no time, and a busy host changes no measurement.
 	RealTime bool
@@ -56,7 +56,7 @@ func (c Config) workDir() string { return filepath.Join("/run", c.Name) }
 
 // shares returns the directories to which the guest can write, by their 9p tags.
 func (c Config) shares() map[string]string {
-	return map[string]string{"work": c.workDir(), "artefacts": c.Artefacts}
+	return map[string]string{"work": c.workDir(), "artifacts": c.Artifacts}
 }
 
 // VM is a running guest.
@@ -92,7 +92,8 @@ func (vm *VM) boot(ctx context.Context) error {
 		return err
 	}
 	netns := netdev.Path(vm.cfg.Name)
-	return errors.Join(netdev.Address(netns, "tap0", netip.MustParsePrefix(rack.ControlPlaneIP)), netdev.Up(netns, "tap0"))
+	address := netip.MustParsePrefix(rack.ControlPlaneIP)
+	return errors.Join(netdev.Address(netns, "tap0", address), netdev.Up(netns, "tap0"))
 }
 
 // startQEMU starts QEMU with one socket for the calls in each direction.
@@ -179,7 +180,7 @@ func (vm *VM) Run(ctx context.Context, sc script.Scenario, trace io.Writer) (scr
 	var result script.Result
 	err := vm.call(ctx, "Guest.Run", sc, &result)
 	if err != nil || result.Failed {
-		err = errors.Join(err, vm.controlPlane.keepLogs(filepath.Join(vm.cfg.Artefacts, sc.Name, "logs")))
+		err = errors.Join(err, vm.controlPlane.keepLogs(filepath.Join(vm.cfg.Artifacts, sc.Name, "logs")))
 	}
 	return result, errors.Join(err, vm.controlPlane.stop())
 }

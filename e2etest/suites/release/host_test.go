@@ -21,14 +21,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// waitLimit is how long the end of a lab may take.
+// waitLimit is the timeout for a lab's teardown.
 const waitLimit = 10 * time.Second
 
 // hostState is what container runtimes and the kubelet could leave on a host, each part as sorted lines.
 type hostState map[string][]string
 
-// changing are kernel parameters whose values are measurements.
-var changing = regexp.MustCompile(`^(fs/.*-(nr|state)|fs/quota/|net/netfilter/nf_conntrack_count|` +
+// volatileSysctls matches the kernel parameters that change on their own, such as counters.
+var volatileSysctls = regexp.MustCompile(`^(fs/.*-(nr|state)|fs/quota/|net/netfilter/nf_conntrack_count|` +
 	`kernel/(ns_last_pid|pty/nr|random/|perf_event_max_sample_rate))`)
 
 func readHost(t *testing.T) hostState {
@@ -45,7 +45,7 @@ func readHost(t *testing.T) hostState {
 			state[command] = lines(t, argv...)
 		}
 	}
-	// What a daemon would make: its directory in one of these.
+	// Daemons typically create their directories here.
 	for _, dir := range []string{"/etc", "/opt", "/run", "/var/lib", "/var/log", "/var/run"} {
 		entries, _ := os.ReadDir(dir) // some hosts lack one
 		for _, e := range entries {
@@ -55,7 +55,7 @@ func readHost(t *testing.T) hostState {
 	state["cgroups"] = cgroups()
 	walk("/proc/sys", func(path string, d fs.DirEntry) {
 		name := strings.TrimPrefix(path, "/proc/sys/")
-		if d.IsDir() || changing.MatchString(name) {
+		if d.IsDir() || volatileSysctls.MatchString(name) {
 			return
 		}
 		if data, err := os.ReadFile(path); err == nil { // some can only be written
@@ -81,7 +81,7 @@ func lines(t *testing.T, argv ...string) []string {
 	return found
 }
 
-// cgroups lists those that are empty. Others belong to a process that lives: what else runs on this host.
+// cgroups lists the empty cgroups. Populated ones belong to unrelated processes on this host.
 func cgroups() []string {
 	var found []string
 	walk("/sys/fs/cgroup", func(path string, d fs.DirEntry) {
@@ -96,7 +96,7 @@ func cgroups() []string {
 	return found
 }
 
-// walk leaves out what cannot be read, or has gone meanwhile.
+// walk skips entries that are unreadable or have disappeared.
 func walk(root string, visit func(string, fs.DirEntry)) {
 	_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err == nil {
@@ -106,8 +106,8 @@ func walk(root string, visit func(string, fs.DirEntry)) {
 	})
 }
 
-// unchanged compares the host with what it was before. Processes that end take a moment.
-func unchanged(t *testing.T, before hostState) {
+// expectUnchanged waits for the host to return to an earlier state.
+func expectUnchanged(t *testing.T, before hostState) {
 	t.Helper()
 	deadline := time.Now().Add(waitLimit)
 	for {
@@ -123,7 +123,7 @@ func unchanged(t *testing.T, before hostState) {
 	}
 }
 
-// process is one that cannot be mistaken for a later one with the same number.
+// process identifies a process, even if its PID is reused.
 type process struct {
 	pid   int
 	start string
@@ -132,7 +132,7 @@ type process struct {
 
 func (p process) String() string { return fmt.Sprintf("%d %s", p.pid, p.name) }
 
-// descendants lists the processes that a process has started, and those that these have started.
+// descendants lists a process's children, recursively.
 func descendants(t *testing.T, pid int) []process {
 	t.Helper()
 	parents := map[int]int{}
@@ -192,8 +192,8 @@ func stat(pid int) (p process, parent int, ok bool) {
 	return process{pid: pid, start: fields[19], name: text[open+1 : end]}, parent, err == nil
 }
 
-// ended waits until none of the processes lives.
-func ended(t *testing.T, list []process) {
+// expectExited waits for all of the processes to exit.
+func expectExited(t *testing.T, list []process) {
 	t.Helper()
 	alive := func(p process) bool {
 		now, _, ok := stat(p.pid)
@@ -205,7 +205,7 @@ func ended(t *testing.T, list []process) {
 	}
 	for _, p := range list {
 		if alive(p) {
-			t.Errorf("process %s is left", p)
+			t.Errorf("process %s leaked", p)
 		}
 	}
 }

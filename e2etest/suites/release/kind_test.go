@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
-// docker prepares a command beside a Docker daemon of its own.
+// docker returns a command that runs with a private Docker daemon.
 func docker(t *testing.T, argv ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(
@@ -39,7 +39,7 @@ func example(t *testing.T, name string) []byte {
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
-	unchanged(t, before)
+	expectUnchanged(t, before)
 	return out.Bytes()
 }
 
@@ -54,7 +54,7 @@ func TestKind(t *testing.T) {
 func TestContainerlab(t *testing.T) {
 	for _, name := range []string{"containerlab", "containerlab-multihop", "containerlab-racks"} {
 		t.Run(name, func(t *testing.T) {
-			// In the end, when a node is dead, the client connects 20 times.
+			// Finally, with one node down, the client connects 20 times.
 			out := example(t, name)
 			if !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {
 				t.Errorf("want 20 answers in the end, got:\n%s", out)
@@ -66,8 +66,8 @@ func TestContainerlab(t *testing.T) {
 	}
 }
 
-// TestDockerEnds ends a Docker daemon that runs a container, in the ways in which a person or a crash would.
-func TestDockerEnds(t *testing.T) {
+// TestDockerCleanup checks that interrupting or killing the private Docker daemon leaks nothing.
+func TestDockerCleanup(t *testing.T) {
 	needHost(t)
 	for name, signal := range map[string]syscall.Signal{"Ctrl-C": syscall.SIGINT, "kill -9": syscall.SIGKILL} {
 		t.Run(name, func(t *testing.T) {
@@ -91,8 +91,8 @@ func TestDockerEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			_ = cmd.Wait() // its error is the signal
-			ended(t, running)
-			unchanged(t, before)
+			expectExited(t, running)
+			expectUnchanged(t, before)
 		})
 	}
 }

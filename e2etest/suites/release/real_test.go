@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package release_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this
-// leaves a trace on the host.
+// Package release_test tests what users install: the images, the release files, the examples and the tutorials. It also
+// checks that the test environments leave nothing behind on the host.
 package release_test
 
 import (
@@ -54,8 +54,8 @@ spec:
         readinessProbe: {httpGet: {port: 80}, periodSeconds: 1}
 `
 
-// TestNode installs Herald with Helm, from the images of "make images".
-func TestNode(t *testing.T) {
+// TestInstallFromImages installs Herald with Helm, from the images of "make images".
+func TestInstallFromImages(t *testing.T) {
 	needHost(t)
 	before := readHost(t)
 	l, err := lab.Up(t.Context(), options("test-real", t.TempDir(), t.Output()))
@@ -70,17 +70,17 @@ func TestNode(t *testing.T) {
 	t.Cleanup(down)
 	v := inspector{T: t, Lab: l, cluster: labtest.Connect(t, l)}
 	v.contains(`containerd://1`, "kubectl", "get", "nodes", "-o", "wide")
-	v.rights()
-	v.service()
-	v.kubectl()
+	v.checkPrivileges()
+	v.checkService()
+	v.checkKubelet()
 
 	running := descendants(t, os.Getpid())
 	if len(running) < 10 {
 		t.Errorf("only %d processes of the lab were found: %v", len(running), running)
 	}
 	down()
-	ended(t, running)
-	unchanged(t, before)
+	expectExited(t, running)
+	expectUnchanged(t, before)
 }
 
 // inspector runs commands in a lab, and checks their output.
@@ -97,8 +97,7 @@ func startLab(t *testing.T, o lab.Options) inspector {
 	return inspector{T: t, Lab: l, cluster: labtest.Connect(t, l)}
 }
 
-// contains repeats a command on the control plane's host, or on the one named in front of a colon, until its output
-// contains text.
+// contains retries a command until its output contains text. It runs on cp, unless argv[0] has a "HOST:" prefix.
 func (v inspector) contains(text string, argv ...string) {
 	v.Helper()
 	where, binary, ok := strings.Cut(argv[0], ":")
@@ -114,8 +113,8 @@ func (v inspector) contains(text string, argv ...string) {
 	})
 }
 
-// rights compares the privileges of the running components with those that the chart grants.
-func (v inspector) rights() {
+// checkPrivileges compares the privileges of the running components with those that the chart grants.
+func (v inspector) checkPrivileges() {
 	v.Helper()
 	for _, test := range []struct{ component, uid, capabilities string }{
 		{"controller", "65532", "0000000000000000"},
@@ -139,8 +138,8 @@ func (v inspector) rights() {
 	}
 }
 
-// service reaches a Pod through the address of its Service, as a client on the network does.
-func (v inspector) service() {
+// checkService connects to a Service's VIP from a client.
+func (v inspector) checkService() {
 	v.Helper()
 	if err := v.cluster.Apply(v.Context(), objects); err != nil {
 		v.Fatal(err)
@@ -150,8 +149,8 @@ func (v inspector) service() {
 	v.contains("pod=web-", "client1:curl", "-sS", "-m2", "http://192.168.2.128/")
 }
 
-// kubectl tries what needs a kubelet.
-func (v inspector) kubectl() {
+// checkKubelet runs the kubectl commands that go through the kubelet.
+func (v inspector) checkKubelet() {
 	v.Helper()
 	v.contains(
 		"--node-name", "kubectl", "exec", "-n", "metallb-system", "daemonset/herald-speaker", "--", "speaker",
@@ -162,8 +161,8 @@ func (v inspector) kubectl() {
 		"curl -sS -m2 http://127.0.0.1:8080/; kill $!")
 }
 
-// TestKilled interrupts or kills the process that has started a lab, or kills the one that runs it.
-func TestKilled(t *testing.T) {
+// TestLabCleanup checks that nothing leaks if a lab's parent is interrupted or killed, or its supervisor is killed.
+func TestLabCleanup(t *testing.T) {
 	needHost(t)
 	for name, end := range map[string]func(t *testing.T, starter int) error{
 		// A terminal signals the whole process group.
@@ -197,13 +196,13 @@ func TestKilled(t *testing.T) {
 			if err := end(t, cmd.Process.Pid); err != nil {
 				t.Fatal(err)
 			}
-			ended(t, running)
-			unchanged(t, before)
+			expectExited(t, running)
+			expectUnchanged(t, before)
 		})
 	}
 }
 
-// TestHelperStartsLab is the process that TestKilled kills.
+// TestHelperStartsLab is the process that TestLabCleanup kills.
 func TestHelperStartsLab(t *testing.T) {
 	dir := os.Getenv("LAB_TEST_HELPER")
 	if dir == "" {

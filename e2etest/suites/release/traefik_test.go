@@ -166,7 +166,7 @@ func (s *requestStats) record(err error) {
 	}
 }
 
-// sendRequests sends 50 requests a second from client1 until ctx ends, and then waits for the outstanding responses.
+// sendRequests sends 50 requests a second from client1 until ctx is done, and then waits for the outstanding responses.
 func (v inspector) sendRequests(ctx context.Context, stats *requestStats) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return v.cluster.Dial(ctx, "client1", &net.Dialer{}, address)

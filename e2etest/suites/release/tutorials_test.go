@@ -26,11 +26,11 @@ import (
 // outputLimit is how long a command is repeated until it prints what the page shows.
 const outputLimit = time.Minute
 
-// TestTutorialKind runs the kind tutorial beside a Docker daemon of its own, with locally built images.
+// TestTutorialKind runs the kind tutorial with a private Docker daemon and locally built images.
 func TestTutorialKind(t *testing.T) {
 	needHost(t)
 	before := readHost(t)
-	t.Cleanup(func() { unchanged(t, before) })
+	t.Cleanup(func() { expectUnchanged(t, before) })
 	sh := startShell(t, docker(t, "e2etest/third_party/kind/images.sh", "bash"), `
 		PATH=$PWD/bin/kubernetes:$PATH
 		unset KUBECONFIG
@@ -52,8 +52,7 @@ func TestTutorials(t *testing.T) {
 	}
 }
 
-// tutorial runs the sh blocks of a page, as a reader does who has a terminal on each host. docs/development/testing.md
-// explains the marks.
+// tutorial runs a page's sh blocks, with one shell per host. docs/development/testing.md explains the markers.
 type tutorial struct {
 	*testing.T
 	lab    *lab.Lab

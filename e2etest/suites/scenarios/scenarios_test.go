@@ -22,8 +22,8 @@ import (
 const labsPerCPU = 2
 
 var (
-	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
-	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
+	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until you press Enter")
+	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until you press Enter")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
 	k3s           = flag.Bool("k3s", false, "configure every lab like k3s, as make test-k3s does")
 	maxLabs       = flag.Int("labs", min(labsPerCPU*runtime.NumCPU(), 6), "how many labs run at the same time")
@@ -34,17 +34,17 @@ var (
 func TestScenarios(t *testing.T) {
 	if *printCommands {
 		script.Commands(os.Stdout)
-		t.Skip("only the commands were asked for")
+		t.Skip("-commands only lists the commands")
 	}
 	labtest.Require(t)
-	// For the hundred programs of the labs: threads that look for work cost a tenth of the time.
+	// The labs' hundred processes inherit this. Their spinning threads would waste a tenth of the CPU time.
 	t.Setenv("GOMAXPROCS", "1")
 	root := repo.Path()
-	artefacts := os.Getenv("HERALD_ARTEFACTS")
-	if artefacts == "" {
-		artefacts = filepath.Join(os.TempDir(), "herald-scenarios")
+	artifacts := os.Getenv("HERALD_ARTIFACTS")
+	if artifacts == "" {
+		artifacts = filepath.Join(os.TempDir(), "herald-scenarios")
 	}
-	o := script.Options{Root: root, Artefacts: artefacts, All: *all, K3s: *k3s, Break: *breakFlag, BreakOnFailure: *breakFailure}
+	o := script.Options{Root: root, Artifacts: artifacts, All: *all, K3s: *k3s, Break: *breakFlag, BreakOnFailure: *breakFailure}
 	scenarios, err := script.Load(filepath.Join(root, "e2etest", "suites", "scenarios"))
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// size is how large a cluster is. Each hundredth Service, and the third, has no Pod.
+// size describes a cluster. Every hundredth Service, starting with the third, has no Pods.
 type size struct {
 	nodes, services int
 	routers         int // 0: ARP
@@ -24,7 +24,7 @@ func meta(namespace, name string, labels object) object {
 	return object{"namespace": namespace, "name": name, "creationTimestamp": "2026-01-01T00:00:00Z", "labels": labels}
 }
 
-// dump writes a dump of a cluster that does not exist, and returns its file.
+// dump writes the dump of a synthetic cluster, and returns its path.
 func dump(t *testing.T, s size) string {
 	t.Helper()
 	lists := map[string][]object{}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui looks at the page of heraldctl ui with Chromium, in windows of several sizes. The clusters are dumps, so
-// it needs no lab. The scenario ui looks at the page while a node fails.
+// Package ui tests heraldctl ui in Chromium, at several window sizes. It reads cluster dumps, so it needs no lab. The
+// ui scenario covers live updates during a node failure.
 package ui
 
 import (
@@ -88,16 +88,16 @@ func TestPage(t *testing.T) {
 			if tc.size.services < 10 || tc.width > 600 { // else one is below the other
 				until(t, p, `document.querySelectorAll("#map path").length > 1`, "true")
 			}
-			shoot(t, p, tc.name)
+			screenshot(t, p, tc.name)
 		})
 	}
 }
 
-// A user finds a Service among many, and reads what heraldctl explain says, with nothing but the keyboard.
+// TestKeyboard finds a Service and opens its explanation, using only the keyboard.
 func TestKeyboard(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("SKIPPED: ", err) // TestPage complains
+		t.Skip("SKIPPED: ", err) // TestPage fails in CI
 	}
 	p := open(t, dump(t, size{nodes: 30, services: 1000}))
 	until(t, p, `document.querySelectorAll("#map .box").length > 0`, "true")
@@ -144,7 +144,7 @@ func open(t *testing.T, dump string) *browser.Page {
 		t.Fatal(err)
 	}
 	if err := ctl.Start(); err != nil {
-		t.Fatalf("%v (make build makes it)", err)
+		t.Fatalf("%v (run make build)", err)
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
@@ -159,8 +159,8 @@ func open(t *testing.T, dump string) *browser.Page {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		for _, c := range p.Complaints() {
-			t.Errorf("the browser complains: %s", c)
+		for _, c := range p.ConsoleErrors() {
+			t.Errorf("browser console error: %s", c)
 		}
 		p.Close()
 		_ = ctl.Wait() // killed by the context
@@ -177,7 +177,7 @@ func eval(t *testing.T, p *browser.Page, script string) string {
 	return out
 }
 
-// until waits for the browser, for 20 seconds.
+// until waits up to 20 seconds for a script to return want.
 func until(t *testing.T, p *browser.Page, script, want string) {
 	t.Helper()
 	for begun := time.Now(); ; {
@@ -205,7 +205,7 @@ func inOrder(t *testing.T, text string, want []string) {
 	}
 }
 
-func shoot(t *testing.T, p *browser.Page, name string) {
+func screenshot(t *testing.T, p *browser.Page, name string) {
 	t.Helper()
 	if *shots == "" {
 		return
