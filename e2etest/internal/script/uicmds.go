@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/browser"
 )
 
-func pageCommands() map[string]command {
+func uiCommands() map[string]command {
 	return map[string]command{
 		"browse": {
 			usage: "",

@@ -24,6 +24,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 const (
@@ -129,7 +131,7 @@ func clusterOn(t *testing.T, s *server, values ...string) *cluster {
 	for _, name := range namespaces() {
 		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`, name))
 	}
-	args := []string{"template", "herald", root + "/charts/herald", "--namespace", heraldNamespace,
+	args := []string{"template", "herald", repo.Path("charts/herald"), "--namespace", heraldNamespace,
 		"--set", strings.Join(append([]string{"crds.enabled=false"}, values...), ",")}
 	text, err := c.run(t, binaryPath(t, "helm", "bin/helm"), args...)
 	c.must(t, err)

@@ -19,11 +19,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 func readPages(t *testing.T) []markdown.Page {
 	t.Helper()
-	pages, err := markdown.ReadAll(root)
+	pages, err := markdown.ReadAll(repo.Path())
 	if err != nil {
 		t.Fatal(err)
 	}

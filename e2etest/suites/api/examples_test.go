@@ -12,12 +12,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // examples checks that the manifests in examples and config/samples pass strict validation.
 func (s suite) examples(t *testing.T) {
-	files, err := filepath.Glob(root + "/examples/*/*.y*ml")
-	samples, err2 := filepath.Glob(root + "/config/samples/*.yaml")
+	files, err := filepath.Glob(repo.Path("examples/*/*.y*ml"))
+	samples, err2 := filepath.Glob(repo.Path("config/samples/*.yaml"))
 	found := len(files) > 0 && len(samples) > 0
 	if err != nil || err2 != nil || !found {
 		t.Fatalf("no examples: %v, %v", err, err2)

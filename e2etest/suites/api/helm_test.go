@@ -14,10 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
+var chartDir = repo.Path("charts/herald")
+
 const (
-	chartDir = root + "/charts/herald"
 	// poolColumn is the name of a printer column in the CRD of pools. olderChart renames it to olderPoolColumn.
 	poolColumn      = "DHCP Clients"
 	olderPoolColumn = "Older Column"

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // TestReservationsSample walks through config/samples/reservations.yaml: reserving IPs, exhausting a quota and
@@ -29,7 +31,7 @@ func TestReservationsSample(t *testing.T) {
 // sample reads a file of config/samples.
 func sample(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(root + "/config/samples/" + name)
+	text, err := os.ReadFile(repo.Path("config/samples", name))
 	if err != nil {
 		t.Fatal(err)
 	}

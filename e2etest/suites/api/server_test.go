@@ -28,12 +28,11 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
-const (
-	root       = "../../.."
-	adminToken = "local-test"
-)
+const adminToken = "local-test"
 
 var crdResource = schema.GroupVersionResource{
 	Group:    "apiextensions.k8s.io",
@@ -47,10 +46,7 @@ const waitTimeout = 2 * time.Minute
 // binaryPath returns the path of a binary in bin. If it is missing, the test is skipped, or fails in CI.
 func binaryPath(t *testing.T, name, target string) string {
 	t.Helper()
-	p, err := filepath.Abs(filepath.Join(root, "bin", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := repo.Path("bin", name)
 	if _, err := os.Stat(p); err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatalf("%s is missing: run make %s", p, target)
@@ -319,7 +315,7 @@ func tail(path string, lines int) string {
 // readCRDs reads config/crd.
 func readCRDs(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(root, "config", "crd", "*_*.yaml"))
+	paths, err := filepath.Glob(repo.Path("config", "crd", "*_*.yaml"))
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no CustomResourceDefinition in config/crd: %v", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // TestAlerts runs testdata/alerts.yaml with promtool, on series that are labelled as each kind of monitor labels them.
@@ -118,7 +119,7 @@ func TestRunbooks(t *testing.T) {
 		if match == nil || !strings.HasPrefix(strings.ToLower(one.Alert), match[2]) {
 			t.Fatalf("%s has the runbook_url %q", one.Alert, one.Annotations["runbook_url"])
 		}
-		page, err := markdown.Read(root, match[1])
+		page, err := markdown.Read(repo.Path(), match[1])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,7 +132,7 @@ func TestRunbooks(t *testing.T) {
 // By default, kube-prometheus-stack ignores monitors and rules that lack the name of its release as a label.
 func TestKubePrometheusStackExample(t *testing.T) {
 	t.Parallel()
-	page, err := markdown.Read(root, "docs/how-to/monitoring.md")
+	page, err := markdown.Read(repo.Path(), "docs/how-to/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // A release may have any name and live in any namespace.
@@ -349,7 +351,7 @@ func TestSecureMetrics(t *testing.T) {
 // The release installs the CRDs, and an uninstall keeps them.
 func TestCRDs(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob(root + "/config/crd/*.io_*.yaml")
+	files, err := filepath.Glob(repo.Path("config/crd/*.io_*.yaml"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no CRDs in config/crd: %v", err)
 	}
@@ -374,7 +376,7 @@ func TestCRDs(t *testing.T) {
 // The sample is MetalLB's quickstart configuration, which must work unmodified.
 func TestQuickstartIsUnedited(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(root + "/config/samples/quickstart.yaml")
+	text, err := os.ReadFile(repo.Path("config/samples/quickstart.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -398,7 +400,7 @@ func TestKustomizeEqualsChart(t *testing.T) {
 		t,
 		binaryPath(t, "kubernetes/kubectl", "bin/kubernetes"),
 		"kustomize",
-		root+"/config/default",
+		repo.Path("config/default"),
 	)
 	if err != nil {
 		t.Fatalf("kubectl kustomize: %v\n%s", err, msg)

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/markdown"
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // TestDocumentedValues renders the chart with each block of the documentation that is marked <!-- values -->.
 func TestDocumentedValues(t *testing.T) {
 	t.Parallel()
-	pages, err := markdown.ReadAll(root)
+	pages, err := markdown.ReadAll(repo.Path())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // rules is the content of a PrometheusRule or a Prometheus rule file.
@@ -162,7 +164,7 @@ func dashboardQueries(t *testing.T) []panelQuery {
 // metricNames reads the names from docs/reference/metrics.md, which is generated from the code.
 func metricNames(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "docs/reference/metrics.md"))
+	text, err := os.ReadFile(repo.Path("docs/reference/metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,20 +18,16 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
-const (
-	root  = "../../.."
-	chart = root + "/charts/herald"
-)
+var chart = repo.Path("charts/herald")
 
 // binaryPath returns the path of a built program. Without it the test is skipped, except in continuous integration.
 func binaryPath(t *testing.T, name, target string) string {
 	t.Helper()
-	p, err := filepath.Abs(filepath.Join(root, "bin", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := repo.Path("bin", name)
 	if _, err := os.Stat(p); err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatalf("%s is missing: make %s builds it", p, target)

@@ -18,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/heraldlb/herald/e2etest/internal/repo"
 )
 
 // A typo is rejected, and the error names its path.
@@ -364,7 +366,7 @@ func TestPodDisruptionBudget(t *testing.T) {
 
 func TestIconIsInRepository(t *testing.T) {
 	t.Parallel()
-	metadata, err := os.ReadFile(filepath.Join(root, "charts/herald/Chart.yaml"))
+	metadata, err := os.ReadFile(repo.Path("charts/herald/Chart.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -373,7 +375,7 @@ func TestIconIsInRepository(t *testing.T) {
 		t.Fatal("Chart.yaml has no icon from this repository")
 	}
 	path, _, _ := strings.Cut(rest, "\n")
-	if _, err := os.Stat(filepath.Join(root, path)); err != nil {
+	if _, err := os.Stat(repo.Path(path)); err != nil {
 		t.Error(err)
 	}
 }
