@@ -58,7 +58,7 @@ spec:
 func TestInstallFromImages(t *testing.T) {
 	needHost(t)
 	before := readHost(t)
-	l, err := lab.Up(t.Context(), options("test-real", t.TempDir(), t.Output()))
+	l, err := lab.Up(t.Context(), options("test-release", t.TempDir(), t.Output()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,11 +228,11 @@ func options(name, dir string, progress io.Writer) lab.Options {
 	}
 }
 
-// needHost skips a test unless the host can run a lab, and has what "make real-programs" builds.
+// needHost skips a test unless the host can run a lab, and has what "make release-programs" builds.
 func needHost(t *testing.T) {
 	t.Helper()
 	labtest.Require(t)
 	if _, err := os.Stat(repo.Path("bin/containerlab")); err != nil && os.Getenv("CI") != "true" {
-		t.Skip("NOT TESTED: make test-real builds what this needs")
+		t.Skip("NOT TESTED: make test-release builds what this needs")
 	}
 }
