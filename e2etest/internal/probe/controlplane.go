@@ -88,9 +88,9 @@ func (a API) Answered(ctx context.Context) (time.Time, error) {
 	}
 }
 
-// Watch lets an informer of client-go follow a ConfigMap, which another client changes again and again, until ctx ends.
-// It returns when events arrive. The result waits for the event of a change that was begun after a moment, and returns
-// when that arrived.
+// Watch runs an informer on a ConfigMap that another client keeps updating, until ctx is done. It returns once events
+// are flowing. The returned function waits for an update that started after a given time, and reports when its event
+// arrived.
 func (a API) Watch(
 	ctx context.Context,
 	writer API,
