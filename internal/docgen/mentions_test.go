@@ -182,11 +182,10 @@ func readVocabulary(t *testing.T) (v vocabulary) {
 // pages for contributors name Go identifiers and the flags of test tools.
 func userPages(t *testing.T) map[string]string {
 	t.Helper()
-	skipped := []string{"docs/development/decisions", "docs/development/architecture.md", "docs/development/protocol.md", "docs/development/testing.md"}
 	pages := map[string]string{}
 	for _, pattern := range []string{"README.md", "SECURITY.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md"} {
 		for _, name := range glob(t, pattern) {
-			if !slices.Contains(skipped, name) && !slices.Contains(skipped, path.Dir(name)) {
+			if path.Dir(name) != "docs/development" {
 				pages[name], _, _ = strings.Cut(readFiles(t, name), marker)
 			}
 		}
