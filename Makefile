@@ -76,15 +76,13 @@ test-drivers: driver-programs
 test-api test-chart: test-%: api-programs
 	@tools/test.sh $*
 
-test-race: DEBIAN_PACKAGES += gcc libc6-dev
-test-race: driver-programs ## Run the unit and driver tests with the race detector
+test-race: driver-programs c-compiler ## Run the unit and driver tests with the race detector
 	@tools/test.sh race
 
 test-ui: bin/gotestsum chromium build
 	@tools/test.sh ui
 
-test-arm64: DEBIAN_PACKAGES += xz-utils
-test-arm64: deps bin/gotestsum bin/arm64
+test-arm64: deps deb-xz-utils bin/gotestsum bin/arm64
 	GOARCH=arm64 go build -trimpath -ldflags "-s -w" -o bin/arm64/bin/ ./cmd/speaker
 	@tools/test.sh arm64-unit arm64-drivers arm64-failover
 
@@ -105,7 +103,8 @@ fuzz:
 # Only root on Debian can install packages, and kube-apiserver only runs on Linux. Elsewhere, some tests are skipped.
 LINUX := $(filter Linux,$(shell uname -s))
 CAN_INSTALL := $(and $(filter 0,$(shell id -u)),$(shell command -v apt-get))
-.PHONY: driver-programs api-programs
+.PHONY: c-compiler driver-programs api-programs
+c-compiler: $(if $(CAN_INSTALL),deb-gcc deb-libc6-dev)
 driver-programs: $(if $(CAN_INSTALL),deps bin/routers) bin/gotestsum
 api-programs: $(if $(CAN_INSTALL),deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3)
 api-programs: bin/helm bin/gotestsum build

@@ -62,8 +62,6 @@ test-k3s: lab-programs bin/gotestsum bin/kine
 test-noalpha: check-lab
 	@trap '$(MAKE) build' EXIT; $(MAKE) test-scenarios TAGS=noalpha RUN='$(CORE_SCENARIOS)'
 
-# ufw and firewalld need Python.
-test-everyday: DEBIAN_PACKAGES += python3
 test-everyday: lab-programs bin/gotestsum bin/firewalls
 	@tools/test.sh everyday
 
@@ -73,7 +71,6 @@ test-conformance: lab-programs bin/gotestsum bin/kubetests bin/agnhost.tar
 test-release: release-programs bin/gotestsum
 	@tools/test.sh release
 
-test-kernels: DEBIAN_PACKAGES += xz-utils
 test-kernels: kernel-programs bin/gotestsum
 	@tools/test.sh kernels
 
@@ -128,7 +125,7 @@ demo-programs: check-lab
 scenario-programs: lab-programs bin/gotestsum
 ifdef ALL
 # The floating-ip and gitops scenarios need jq and Python. The migrations build an FRR image with mmdebstrap.
-scenario-programs: DEBIAN_PACKAGES += jq mmdebstrap python3
+scenario-programs: deb-jq deb-mmdebstrap deb-python3
 scenario-programs: kubeadm-programs bin/previous bin/helm3 bin/argocd bin/flux chromium
 endif
 
@@ -138,10 +135,11 @@ kubeadm-programs: lab-programs
 
 kind-programs: bin/kube bin/kubeadm bin/kind bin/lab bin/docker bin/debian.tar host-images
 
-release-programs: lab-programs kind-programs bin/containerlab bin/previous bin/talosctl bin/traefik
+release-programs: lab-programs kind-programs release-tools bin/containerlab bin/previous bin/talosctl bin/traefik
 
 # The x86-64 guests run the host's binaries, so other architectures skip these tests.
-kernel-programs: check-lab deps $(if $(filter x86_64,$(shell uname -m)),bin/kernel) bin/kubernetes bin/routers build
+kernel-programs: check-lab deps $(if $(filter x86_64,$(shell uname -m)),deb-xz-utils bin/kernel)
+kernel-programs: bin/kubernetes bin/routers build
 
 .PHONY: host-images
 host-images:

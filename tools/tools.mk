@@ -6,13 +6,16 @@ FORCE:
 bin:
 	@mkdir -p $@
 
-# Debian packages that are installed on the host. A target can append to DEBIAN_PACKAGES.
+# Debian packages that are installed on the host. A target that needs another one depends on deb-PACKAGE.
 
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables \
 	procps tcpdump
 .PHONY: deps chromium
 deps:
 	@tools/deps.sh $(DEBIAN_PACKAGES)
+
+deb-%: FORCE
+	@tools/deps.sh $*
 
 chromium:
 	@command -v chromium >/dev/null || tools/deps.sh chromium
@@ -26,6 +29,7 @@ bin/containerd bin/docker bin/prometheus: tools/unpack.sh | bin
 	tools/unpack.sh $@ $(PACKAGES)
 	@touch $@
 
+bin/firewalls: | deb-python3
 bin/routers bin/firewalls bin/qemu: bin/%: tools/%.sh tools/unpack.sh | bin
 	$< $@
 	@touch $@
@@ -133,10 +137,9 @@ bin/goreleaser bin/ko bin/syft: FORCE
 
 TOOL_helm := helm.sh/helm/v4/cmd/helm
 TOOL_gotestsum := gotest.tools/gotestsum
-TOOL_controller-gen := sigs.k8s.io/controller-tools/cmd/controller-gen
 TOOL_kind := sigs.k8s.io/kind
 # A symlink points to a prebuilt program from tools/kubernetes.sh, and is kept.
-bin/helm bin/gotestsum bin/controller-gen bin/kind: tools/go.mod tools/go.sum
+bin/helm bin/gotestsum bin/kind: tools/go.mod tools/go.sum
 	@if [[ ! -L $@ || ! -e $@ ]]; then \
 		echo "building $@"; \
 		rm -f $@; \

@@ -23,6 +23,13 @@ jobs:
         version=$(curl -fsSL https://dl.k8s.io/release/stable-1.31.txt)
         curl -fsSL "https://dl.k8s.io/$version/kubernetes-server-linux-amd64.tar.gz" | tar -xz -C /opt
         make test-e2e KUBERNETES=/opt/kubernetes/server/bin RUN='$(CORE_SCENARIOS)'
+  dockerfile:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with: {persist-credentials: false}
+      - run: docker build --tag speaker . && docker run --rm speaker version
   release-cache: # compiles the release tools and the images, so that release.yaml does not start from scratch
     runs-on: ubuntu-24.04
     timeout-minutes: 60
