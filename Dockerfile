@@ -1,7 +1,7 @@
 # Builds the speaker image by default, or the controller image with --target controller.
 # Releases are built with ko instead. See docs/development/releasing.md.
 
-FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/golang:1.26 AS build
+FROM docker.io/library/golang:1.26 AS build
 ENV CGO_ENABLED=0
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -9,10 +9,8 @@ RUN go mod download
 COPY . .
 # Licenses, root certificates and /etc/passwd, as in the released images.
 RUN go run -C tools/release . --source /src --out /rootfs rootfs
-ARG TARGETARCH
 ARG VERSION=dev
-RUN GOARCH=$TARGETARCH go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/ \
-    ./cmd/controller ./cmd/speaker
+RUN go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/ ./cmd/controller ./cmd/speaker
 
 FROM scratch AS base
 LABEL org.opencontainers.image.source=https://github.com/heraldlb/herald \
