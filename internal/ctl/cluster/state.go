@@ -2,7 +2,7 @@
 
 // Package cluster reads the objects that heraldctl needs, from the API server or from a dump.
 //
-//	API server --Read, Watcher--> State --Write--> dump
+//	API server --Read, Watcher--> State --Write--> dump file
 //	      dump --Load-------------^
 //
 // A State holds only what the planners read: no Secrets, passwords or third-party annotations.

@@ -45,12 +45,12 @@ type Found struct {
 	UnsetLocalPref []string
 	// FRR is the DaemonSet of frr-k8s.
 	FRR Workload
-	// OwnFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
-	OwnFRR, OtherFRR []string
+	// MetalLBFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
+	MetalLBFRR, OtherFRR []string
 	// Definitions names the CustomResourceDefinitions of the group metallb.io.
 	Definitions []string
-	// OwnDefinitions is true if the CustomResourceDefinition of IPAddressPool is Herald's already.
-	OwnDefinitions bool
+	// HasHeraldCRDs is true if the CustomResourceDefinition of IPAddressPool is Herald's already.
+	HasHeraldCRDs bool
 	// Herald is the DaemonSet of Herald's speakers.
 	Herald Workload
 	// HeraldRelease is the latest revision of Herald's Helm release.
@@ -297,7 +297,7 @@ func (f *Found) findDefinitions(ctx context.Context, api client.Client) error {
 	if err != nil {
 		return fmt.Errorf("read the %s CRD: %w", ipAddressPools, err)
 	}
-	f.OwnDefinitions = isHeraldPoolCRD(pools)
+	f.HasHeraldCRDs = isHeraldPoolCRD(pools)
 	f.poolCRDUID = pools.GetUID()
 	return f.findAddressPools(ctx, api)
 }
@@ -321,7 +321,7 @@ func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) er
 	configurations, err := list[object](ctx, api, allNamespaces, kindFRRConfiguration)
 	for _, o := range configurations {
 		if o.Metadata.Namespace == f.FRR.namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
-			f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
+			f.MetalLBFRR = append(f.MetalLBFRR, o.Metadata.Name)
 		} else {
 			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
 		}

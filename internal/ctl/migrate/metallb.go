@@ -69,12 +69,12 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		}
 		return rollback(steps), nil
 	}
-	if f.OwnDefinitions && backupErr != nil && m.Goal == Takeover {
+	if f.HasHeraldCRDs && backupErr != nil && m.Goal == Takeover {
 		m.Warn("the CRDs are already replaced, and --back needs the file that the first run saved: " +
 			backupErr.Error())
 	}
 	steps = remaining(steps)
-	if f.Herald.exists() || (f.OwnDefinitions && f.HeraldRelease.Pending()) {
+	if f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending()) {
 		return steps, nil // an earlier run passed the checks
 	}
 	fmt.Fprintln(out, "Running preflight checks.")

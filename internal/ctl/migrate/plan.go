@@ -75,7 +75,7 @@ func saveDefinitions(f Found, r release, hasBackup bool) Step {
 	return Step{
 		Title: "Validate the chart, and save MetalLB's CRDs for a rollback",
 		// While MetalLB is running, an earlier backup is refreshed: MetalLB may have been upgraded since.
-		done: f.OwnDefinitions || (hasBackup && f.Controller.Stopped),
+		done: f.HasHeraldCRDs || (hasBackup && f.Controller.Stopped),
 		do:   []action{r.validate(sideBySideValues()...), saveCRDs(f, r.options.Saved)},
 	}
 }
@@ -85,10 +85,10 @@ func stopController(f Found) Step {
 		return Step{done: true}
 	}
 	s := Step{
-		Title: "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
-		done:  f.Controller.Stopped,
-		begun: f.webhooksRelaxed,
-		undo:  []action{scale(f.Controller.ref, 1), awaitRollout(f.Controller.ref, defaultTimeout)},
+		Title:     "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
+		done:      f.Controller.Stopped,
+		needsUndo: f.webhooksRelaxed,
+		undo:      []action{scale(f.Controller.ref, 1), awaitRollout(f.Controller.ref, defaultTimeout)},
 	}
 	for _, webhooks := range f.webhooks {
 		s.do = append(s.do, relaxWebhooks(webhooks))
@@ -103,20 +103,20 @@ func replaceDefinitions(f Found, r release, hasBackup bool) Step {
 	return Step{
 		Title: "Replace the CRDs. Pools, peers and advertisements stay as they are",
 		// An earlier run may have stopped between two CRDs. Once Herald is installed, all are replaced.
-		done:  f.OwnDefinitions && f.Herald.exists(),
-		begun: f.OwnDefinitions || (hasBackup && f.Controller.Stopped),
-		do:    []action{installCRDs(r)},
-		undo:  []action{restoreCRDs(f, r.options.Saved)},
+		done:      f.HasHeraldCRDs && f.Herald.exists(),
+		needsUndo: f.HasHeraldCRDs || (hasBackup && f.Controller.Stopped),
+		do:        []action{installCRDs(r)},
+		undo:      []action{restoreCRDs(f, r.options.Saved)},
 	}
 }
 
 func startSideBySide(f Found, r release) Step {
 	s := Step{
-		Title: "Start Herald alongside MetalLB's speakers, on different ports",
-		done:  f.heraldDeployed() || f.heraldOnDefaultPorts(),
-		begun: f.Herald.exists() || f.OwnDefinitions,
-		do:    r.deploy(resetValues, sideBySideValues()...),
-		undo:  r.uninstall(),
+		Title:     "Start Herald alongside MetalLB's speakers, on different ports",
+		done:      f.heraldDeployed() || f.heraldOnDefaultPorts(),
+		needsUndo: f.Herald.exists() || f.HasHeraldCRDs,
+		do:        r.deploy(resetValues, sideBySideValues()...),
+		undo:      r.uninstall(),
 	}
 	switch {
 	case f.BGP == "frr": // FRR is a sidecar of the speakers
@@ -140,7 +140,7 @@ func stopSpeakers(f Found, r release) Step {
 		daemonSets = append(daemonSets, f.FRR)
 	} else if f.FRR.exists() {
 		title += ", and remove their peers from frr-k8s, but not its other peers"
-		for _, name := range f.OwnFRR {
+		for _, name := range f.MetalLBFRR {
 			removePeers = append(removePeers, remove(ref{kindFRRConfiguration, f.FRR.namespace, name}))
 		}
 	}
@@ -160,7 +160,7 @@ func stopSpeakers(f Found, r release) Step {
 		Title: title + ". Herald takes over",
 		done:  !slices.ContainsFunc(daemonSets, isRunning) && len(removePeers) == 0,
 		// Herald.Ready makes a rollback wait for MetalLB's speakers before it removes a Herald that works.
-		begun: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
+		needsUndo: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
 		// MetalLB's Pods must be gone. A speaker would recreate its FRRConfiguration, and after the next step Herald
 		// would mistake a remaining BGP session for the CNI's, and back off for minutes.
 		do:       slices.Concat(awaitHerald, stop, awaitStop, removePeers),
@@ -173,11 +173,11 @@ func restartOnDefaultPorts(f Found, r release) Step {
 	// MetalLB's FRR does not start while Herald uses BFD. So this step is undone even if only the takeover is done.
 	blocksFRR := f.Herald.exists() && f.Speaker.Stopped && f.BGP != "native"
 	return Step{
-		Title: "Restart Herald on the default ports, one node at a time",
-		done:  f.heraldDeployed() && f.heraldOnDefaultPorts(),
-		begun: f.heraldOnDefaultPorts() || blocksFRR,
-		do:    r.deploy(resetValues),
-		undo:  r.deploy(reuseValues, append(sideBySideValues(), "speaker.noBFD=true")...),
+		Title:     "Restart Herald on the default ports, one node at a time",
+		done:      f.heraldDeployed() && f.heraldOnDefaultPorts(),
+		needsUndo: f.heraldOnDefaultPorts() || blocksFRR,
+		do:        r.deploy(resetValues),
+		undo:      r.deploy(reuseValues, append(sideBySideValues(), "speaker.noBFD=true")...),
 	}
 }
 

@@ -19,7 +19,7 @@ func (c Cluster) checkRollback(ctx context.Context, f Found, backupErr error) er
 	if f.Deleting {
 		return errors.New("cannot roll back: MetalLB is partly deleted. Use --finish to delete the rest")
 	}
-	if f.OwnDefinitions && backupErr != nil {
+	if f.HasHeraldCRDs && backupErr != nil {
 		return fmt.Errorf("cannot roll back: %w. Run the command in the directory where the migration began, "+
 			"or specify the file with --saved", backupErr)
 	}

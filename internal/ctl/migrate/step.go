@@ -15,9 +15,9 @@ type Step struct {
 	Title string
 	// done is true if the step is complete.
 	done bool
-	// begun is true if the step may be partly done, so that a rollback must undo it.
-	begun    bool
-	do, undo []action
+	// needsUndo is true if a rollback must undo the step even if it is not done.
+	needsUndo bool
+	do, undo  []action
 	// rehearse lists the actions of do that the preflight checks send as server-side dry runs.
 	rehearse []action
 }
@@ -36,11 +36,11 @@ func remaining(steps []Step) []Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s Step) bool { return s.done || len(s.do) == 0 })
 }
 
-// rollback returns the steps that undo whatever is done or begun.
+// rollback returns the steps that undo whatever is done or marked needsUndo.
 func rollback(steps []Step) []Step {
 	var out []Step
 	for _, s := range slices.Backward(steps) {
-		if (s.done || s.begun) && len(s.undo) > 0 {
+		if (s.done || s.needsUndo) && len(s.undo) > 0 {
 			out = append(out, Step{Title: "Undo: " + s.Title, do: s.undo})
 		}
 	}
