@@ -56,7 +56,8 @@ func migrateCommand(s *source) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&m.options.Chart, "chart", "",
 		"directory, archive or OCI reference of Herald's chart (default: the built-in chart)")
-	f.BoolVar(&m.options.Force, "force", false, "migrate even if preflight checks fail")
+	f.BoolVar(&m.options.Force, "force", false,
+		"migrate even if preflight checks fail; with --back, do not wait for Herald's rollout")
 	f.StringVar(&m.options.Saved, "saved", "metallb-definitions.yaml",
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.finish, "finish", false, "also delete what is left of MetalLB")
@@ -103,6 +104,9 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	advice := adviceResume
 	if o.Goal == migrate.Takeover {
 		advice += ", or add --back to roll back"
+	}
+	if o.Goal == migrate.Rollback && !o.Force {
+		advice += ". If Herald's Pods do not become ready, add --force"
 	}
 	return m.run(cmd, planner.Cluster, steps, advice)
 }

@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,8 @@ type fakeCluster struct {
 	t             *testing.T
 	objects       map[objectKey]string // JSON
 	releaseStatus string
+	releaseValues string // JSON
+	heraldCrashes bool
 
 	fault    fault
 	requests []string
@@ -143,6 +146,9 @@ func (k objectKey) isWorkload() bool { return k.Kind == "Deployment" || k.Kind =
 
 // finishRollout brings a workload's status up to date.
 func (c *fakeCluster) finishRollout(key objectKey) {
+	if c.heraldCrashes && strings.HasPrefix(key.Name, "herald-") {
+		return
+	}
 	o := c.fields(key)
 	pods := 1
 	if workloadOf(o).Stopped {
@@ -268,6 +274,8 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 		out = "[]"
 	case verb == "list":
 		out = fmt.Sprintf(`[{"revision": "1", "status": %q}]`, c.releaseStatus)
+	case verb == "get":
+		out = cmp.Or(c.releaseValues, "null")
 	case verb == "rollback":
 		c.releaseStatus = "deployed"
 	case verb == "uninstall":

@@ -32,7 +32,7 @@ type Options struct {
 	HelmArgs []string
 	// Saved is the path of the rollback file, which holds MetalLB's CRDs.
 	Saved string
-	// Force turns failed preflight checks into a warning.
+	// Force turns failed preflight checks into a warning. In a rollback, it skips the wait for Herald's rollout.
 	Force bool
 }
 
@@ -72,6 +72,9 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 	if f.HasHeraldCRDs && backupErr != nil && m.Goal == Takeover {
 		m.Warn("the CRDs are already replaced, and --back needs the file that the first run saved: " +
 			backupErr.Error())
+	}
+	if err := m.checkValuesKept(ctx, f); err != nil {
+		return nil, err
 	}
 	steps = remaining(steps)
 	if f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending()) {

@@ -52,6 +52,11 @@ func sideBySideValues() []string {
 	}
 }
 
+// rollbackValues returns the chart values with which Herald lets MetalLB start again.
+func rollbackValues() []string {
+	return append(sideBySideValues(), "speaker.noBFD=true")
+}
+
 // allSteps returns the steps of the migration from MetalLB in order, including those that are done.
 func allSteps(f Found, o Options, hasBackup bool) (steps []Step) {
 	r := newRelease(f, o)
@@ -172,12 +177,16 @@ func stopSpeakers(f Found, r release) Step {
 func restartOnDefaultPorts(f Found, r release) Step {
 	// MetalLB's FRR does not start while Herald uses BFD. So this step is undone even if only the takeover is done.
 	blocksFRR := f.Herald.exists() && f.Speaker.Stopped && f.BGP != "native"
+	undo := r.deploy(reuseValues, rollbackValues()...)
+	if r.options.Force { // a Herald that keeps crashing never completes its rollout
+		undo = []action{r.upgrade(reuseValues, rollbackValues()...)}
+	}
 	return Step{
 		Title:     "Restart Herald on the default ports, one node at a time",
 		done:      f.heraldDeployed() && f.heraldOnDefaultPorts(),
 		needsUndo: f.heraldOnDefaultPorts() || blocksFRR,
 		do:        r.deploy(resetValues),
-		undo:      r.deploy(reuseValues, append(sideBySideValues(), "speaker.noBFD=true")...),
+		undo:      undo,
 	}
 }
 

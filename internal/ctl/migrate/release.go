@@ -101,6 +101,12 @@ func (r release) validate(overrides ...string) action {
 
 // deploy installs or upgrades the release, and waits for the rollout.
 func (r release) deploy(policy valuesPolicy, overrides ...string) []action {
+	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
+	return []action{r.upgrade(policy, overrides...), r.awaitController(), awaitRollout(speakers, speakerTimeout)}
+}
+
+// upgrade installs or upgrades the release.
+func (r release) upgrade(policy valuesPolicy, overrides ...string) action {
 	var values []string
 	if policy == reuseValues {
 		values = append(values, "its current values")
@@ -114,7 +120,7 @@ func (r release) deploy(policy valuesPolicy, overrides ...string) []action {
 	if len(values) > 0 {
 		description += " with " + strings.Join(values, ", ")
 	}
-	upgrade := action{
+	return action{
 		description: description,
 		run: func(ctx context.Context, c Cluster) error {
 			if err := r.completePending(ctx, c); err != nil {
@@ -123,8 +129,6 @@ func (r release) deploy(policy valuesPolicy, overrides ...string) []action {
 			return c.helmClient(r.namespace).Upgrade(ctx, r.options.Chart, nil, r.upgradeFlags(policy, overrides)...)
 		},
 	}
-	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
-	return []action{upgrade, r.awaitController(), awaitRollout(speakers, speakerTimeout)}
 }
 
 // completePending unblocks a release that Helm left pending because it lost the API server. A rollback to the pending
