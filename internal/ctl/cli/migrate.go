@@ -82,6 +82,9 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	case m.finish:
 		o.Goal = migrate.Finish
 	}
+	if err := checkHelmArgs(cmd.Flags(), helmArgs); err != nil {
+		return err
+	}
 	if o.Chart == "" {
 		dir, err := os.MkdirTemp("", "herald-chart-")
 		if err != nil {
@@ -127,6 +130,7 @@ func (m *migration) run(cmd *cobra.Command, target migrate.Cluster, steps []migr
 	}
 	if !m.yes {
 		migrate.Describe(out, steps)
+		fmt.Fprintf(out, "\nThis changes the cluster at %s.", target.Server)
 		if !confirm(cmd) {
 			return errors.New("nothing was changed")
 		}
@@ -141,6 +145,7 @@ func (m *migration) run(cmd *cobra.Command, target migrate.Cluster, steps []migr
 func migrationTarget(cmd *cobra.Command, cfg *rest.Config) (migrate.Cluster, error) {
 	api, err := install.NewClient(cfg)
 	return migrate.Cluster{
+		Server: cfg.Host,
 		Client: api,
 		Helm:   helm.NewRunner(cfg),
 		Exec:   migrate.NewExecutor(cfg),

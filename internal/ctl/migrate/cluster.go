@@ -25,6 +25,8 @@ import (
 
 // Cluster is the target of a migration.
 type Cluster struct {
+	// Server is the URL of the API server, for messages.
+	Server string
 	// Client must use discovery, because a migration also reads the kinds of other projects.
 	Client client.Client
 	Helm   helm.Runner
