@@ -4,6 +4,7 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,26 @@ func TestRESTConfig(t *testing.T) {
 		got := connection{Host: cfg.Host, Token: cfg.BearerToken, As: cfg.Impersonate.UserName, Timeout: cfg.Timeout}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", flags, diff)
+		}
+	}
+}
+
+// All clients of a command must reach the same cluster, even if the user switches contexts meanwhile.
+func TestKubeconfigIsReadOnce(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kubeconfig")
+	s := parseGlobalFlags(t, "--cluster c --kubeconfig "+path)
+	for _, server := range []string{"http://first", "http://second"} {
+		kubeconfig := "clusters: [{name: c, cluster: {server: '" + server + "'}}]"
+		if err := os.WriteFile(path, []byte(kubeconfig), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg, err := s.restConfig()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cfg.Host != "http://first" {
+			t.Errorf("got server %s, want http://first", cfg.Host)
 		}
 	}
 }

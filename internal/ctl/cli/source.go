@@ -43,7 +43,7 @@ type source struct {
 func newSource(build charts.Build) *source {
 	s := &source{
 		build:           build,
-		configFlags:     genericclioptions.NewConfigFlags(false),
+		configFlags:     genericclioptions.NewConfigFlags(true), // reads the kubeconfig only once
 		connectionFlags: pflag.NewFlagSet("connection", pflag.ContinueOnError),
 		inClusterConfig: rest.InClusterConfig,
 	}
