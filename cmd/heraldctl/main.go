@@ -35,5 +35,8 @@ func main() {
 	ctrllog.SetLogger(logr.Discard()) // informers would log to the terminal
 	cmd := cli.New(thisBuild())
 	cli.AdaptToPlugin(cmd, os.Args)
-	os.Exit(program.Run(context.Background(), cmd))
+	ctx, stop := cli.CancelOnHangup(context.Background())
+	code := program.Run(ctx, cmd)
+	stop()
+	os.Exit(code)
 }
