@@ -34,9 +34,6 @@ func coldStart(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	if err := c.awaitNoWrites(ctx, time.Second, 30*time.Second); err != nil {
-		c.logf("WARNING: %v", err)
-	}
 	before := c.readLoad(ctx)
 	awaitProfiles := c.startProfiles(ctx, "cold-start", nodes, coldStartProfileTime)
 	defer awaitProfiles()

@@ -7,6 +7,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"time"
 
@@ -117,6 +118,8 @@ func (c *cluster) outage(ctx context.Context, vip netip.Addr, f fault, recovered
 	if _, err := recovered(ctx); err != nil {
 		return 0, fmt.Errorf("before the fault: %w", err)
 	}
+	// Otherwise, each fault would hit the same phase of the heartbeats that detected the previous repair.
+	time.Sleep(rand.N(time.Second))
 	start := time.Now()
 	if err := c.Act(ctx, f.inject, owner); err != nil {
 		return 0, err
