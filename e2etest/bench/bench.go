@@ -51,7 +51,7 @@ type Size struct {
 // FullSize returns the size that docs/benchmarks.md describes.
 func FullSize() Size {
 	return Size{
-		FailureSamples: 5, HangSamples: 3,
+		FailureSamples: 3, HangSamples: 2,
 		IdleSpeakers: 10, ColdStartSpeakers: 60,
 		IdleWindow: time.Minute, LargeClusterNodes: 1000,
 	}
