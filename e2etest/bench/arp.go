@@ -23,6 +23,8 @@ const (
 	arpInterval = 2 * time.Millisecond
 	// arpTimeout is how long a scan waits for replies after its last request.
 	arpTimeout = 300 * time.Millisecond
+	// arpAttempts keeps a single late reply from counting as an outage. Real clients retry, too.
+	arpAttempts = 2
 	// scanPause is the time between two scans.
 	scanPause = 250 * time.Millisecond
 )
@@ -69,18 +71,31 @@ func (s *arpScanner) receive(a frames.Answer, _ time.Time) {
 	}
 }
 
+// solicit sends a request for each VIP that has no reply yet, and waits for the replies.
+func (s *arpScanner) solicit(ctx context.Context, vips []netip.Addr) error {
+	s.mu.Lock()
+	unanswered := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return len(s.replies[vip]) > 0 })
+	s.mu.Unlock()
+	if len(unanswered) == 0 {
+		return nil
+	}
+	for _, vip := range unanswered {
+		if err := s.socket.Solicit(s.source, vip); err != nil {
+			return err
+		}
+		time.Sleep(arpInterval)
+	}
+	return wait.Sleep(ctx, arpTimeout)
+}
+
 func (s *arpScanner) scan(ctx context.Context, vips []netip.Addr) (owners, error) {
 	s.mu.Lock()
 	clear(s.replies)
 	s.mu.Unlock()
-	for _, vip := range vips {
-		if err := s.socket.Solicit(s.source, vip); err != nil {
+	for range arpAttempts {
+		if err := s.solicit(ctx, vips); err != nil {
 			return nil, err
 		}
-		time.Sleep(arpInterval)
-	}
-	if err := wait.Sleep(ctx, arpTimeout); err != nil {
-		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

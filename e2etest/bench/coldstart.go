@@ -42,9 +42,12 @@ func coldStart(ctx context.Context, c *cluster) error {
 	if err := startSpeakers(ctx, nodes); err != nil {
 		return err
 	}
+	c.logf("started %d speakers in %.1f s", speakers, time.Since(start).Seconds())
+	answered := false
 	_, end, err := c.awaitConvergence(ctx, convergence{
 		vips: vips, deadline: start.Add(coldStartTimeout), stableFor: coldStartStableTime,
 		progress: func(found owners) {
+			answered = answered || len(found) > 0
 			c.logf("after %.0f s, %d of %d VIPs have one owner, and the host has used %.0f s of CPU time",
 				time.Since(start).Seconds(), len(found), len(vips), (hostCPUTime() - before.host).Seconds())
 		},
@@ -54,7 +57,8 @@ func coldStart(ctx context.Context, c *cluster) error {
 		return err
 	}
 	switch {
-	case errors.Is(err, errNotConverged):
+	case errors.Is(err, errNotConverged) && answered: // Without any answer, the setup is broken rather than slow.
+		c.logf("%v", err)
 		c.recordTimeout(report.ColdStart, coldStartTimeout)
 	case err != nil:
 		return err

@@ -7,7 +7,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/bench/report"
@@ -48,7 +47,7 @@ func idle(ctx context.Context, c *cluster) error {
 	return c.measureUsage(ctx)
 }
 
-// measureUsage records the CPU and memory usage of each speaker, and of the busiest controller replica.
+// measureUsage records the CPU and memory usage of each speaker, and of all controller replicas together.
 func (c *cluster) measureUsage(ctx context.Context) error {
 	speakers := c.startCPUMeter("speaker")
 	controllers := c.startCPUMeter("controller")
@@ -67,7 +66,14 @@ func (c *cluster) measureUsage(ctx context.Context) error {
 	}
 	c.record(report.SpeakerCPU, speakerCPU...)
 	c.record(report.SpeakerMemory, speakerMemory...)
-	c.record(report.ControllerCPU, slices.Max(controllerCPU))
-	c.record(report.ControllerMemory, slices.Max(controllerMemory))
+	c.record(report.ControllerCPU, sum(controllerCPU))
+	c.record(report.ControllerMemory, sum(controllerMemory))
 	return nil
+}
+
+func sum(values []float64) (total float64) {
+	for _, v := range values {
+		total += v
+	}
+	return total
 }
