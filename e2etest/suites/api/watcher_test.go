@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
@@ -32,7 +31,8 @@ type watcher struct {
 	violations  []string
 	ipChanges   int
 
-	displaced map[types.UID][]string // IPs that each Service lost through pool edits
+	history  map[string][]string // all IPs ever assigned, by Service name: they outlast a deletion
+	restored map[netip.Addr]bool // removed IPs that were added back
 }
 
 func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
@@ -42,7 +42,8 @@ func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 		namespaces: map[string]string{},
 		removed:    map[netip.Addr]bool{},
 
-		displaced: map[types.UID][]string{},
+		history:  map[string][]string{},
+		restored: map[netip.Addr]bool{},
 	}
 	onServiceEvent(t, client, "", w.observe)
 	return w
@@ -119,6 +120,9 @@ func (w *watcher) setPool(p chaosPool, variant int) {
 			}
 		}
 	}
+	for a := now[0]; a.Compare(now[1]) <= 0; a = a.Next() {
+		w.restored[a] = w.removed[a]
+	}
 	w.ranges[p.name] = now
 	w.namespaces[p.name] = p.namespace
 }
@@ -167,13 +171,13 @@ func (w *watcher) observe(kind watch.EventType, s *corev1.Service) {
 	for _, a := range has {
 		if !slices.Contains(had, a) {
 			w.checkAssigned(s, a)
+			w.history[key(s)] = append(w.history[key(s)], a)
 		}
 	}
 }
 
 func (w *watcher) checkRevoked(s *corev1.Service, a netip.Addr) {
 	if w.removed[a] {
-		w.displaced[s.UID] = append(w.displaced[s.UID], a.String())
 		return
 	}
 	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.requestedIP[s.UID] || w.isReturning(s) {
@@ -182,15 +186,17 @@ func (w *watcher) checkRevoked(s *corev1.Service, a netip.Addr) {
 	w.fail("%s lost %s, which was never removed from pool %q", key(s), a, w.poolOf(s.Namespace, a))
 }
 
-// isReturning reports whether a Service has regained an IP that it lost through a pool edit, or is waiting for another
-// Service to release it. It gives up the replacement in exchange.
+// isReturning reports whether a Service is exchanging its IP for an earlier one that has returned to a pool. It has no
+// IP in between if another Service must release that one first, or if the combined write fails.
 func (w *watcher) isReturning(s *corev1.Service) bool {
-	former := w.displaced[s.UID]
-	if ips := addressesOf(s); len(ips) > 0 {
-		return slices.Contains(former, ips[0])
+	ips := addressesOf(s)
+	history := w.history[key(s)]
+	for _, earlier := range history[:len(history)-1] {
+		if w.restored[netip.MustParseAddr(earlier)] && (len(ips) == 0 || ips[0] == earlier) {
+			return true
+		}
 	}
-	allocated := meta.FindStatusCondition(s.Status.Conditions, "heraldlb.io/Allocated")
-	return len(former) > 0 && allocated != nil && allocated.Reason == "AddressReleasing"
+	return false
 }
 
 func (w *watcher) checkAssigned(s *corev1.Service, a string) {
