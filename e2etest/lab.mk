@@ -82,7 +82,7 @@ test-unprivileged: check-lab deps bin/gotestsum
 	@tools/test.sh as-user+as-container
 
 .PHONY: test-all
-test-all: check-lab ## Run every test suite, which takes hours
+test-all: check-lab ## Run every test suite
 	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-unprivileged test-race test-lab \
 		'test-scenarios ALL=1' test-everyday test-conformance test-ui test-images test-release test-kernels \
 		test-arm64 test-k3s test-noalpha
