@@ -138,6 +138,11 @@ func awaitRollout(r ref, timeout time.Duration) action {
 	return awaitWorkload("wait for the rollout of "+r.String(), r, timeout, (*object).rolledOut)
 }
 
+func awaitFirstPod(r ref) action {
+	hasReadyPod := func(o *object) bool { return o.Status.NumberReady > 0 }
+	return awaitWorkload(fmt.Sprintf("wait until %s has a ready Pod", r), r, defaultTimeout, hasReadyPod)
+}
+
 func awaitNoPods(r ref) action {
 	return awaitWorkload(fmt.Sprintf("wait until %s has no Pods", r), r, defaultTimeout, (*object).hasNoPods)
 }

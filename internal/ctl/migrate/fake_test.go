@@ -158,6 +158,9 @@ func (c *fakeCluster) finishRollout(key objectKey) {
 		"replicas": %[2]d, "updatedReplicas": %[2]d, "availableReplicas": %[2]d,
 		"desiredNumberScheduled": %[2]d, "currentNumberScheduled": %[2]d, "updatedNumberScheduled": %[2]d,
 		"numberReady": %[2]d, "numberAvailable": %[2]d}}`, o.Metadata.Generation, pods))
+	if c.heraldCrashes && key == metallbSpeakerKey && c.objects[heraldSpeakerKey] != "" {
+		c.merge(key, `{"status": {"desiredNumberScheduled": 2}}`) // an old Herald Pod holds the second node's ports
+	}
 }
 
 // Get finishes a rollout only after it has been polled, so that a missing wait is noticed.

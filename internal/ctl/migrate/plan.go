@@ -123,6 +123,11 @@ func startSideBySide(f Found, r release) Step {
 		do:        r.deploy(resetValues, sideBySideValues()...),
 		undo:      r.uninstall(),
 	}
+	for _, w := range []Workload{f.Speaker, f.FRR} {
+		if r.options.Force && w.Stopped { // undoing stopSpeakers has waited for only one Pod
+			s.undo = append(s.undo, awaitRollout(w.ref, defaultTimeout))
+		}
+	}
 	switch {
 	case f.BGP == "frr": // FRR is a sidecar of the speakers
 		s.undo = append(s.undo, reconnectFRR(f.Speaker))
@@ -154,7 +159,11 @@ func stopSpeakers(f Found, r release) Step {
 		stop = append(stop, stopDaemonSet(w.ref))
 		awaitStop = append(awaitStop, awaitNoPods(w.ref))
 		start = append(start, startDaemonSet(w.ref))
-		awaitStart = append(awaitStart, awaitRollout(w.ref, defaultTimeout))
+		if r.options.Force { // if Herald's rollout is stalled, its old speakers hold the ports on the other nodes
+			awaitStart = append(awaitStart, awaitFirstPod(w.ref))
+		} else {
+			awaitStart = append(awaitStart, awaitRollout(w.ref, defaultTimeout))
+		}
 	}
 	awaitHerald := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
