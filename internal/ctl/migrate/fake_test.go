@@ -46,6 +46,7 @@ type fakeCluster struct {
 	releaseStatus string
 	releaseValues string // JSON
 	heraldCrashes bool
+	noHeraldNodes bool
 
 	fault    fault
 	requests []string
@@ -151,7 +152,7 @@ func (c *fakeCluster) finishRollout(key objectKey) {
 	}
 	o := c.fields(key)
 	pods := 1
-	if workloadOf(o).Stopped {
+	if workloadOf(o).Stopped || (c.noHeraldNodes && key == heraldSpeakerKey) {
 		pods = 0
 	}
 	c.merge(key, fmt.Sprintf(`{"status": {"observedGeneration": %d,

@@ -60,3 +60,24 @@ func TestResumeDoesNotDropValues(t *testing.T) {
 		c.must(plan()) // the migration has set these itself
 	})
 }
+
+func TestMetalLBKeepsRunningIfHeraldSelectsNoNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		saved := filepath.Join(t.TempDir(), "saved.yaml")
+		c := newFakeCluster(t, nativeMetalLB)
+		c.noHeraldNodes = true
+		const want = "speaker.nodeSelector"
+		if err := migrateTo(c, Finish, saved); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("got error %v, want %q", err, want)
+		}
+		if workloadOf(c.fields(metallbSpeakerKey)).Stopped {
+			t.Error("MetalLB's speakers were stopped")
+		}
+
+		c.noHeraldNodes = false
+		c.must(migrateTo(c, Takeover, saved))
+		c.noHeraldNodes = true
+		c.must(migrateTo(c, Rollback, saved))
+	})
+}
