@@ -78,7 +78,7 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 	}
 	steps = remaining(steps)
 	if f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending()) {
-		return steps, nil // an earlier run passed the checks
+		return steps, m.recheckValues(ctx, f) // an earlier run passed the other checks
 	}
 	fmt.Fprintln(out, "Running preflight checks.")
 	if err := m.preflight(ctx, f, steps); err != nil {

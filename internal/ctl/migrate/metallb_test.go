@@ -81,3 +81,19 @@ func TestMetalLBKeepsRunningIfHeraldSelectsNoNode(t *testing.T) {
 		c.must(migrateTo(c, Rollback, saved))
 	})
 }
+
+func TestResumeRejectsConflictingValues(t *testing.T) {
+	t.Parallel()
+	// The fake chart never sets a class.
+	c := newFakeCluster(t, strings.Replace(nativeMetalLB, "env:", "args: [--lb-class=mine], env:", 1))
+	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort))
+	m := MetalLB{Cluster: c.cluster(), Options: Options{HelmArgs: []string{"--set=loadBalancerClass="}}}
+	const want = `MetalLB uses "mine"`
+	if _, err := m.Plan(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %v, want %q", err, want)
+	}
+
+	m.Force = true
+	_, err := m.Plan(t.Context(), io.Discard)
+	c.must(err)
+}

@@ -10,12 +10,37 @@ import (
 	"strings"
 )
 
+// redeploys reports whether the remaining steps upgrade an existing release.
+func redeploys(f Found, r release) bool {
+	return f.HeraldRelease.Exists() && !f.Deleting && !restartOnDefaultPorts(f, r).done
+}
+
+// recheckValues repeats checkValues for a resumed migration, whose Helm arguments may differ from the first run's.
+func (m *MetalLB) recheckValues(ctx context.Context, f Found) error {
+	r := newRelease(f, m.Options)
+	canRender := !f.HeraldRelease.Pending()
+	if !redeploys(f, r) || !canRender || len(m.HelmArgs) == 0 || m.Force {
+		return nil
+	}
+	rendered, err := r.render(ctx, m.Cluster)
+	if err != nil {
+		return fmt.Errorf("helm cannot install Herald: %w", err)
+	}
+	objects, err := parseManifest([]byte(rendered.Manifest))
+	if err != nil {
+		return err
+	}
+	if err := checkValues(f, objects); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
+}
+
 // checkValuesKept fails if a run without Helm arguments would reset values that the user has set. Reusing the release's
 // values is not an option, because they may include the temporary ports.
 func (m *MetalLB) checkValuesKept(ctx context.Context, f Found) error {
 	r := newRelease(f, m.Options)
-	redeploys := f.HeraldRelease.Exists() && !f.Deleting && !restartOnDefaultPorts(f, r).done
-	if !redeploys || len(m.HelmArgs) > 0 {
+	if !redeploys(f, r) || len(m.HelmArgs) > 0 {
 		return nil
 	}
 	out, err := m.helmClient(f.Namespace).Run(ctx, nil, "get", "values", releaseName, "--output=json")
