@@ -5,6 +5,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -30,8 +31,18 @@ func checkHelmArgs(heraldctlFlags *pflag.FlagSet, args []string) error {
 		if slices.Contains(files, "-") || slices.Contains(files, "/dev/stdin") {
 			return errors.New("cannot read values from standard input, because Helm runs several times: use a file")
 		}
+		if pipe := slices.IndexFunc(files, isPipe); pipe >= 0 {
+			return fmt.Errorf("cannot read values from pipe %s, because Helm runs several times: use a file",
+				files[pipe])
+		}
 	}
 	return nil
+}
+
+// isPipe reports whether a path is a pipe, such as the shell creates for <(command).
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // splitFlag splits --name=value, -n=value or -nvalue. The name keeps its dashes, and is empty if arg is not a flag.

@@ -3,7 +3,9 @@
 package cli
 
 import (
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,10 @@ import (
 func TestMigrateChecksHelmArguments(t *testing.T) {
 	t.Parallel()
 	const accepted = "missing-kubeconfig" // the next error
+	pipe := filepath.Join(t.TempDir(), "values")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for args, want := range map[string]string{
 		"-f v.yaml --dry-run":              "--dry-run is a heraldctl flag",
 		"--dry-run=server":                 "--dry-run is a heraldctl flag",
@@ -26,6 +32,7 @@ func TestMigrateChecksHelmArguments(t *testing.T) {
 		"-f /dev/stdin":                    "standard input",
 		"--values=-":                       "standard input",
 		"--values v.yaml,-":                "standard input",
+		"-f " + pipe:                       "from pipe",
 		"-f back --set a=- --reset-values": accepted,
 		"--insecure-skip-tls-verify":       accepted,
 	} {
