@@ -57,6 +57,9 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		fmt.Fprintf(out, "%v.\n", err)
 		return nil, nil
 	}
+	if errors.Is(err, errFinished) && m.Goal == Rollback {
+		return nil, fmt.Errorf("cannot roll back: %w. After --finish, MetalLB has to be installed again", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"context"
 	"errors"
 	"io"
 	"path/filepath"
@@ -96,4 +97,18 @@ func TestResumeRejectsConflictingValues(t *testing.T) {
 	m.Force = true
 	_, err := m.Plan(t.Context(), io.Discard)
 	c.must(err)
+}
+
+func TestResumeChecksImagesAndNodes(t *testing.T) {
+	t.Parallel()
+	c := newFakeCluster(t, nativeMetalLB)
+	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort))
+	m := MetalLB{
+		Cluster:     c.cluster(),
+		Options:     Options{HelmArgs: []string{"--set=speaker.nodeSelector.typo=yes"}},
+		CheckImages: func(context.Context, string, []byte) error { return errInjected },
+	}
+	if _, err := m.Plan(t.Context(), io.Discard); !errors.Is(err, errInjected) {
+		t.Errorf("got error %v, want %v", err, errInjected)
+	}
 }

@@ -15,7 +15,8 @@ func redeploys(f Found, r release) bool {
 	return f.HeraldRelease.Exists() && !f.Deleting && !restartOnDefaultPorts(f, r).done
 }
 
-// recheckValues repeats checkValues for a resumed migration, whose Helm arguments may differ from the first run's.
+// recheckValues repeats the preflight checks of the values, images and node selectors for a resumed migration, whose
+// Helm arguments may differ from the first run's.
 func (m *MetalLB) recheckValues(ctx context.Context, f Found) error {
 	r := newRelease(f, m.Options)
 	canRender := !f.HeraldRelease.Pending()
@@ -31,6 +32,12 @@ func (m *MetalLB) recheckValues(ctx context.Context, f Found) error {
 		return err
 	}
 	if err := checkValues(f, objects); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if m.CheckImages == nil {
+		return nil
+	}
+	if err := m.CheckImages(ctx, f.Namespace, []byte(rendered.Manifest)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
