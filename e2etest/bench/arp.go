@@ -35,6 +35,15 @@ var errNotConverged = errors.New("the VIPs did not converge")
 // owners maps VIPs to MAC addresses. A VIP is missing unless exactly one host answers for it.
 type owners map[netip.Addr]frames.MAC
 
+// nodes returns how many nodes own at least one VIP.
+func (o owners) nodes() int {
+	macs := map[frames.MAC]bool{}
+	for _, mac := range o {
+		macs[mac] = true
+	}
+	return len(macs)
+}
+
 // arpScanner finds the owners of VIPs by sending ARP requests from the client.
 type arpScanner struct {
 	socket *frames.Socket

@@ -23,7 +23,8 @@ const (
 	coldStartProfileTime = 30 * time.Second
 )
 
-// coldStart measures the time from the start of the first speaker until every VIP has its final owner.
+// coldStart measures the time from the start of the first speaker until every VIP has its final owner. It also
+// counts the owners, because a speaker that takes all VIPs before the others are up would otherwise look fastest.
 func coldStart(ctx context.Context, c *cluster) error {
 	speakers := c.opts.Size.ColdStartSpeakers
 	vips, err := c.deployHollowServices(ctx, servicesPerSpeaker*speakers, l2Advertisement(""))
@@ -33,6 +34,9 @@ func coldStart(ctx context.Context, c *cluster) error {
 	nodes, err := c.addHollowNodes(ctx, speakers)
 	if err != nil {
 		return err
+	}
+	if err := c.prioritizeControlPlane(); err != nil {
+		c.logf("WARNING: the speakers may starve the API server: %v", err)
 	}
 	before := c.readLoad(ctx)
 	awaitProfiles := c.startProfiles(ctx, "cold-start", nodes, coldStartProfileTime)
@@ -44,7 +48,7 @@ func coldStart(ctx context.Context, c *cluster) error {
 	}
 	c.logf("started %d speakers in %.1f s", speakers, time.Since(start).Seconds())
 	answered := false
-	_, end, err := c.awaitConvergence(ctx, convergence{
+	final, end, err := c.awaitConvergence(ctx, convergence{
 		vips: vips, deadline: start.Add(coldStartTimeout), stableFor: coldStartStableTime,
 		progress: func(found owners) {
 			answered = answered || len(found) > 0
@@ -64,6 +68,19 @@ func coldStart(ctx context.Context, c *cluster) error {
 		return err
 	default:
 		c.record(report.ColdStart, end.Sub(start).Seconds())
+		c.record(report.ColdStartOwners, float64(final.nodes()))
+	}
+	return nil
+}
+
+// prioritizeControlPlane gives kube-apiserver and etcd each about the CPU weight of all speakers together. On separate
+// machines, speakers cannot take CPU time from the API server that they are waiting for.
+func (c *cluster) prioritizeControlPlane() error {
+	const nice = -18 // 55 times the default weight
+	for _, p := range slices.Concat(c.processes("kube-apiserver"), c.processes("etcd")) {
+		if err := p.reniceSession(nice); err != nil {
+			return err
+		}
 	}
 	return nil
 }

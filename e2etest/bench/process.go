@@ -42,6 +42,11 @@ func (p process) pause() error {
 	return os.NewSyscallError("pidfd_send_signal", unix.PidfdSendSignal(int(dir.Fd()), unix.SIGSTOP, nil, 0))
 }
 
+// reniceSession sets the nice value of the process's session; see autogroup in sched(7).
+func (p process) reniceSession(nice int) error {
+	return os.WriteFile(filepath.Join(string(p), "autogroup"), fmt.Append(nil, nice), 0)
+}
+
 // residentMB returns the resident set size in units of 10^6 bytes.
 func (p process) residentMB() (float64, error) {
 	_, value, _ := strings.Cut(p.read("status"), "VmRSS:")

@@ -48,7 +48,7 @@ func renderFiles(root string) (map[string]string, error) {
 			"failover":    rs.details(NodeFailure, PodFailure, NodeHang),
 			"connections": rs.details(L2Rollout, BGPRollout, BGPNodeAdded),
 			"idle":        rs.details(SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
-			"cold-start":  rs.details(ColdStart),
+			"cold-start":  rs.details(ColdStart, ColdStartOwners),
 		},
 	}
 	files := map[string]string{chartFile: rs.chart()}

@@ -45,6 +45,7 @@ const (
 	ControllerCPU    Metric = "controller_cpu_millicores"
 	ControllerMemory Metric = "controller_memory_megabytes"
 	ColdStart        Metric = "cold_start_seconds"
+	ColdStartOwners  Metric = "cold_start_owner_nodes"
 )
 
 // Run identifies an invocation of the benchmarks.

@@ -38,6 +38,7 @@ func (m Metric) row() row {
 		ControllerCPU:    {"Idle controller CPU, in millicores", 1, "", ""},
 		ControllerMemory: {"Idle controller memory", 0, " MB", ""},
 		ColdStart:        {"Cold start of 60 speakers", 0, " s", ""},
+		ColdStartOwners:  {"Nodes that own a VIP afterwards", 0, " of 60", ""},
 	}[m]
 }
 
