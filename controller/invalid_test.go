@@ -61,9 +61,6 @@ func invalidEdits() []invalidEdit {
 		{reason.BadSelector, l2, `nodeSelectors: ` + badSelector, ""},
 		{reason.BadSelector, routed, `nodeSelectors: ` + badSelector, ""},
 		{reason.BadSelector, "BGPPeer/inline", `nodeSelectors: ` + badSelector, ""},
-		{reason.UnknownReference, l2, `ipAddressPools: [typo]`, ""},
-		{reason.UnknownReference, routed, `ipAddressPools: [typo]`, ""},
-		{reason.UnknownReference, routed, `peers: [inline, typo]`, ""},
 		{reason.UnknownReference, "BGPPeer/tor", `bfdProfile: typo, passwordSecret: {name: typo}`, ""},
 		{reason.UnknownReference, "BFDProfile/fast", deleted, "BGPPeer/tor"},
 		{reason.UnknownReference, "IPAddressPool/spare", deleted, l2},
@@ -81,8 +78,7 @@ func invalidEdits() []invalidEdit {
 		{reason.BadField, "BFDProfile/fast", `detectMultiplier: undecodable`, ""},
 		{reason.BadField, l2, `gateway: 224.0.0.1, ipAddressPools: [spare]`, ""},
 		{reason.BadField, reservation, `serviceSelectors: ` + badSelector, ""},
-		{reason.NoNodeSelected, l2, noNode, ""},
-		{reason.NoNodeSelected, routed, noNode, ""},
+		{reason.NoNodeSelected, "L2Advertisement/standby", noNode, ""},
 		{reason.NoInterfaceFound, l2, `interfaces: [typo]`, ""},
 		{reason.AddressOutsidePool, reservation, `addresses: [10.0.0.1]`, ""},
 		{reason.ReservedByOther, reservation, `addresses: [192.0.2.9]`, ""},
@@ -144,18 +140,25 @@ func TestRenamingNeedsNoController(t *testing.T) {
 	c.expectInTraffic("198.51.100.0/24")
 }
 
-func TestRejectedSelectorStaysRejected(t *testing.T) {
+func TestAdvertisementWithMissingTargetTakesEffect(t *testing.T) {
 	t.Parallel()
-	c := newServingCluster(t)
-	c.patch("Node/a", `{metadata: {labels: {rack: one}}}`)
-	c.edit("L2Advertisement/lan", `nodeSelectors: [{matchLabels: {rack: one}}]`)
-	c.reconcile()
-	before := c.traffic()
-	c.edit("L2Advertisement/lan", `nodeSelectors: [{matchLabels: {rack: typo}}]`)
-	c.patch("Node/a", `{metadata: {labels: null}}`)
-	c.reconcile()
-	c.patch("Node/a", `{metadata: {labels: {rack: one}}}`)
-	c.expectTraffic("after the node has its label again", before)
+	const noNode = `nodeSelectors: [{matchLabels: {site: active}}]`
+	for _, edit := range []invalidEdit{
+		{reason.UnknownReference, "L2Advertisement/lan", `ipAddressPools: [future]`, ""},
+		{reason.UnknownReference, "BGPAdvertisement/routed", `ipAddressPools: [future]`, ""},
+		{reason.UnknownReference, "BGPAdvertisement/routed", `peers: [inline, future]`, ""},
+		{reason.NoNodeSelected, "L2Advertisement/lan", noNode, ""},
+		{reason.NoNodeSelected, "BGPAdvertisement/routed", noNode, ""},
+	} {
+		c := newServingCluster(t)
+		before := c.traffic()
+		c.edit(edit.object, edit.spec)
+		c.reconcile()
+		if c.traffic() == before {
+			t.Errorf("%s: %s has no effect", edit.object, edit.spec)
+		}
+		c.expectInvalid(map[string]reason.Code{edit.object: edit.reason})
+	}
 }
 
 func TestWideAggregateFallsBackOnHostRoutes(t *testing.T) {
@@ -215,11 +218,11 @@ func TestRecreatedObjectHasNoLastValidVersion(t *testing.T) {
 func TestExistingErrorDoesNotBlockEdits(t *testing.T) {
 	t.Parallel()
 	c := newServingCluster(t)
-	c.edit("BGPPeer/inline", deleted)
-	c.edit("BGPAdvertisement/routed", `aggregationLength: 25`)
+	c.edit("BFDProfile/fast", deleted)
+	c.edit("BGPPeer/tor", `peerAddress: 172.16.0.9`)
 	c.reconcile()
-	c.expectInvalid(map[string]reason.Code{"BGPAdvertisement/routed": reason.UnknownReference})
-	c.expectInTraffic("198.51.100.0/25")
+	c.expectInvalid(map[string]reason.Code{"BGPPeer/tor": reason.UnknownReference})
+	c.expectInTraffic("172.16.0.9")
 }
 
 func TestAcceptedAggregateDoesNotExtendToNewRanges(t *testing.T) {

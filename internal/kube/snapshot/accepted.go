@@ -85,7 +85,7 @@ func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*valid
 func silentValidator(id ObjectID) *validator { return new(builder).validatorFor(id.Kind, id.Name) }
 
 // hasErrorsBeyond reports whether v has found an error that other has not. An error in both versions, such as a
-// reference to a deleted pool, is no reason to reject an edit.
+// reference to a deleted BFDProfile, is no reason to reject an edit.
 func (v *validator) hasErrorsBeyond(other *validator) bool {
 	return slices.ContainsFunc(v.errors, func(e errorID) bool { return !slices.Contains(other.errors, e) })
 }

@@ -28,8 +28,8 @@ type scopeSpec struct {
 
 // scope returns the pools, nodes and Services that an advertisement applies to.
 //
-// A named pool that does not exist is reported, but the advertisement stays in use. Otherwise, deleting one pool would
-// withdraw the IPs of the other pools, and the IPs that Services still have from the deleted one.
+// A named pool that does not exist is reported, but the spec takes effect, as with MetalLB. The pool may be created
+// later, or exist only in other clusters that use the same manifest.
 func (v *validator) scope(spec scopeSpec, pools []*v1beta1.IPAddressPool) model.Scope {
 	return model.Scope{
 		AllPools:         len(spec.poolNames) == 0 && len(spec.poolSelectors) == 0,
@@ -54,7 +54,7 @@ func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) 
 		out = append(out, name)
 		if !slices.ContainsFunc(pools, func(p *v1beta1.IPAddressPool) bool { return p.Name == name }) {
 			field := fmt.Sprintf("spec.ipAddressPools[%d]", i)
-			v.reject(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
+			v.report(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
 		}
 	}
 	return sorted.Set(out)
@@ -205,7 +205,7 @@ func (v *validator) bgpAdvertisement(
 			continue
 		}
 		field := fmt.Sprintf("spec.peers[%d]", i)
-		v.reject(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
+		v.report(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
 	}
 	ad.Peers = sorted.Set(ad.Peers)
 	return ad

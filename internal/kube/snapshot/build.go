@@ -184,7 +184,7 @@ func (v *validator) reject(code reason.Code, field, value, format string, args .
 	v.report(code, field, value, format, args...)
 }
 
-// report records a problem, typically a warning, without affecting which version of the object is used.
+// report records an error or a warning without affecting which version of the object is used.
 func (v *validator) report(code reason.Code, field, value, format string, args ...any) {
 	if value != "" {
 		field = fmt.Sprintf("%s %q", field, value)

@@ -3,7 +3,6 @@
 package snapshot
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -108,8 +107,6 @@ func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []mode
 		}
 	}
 	if len(out) == 0 && len(nodes) > 0 {
-		// Other selectors are another error, or a typo would be accepted while the accepted version has no node either.
-		v.errors = append(v.errors, errorID{code: reason.NoNodeSelected, value: fmt.Sprint(scope.NodeSelectors)})
 		v.report(reason.NoNodeSelected, "spec.nodeSelectors", "", "no node matches: fix the selectors, or label a node")
 	}
 	return out
