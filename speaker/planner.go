@@ -26,6 +26,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -188,12 +189,27 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	snap, problems := snapshot.Build(objs, options)
 	r.ownNode.update(&snap, objs.SpeakerPods, self)
 	input := planInput{
-		Node:     self,
-		Peers:    findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
-		Leaving:  isLeaving(objs, self),
-		Snapshot: &snap,
+		Node:       self,
+		Peers:      findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
+		Leaving:    isLeaving(objs, self),
+		Snapshot:   &snap,
+		Interfaces: namedInterfaces(objs, &snap),
 	}
 	r.planAndApply(input, snapshot.Concerning(self, problems, objs))
+}
+
+// namedInterfaces returns the sorted interfaces that L2Advertisements name, including in edits that are not in effect
+// yet. The controller accepts such an edit once a speaker reports the interface, and a speaker reports a veth without
+// an IP only if it is named.
+func namedInterfaces(objs snapshot.Objects, inEffect *model.Snapshot) []string {
+	var names []string
+	for _, ad := range objs.L2Advertisements {
+		names = append(names, ad.Spec.Interfaces...)
+	}
+	for _, ad := range inEffect.L2Advertisements {
+		names = append(names, ad.Interfaces...)
+	}
+	return sorted.Set(names)
 }
 
 // planAndApply computes a plan, publishes it, and passes it to the datapath, the failover engine and BGP.
@@ -219,9 +235,10 @@ func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Probl
 	}
 	vips := p.plan.LocalVIPs()
 	r.engine.SetPlan(failover.Plan{
-		Plan:      election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
-		Directory: &p.plan,
-		VIPs:      slices.Collect(maps.Keys(vips)),
+		Plan:            election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
+		Directory:       &p.plan,
+		VIPs:            slices.Collect(maps.Keys(vips)),
+		NamedInterfaces: input.Interfaces,
 	})
 	r.planned.Store(p)
 	r.gate.set(p, vips)

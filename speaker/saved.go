@@ -108,6 +108,8 @@ type planInput struct {
 	// Leaving means that this node is about to leave the cluster: see isLeaving.
 	Leaving  bool `json:"-"`
 	Snapshot *model.Snapshot
+	// Interfaces is the result of namedInterfaces.
+	Interfaces []string
 	// Saved is when the input was last known to be current. It is zero unless the input was loaded from the file.
 	Saved time.Time `json:"-"`
 }

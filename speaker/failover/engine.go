@@ -62,11 +62,7 @@ func New(cfg Config) *Engine {
 }
 
 // SetPlan gives the newest plan. It does not block.
-func (e *Engine) SetPlan(p Plan) {
-	// This is done in the caller's goroutine, because the steps of Run must be short.
-	p.namedInterfaces = namedInterfaces(p.Groups, e.cfg.Election.Self)
-	e.plans.Put(p)
-}
+func (e *Engine) SetPlan(p Plan) { e.plans.Put(p) }
 
 // SetGate gives the state of the readiness gate. It does not block.
 func (e *Engine) SetGate(state readiness.State) { e.gateStates.Put(state) }
@@ -213,7 +209,7 @@ func (e *Engine) stop() {
 
 // setPlan takes a new plan. The machine gets it from applyPlan.
 func (e *Engine) setPlan(p Plan) {
-	namesChanged := !slices.Equal(p.namedInterfaces, e.plan.namedInterfaces)
+	namesChanged := !slices.Equal(p.NamedInterfaces, e.plan.NamedInterfaces)
 	e.plan = p
 	e.planIsNew = true
 	e.cfg.Gossip.SetPeers(p.Speakers)
@@ -261,7 +257,7 @@ func (e *Engine) updateInterfaces() {
 	}
 	selector := interfaceSelector{
 		excluded:  e.cfg.Excluded,
-		named:     e.plan.namedInterfaces,
+		named:     e.plan.NamedInterfaces,
 		inUse:     e.machine.Interfaces(),
 		speakerIP: e.cfg.Election.Addr,
 	}

@@ -132,6 +132,6 @@ type Plan struct {
 	// VIPs are those whose clients to watch, and Directory has their Services. They matter only with Drivers.Tap.
 	VIPs      []netip.Addr
 	Directory health.Directory
-
-	namedInterfaces []string // those of this node that an advertisement names, sorted
+	// NamedInterfaces are the interfaces that the configuration asks for by name, sorted.
+	NamedInterfaces []string
 }

@@ -7,10 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
@@ -126,19 +124,4 @@ func rank(criteria ...bool) (n int) {
 		}
 	}
 	return n
-}
-
-// namedInterfaces returns the interfaces of a node that advertisements name, sorted.
-func namedInterfaces(groups []announce.Group, node model.NodeName) (names []string) {
-	for g := range groups {
-		for i := range groups[g].Addresses {
-			candidate, _ := groups[g].CandidateFor(i, node)
-			for _, name := range candidate.Interfaces {
-				if at, found := slices.BinarySearch(names, name); !found {
-					names = slices.Insert(names, at, name)
-				}
-			}
-		}
-	}
-	return names
 }

@@ -236,7 +236,7 @@ func (s *server) execute(work controlplane.Work) {
 		s.kernel.desired.Put(work.Rules)
 	}
 	if work.Plan != nil {
-		s.engine.SetPlan(failover.Plan{Plan: *work.Plan})
+		s.engine.SetPlan(failover.Plan{Plan: *work.Plan, NamedInterfaces: []string{s.machine.Interface()}})
 	}
 	s.sessions.Set(work.BGP)
 	for i := range work.Send {

@@ -278,3 +278,6 @@ func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
 	plan.Groups = []announce.Group{group}
 	return plan
 }
+
+// Interface returns the name of the interface on which this node announces the VIPs.
+func (m *Machine) Interface() string { return m.self.Interface }
