@@ -36,9 +36,7 @@ type memory struct {
 	window time.Duration
 	store  store
 
-	// displaced has the memos of the Services that lost an IP to a pool edit, oldest first.
-	displaced map[model.ServiceKey][]journal.Memo
-	// memos are those of deleted Services. It is nil until it has been loaded from the store.
+	// memos is nil until it has been loaded from the store.
 	memos map[model.ServiceKey]journal.Memo
 	// previous are the Services that had IPs in the previous reconcile.
 	previous []holder
@@ -62,8 +60,7 @@ func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remem
 	}
 	added := m.addDeleted(services, now)
 	m.prune(services, now)
-	returned := m.pruneDisplaced(services, now)
-	if added || returned {
+	if added {
 		m.save()
 	}
 	var remembered []model.Remembered
@@ -76,14 +73,9 @@ func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remem
 
 // oldestFirst returns all memos.
 func (m *memory) oldestFirst() []journal.Memo {
-	all := slices.Collect(maps.Values(m.memos))
-	for _, memos := range m.displaced { // sorted below
-		all = append(all, memos...)
-	}
-	slices.SortStableFunc(all, func(a, b journal.Memo) int {
+	return slices.SortedFunc(maps.Values(m.memos), func(a, b journal.Memo) int {
 		return cmp.Or(a.Until.Compare(b.Until), a.Key.Compare(b.Key))
 	})
-	return all
 }
 
 // save passes the memos to the store. If there are too many, the namespaces with the most lose their oldest ones, so
@@ -121,13 +113,8 @@ func fairShare(demands []int, capacity int) int {
 // load adopts the memos of the previous leader.
 func (m *memory) load() {
 	m.memos = map[model.ServiceKey]journal.Memo{}
-	m.displaced = map[model.ServiceKey][]journal.Memo{}
 	for _, memo := range m.store.Remembered() {
-		if memo.Displaced {
-			m.displaced[memo.Key] = append(m.displaced[memo.Key], memo)
-		} else {
-			m.memos[memo.Key] = memo
-		}
+		m.memos[memo.Key] = memo
 	}
 }
 
@@ -144,8 +131,8 @@ func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Ti
 	added := false
 	for i := range services {
 		svc := &services[i]
-		for _, r := range plan.Displacements(svc) {
-			m.displaced[svc.Key] = append(m.displaced[svc.Key], m.newMemo(r, now))
+		for _, ip := range plan.Displaced(svc) {
+			m.addDisplaced(svc.Key, ip, now)
 			added = true
 		}
 	}
@@ -154,44 +141,14 @@ func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Ti
 	}
 }
 
-// pruneDisplaced removes the memos of displaced Services that have expired or are obsolete. It reports whether any were
-// obsolete.
-func (m *memory) pruneDisplaced(services []*corev1.Service, now time.Time) (obsolete bool) {
-	if len(m.displaced) == 0 {
-		return false
+// addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service returns to its
+// original IP even after two mistyped ranges in a row.
+func (m *memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
+	ips := slices.Clone(m.memos[key].Addresses)
+	if len(ips) < model.MaxRequestedIPs && !slices.Contains(ips, ip) {
+		ips = append(ips, ip)
 	}
-	for _, svc := range services {
-		if memos, ok := m.displaced[keyOf(svc)]; ok {
-			remaining := outstanding(memos, snapshot.Assigned(svc))
-			obsolete = obsolete || len(remaining) < len(memos)
-			m.displaced[keyOf(svc)] = remaining
-		}
-	}
-	for key, memos := range m.displaced { // the entries are independent
-		m.displaced[key] = slices.DeleteFunc(memos, func(memo journal.Memo) bool { return !now.Before(memo.Until) })
-		if len(m.displaced[key]) == 0 {
-			delete(m.displaced, key)
-		}
-	}
-	return obsolete
-}
-
-// outstanding returns the memos that still apply to a Service with the assigned IPs. Once it has the IPs of a memo
-// again, the later memos of that family are obsolete too: they are about temporary replacements.
-func outstanding(memos []journal.Memo, assigned []netip.Addr) (remaining []journal.Memo) {
-	isLost := func(ip netip.Addr) bool { return !slices.Contains(assigned, ip) }
-	var returned [2]bool // by family
-	for _, memo := range memos {
-		if len(memo.Addresses) == 0 {
-			continue
-		}
-		f := model.FamilyOf(memo.Addresses[0])
-		returned[f] = returned[f] || !slices.ContainsFunc(memo.Addresses, isLost)
-		if !returned[f] {
-			remaining = append(remaining, memo)
-		}
-	}
-	return remaining
+	m.memos[key] = m.newMemo(model.Remembered{Key: key, Addresses: ips, Displaced: true}, now)
 }
 
 // addDeleted adds a memo for each Service with IPs that was deleted, or is no longer of type LoadBalancer. It reports
@@ -222,14 +179,14 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 	return added
 }
 
-// prune removes the memos that have expired, and those of Services that have an IP again.
+// prune removes the memos that have expired, and those of recreated Services that have an IP again.
 func (m *memory) prune(services []*corev1.Service, now time.Time) {
 	maps.DeleteFunc(m.memos, func(_ model.ServiceKey, memo journal.Memo) bool { return !now.Before(memo.Until) })
 	if len(m.memos) == 0 {
 		return
 	}
 	for _, svc := range services {
-		if len(svc.Status.LoadBalancer.Ingress) > 0 {
+		if len(svc.Status.LoadBalancer.Ingress) > 0 && !m.memos[keyOf(svc)].Displaced {
 			delete(m.memos, keyOf(svc))
 		}
 	}

@@ -109,14 +109,10 @@ func TestMemoryOfDisplacedServices(t *testing.T) {
 	m = &memory{window: time.Minute, store: s} // another leader
 	remembered(t, has(mistyped), "shop/web [192.0.2.1]")
 
-	// After the undo, the Service must not move again if the mistyped range is added on purpose.
 	displace(mistyped)
-	remembered(t, has(original))
-	if len(s.list) > 0 {
-		t.Errorf("the store still has %v", s.list)
-	}
-
 	displace(original)
+	remembered(t, has(mistyped), "shop/web [192.0.2.1 198.51.100.1]")
+
 	now = now.Add(time.Minute)
 	remembered(t, has(mistyped))
 }

@@ -50,7 +50,7 @@ func (w *world) checkPlan(r *view) {
 // RequireDualStack, all missing families must be available.
 func (o *oracle) withheldIP(s svc, missing []model.Family) netip.Addr {
 	before := func(t svc, a netip.Addr) bool {
-		return slices.Contains(assigned(t), a) || compareAge(t, s) < 0 || o.mayReturn(t.intent)
+		return slices.Contains(assigned(t), a) || compareAge(t, s) < 0
 	}
 	if requested := s.intent.requestedIPs; len(requested) == 1 && len(missing) == 2 &&
 		s.intent.policy == model.PreferDualStack {
@@ -90,7 +90,7 @@ func (w *world) checkWrite(r *view, before, after svc) {
 		}
 		w.assignedFrom[after.intent.key()+" "+a.String()] = r
 		w.checkReservationsRespected(o, seen, a)
-		if !o.eligible(seen.intent, a) && !o.mayReturnTo(seen.intent, a) {
+		if !o.eligible(seen.intent, a) {
 			w.fail("%s was assigned %s, for which it is not eligible", after.intent.key(), a)
 		}
 		for _, t := range w.services.sorted() {

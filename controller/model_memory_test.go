@@ -75,7 +75,7 @@ func (w *world) checkRecreated(o *oracle) {
 	for _, s := range o.servicesByAge {
 		d, wasDeleted := o.deletions[s.intent.key()]
 		needsIP := o.decisions[s.intent.key()] != nil && !s.intent.deleting && len(assigned(s)) == 0
-		if !wasDeleted || !d.fresh(w.now) || !needsIP || o.mayReturn(s.intent) {
+		if !wasDeleted || !d.fresh(w.now) || !needsIP {
 			continue
 		}
 		got := o.decisions[s.intent.key()].Addresses

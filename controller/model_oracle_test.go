@@ -252,7 +252,7 @@ func (o *oracle) mayRevoke(s svc, a netip.Addr) bool {
 	switch {
 	case len(o.pools) == 0:
 		return false
-	case !slices.Contains(s.intent.wantedFamilies(), model.FamilyOf(a)) || duplicateFamily || o.swapsForFormerIP(s, a):
+	case !slices.Contains(s.intent.wantedFamilies(), model.FamilyOf(a)) || duplicateFamily:
 		return true
 	case !o.allows(s.intent, a) && !o.retains(s, a):
 		return true

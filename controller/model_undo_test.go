@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // listExternalIPs sets spec.externalIPs on a ClusterIP Service. The oracle ignores it, because it must not affect any
@@ -25,8 +23,8 @@ func (w *world) listExternalIPs(r randomizer) {
 	w.putService(in)
 }
 
-// mistakeAndUndo edits a pool once or twice and reverts that, possibly under a new leader. Each Service must then have
-// its IPs again, if they are available.
+// mistakeAndUndo edits a pool once or twice and reverts that, possibly under a new leader. Each Service that then
+// needs an IP must get its former one, if that is available.
 func (w *world) mistakeAndUndo(r randomizer) {
 	original, exists := w.pools.live[pick(r, poolNames())]
 	if !exists {
@@ -53,8 +51,9 @@ func (w *world) mistakeAndUndo(r randomizer) {
 	o := w.replicas[w.leader].lastView.oracle
 	for _, s := range o.servicesByAge {
 		for _, a := range assigned(before[s.intent.key()]) {
+			stillHas := func(b netip.Addr) bool { return b.Is4() == a.Is4() && slices.Contains(assigned(s), b) }
 			switch {
-			case slices.Contains(assigned(displaced[s.intent.key()]), a):
+			case slices.ContainsFunc(assigned(displaced[s.intent.key()]), stillHas):
 			case slices.Contains(assigned(s), a):
 				w.covered["returned after an undo"]++
 			case o.couldReturn(s, a):
@@ -74,31 +73,6 @@ func (o *oracle) couldReturn(s svc, a netip.Addr) bool {
 		return false
 	}
 	return o.withinQuota(s.intent.ns, a, allServices) && o.compatible(s, a, allServices)
-}
-
-// mayReturnTo reports whether s was displaced from a, and the configuration allows it again.
-func (o *oracle) mayReturnTo(s *svcIntent, a netip.Addr) bool {
-	wasDisplaced := slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
-		return m.Displaced && m.Key == keyOf(s) && slices.Contains(m.Addresses, a)
-	})
-	return wasDisplaced && o.allows(s, a) && o.inRequestedPool(s, a)
-}
-
-// mayReturn reports whether s may return to any IP, and so chooses before older Services.
-func (o *oracle) mayReturn(s *svcIntent) bool {
-	return slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
-		return m.Key == keyOf(s) && slices.ContainsFunc(m.Addresses, func(a netip.Addr) bool {
-			return o.mayReturnTo(s, a)
-		})
-	})
-}
-
-// swapsForFormerIP reports whether the plan gives s a former IP in place of a.
-func (o *oracle) swapsForFormerIP(s svc, a netip.Addr) bool {
-	d := o.decisions[s.intent.key()]
-	return d != nil && slices.ContainsFunc(d.Added, func(b netip.Addr) bool {
-		return b.Is4() == a.Is4() && o.mayReturnTo(s.intent, b)
-	})
 }
 
 func TestModelDetectsMissingUndo(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
@@ -23,8 +22,6 @@ type Renumbering struct {
 	Dropped []string
 	// Adopted are the Services that get an IP from a pool in place of one that another load balancer has left.
 	Adopted []string
-	// Restored are the Services that exchange their IPs for those that a recent pool edit took from them.
-	Restored []string
 }
 
 // PlanRenumbering runs the allocator on next, which is c with another configuration. It leaves out the Services
@@ -53,8 +50,6 @@ func PlanRenumbering(c, next *cluster.State) Renumbering {
 			r.Dropped = append(r.Dropped, svc.Key.String())
 		case !slices.ContainsFunc(svc.Assigned, isLost):
 			r.Kept = append(r.Kept, svc.Key.String())
-		case onlyReturns(d):
-			r.Restored = append(r.Restored, svc.Key.String())
 		case isLeftover && getsIP:
 			r.Adopted = append(r.Adopted, svc.Key.String())
 		default:
@@ -62,11 +57,6 @@ func PlanRenumbering(c, next *cluster.State) Renumbering {
 		}
 	}
 	return r
-}
-
-// onlyReturns reports whether a Service loses IPs, and gets a former one back for each.
-func onlyReturns(d *ipam.Decision) bool {
-	return len(d.Cleared) > 0 && !slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return !c.Exchanged })
 }
 
 // LosingAdvertisement names the Services that have more IPs without an advertisement in next than they have now.

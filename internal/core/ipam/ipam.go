@@ -10,8 +10,7 @@
 //	choose: which Service lacks an IP, and what is the lowest eligible one?
 //
 // Between the two passes, IPReservations get their IPs (reserve.go), and
-// then the Services that were restored from a backup (restore.go) or
-// return to an IP that a pool edit took from them (undo.go).
+// then the Services that were restored from a backup (restore.go).
 //
 // Only the first pass takes IPs away. So a freed IP can go to the Service that
 // has waited longest, and a second Plan on the result of the first one changes
@@ -168,8 +167,6 @@ type Cleared struct {
 	Why     string // one clause for the event, e.g. `no pool contains it`
 	// ByPool means that the pools no longer allow the IP. The caller should remember the Service as displaced.
 	ByPool bool `json:",omitempty"`
-	// Exchanged means that the Service gets back the IP that this one had replaced.
-	Exchanged bool `json:",omitempty"`
 }
 
 // Usage counts the IPs of one pool. Numbers that do not fit into an int64 are

@@ -13,14 +13,6 @@ import (
 // Plan decides the allocation of every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not modify s.
 func Plan(s model.Snapshot) Result {
-	if undos := findUndos(&s); len(undos) > 0 {
-		return planWithUndos(s, undos)
-	}
-	return allocate(s)
-}
-
-// allocate makes the passes that the package comment describes.
-func allocate(s model.Snapshot) Result {
 	p := newPlanner(s)
 	p.rememberFormerUsers(s.Remembered)
 	p.rememberRestored()

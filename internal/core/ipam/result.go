@@ -162,3 +162,17 @@ func (r *Result) DecisionOf(key model.ServiceKey) *Decision {
 	i, _ := slices.BinarySearchFunc(r.Services, key, byKey)
 	return &r.Services[i]
 }
+
+// Displaced returns the IPs that a Service loses because the pools no longer allow them. It omits IPs that Herald has
+// not assigned.
+func (r *Result) Displaced(svc *model.Service) (ips []netip.Addr) {
+	if svc.Foreign || svc.Deleting {
+		return nil
+	}
+	for _, c := range r.DecisionOf(svc.Key).Cleared {
+		if c.ByPool {
+			ips = append(ips, c.Address)
+		}
+	}
+	return ips
+}

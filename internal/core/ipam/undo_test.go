@@ -17,7 +17,10 @@ func (c *cluster) planRemembering() ipam.Result {
 	snap := c.snapshot()
 	r := ipam.Plan(snap)
 	for i := range snap.Services {
-		c.remembered = append(c.remembered, r.Displacements(&snap.Services[i])...)
+		svc := &snap.Services[i]
+		if ips := r.Displaced(svc); len(ips) > 0 {
+			c.remembered = append(c.remembered, model.Remembered{Key: svc.Key, Addresses: ips, Displaced: true})
+		}
 	}
 	c.assign(r)
 	return r
@@ -39,8 +42,9 @@ func TestUndo(t *testing.T) {
 	}{
 		"typo":         {[]string{web, typo, right}, back},
 		"two typos":    {[]string{web, typo, "pool a 203.0.113.0/29", right}, back},
-		"pool deleted": {[]string{spare + web, "delete pool a", right}, back},
-		"restricted":   {[]string{spare + web, "pool a 192.0.2.0/29 namespaces=bank", right}, back},
+		"pool deleted": {[]string{spare + web, "delete pool a", right}, stays},
+		"restricted":   {[]string{spare + web, "pool a 192.0.2.0/29 namespaces=bank", right}, stays},
+		"parked":       {[]string{web, "pool a 203.0.113.0/29", "pool old 192.0.2.0/29 autoassign=false"}, stays},
 		"dual stack": {
 			[]string{"service shop/web families=4,6 policy=require has=192.0.2.5,2001:db8::6 from=a", typo, right},
 			"web [192.0.2.5 2001:db8::6]",
@@ -99,22 +103,6 @@ func TestUndo(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want {
 			t.Errorf("%s: got %q, want %s", name, got, tc.want)
 		}
-	}
-}
-
-func TestUndoOutranksForgedBackup(t *testing.T) {
-	t.Parallel()
-	var c cluster
-	must(c.edit("pool a 198.51.100.0/29\nservice shop/web has=192.0.2.5 from=a"))
-	c.planRemembering()
-	must(c.edit("pool a 192.0.2.0/29\nservice shop/old born=0"))
-	snap := c.snapshot()
-	victim := c.remembered[0]
-	forger := slices.IndexFunc(snap.Services, func(s model.Service) bool { return s.Key != victim.Key })
-	snap.Services[forger].RestoredIPs = victim.Addresses
-	r := ipam.Plan(snap)
-	if got := r.DecisionOf(victim.Key).Addresses; !slices.Equal(got, victim.Addresses) {
-		t.Errorf("got %v, want %v", got, victim.Addresses)
 	}
 }
 

@@ -109,12 +109,11 @@ func (r *Reservation) Admits(name string, labels map[string]string) bool {
 	return slices.Contains(r.Services, name) || MatchesAny(r.ServiceSelectors, labels)
 }
 
-// Remembered is a recently deleted Service and its IPs. If it is created again, it gets
-// them back, unless another Service has needed them meanwhile.
+// Remembered lists the former IPs of a Service. The Service prefers them the next time that it needs an IP, but never
+// gives up a working IP for them.
 type Remembered struct {
 	Key       ServiceKey
 	Addresses []netip.Addr
-	// Displaced means that the Service was not deleted, but lost an IP because no pool allowed it anymore. Addresses
-	// are all the IPs of that family that it had then. A Service can have several such entries, oldest first.
+	// Displaced means that the Service was not deleted, but lost the IPs to pool edits. The earliest loss comes first.
 	Displaced bool `json:",omitempty"`
 }

@@ -140,12 +140,6 @@ func checkRenumbering(r ctl.Renumbering) preflight.Result {
 			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(r.Adopted),
 			Fix:      "To keep these IPs, see: heraldctl migrate from --help",
 		}
-	case len(r.Restored) > 0:
-		return preflight.Result{
-			Severity: preflight.Warning,
-			Message:  "Herald will restore the IPs that a recent pool edit took from " + preflight.List(r.Restored),
-			Fix:      "To keep a current IP, leave it in a pool and request it with metallb.io/loadBalancerIPs.",
-		}
 	case len(r.Kept) == 0:
 		return preflight.Pass("no Service has an IP from a pool")
 	}

@@ -182,19 +182,3 @@ func TestRejectedEditLosesAdvertisement(t *testing.T) {
 		}
 	}
 }
-
-// An upgrade that undoes a pool edit changes IPs, but must not be refused.
-func TestUndoIsReported(t *testing.T) {
-	t.Parallel()
-	const displaced = "remembered: [{namespace: a, name: web, addresses: [198.51.100.7], displaced: true}]"
-	pool := func(ranges string) string {
-		return "ipAddressPools: [{name: default, spec: {addresses: [" + ranges + "]}}]"
-	}
-	live := applied(t, decode[*cluster.State](t, clusterWithService+displaced), pool("192.0.2.0/28"))
-	for _, ranges := range []string{"198.51.100.0/28", "198.51.100.0/28, 192.0.2.0/28"} {
-		got := checkRenumbering(ctl.PlanRenumbering(live, applied(t, live, pool(ranges))))
-		if got.Severity != preflight.Warning || !strings.Contains(got.Message, "restore") {
-			t.Errorf("%s: got %+v", ranges, got)
-		}
-	}
-}
