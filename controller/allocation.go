@@ -239,7 +239,7 @@ func (r *allocationReconciler) plan(
 	started := time.Now()
 	snap, problems, accepted := snapshot.BuildAndAccept(objs, r.opts.Options)
 	for _, name := range frozenPools {
-		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true})
+		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true, Missing: true})
 	}
 	slices.SortFunc(snap.Pools, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
 	snap.Remembered = r.memory.update(objs.Services, started)

@@ -215,6 +215,25 @@ func TestRecreatedObjectHasNoLastValidVersion(t *testing.T) {
 	c.expectTraffic("with a frozen pool", without)
 }
 
+func TestRecreatingAnOverlappedPoolKeepsIPs(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	before := c.traffic()
+	c.edit("IPAddressPool/spare", `addresses: [192.0.2.0/24], serviceAllocation: {namespaces: [team]}`)
+	c.reconcile()
+	c.edit("IPAddressPool/older", deleted)
+	c.reconcile("older")
+	c.expectTraffic("during the grace period", before)
+	c.edit("IPAddressPool/older", `addresses: [192.0.2.0/24]`)
+	c.reconcile()
+	c.expectTraffic("after the pool is back", before)
+	c.expectInvalid(map[string]reason.Code{
+		"IPAddressPool/older": reason.PoolOverlap,
+		"IPReservation/own":   reason.AddressOutsidePool,
+		"IPReservation/other": reason.AddressOutsidePool,
+	})
+}
+
 func TestExistingErrorDoesNotBlockEdits(t *testing.T) {
 	t.Parallel()
 	c := newServingCluster(t)
@@ -363,10 +382,10 @@ func (c *servingCluster) objects() (o snapshot.Objects) {
 	return o
 }
 
-// reconcile applies the controller's writes until there are none.
-func (c *servingCluster) reconcile() {
+// reconcile applies the controller's writes until there are none. justDeleted are pools in their grace period.
+func (c *servingCluster) reconcile(justDeleted ...string) {
 	for range 5 {
-		writes, _ := newController(&fakeCluster{}).plan(c.objects(), nil)
+		writes, _ := newController(&fakeCluster{}).plan(c.objects(), justDeleted)
 		if len(writes) == 0 {
 			return
 		}

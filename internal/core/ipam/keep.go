@@ -148,15 +148,20 @@ func (s *slot) whyEvicted(svc *service) string {
 // poolOfAssigned returns the pool of the i-th assigned IP of svc. If no pool lets svc keep the IP,
 // why says so.
 //
-// Any user can write the ip-allocated-from-pool annotation, so it counts only if no valid pool contains the IP.
+// Any user can write the ip-allocated-from-pool annotation, so it counts only if no valid pool lets svc keep the IP.
 func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	ip := svc.spec.Assigned[i]
 	if valid := p.pools.poolOf(ip); valid != nil {
 		why = valid.whyRevoked(svc, ip)
-		if why == "" && valid != svc.request.pool && !valid.stillAdmits(svc) {
-			why = valid.whyNotAdmitted(svc.ns)
+		if why != "" || valid == svc.request.pool || valid.stillAdmits(svc) {
+			return valid, why
 		}
-		return valid, why
+		// When a pool is recreated, another pool whose edit was rejected for overlapping it gets the range.
+		own := p.annotatedFrozenPool(svc, i)
+		if own != nil && (own.Missing || own.Contains(ip)) && own.stillAdmits(svc) {
+			return own, ""
+		}
+		return valid, valid.whyNotAdmitted(svc.ns)
 	}
 	containing := p.pools.frozenPoolOf(ip)
 	if containing != nil {

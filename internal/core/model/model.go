@@ -114,6 +114,8 @@ type Pool struct {
 	// Frozen means that the pool has no valid version, is waiting for its ranges, or is being deleted. It allocates no
 	// IPs, but Services keep theirs unless another pool contains them. Ranges may be incomplete or empty then.
 	Frozen bool
+	// Missing marks the frozen placeholder for a pool that was just deleted, and may be about to be recreated.
+	Missing bool `json:",omitempty"`
 }
 
 // Contains reports whether a lies in one of the pool's ranges.
