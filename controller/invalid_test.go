@@ -92,6 +92,7 @@ func TestEveryInvalidReasonHasAnEdit(t *testing.T) {
 	t.Parallel()
 	for _, info := range reason.All() {
 		covered := slices.ContainsFunc(invalidEdits(), func(e invalidEdit) bool { return e.reason == info.Code })
+		covered = covered || info.Code == reason.UnusableSecret // see TestUnusableSecret
 		if info.Subject == reason.Object && !info.Good && !covered {
 			t.Errorf("invalidEdits has no row for %s", info.Code)
 		}
@@ -278,6 +279,34 @@ func TestAcceptedVersionAndPasswords(t *testing.T) {
 	c.must(json.Unmarshal(c.stored["BGPPeer/tor"], &tor))
 	if names := passwordSecrets([]v1beta2.BGPPeer{tor}); !slices.Equal(names, []string{"tor"}) {
 		t.Errorf("speakers may read the Secrets %v, want tor", names)
+	}
+}
+
+func TestUnusableSecret(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	c.patch("ConfigurationState/a", `{status: {secretErrors: {tor: it does not exist}}}`)
+	c.reconcile()
+	c.expectInvalid(map[string]reason.Code{"BGPPeer/tor": reason.UnusableSecret})
+}
+
+func TestInlinePasswordOfRejectedEdit(t *testing.T) {
+	t.Parallel()
+	c := newServingCluster(t)
+	c.edit("BGPPeer/tor", deleted)
+	var running []bgp.Session
+	for _, step := range []struct{ edit, want string }{
+		{``, "opensesame"},
+		{`password: changed, bfdProfile: typo`, "opensesame"},
+		{`bfdProfile: fast`, "changed"},
+	} {
+		c.edit("BGPPeer/inline", step.edit)
+		c.reconcile()
+		snap, _ := snapshot.Build(c.objects(), snapshot.Options{Namespace: ns})
+		running = bgp.Plan(&snap, "a", nil, bgp.Inputs{Previous: running}).Sessions
+		if got := string(running[0].Key.Password); got != step.want {
+			t.Errorf("after {%s}, the password is %q, want %q", step.edit, got, step.want)
+		}
 	}
 }
 

@@ -165,6 +165,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 		n.Reach, _ = netlink.IPv4Reach() // without it nothing is reported, and the next report tries again
 	}
 	bgpState := r.drivers.router.State()
+	n.State.SecretErrors = bgpState.SecretErrors
 	n.Routes = bgpState.Desired
 	n.Sessions = status.Sessions{States: bgpState.Sessions, BFD: bgpState.BFD, Waiting: gated.waiting}
 	return n, ok

@@ -119,6 +119,10 @@ type ConfigurationStateStatus struct {
 	// +optional
 	BGPStatusLimit *int32 `json:"bgpStatusLimit,omitempty"`
 
+	// secretErrors maps the name of each missing or malformed BGP password Secret to what is wrong with it.
+	// +optional
+	SecretErrors map[string]string `json:"secretErrors,omitempty"`
+
 	// interfaces lists usable L2 interfaces. Empty means none; absent means unknown.
 	// +optional
 	// +listType=atomic

@@ -146,15 +146,24 @@ func (r *Routes) reconcile() time.Duration {
 	}
 	r.started = true
 	r.peers.resolve(r.plan.snapshot, r.sessions.State())
-	inputs := bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}
-	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
+	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, r.inputs())
 
 	r.mu.Lock()
 	r.desired = desired
+	r.secretErrors = r.secrets.problems()
 	r.mu.Unlock()
 	r.sessions.Set(desired)
 	r.syncBFD()
 	return nextDue
+}
+
+func (r *Routes) inputs() bgp.Inputs {
+	return bgp.Inputs{
+		Secret:       r.secrets.get,
+		Previous:     r.desired.Sessions,
+		NoBFD:        r.cfg.NoBFD,
+		ControlPlane: r.controlPlane,
+	}
 }
 
 // dueAnnouncements returns those of the plan that need not wait for connection handoff, and the time until that
@@ -191,7 +200,8 @@ func (r *Routes) shutDownGracefully() {
 		return
 	}
 	due, _ := r.dueAnnouncements()
-	inputs := bgp.Inputs{Secret: r.secrets.get, ShuttingDown: true, ControlPlane: r.controlPlane}
+	inputs := r.inputs()
+	inputs.ShuttingDown = true
 	lastPlan := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
 	needsNotice := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }
 	if !slices.ContainsFunc(lastPlan.Sessions, needsNotice) {

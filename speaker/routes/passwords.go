@@ -39,11 +39,13 @@ type passwords struct {
 // secrets holds what was read from Secrets, by their names.
 type secrets map[string]secret
 
-// secret is a password, or the reason why there is none. With both, the password is the last one that the Secret had.
-// Deleting a Secret must not end the session: the user may be about to create it again.
+// secret is a password, or the reason why there is none.
 type secret struct {
 	password bgp.Password
 	problem  string
+	// unread means that the request failed, so the Secret itself may be fine. That is normal for a moment after a
+	// BGPPeer first names it, until the controller has granted access.
+	unread bool
 }
 
 // secretsOf returns the sorted names of the Secrets that the peers refer to.
@@ -58,16 +60,27 @@ func secretsOf(s *model.Snapshot) []string {
 	return slices.Compact(out)
 }
 
-// get returns the password that was read last from a Secret, and an error if the Secret has none now.
+// get returns the password in a Secret, or an error for users.
 func (s secrets) get(name string) (bgp.Password, error) {
 	entry, ok := s[name]
 	switch {
 	case !ok:
 		return "", fmt.Errorf("the password Secret %q has not been read yet", name)
 	case entry.problem != "":
-		return entry.password, errors.New(entry.problem)
+		return "", errors.New(entry.problem)
 	}
 	return entry.password, nil
+}
+
+// problems says what is wrong with each Secret that is known to be missing or malformed.
+func (s secrets) problems() map[string]string {
+	out := map[string]string{}
+	for name, entry := range s {
+		if entry.problem != "" && !entry.unread {
+			out[name] = entry.problem
+		}
+	}
+	return out
 }
 
 // pollInterval returns the time until these Secrets must be read again.
@@ -121,7 +134,7 @@ func (p *passwords) readOne(ctx context.Context, name string, previous secret) s
 		return previous
 	case err != nil:
 		reason := cmp.Or(apierrors.ReasonForError(err), "no answer")
-		problem = fmt.Sprintf("the password Secret %q cannot be read (%s)", name, reason)
+		return secret{problem: fmt.Sprintf("the password Secret %q cannot be read (%s)", name, reason), unread: true}
 	case obj.Type != corev1.SecretTypeBasicAuth:
 		problem = fmt.Sprintf("the Secret %q is of type %s: it must be of type %s",
 			name, obj.Type, corev1.SecretTypeBasicAuth)
@@ -130,5 +143,5 @@ func (p *passwords) readOne(ctx context.Context, name string, previous secret) s
 	default:
 		return secret{password: bgp.Password(obj.Data[corev1.BasicAuthPasswordKey])}
 	}
-	return secret{password: previous.password, problem: problem}
+	return secret{problem: problem}
 }

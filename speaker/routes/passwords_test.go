@@ -102,6 +102,9 @@ func TestPasswords(t *testing.T) {
 		store.fail(forbidden)
 		s.names.Put([]string{"tor"})
 		expect(time.Second, "", "cannot be read (Forbidden)")
+		if got := known.problems(); len(got) > 0 {
+			t.Errorf("a Secret that was never read is reported: %v", got)
+		}
 		store.fail(nil)
 		expect(secretRetryInterval, "", "does not exist")
 		store.put(corev1.SecretTypeOpaque, "password", "x")
@@ -118,12 +121,12 @@ func TestPasswords(t *testing.T) {
 		expect(time.Minute, "two", "")
 		store.fail(nil)
 		store.remove()
-		expect(time.Minute, "two", "does not exist") // it counts until there is another one
-		store.fail(errors.New("connection refused"))
-		expect(time.Minute, "two", "does not exist")
-		store.fail(nil)
+		expect(time.Minute, "", "does not exist")
+		if known.problems()["tor"] == "" {
+			t.Error("the missing Secret is not reported")
+		}
 		store.put(corev1.SecretTypeBasicAuth, "password", "")
-		expect(secretPollInterval, "two", "has no key password")
+		expect(secretPollInterval, "", "has no key password")
 		store.remove()
 		s.names.Put(nil)
 		reads := store.count()

@@ -112,8 +112,9 @@ type Routes struct {
 	links        linkStates            // the node's interfaces when they last changed
 	polledBFD    map[string]status.BFD // the BFD status at the last poll
 
-	mu      sync.Mutex // guards desired, which only loop writes
-	desired bgp.Desired
+	mu           sync.Mutex // guards the rest, which only loop writes
+	desired      bgp.Desired
+	secretErrors map[string]string
 }
 
 // plan holds the arguments of Set.
@@ -128,6 +129,8 @@ type State struct {
 	Sessions []bgp.SessionState // sorted by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
+	// SecretErrors says what is wrong with each missing or malformed password Secret, by name.
+	SecretErrors map[string]string
 }
 
 // New returns Routes that do nothing until Run.
@@ -181,9 +184,10 @@ func (r *Routes) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return State{
-		Desired:  r.desired,
-		Sessions: r.sessions.State(),
-		BFD:      r.detector.state(),
+		Desired:      r.desired,
+		Sessions:     r.sessions.State(),
+		BFD:          r.detector.state(),
+		SecretErrors: r.secretErrors,
 	}
 }
 

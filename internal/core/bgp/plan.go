@@ -27,9 +27,10 @@ const (
 
 // Inputs is what Plan needs besides the snapshot of the cluster.
 type Inputs struct {
-	// Secret returns the password in the Secret of that name, or an error for users. If it returns both, the password
-	// is the last one that the Secret had.
+	// Secret returns the password in the Secret of that name, or an error for users.
 	Secret func(name string) (Password, error)
+	// Previous are the sessions of the previous plan.
+	Previous []Session
 	// NoBFD disables BFD for all peers.
 	NoBFD bool
 	// ShuttingDown asks routers to prefer other nodes (graceful shutdown, RFC 8326). It does not apply to sessions with
@@ -83,6 +84,9 @@ func (p *planner) session(peer *model.Peer) Session {
 	if peer.PasswordSecret != "" {
 		p.useSecret(&out, peer.PasswordSecret)
 	}
+	if peer.PasswordRejected {
+		p.keepConnection(&out)
+	}
 	if peer.BFDProfile != "" && !p.in.NoBFD {
 		p.useBFD(&out, peer.BFDProfile)
 	}
@@ -90,16 +94,29 @@ func (p *planner) session(peer *model.Peer) Session {
 	return out
 }
 
-// useSecret gives a session the password from the Secret of that name, or a Problem if there has never been one.
+// useSecret gives a session the password from the Secret of that name. While the Secret is unusable, an existing
+// session continues unchanged, and a new one gets a Problem.
 func (p *planner) useSecret(out *Session, name string) {
 	password, err := p.in.Secret(name)
-	switch {
-	case err != nil && password == "":
-		out.Problem = err.Error()
-	case err != nil:
-		out.Notice = err.Error() + "; the session continues with the last password"
+	if err == nil {
+		out.Key.Password = password
+		return
 	}
-	out.Key.Password = password
+	if kept := p.keepConnection(out); !kept {
+		out.Problem = err.Error()
+		return
+	}
+	out.Notice = err.Error() + "; the session continues with its previous settings"
+}
+
+// keepConnection gives a session its previous Key, so that it is not reset. It reports false if the previous plan did
+// not connect to the peer.
+func (p *planner) keepConnection(out *Session) bool {
+	i := slices.IndexFunc(p.in.Previous, func(s Session) bool { return s.Peer == out.Peer && s.Problem == "" })
+	if i >= 0 {
+		out.Key = p.in.Previous[i].Key
+	}
+	return i >= 0
 }
 
 // useBFD gives a session the BFD profile of that name. If the profile is missing, BFD uses values that work with most

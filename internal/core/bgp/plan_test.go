@@ -333,10 +333,21 @@ func TestPlanWithDeletedReference(t *testing.T) {
 		t.Errorf("after the BFDProfile has gone: %+v", got)
 	}
 	s.Peers[0].BFDProfile = ""
-	in.Secret = func(string) (bgp.Password, error) { return "x", errors.New("gone") }
+	in.Secret = func(string) (bgp.Password, error) { return "", errors.New("gone") }
+	in.Previous = first.Sessions
 	if got := bgp.Plan(&s, self, nil, in).Sessions[0]; got.Key.Password != "x" || got.Problem != "" ||
-		got.Notice != "gone; the session continues with the last password" {
+		got.Notice != "gone; the session continues with its previous settings" {
 		t.Errorf("after the Secret has gone: %+v", got)
+	}
+}
+
+func TestNewSessionWaitsForItsSecret(t *testing.T) {
+	t.Parallel()
+	s := cluster()
+	s.Peers[0].PasswordSecret = "late"
+	in := bgp.Inputs{Secret: noSecret, Previous: plan(&s).Sessions}
+	if got := bgp.Plan(&s, self, nil, in).Sessions[0]; got.Problem == "" {
+		t.Errorf("the second plan connects without a password: %+v", got)
 	}
 }
 

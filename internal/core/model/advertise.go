@@ -100,6 +100,9 @@ type Peer struct {
 	// PasswordSecret names a Secret that holds it instead.
 	Password       string `json:"-"`
 	PasswordSecret string
+	// PasswordRejected means that Password and PasswordSecret come from a rejected edit, because the last valid version
+	// had an inline password, which is never recorded. They apply only to new sessions.
+	PasswordRejected bool `json:",omitempty"`
 
 	BFDProfile      string // empty means no BFD
 	GracefulRestart bool

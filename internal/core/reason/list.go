@@ -118,6 +118,7 @@ const (
 	PoolOverlap        Code = "PoolOverlap"
 	BadSelector        Code = "BadSelector"
 	UnknownReference   Code = "UnknownReference"
+	UnusableSecret     Code = "UnusableSecret"
 	UnknownCommunity   Code = "UnknownCommunity"
 	DuplicateCommunity Code = "DuplicateCommunity"
 	ConflictingLocal   Code = "ConflictingLocalPref"
@@ -576,6 +577,11 @@ func objectReasons() []Info {
 			Code: UnknownReference, Subject: Object,
 			Meaning: "A referenced object does not exist.",
 			Fix:     "Create the object, or fix the name.",
+		},
+		{
+			Code: UnusableSecret, Subject: Object,
+			Meaning: "The password Secret is missing or malformed. Existing sessions stay up until a speaker restarts.",
+			Fix:     "Create a Secret of type kubernetes.io/basic-auth with a password key, or fix the name.",
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,

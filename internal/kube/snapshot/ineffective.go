@@ -18,6 +18,8 @@ type nodeFacts struct {
 	interfaces map[model.NodeName][]string
 	// subnets are the subnets in which any node has an interface.
 	subnets []netip.Prefix
+	// secretErrors says what is wrong with each unusable password Secret, by name.
+	secretErrors map[string]string
 	// anySpeaker is true if at least one speaker reports.
 	anySpeaker bool
 	// anyNetAdmin is true if at least one speaker has NET_ADMIN, and so can install rules.
@@ -25,7 +27,7 @@ type nodeFacts struct {
 }
 
 func nodeFactsOf(o Objects) nodeFacts {
-	facts := nodeFacts{interfaces: map[model.NodeName][]string{}}
+	facts := nodeFacts{interfaces: map[model.NodeName][]string{}, secretErrors: map[string]string{}}
 	for _, s := range o.ConfigurationStates {
 		node := model.NodeName(s.Labels[api.LabelNodeName])
 		facts.interfaces[node] = s.Status.Interfaces
@@ -34,6 +36,9 @@ func nodeFactsOf(o Objects) nodeFacts {
 		}
 		if s.Status.Rules != nil {
 			facts.anyNetAdmin = true
+		}
+		for name, why := range s.Status.SecretErrors { // max makes the order of the reports irrelevant
+			facts.secretErrors[name] = max(facts.secretErrors[name], why)
 		}
 		for _, text := range s.Status.Subnets {
 			if p, err := netip.ParsePrefix(text); err == nil && !slices.Contains(facts.subnets, p) {

@@ -71,7 +71,16 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 			}
 			return p
 		}
-		if p, usable := inEffect(b, peerVersions(obj), convert); usable {
+		x := versionsOf(KindPeer, obj, &obj.Spec, obj.Status.Accepted)
+		hadInlinePassword := x.accepted != nil && x.accepted.Password != ""
+		if hadInlinePassword {
+			x.accepted = withCurrentCredentials(*x.accepted, obj)
+		}
+		if p, usable := inEffect(b, x, convert); usable {
+			p.PasswordRejected = hadInlinePassword && b.incumbents[x.id]
+			if why := b.facts.secretErrors[p.PasswordSecret]; why != "" {
+				b.validatorFor(KindPeer, p.Name).report(reason.UnusableSecret, "spec.passwordSecret", "", "%s", why)
+			}
 			out = append(out, p)
 		}
 	}
@@ -82,19 +91,15 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 // omittedPassword replaces spec.password in status.accepted.
 const omittedPassword = "(omitted)"
 
-// peerVersions returns the versions of a BGPPeer. An inline password is never recorded, so an accepted version that had
-// one uses the current credentials.
-func peerVersions(obj *v1beta2.BGPPeer) versions[v1beta1.BGPPeerSpec] {
-	x := versionsOf(KindPeer, obj, &obj.Spec, obj.Status.Accepted)
-	if x.accepted == nil || x.accepted.Password == "" {
-		return x
-	}
-	x.accepted.Password = obj.Spec.Password
-	x.accepted.PasswordSecret = obj.Spec.PasswordSecret
+// withCurrentCredentials completes an accepted spec whose inline password was omitted. It returns nil if the current
+// spec cannot be decoded, because a node must not connect without credentials.
+func withCurrentCredentials(accepted v1beta1.BGPPeerSpec, obj *v1beta2.BGPPeer) *v1beta1.BGPPeerSpec {
 	if obj.SpecError != "" {
-		x.accepted = nil // the credentials are unknown, and the session must not continue without them
+		return nil
 	}
-	return x
+	accepted.Password = obj.Spec.Password
+	accepted.PasswordSecret = obj.Spec.PasswordSecret
+	return &accepted
 }
 
 // peer converts one version of a BGPPeer. The CRD has validated most of its fields.

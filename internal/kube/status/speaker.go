@@ -85,28 +85,13 @@ func SpeakerState(
 		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
 	}
 	problems = slices.DeleteFunc(slices.Clone(problems), isDanglingAdvertisement)
-	desired := summarize(api.ConditionConfigReconcilerValid, problems, nil)
+	summary := summarize(api.ConditionConfigReconcilerValid, problems, nil)
+	desired := observed
+	desired.Result = summary.Result
+	desired.ErrorSummary = summary.ErrorSummary
+	desired.Conditions = summary.Conditions
 	desired.Interfaces = append([]string{}, observed.Interfaces...) // an empty list means none, and nil unknown
 	desired.Subnets = sorted.Set(observed.Subnets)
-	desired.Unreachable = observed.Unreachable
-	desired.Hung = observed.Hung
-	desired.ARPOnly = observed.ARPOnly
-	desired.ChecksBlocked = observed.ChecksBlocked
-	desired.UnmonitoredInterfaces = observed.UnmonitoredInterfaces
-	desired.Health = observed.Health
-	desired.WaitingFor = observed.WaitingFor
-	desired.ProxyingFor = observed.ProxyingFor
-	desired.Failover = observed.Failover
-	desired.Port = observed.Port
-	desired.BGPStatusLimit = observed.BGPStatusLimit
-	desired.ControlPlane = observed.ControlPlane
-	desired.SecondarySubnets = observed.SecondarySubnets
-	desired.StrictRPFSubnets = observed.StrictRPFSubnets
-	desired.Drained = observed.Drained
-	desired.DataPlane = observed.DataPlane
-	desired.Rules = observed.Rules
-	desired.PreferredPrefixes = observed.PreferredPrefixes
-	desired.Leases = observed.Leases
 	if !synced {
 		desired.Unreachable = obj.Status.Unreachable
 		desired.Hung = obj.Status.Hung
