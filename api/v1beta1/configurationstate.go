@@ -128,7 +128,12 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Interfaces []string `json:"interfaces,omitzero"`
 
-	// subnets lists these interfaces' CIDRs.
+	// externalIPs lists the ExternalIP addresses of the Node that are configured on one of its interfaces.
+	// +optional
+	// +listType=atomic
+	ExternalIPs []string `json:"externalIPs,omitempty"`
+
+	// subnets lists the CIDRs of the usable interfaces.
 	// +optional
 	// +listType=atomic
 	Subnets []string `json:"subnets,omitempty"`

@@ -20,7 +20,7 @@ func (v *View) listsOnlyNodeIPs(pool string) bool {
 
 // isOwnIP reports whether an IP belongs to the node itself.
 func (d Drain) isOwnIP(ip netip.Addr) bool {
-	return slices.ContainsFunc(d.view.snap.Nodes, func(n model.Node) bool { return n.Name == d.node && n.HasIP(ip) })
+	return d.view.announce.IsOwnIP(d.node, ip)
 }
 
 // needsSuccessor reports whether another node must take over any of the IPs. The node's own IPs stay reachable without

@@ -95,7 +95,10 @@ func Writes(
 	}
 	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
-	state.Drained = isDrained(p.Snapshot, self.Node) && n.announcesNothing()
+	if i := slices.IndexFunc(p.Snapshot.Nodes, func(node model.Node) bool { return node.Name == self.Node }); i >= 0 {
+		state.Drained = p.Snapshot.Nodes[i].Drained && n.announcesNothing()
+		state.ExternalIPs = n.configured(p.Snapshot.Nodes[i].ExternalAddresses)
+	}
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions
 	sessions.Rough = overLimit
@@ -118,9 +121,17 @@ func Writes(
 	return out, append(series, bgpSeries(self.Node, n)...)
 }
 
-// isDrained reports whether a snapshot says that a node is out of service.
-func isDrained(s *model.Snapshot, name model.NodeName) bool {
-	return slices.ContainsFunc(s.Nodes, func(n model.Node) bool { return n.Name == name && n.Drained })
+// configured returns those of the IPs that are on an interface of the node. Interfaces without ARP do not count:
+// in IPVS mode, kube-proxy adds every VIP to a dummy interface.
+func (n *Node) configured(ips []netip.Addr) (found []string) {
+	for _, iface := range n.Interfaces {
+		for _, a := range iface.Addrs {
+			if !iface.NoARP && slices.Contains(ips, a.Addr()) {
+				found = append(found, a.Addr().String())
+			}
+		}
+	}
+	return found
 }
 
 // announcesNothing reports whether it is known that the node answers for no VIP, and that no router has its route to a

@@ -41,10 +41,10 @@ func (r *Result) verdict(protocol string, id model.Part, firstNodesOnly bool) re
 		return r.notCovered("BGPAdvertisement", svc)
 	case !serves(svc):
 		return noEndpoints()
+	case protocol == ProtocolL2 && group.HasNodeIP:
+		return r.explainHost(p, group)
 	case protocol == ProtocolL2 && len(group.Candidates) > 0:
 		return reason.Reason{}
-	case protocol == ProtocolL2 && group.HasNodeIP:
-		return r.explainHost(id, group)
 	case len(r.snapshot.Nodes) == 0:
 		return reason.New(reason.NoCandidate, "there are no nodes")
 	}
@@ -112,7 +112,9 @@ func (r *Result) explainL2(p *part, node model.NodeName) reason.Reason {
 	if _, selected := findCandidate(p.selected, node); !selected {
 		return notSelected(node, "an L2Advertisement")
 	}
-	if _, isCandidate := r.Groups[p.group].Candidate(node); !isCandidate {
+	g := &r.Groups[p.group]
+	servesOnlySharers := g.HasNodeIP && !servesOn(p.Service, node)
+	if _, isCandidate := g.Candidate(node); !isCandidate || servesOnlySharers {
 		return notServed(p.Service, node)
 	}
 	return reason.Reason{}

@@ -13,33 +13,35 @@ import (
 // A Service may have a node's own IP as its VIP. Only that node may answer ARP and NDP for it: any other node would
 // attract all of its traffic, including that from the API server.
 
-// findNodeIPs fills in r.hosts. The records of the Services cover machines whose Node objects have been deleted.
-func (r *Result) findNodeIPs() {
-	r.hosts = map[netip.Addr][]model.NodeName{}
-	for i := range r.snapshot.Nodes {
-		node := &r.snapshot.Nodes[i]
-		for _, ip := range slices.Concat(node.Addresses, node.ExternalAddresses) {
-			if r.users[ip] != nil {
-				r.hosts[ip] = append(r.hosts[ip], node.Name)
-			}
+// servedByHost narrows the parts that share a node's IP to those that this node can serve. They may have different
+// Pods, and one whose Pods run elsewhere must not stop the node from announcing the others. If the IP is an ordinary
+// VIP, or if the node serves none of them, it returns all.
+func (r *Result) servedByHost(sharers []int) []int {
+	var served []int
+	for _, i := range sharers {
+		svc := r.parts[i].Service
+		if hosts := r.hosts[svc.Assigned[0]]; hosts != nil && servesOn(svc, hosts[0]) {
+			served = append(served, i)
 		}
 	}
-	for i := range r.snapshot.Services {
-		for _, record := range r.snapshot.Services[i].Records {
-			if record.Host != "" && !r.isNodeIP(record.IP) {
-				r.hosts[record.IP] = []model.NodeName{record.Host}
-			}
-		}
+	if len(served) == 0 {
+		return sharers
 	}
+	return served
 }
 
 // isNodeIP reports whether a VIP is a node's own IP.
 func (r *Result) isNodeIP(vip netip.Addr) bool { return r.hosts[vip] != nil }
 
+// IsOwnIP reports whether a node uses an IP itself.
+func (r *Result) IsOwnIP(node model.NodeName, ip netip.Addr) bool {
+	return slices.Contains(r.hosts[ip], node)
+}
+
 // ipOfOtherNode returns a VIP of the group that belongs to other nodes than the given one.
 func (r *Result) ipOfOtherNode(g *Group, node model.NodeName) (vip netip.Addr, found bool) {
 	for _, ip := range g.Addresses {
-		if r.isNodeIP(ip) && !slices.Contains(r.hosts[ip], node) {
+		if r.isNodeIP(ip) && !r.IsOwnIP(node, ip) {
 			return ip, true
 		}
 	}
@@ -54,10 +56,13 @@ func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	})
 }
 
-// explainHost is the verdict on a part whose group has a node's IP, and no candidate.
-func (r *Result) explainHost(id model.Part, g *Group) reason.Reason {
+// explainHost is the verdict on a part whose group has a node's IP.
+func (r *Result) explainHost(p *part, g *Group) reason.Reason {
+	if len(g.Candidates) > 0 && servesOn(p.Service, g.Candidates[0].Node) {
+		return reason.Reason{}
+	}
 	vip := g.Addresses[slices.IndexFunc(g.Addresses, r.isNodeIP)]
 	host := r.hosts[vip][0]
 	return reason.New(reason.NoCandidate, "no other node may answer for %s, the IP of node %q, and %s",
-		vip, host, r.Explain(ProtocolL2, id, host).Text)
+		vip, host, r.Explain(ProtocolL2, p.id(), host).Text)
 }

@@ -19,12 +19,12 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 		parts:     make([]part, 0, len(s.Services)),
 		byKey:     make(map[model.ServiceKey]int, len(s.Services)),
 		selection: newSelection(s),
+		hosts:     s.Hosts(),
 	}
 	for i := range s.Services {
 		r.addParts(&s.Services[i])
 	}
 	r.findSharers()
-	r.findNodeIPs()
 	r.Groups = make([]Group, 0, len(s.Services))
 	for _, members := range r.components() {
 		r.addGroup(members)
@@ -320,12 +320,12 @@ func (r *Result) unchangedFirst(parts []int) []int {
 }
 
 // placingService returns the Service with externalTrafficPolicy Local whose endpoints determine which nodes can serve
-// a shared IP. One is enough, because core/ipam lets such Services share an IP only if they have the same Pods. It
-// returns nil if any node will do. served reports whether any of the Services is served at all.
+// a shared IP. One is enough, because core/ipam lets such Services share an IP only if they have the same Pods, or
+// if it is a node's own IP. It returns nil if any node will do. served reports whether any of the Services is served.
 //
 // sharers must be in the order of unchangedFirst.
 func (r *Result) placingService(sharers []int) (placing *model.Service, served bool) {
-	for _, i := range sharers {
+	for _, i := range r.servedByHost(sharers) {
 		svc := r.parts[i].Service
 		if !serves(svc) {
 			continue

@@ -22,6 +22,8 @@ type ledger struct {
 	lastChoice map[netip.Addr]bool
 	// listed has the IPs of model.Snapshot.Listings.
 	listed map[netip.Addr]bool
+	// hosts is the result of model.Snapshot.Hosts.
+	hosts map[netip.Addr][]model.NodeName
 }
 
 // slot is an IP or a pending lease, with the Services that have it.
@@ -33,6 +35,7 @@ type slot struct {
 	oldest *service                // the oldest of the users
 	ports  map[model.Port]*service // the user of each port; nil if key is empty
 
+	nodeIP    bool // the IP is a node's own
 	local     bool // a user has externalTrafficPolicy Local
 	mixedPods bool // the users do not all have the same Pods
 }
@@ -134,7 +137,7 @@ func (l *ledger) take(svc *service, r resource, from *pool) {
 
 // newSlot creates the slot for the first user of r, and counts r as used.
 func (l *ledger) newSlot(svc *service, r resource, from *pool) *slot {
-	s := &slot{resource: r, pool: from, key: svc.spec.SharingKey, oldest: svc}
+	s := &slot{resource: r, pool: from, key: svc.spec.SharingKey, oldest: svc, nodeIP: l.hosts[r.ip] != nil}
 	if r.lease != nil {
 		r.lease.slot = s
 		from.pendingLeases++

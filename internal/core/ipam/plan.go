@@ -97,6 +97,7 @@ func newPlanner(s model.Snapshot) *planner {
 		services:    make([]service, 0, len(s.Services)),
 		previousIPs: map[model.ServiceKey][]netip.Addr{},
 	}
+	p.ledger.hosts = s.Hosts()
 	for _, l := range s.Listings {
 		p.ledger.listed[l.IP] = true
 	}

@@ -75,10 +75,11 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 }
 
 // podsCompatible reports whether the Pods of svc allow it to share the slot. If any of the Services has
-// externalTrafficPolicy Local, all need the same Pods.
+// externalTrafficPolicy Local, all need the same Pods, because the IP follows those Pods. A node's own IP never moves,
+// so any Pods will do.
 func (s *slot) podsCompatible(svc *service) bool {
 	anyLocal := s.local || svc.spec.Local
-	return !anyLocal || (!s.mixedPods && samePods(svc, s.users[0]))
+	return s.nodeIP || !anyLocal || (!s.mixedPods && samePods(svc, s.users[0]))
 }
 
 // samePods reports whether two Services have the same Pods. Only equal selectors in one namespace prove that.

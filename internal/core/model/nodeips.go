@@ -16,3 +16,24 @@ func (n *Node) HasIP(ip netip.Addr) bool {
 func (s *Snapshot) IsNodeIP(r Range) bool {
 	return r.From == r.To && slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.HasIP(r.From) })
 }
+
+// Hosts maps each IP that a node uses itself to that node, or to several if they claim the same IP.
+//
+// An InternalIP always counts. An ExternalIP may be a mere label, as with k3s's --node-external-ip, so it counts only
+// if the controller has recorded its node on a Service. These records also cover machines whose Node was deleted.
+func (s *Snapshot) Hosts() map[netip.Addr][]NodeName {
+	hosts := map[netip.Addr][]NodeName{}
+	for i := range s.Nodes {
+		for _, ip := range s.Nodes[i].Addresses {
+			hosts[ip] = append(hosts[ip], s.Nodes[i].Name)
+		}
+	}
+	for i := range s.Services {
+		for _, record := range s.Services[i].Records {
+			if record.Host != "" && hosts[record.IP] == nil {
+				hosts[record.IP] = []NodeName{record.Host}
+			}
+		}
+	}
+	return hosts
+}

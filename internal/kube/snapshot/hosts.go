@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,20 +16,31 @@ import (
 
 // HostIndex finds the node to which an IP belongs.
 type HostIndex struct {
-	// byIP has the first node, by name, that lists each IP.
+	// byIP has the first node, by name, that uses each IP.
 	byIP map[netip.Addr]model.NodeName
-	// listsIPs is the set of nodes that list any IP.
-	listsIPs map[model.NodeName]bool
+	// possible has the IPs that each node may be using: those in byIP, and its ExternalIPs while no speaker reports.
+	possible map[model.NodeName][]netip.Addr
 }
 
-// NewHostIndex indexes the internal and external IPs of nodes.
-func NewHostIndex(nodes []*corev1.Node) HostIndex {
-	x := HostIndex{byIP: map[netip.Addr]model.NodeName{}, listsIPs: map[model.NodeName]bool{}}
-	for _, n := range nodes {
+// NewHostIndex indexes the InternalIPs of nodes, and the ExternalIPs that their speakers have found on an interface.
+func NewHostIndex(o Objects) HostIndex {
+	reported := map[string][]string{}
+	for _, s := range o.ConfigurationStates {
+		if s.Status.Interfaces != nil {
+			reported[s.Labels[api.LabelNodeName]] = s.Status.ExternalIPs
+		}
+	}
+	x := HostIndex{byIP: map[netip.Addr]model.NodeName{}, possible: map[model.NodeName][]netip.Addr{}}
+	for _, n := range o.Nodes {
 		name := model.NodeName(n.Name)
-		for _, ip := range slices.Concat(nodeIPs(n, corev1.NodeInternalIP), nodeIPs(n, corev1.NodeExternalIP)) {
-			x.listsIPs[name] = true
-			if other, found := x.byIP[ip]; !found || name < other {
+		configured, hasReport := reported[n.Name]
+		internal := nodeIPs(n, corev1.NodeInternalIP)
+		for _, ip := range slices.Concat(internal, nodeIPs(n, corev1.NodeExternalIP)) {
+			used := slices.Contains(internal, ip) || slices.Contains(configured, ip.String())
+			if used || !hasReport {
+				x.possible[name] = append(x.possible[name], ip)
+			}
+			if other, found := x.byIP[ip]; used && (!found || name < other) {
 				x.byIP[ip] = name
 			}
 		}
@@ -37,12 +49,13 @@ func NewHostIndex(nodes []*corev1.Node) HostIndex {
 }
 
 // Hosts returns the next value of Record.Hosts for a Service with the given IPs. A machine keeps its IP when its Node
-// object is deleted, so a recorded host is forgotten only when its Node lists other IPs instead.
+// object or its speaker is deleted, so a recorded host is forgotten only when it is known to have other IPs instead.
 func (x HostIndex) Hosts(ips []netip.Addr, old Record) (hosts map[netip.Addr]model.NodeName) {
 	for _, ip := range ips {
 		host := x.byIP[ip]
-		if recorded := old.Hosts[ip]; host == "" && !x.listsIPs[recorded] {
-			host = recorded
+		recorded := old.Hosts[ip]
+		if possible := x.possible[recorded]; len(possible) == 0 || slices.Contains(possible, ip) {
+			host = cmp.Or(host, recorded)
 		}
 		if host == "" {
 			continue

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -43,6 +44,40 @@ func TestNodeIPOutlivesNodeObject(t *testing.T) {
 			if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
 				t.Errorf("%s, %s: the candidates are %v, want %v", ip, step.name, got, step.want)
 			}
+		}
+	}
+}
+
+func TestExternalIPBindsOnlyIfConfigured(t *testing.T) {
+	t.Parallel()
+	const ip = "192.0.2.1"
+	o := cluster(service("web", func(s *corev1.Service) {
+		s.Annotations = map[string]string{api.AnnotationWithoutEndpoints: "true"}
+	}))
+	o.Pools[0].Spec.Addresses = []string{ip + "/32"}
+	host := nodeWithIPs("host", "198.51.100.1", ip)
+	host.Status.Addresses[1].Type = corev1.NodeExternalIP
+	o.Nodes = []*corev1.Node{host, nodeWithIPs("other", "198.51.100.2")}
+	report := func(configured ...string) []*v1beta1.ConfigurationState {
+		return []*v1beta1.ConfigurationState{{
+			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{api.LabelNodeName: "host"}},
+			Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, ExternalIPs: configured},
+		}}
+	}
+	for _, step := range []struct {
+		name    string
+		reports []*v1beta1.ConfigurationState
+		want    []string
+	}{
+		{"no speaker", nil, []string{"host", "other"}},
+		{"configured", report(ip), []string{"host"}},
+		{"speaker restarts", nil, []string{"host"}},
+		{"merely listed", report(), []string{"host", "other"}},
+	} {
+		o.ConfigurationStates = step.reports
+		o = apply(t, o, reconcile(o, opt))
+		if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
+			t.Errorf("%s: the candidates are %v, want %v", step.name, got, step.want)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 	for _, svc := range o.Services {
 		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
-	index := snapshot.NewHostIndex(o.Nodes)
+	index := snapshot.NewHostIndex(o)
 	var changes []change
 	for i := range plan {
 		d := &plan[i]
