@@ -115,10 +115,13 @@ func (o *oracle) retains(s svc, a netip.Addr) bool {
 	if o.admissionUnknown(s.intent, a) {
 		return true
 	}
-	if _, ok := o.validPoolOf(a); ok {
-		return false
-	}
 	named := sourcePools(s, a)
+	if valid, ok := o.validPoolOf(a); ok {
+		overlapped := func(n string) bool {
+			return o.frozen[n] && o.pools[n].intent.contains(a) && o.admits(o.pools[n].intent, s.intent)
+		}
+		return !o.admits(valid, s.intent) && slices.ContainsFunc(named, overlapped)
+	}
 	fromFrozen := slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
 	return o.inFrozenPool(a) || fromFrozen
 }

@@ -232,12 +232,24 @@ func (d *reference) keep(s *referenceService) {
 
 func (d *reference) origin(s *referenceService, i int) referenceAddress {
 	a := s.Assigned[i]
-	if p := d.containingPool(a); p != nil {
-		if slices.Contains(addresses(p, model.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
-			return referenceAddress{a, p.Name, false}
-		}
+	frozen := d.frozenOrigin(s, i)
+	p := d.containingPool(a)
+	switch {
+	case p == nil:
+		return frozen
+	case !slices.Contains(addresses(p, model.FamilyOf(a)), a) || d.loses(p, s, a):
 		return referenceAddress{}
+	case d.admits(p, s):
+		return referenceAddress{a, p.Name, false}
 	}
+	if own := d.pool(frozen.pool); own != nil && own.Contains(a) && d.admits(own, s) {
+		return frozen
+	}
+	return referenceAddress{}
+}
+
+func (d *reference) frozenOrigin(s *referenceService, i int) referenceAddress {
+	a := s.Assigned[i]
 	names := s.AssignedPools
 	if len(names) == len(s.Assigned) {
 		names = names[i : i+1]

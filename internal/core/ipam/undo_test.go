@@ -53,11 +53,11 @@ func TestUndo(t *testing.T) {
 			[]string{web + " key=k\nservice shop/dns has=192.0.2.5 from=a key=k ports=53", typo, right},
 			"dns [192.0.2.5], " + back,
 		},
-		"beside an external IP": {[]string{web + " external=192.0.2.3", typo, right}, "web [192.0.2.5 192.0.2.3]"},
-		"external IP alone":     {[]string{spare + web + " external=192.0.2.5", "delete pool a", right}, back},
+		"beside an external IP": {[]string{web + " external=192.0.2.3", typo, right}, "web [192.0.2.3]"},
+		"external IP alone":     {[]string{spare + web + " external=192.0.2.5", "delete pool a", right}, "web [203.0.113.0 192.0.2.5]"},
 		"reserved by label": {
 			[]string{web + " labels=a=b\nreservation shop/r pool=a 4=1 with=a=b", typo, right},
-			back + ", r 192.0.2.5",
+			"web [192.0.2.0], r 192.0.2.0",
 		},
 		"left the requested pool": {
 			[]string{web + " askpool=a", typo + "pool b 192.0.2.0/29", right + "delete pool b"},
@@ -65,14 +65,7 @@ func TestUndo(t *testing.T) {
 		},
 		"requested by another": {
 			[]string{web, typo + "service shop/old ask=192.0.2.5 born=0", right},
-			"old [], " + back,
-		},
-		"requested by another displaced Service": {
-			[]string{
-				web + "\nservice shop/old has=192.0.2.1 from=a born=0", typo,
-				right + "service shop/old ask=192.0.2.5 born=0",
-			},
-			"old [], " + back,
+			"old [192.0.2.5], web [192.0.2.0]",
 		},
 		"forgotten":  {[]string{spare + web, "delete pool a", right + "forget shop/web"}, stays},
 		"over quota": {[]string{spare + web, "delete pool a", "pool a 192.0.2.0/29 quota=*:0:0"}, stays},
@@ -107,18 +100,21 @@ func TestUndo(t *testing.T) {
 }
 
 // TestRandomUndo mistypes all ranges of a pool and reverts that. Every Service gets back what it had from that pool.
+// There are no other pools, requests or reservations, because all of these outrank a former IP.
 func TestRandomUndo(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(*clusters) * 4 {
 		w := newWorld(seed)
+		w.pools = w.pools[:1]
+		w.reservations = nil
 		for i := range w.pools {
 			w.pools[i].Frozen = false
 			w.pools[i].Quotas = nil
 		}
 		for i := range w.services { // an IP that a Service merely keeps cannot be assigned again
 			w.services[i].Assigned = nil
+			w.services[i].Request = model.Request{}
 		}
-		w.editLists()
 		w.editListed()
 		before := w.planRemembering()
 
