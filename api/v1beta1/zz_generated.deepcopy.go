@@ -652,8 +652,20 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = new(int32)
 		**out = **in
 	}
+	if in.SecretErrors != nil {
+		in, out := &in.SecretErrors, &out.SecretErrors
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	if in.Interfaces != nil {
 		in, out := &in.Interfaces, &out.Interfaces
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
+	if in.ExternalIPs != nil {
+		in, out := &in.ExternalIPs, &out.ExternalIPs
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}

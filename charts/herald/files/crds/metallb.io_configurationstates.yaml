@@ -191,6 +191,13 @@ spec:
               errorSummary:
                 description: errorSummary lists invalid objects and their errors.
                 type: string
+              externalIPs:
+                description: externalIPs lists the ExternalIP addresses of the Node
+                  that are configured on one of its interfaces.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               failover:
                 description: failover reports L2 failover timing.
                 properties:
@@ -456,6 +463,12 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              secretErrors:
+                additionalProperties:
+                  type: string
+                description: secretErrors maps the name of each missing or malformed
+                  BGP password Secret to what is wrong with it.
+                type: object
               strictRPFSubnets:
                 description: strictRPFSubnets lists secondarySubnets where rp_filter=1
                   drops routed requests.
@@ -464,7 +477,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               subnets:
-                description: subnets lists these interfaces' CIDRs.
+                description: subnets lists the CIDRs of the usable interfaces.
                 items:
                   type: string
                 type: array
