@@ -92,7 +92,7 @@ func TestEveryInvalidReasonHasAnEdit(t *testing.T) {
 	t.Parallel()
 	for _, info := range reason.All() {
 		covered := slices.ContainsFunc(invalidEdits(), func(e invalidEdit) bool { return e.reason == info.Code })
-		covered = covered || info.Code == reason.UnusableSecret // see TestUnusableSecret
+		covered = covered || info.Code == reason.UnusableSecret // speakers report it
 		if info.Subject == reason.Object && !info.Good && !covered {
 			t.Errorf("invalidEdits has no row for %s", info.Code)
 		}
@@ -226,6 +226,7 @@ func TestRecreatingAnOverlappedPoolKeepsIPs(t *testing.T) {
 	c.reconcile("older")
 	c.expectTraffic("during the grace period", before)
 	c.edit("IPAddressPool/older", `addresses: [192.0.2.0/24]`)
+	c.edit("L2Advertisement/lan", `ipAddressPools: [older]`)
 	c.reconcile()
 	c.expectTraffic("after the pool is back", before)
 	c.expectInvalid(map[string]reason.Code{
@@ -280,14 +281,6 @@ func TestAcceptedVersionAndPasswords(t *testing.T) {
 	if names := passwordSecrets([]v1beta2.BGPPeer{tor}); !slices.Equal(names, []string{"tor"}) {
 		t.Errorf("speakers may read the Secrets %v, want tor", names)
 	}
-}
-
-func TestUnusableSecret(t *testing.T) {
-	t.Parallel()
-	c := newServingCluster(t)
-	c.patch("ConfigurationState/a", `{status: {secretErrors: {tor: it does not exist}}}`)
-	c.reconcile()
-	c.expectInvalid(map[string]reason.Code{"BGPPeer/tor": reason.UnusableSecret})
 }
 
 func TestInlinePasswordOfRejectedEdit(t *testing.T) {

@@ -69,6 +69,9 @@ func (o *oracle) couldReturn(s svc, a netip.Addr) bool {
 	if s.intent.deleting {
 		return false // it gets no new IPs
 	}
+	if slices.ContainsFunc(assigned(s), func(b netip.Addr) bool { return o.reservedFor(s.intent, b) }) {
+		return false // a reserved IP outranks a former one
+	}
 	if len(assigned(s)) == 0 || !o.eligibleUnreserved(s.intent, a) || !o.free(a) {
 		return false
 	}

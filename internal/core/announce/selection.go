@@ -175,11 +175,12 @@ func (s *selection) selectedByAll(sets []adSet) []Candidate {
 	return candidates
 }
 
-// poolsOf returns the name of the pool of a Service's IP. If no valid pool contains the IP, it belongs to the pools
-// that the Service names, or else to a frozen pool that contains it.
+// poolsOf returns the name of the pool of a Service's IP. In order of preference, that is a pool which the Service
+// names and which contains the IP, a valid pool that contains it, all pools that the Service names, and a frozen pool
+// that contains it.
 func (s *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
-	for _, name := range svc.AssignedPools { // a shortcut: valid pools are disjoint
-		if pool := s.pools[name]; pool != nil && !pool.Frozen && pool.Contains(ip) {
+	for _, name := range svc.AssignedPools {
+		if pool := s.pools[name]; pool != nil && pool.Contains(ip) {
 			return []string{name}
 		}
 	}

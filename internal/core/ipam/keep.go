@@ -156,7 +156,8 @@ func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 		if why != "" || valid == svc.request.pool || valid.stillAdmits(svc) {
 			return valid, why
 		}
-		// When a pool is recreated, another pool whose edit was rejected for overlapping it gets the range.
+		// The Service stays with its own pool if that is being recreated. For example, an edit of pool a was rejected
+		// for overlapping pool b. Deleting b makes that edit valid, so b comes back as the invalid one.
 		own := p.annotatedFrozenPool(svc, i)
 		if own != nil && (own.Missing || own.Contains(ip)) && own.stillAdmits(svc) {
 			return own, ""

@@ -100,8 +100,8 @@ type Peer struct {
 	// PasswordSecret names a Secret that holds it instead.
 	Password       string `json:"-"`
 	PasswordSecret string
-	// PasswordRejected means that Password and PasswordSecret come from a rejected edit, because the last valid version
-	// had an inline password, which is never recorded. They apply only to new sessions.
+	// PasswordRejected means that Password and PasswordSecret come from a rejected edit, and apply only to new
+	// sessions. They stand in for the inline password of the last valid version, which is never recorded.
 	PasswordRejected bool `json:",omitempty"`
 
 	BFDProfile      string // empty means no BFD

@@ -112,7 +112,7 @@ type Pool struct {
 	// Ranges has these entries without the leased IPs.
 	LeasedElsewhere []Range `json:",omitempty"`
 	// Frozen means that the pool has no valid version, is waiting for its ranges, or is being deleted. It allocates no
-	// IPs, but Services keep theirs unless another pool contains them. Ranges may be incomplete or empty then.
+	// IPs, but Services keep theirs. Ranges may be incomplete or empty then.
 	Frozen bool
 	// Missing marks the frozen placeholder for a pool that was just deleted, and may be about to be recreated.
 	Missing bool `json:",omitempty"`

@@ -59,8 +59,8 @@ func (p Problem) compare(other Problem) int {
 }
 
 // Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never
-// fails: the last valid version of an invalid object stays in effect. If there is none, a pool is frozen, and any other
-// object is left out.
+// fails: if a spec is unusable, the last valid version stays in effect. If there is none, a pool is frozen, and any
+// other object is left out.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	s, problems, _ := BuildAndAccept(o, opt)
 	return s, problems

@@ -97,6 +97,21 @@ func TestBGPOnlyInNodeSubnet(t *testing.T) {
 	}
 }
 
+func TestUnusableSecret(t *testing.T) {
+	t.Parallel()
+	speaker := speakerOn("n1", nil)
+	speaker.Status.SecretErrors = map[string]string{"typo": "it does not exist"}
+	const spec = "{myASN: 1, peerASN: 2, peerAddress: 192.0.2.1, passwordSecret: {name: "
+	objs := snapshot.Objects{
+		ConfigurationStates: []*v1beta1.ConfigurationState{speaker},
+		Peers:               []*v1beta2.BGPPeer{peer(t, "bad", spec+"typo}}"), peer(t, "good", spec+"right}}")},
+	}
+	want := []string{"BGPPeer bad: UnusableSecret: spec.passwordSecret: it does not exist"}
+	if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 // TestConcerning: an invalid peer or advertisement is a problem only of the nodes that it selects.
 func TestConcerning(t *testing.T) {
 	t.Parallel()
