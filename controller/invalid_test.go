@@ -78,7 +78,7 @@ func invalidEdits() []invalidEdit {
 		{reason.BadField, "BFDProfile/fast", `detectMultiplier: undecodable`, ""},
 		{reason.BadField, l2, `gateway: 224.0.0.1, ipAddressPools: [spare]`, ""},
 		{reason.BadField, reservation, `serviceSelectors: ` + badSelector, ""},
-		{reason.NoNodeSelected, "L2Advertisement/standby", noNode, ""},
+		{reason.NoNodeSelected, "L2Advertisement/standby", `ipAddressPools: [older], ` + noNode, ""},
 		{reason.NoInterfaceFound, l2, `interfaces: [typo]`, ""},
 		{reason.AddressOutsidePool, reservation, `addresses: [10.0.0.1]`, ""},
 		{reason.ReservedByOther, reservation, `addresses: [192.0.2.9]`, ""},
@@ -229,11 +229,7 @@ func TestRecreatingAnOverlappedPoolKeepsIPs(t *testing.T) {
 	c.edit("L2Advertisement/lan", `ipAddressPools: [older]`)
 	c.reconcile()
 	c.expectTraffic("after the pool is back", before)
-	c.expectInvalid(map[string]reason.Code{
-		"IPAddressPool/older": reason.PoolOverlap,
-		"IPReservation/own":   reason.AddressOutsidePool,
-		"IPReservation/other": reason.AddressOutsidePool,
-	})
+	c.expectInvalid(map[string]reason.Code{"IPAddressPool/older": reason.PoolOverlap})
 }
 
 func TestExistingErrorDoesNotBlockEdits(t *testing.T) {

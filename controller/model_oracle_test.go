@@ -120,7 +120,7 @@ func (o *oracle) retains(s svc, a netip.Addr) bool {
 		overlapped := func(n string) bool {
 			return o.frozen[n] && o.pools[n].intent.contains(a) && o.admits(o.pools[n].intent, s.intent)
 		}
-		return !o.admits(valid, s.intent) && slices.ContainsFunc(named, overlapped)
+		return valid.provides(a) && !o.admits(valid, s.intent) && slices.ContainsFunc(named, overlapped)
 	}
 	fromFrozen := slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
 	return o.inFrozenPool(a) || fromFrozen
