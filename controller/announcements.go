@@ -141,6 +141,7 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 		outcomes:       outcomes,
 		unanswered:     r.health.unanswered,
 		speakers:       reports.Speakers,
+		noSpeakers:     r.opts.NoSpeakers,
 		conflictingIPs: partialConflicts(objs.L2Statuses),
 		debounce:       debounce,
 		rewordings:     &r.rewordings,
@@ -166,6 +167,8 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
+	// noSpeakers is Options.NoSpeakers.
+	noSpeakers bool
 	// unanswered is the result of outcomes.Unanswered.
 	unanswered map[model.ServiceKey]announce.Unanswered
 	// conflictingIPs is the result of partialConflicts.
@@ -202,6 +205,9 @@ func (p *conditionPlanner) announcedWrite(
 	now time.Time,
 ) (status.Write, bool) {
 	state := snapshot.RecordOf(obj)
+	if p.noSpeakers {
+		return status.AnnouncedExternally(obj, state, now)
+	}
 	outcome := p.outcome(key, state)
 	write, needed := status.Announced(obj, state, outcome, now, p.conflictingIPs[key]...)
 	if !needed {

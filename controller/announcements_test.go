@@ -112,6 +112,10 @@ func (s *announceFixture) after(d time.Duration) []string {
 		next := patchedService(s.t, w)
 		s.objs.Services = []*corev1.Service{next}
 		c := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAnnounced)
+		if c == nil {
+			out = append(out, "no condition")
+			continue
+		}
 		out = append(out, fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message))
 		for _, e := range w.Events {
 			out = append(out, e.Reason)
@@ -134,6 +138,26 @@ const (
 	fromA = `True Announcing: announcing from node "a" with protocol "layer2"`
 	fromB = `True Announcing: announcing from node "b" with protocol "layer2"`
 )
+
+// Missing speakers make a Service count as unreachable, which raises an alert. Disabled speakers do not.
+func TestDisabledSpeakersAreNotMissing(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, "a")
+	s.endpoint()
+	s.objs.ConfigurationStates = nil
+	s.after(0)
+	s.after(time.Minute)
+	if got := unreachableServices(s.objs.Services, s.a.opts); len(got) != 1 {
+		t.Errorf("unreachable with missing speakers: %v, want one Service", got)
+	}
+
+	s.a.opts.NoSpeakers = true
+	s.want("speakers disabled", s.after(0), "no condition")
+	s.want("later", s.after(time.Minute))
+	if got := unreachableServices(s.objs.Services, s.a.opts); len(got) != 0 {
+		t.Errorf("unreachable with disabled speakers: %v, want none", got)
+	}
+}
 
 // TestAnnouncedOnce checks that a new Service causes a single write, once it is announced.
 func TestAnnouncedOnce(t *testing.T) {

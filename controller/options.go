@@ -13,6 +13,8 @@ import (
 // Options are the settings of a controller. cmd/controller/app fills them in from flags.
 type Options struct {
 	snapshot.Options
+	// NoSpeakers means that Herald only assigns IPs. Another program, such as the CNI, announces them.
+	NoSpeakers bool
 	// MLSecretName names the Secret with the speakers' gossip key. The controller creates it when it is missing. If the
 	// name is empty, it creates none.
 	MLSecretName string

@@ -35,6 +35,8 @@ func New(version string) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&o.IgnoreExcludeLB, "ignore-exclude-lb", false,
 		"must match the speakers' --ignore-exclude-lb")
+	f.BoolVar(&o.NoSpeakers, "no-speakers", false,
+		"only assign IPs, and expect another program, such as the CNI, to announce them")
 	f.StringVar(&o.MLSecretName, "ml-secret-name", os.Getenv("METALLB_ML_SECRET_NAME"),
 		"memberlist key Secret to create (default: none) [METALLB_ML_SECRET_NAME]")
 	f.StringVar(&o.SpeakerSecretsRole, "speaker-secrets-role", "",

@@ -65,6 +65,15 @@ func Announced(
 	return w, needed
 }
 
+// AnnouncedExternally replaces Announced if Herald runs without speakers. Herald cannot observe the announcement, so
+// the write removes the condition. No IP remains tentative, because clients may use it as soon as it is assigned.
+func AnnouncedExternally(svc *corev1.Service, record snapshot.Record, now time.Time) (Write, bool) {
+	next := editableCopy(svc)
+	removeConditions(next, api.ConditionAnnounced)
+	recordAnnouncer(next, record, announce.Outcome{}, nil, now)
+	return servicePatch(svc, next)
+}
+
 // stillTentative returns the IPs of a Service that remain tentative after an outcome.
 func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, inUse []netip.Addr) []netip.Addr {
 	if outcome.Announcer.Active() {

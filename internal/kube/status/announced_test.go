@@ -44,3 +44,16 @@ func TestNewIPWhileFalse(t *testing.T) {
 		t.Error("the new IP counts as announced")
 	}
 }
+
+func TestExternallyAnnouncedIPIsNotTentative(t *testing.T) {
+	t.Parallel()
+	o := converged(t, service("a"))
+	w, _ := status.AnnouncedExternally(o.Services[0], snapshot.RecordOf(o.Services[0]), opt.Now)
+	o = apply(t, o, []status.Write{w})
+	if ips := tentative(o.Services[0]); len(ips) > 0 {
+		t.Errorf("%v are still tentative", ips)
+	}
+	if writes := reconcile(o, opt); len(writes) > 0 {
+		t.Errorf("the allocator writes again: %+v", writes)
+	}
+}
