@@ -339,6 +339,8 @@ controller:
 
 # The speaker runs on every node and announces LoadBalancer IPs with ARP, NDP and BGP.
 speaker:
+  # -- Set to false to only assign IPs, while the CNI advertises them.
+  enabled: true
   # -- all, debug, info, warn, error or none.
   logLevel: info
   # -- `tag` defaults to the chart's appVersion. `digest` pins the image.

@@ -293,6 +293,11 @@ request.userInfo.username == 'system:serviceaccount:{{ (first .).Release.Namespa
 {{- if and .Values.controller.deadNodes (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
+{{/* speakers is empty if only the controller runs. After an upgrade with --reuse-values, the value may be missing. */}}
+{{- define "herald.speakers" -}}
+{{- if dig "enabled" true .Values.speaker }}true{{ end }}
+{{- end }}
+
 {{/* openShift is empty on other platforms. */}}
 {{- define "herald.openShift" -}}
 {{- $found := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}

@@ -15,9 +15,6 @@ _warnings.tpl lists the values that are ignored.
 {{- if eq (toString $v.controller.webhookMode) "onlywebhook" }}
 {{- $errors = append $errors "controller.webhookMode=onlywebhook: Herald has no webhook, and its controller always allocates IPs. Remove the value" }}
 {{- end }}
-{{- if not (dig "enabled" true $v.speaker) }}
-{{- $errors = append $errors "speaker.enabled=false: without speakers, no node announces a VIP. Remove the value. To only allocate IPs, create pools without advertisements" }}
-{{- end }}
 {{- if not (dig "memberlist" "enabled" true $v.speaker) }}
 {{- $errors = append $errors (printf "speaker.memberlist.enabled=false: speakers must reach each other to elect VIP owners. Allow TCP and UDP port %v between the nodes, then remove the value" $v.speaker.memberlist.mlBindPort) }}
 {{- end }}

@@ -31,7 +31,7 @@ spec:
             description: 'Without a controller, new Services stay pending and unreachable Services raise no new alerts. Run: kubectl get pods -n {{ .Release.Namespace }}'
             runbook_url: '{{ $runbook }}#heraldcontrollerdown'
         {{- end }}
-        {{- if ($r.speakersAbsent).enabled }}
+        {{- if and ($r.speakersAbsent).enabled (include "herald.speakers" .) }}
         - alert: HeraldSpeakersAbsent
           expr: absent(herald_speakers_known{namespace="{{ .Release.Namespace }}"})
           for: 2m

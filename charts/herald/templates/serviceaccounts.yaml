@@ -12,7 +12,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- end }}
-{{- if .Values.speaker.serviceAccount.create }}
+{{- if and .Values.speaker.serviceAccount.create (include "herald.speakers" .) }}
 ---
 apiVersion: v1
 kind: ServiceAccount

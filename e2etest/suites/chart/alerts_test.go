@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -51,6 +53,23 @@ func TestAlerts(t *testing.T) {
 			}
 			promtool(t, dir, "test", "rules", "alerts.yaml")
 		})
+	}
+}
+
+// Disabling the speakers removes only the alert about their absence. TestAlerts shows that it fires otherwise.
+func TestControllerOnly(t *testing.T) {
+	t.Parallel()
+	want := slices.DeleteFunc(alerts(t).Groups[0].Rules, func(r rule) bool { return r.Alert == "HeraldSpeakersAbsent" })
+	if diff := cmp.Diff(want, alerts(t, "speaker.enabled=false").Groups[0].Rules); diff != "" {
+		t.Errorf("alerts (-want +got):\n%s", diff)
+	}
+	objs := render(t, "--set", "speaker.enabled=false")
+	if len(find[*appsv1.DaemonSet](objs)) > 0 {
+		t.Error("the chart still has a DaemonSet")
+	}
+	args := one[*appsv1.Deployment](t, objs).Spec.Template.Spec.Containers[0].Args
+	if !slices.Contains(args, "--no-speakers") {
+		t.Errorf("the controller's arguments lack --no-speakers: %q", args)
 	}
 }
 

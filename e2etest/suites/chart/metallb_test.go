@@ -126,7 +126,6 @@ func TestMetalLBRejectedValues(t *testing.T) {
 		"controller.webhookMode=onlywebhook":                     "always allocates IPs",
 		"controller.image.repository=bitnami/metallb-controller": "metallb-controller is a MetalLB image",
 		"speaker.image.repository=example.com/metallb/speaker":   "speaker is a MetalLB image",
-		"speaker.enabled=false":                                  "no node announces a VIP",
 		"speaker.memberlist.enabled=false":                       "Allow TCP and UDP port 7946",
 		"speaker.wanConfig=true":                                 "Set speaker.failoverAfter",
 		"speaker.securityContext.runAsUser=1000":                 "must run as user 0",

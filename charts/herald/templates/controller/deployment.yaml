@@ -86,7 +86,9 @@ spec:
             - --log-level={{ $c.logLevel }}
             {{- include "herald.metricsArgs" (dict "root" . "secret" $metricsSecret) | nindent 12 }}
             - --health-probe-port={{ include "herald.healthPort" $c }}
-            {{- if .Values.rbac.create }}
+            {{- if not (include "herald.speakers" .) }}
+            - --no-speakers
+            {{- else if .Values.rbac.create }}
             - --speaker-secrets-role={{ include "herald.fullname" . }}-speaker-passwords
             {{- end }}
             {{- with $c.rememberAddresses }}

@@ -1,3 +1,4 @@
+{{- if include "herald.speakers" . }}
 {{- $s := .Values.speaker }}
 {{- $metricsSecret := include "herald.metricsSecret" (dict "root" . "name" "speaker") }}
 apiVersion: apps/v1
@@ -260,3 +261,4 @@ spec:
         {{- with $s.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.rbac.create }}
+{{- if and .Values.rbac.create (include "herald.speakers" .) }}
 {{- $name := printf "%s-speaker" (include "herald.fullname" .) }}
 {{- $subjects := list (dict "kind" "ServiceAccount" "name" (include "herald.speakerServiceAccount" .) "namespace" .Release.Namespace) }}
 apiVersion: rbac.authorization.k8s.io/v1

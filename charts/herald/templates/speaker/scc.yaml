@@ -1,4 +1,4 @@
-{{- if and .Values.rbac.create (include "herald.openShift" .) }}
+{{- if and .Values.rbac.create (include "herald.speakers" .) (include "herald.openShift" .) }}
 {{- /* It allows what the DaemonSet asks for, and only to the account of the speakers. */}}
 apiVersion: security.openshift.io/v1
 kind: SecurityContextConstraints
