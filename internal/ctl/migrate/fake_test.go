@@ -251,18 +251,24 @@ const (
 ---
 {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}, spec: {quotas: {}}}`
 	heraldBinding    = `{"kind": "ClusterRoleBinding", "metadata": {"name": "herald-speaker"}, "subjects": [{"namespace": "lb"}]}`
-	heraldController = `{"kind": "Deployment", "metadata": {"name": "herald-controller", "namespace": "lb", "generation": 1}}`
-	heraldSpeaker    = `{"apiVersion": "apps/v1", "kind": "DaemonSet",
+	heraldController = `{"apiVersion": "apps/v1", "kind": "Deployment",
+  "metadata": {"name": "herald-controller", "namespace": "lb", "generation": 1,
+    "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "controller"}}}`
+	heraldSpeaker = `{"apiVersion": "apps/v1", "kind": "DaemonSet",
   "metadata": {"name": "herald-speaker", "namespace": "lb", "generation": 1,
     "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
   "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-udp", "containerPort": %d}]}]}}}}`
 )
 
-const defaultPort = 7946
+const (
+	defaultPort    = 7946
+	sideBySideFlag = "--set=speaker.memberlist.mlBindPort=7956"
+)
 
 var (
-	heraldSpeakerKey  = objectKey{"DaemonSet", "lb", "herald-speaker"}
-	metallbSpeakerKey = objectKey{"DaemonSet", "lb", "speaker"}
+	heraldSpeakerKey     = objectKey{"DaemonSet", "lb", "herald-speaker"}
+	metallbControllerKey = objectKey{"Deployment", "lb", "controller"}
+	metallbSpeakerKey    = objectKey{"DaemonSet", "lb", "speaker"}
 )
 
 func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]byte, error) {
@@ -283,24 +289,36 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 	case verb == "rollback":
 		c.releaseStatus = "deployed"
 	case verb == "uninstall":
-		return nil, c.changeRelease("uninstalling", "", func(u client.Object) { delete(c.objects, keyFor(u)) }, 0)
+		return nil, c.changeRelease("uninstalling", "", func(u client.Object) { delete(c.objects, keyFor(u)) }, args)
 	case blocked:
 		return nil, errors.New("another operation is in progress")
 	case slices.Contains(args, "--dry-run=server"):
-		out = fmt.Sprintf(`{"manifest": %q}`, fmt.Sprintf(heraldSpeaker, defaultPort))
-	case slices.Contains(args, "--set=speaker.memberlist.mlBindPort=7956"):
-		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort)
+		out = fmt.Sprintf(`{"manifest": %q}`, strings.Join(heraldWorkloads(args), "\n---\n"))
+	case slices.Contains(args, sideBySideFlag):
+		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, args)
 	default:
 		if c.objects[metallbSpeakerKey] != "" && !c.fields(metallbSpeakerKey).hasNoPods() {
 			return nil, errors.New("MetalLB's speakers still use the default ports")
 		}
-		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, defaultPort)
+		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, args)
 	}
 	return []byte(out), c.serveReadOnly("helm " + verb)
 }
 
+// heraldWorkloads renders the fake chart's workloads for these Helm arguments.
+func heraldWorkloads(args []string) []string {
+	if slices.Contains(args, "--set=speaker.enabled=false") {
+		return []string{heraldController}
+	}
+	port := defaultPort
+	if slices.Contains(args, sideBySideFlag) {
+		port = sideBySidePort
+	}
+	return []string{fmt.Sprintf(heraldSpeaker, port), heraldController}
+}
+
 // changeRelease takes several requests, like Helm, so a fault can leave the release pending and partly applied.
-func (c *fakeCluster) changeRelease(during, after string, change func(client.Object), port int) error {
+func (c *fakeCluster) changeRelease(during, after string, change func(client.Object), args []string) error {
 	setStatus := func(status string) error {
 		return c.serve(fmt.Sprintf("helm: set status %q", status), func() error {
 			c.releaseStatus = status
@@ -310,7 +328,7 @@ func (c *fakeCluster) changeRelease(during, after string, change func(client.Obj
 	if err := setStatus(during); err != nil {
 		return err
 	}
-	for _, manifest := range []string{heraldBinding, fmt.Sprintf(heraldSpeaker, port), heraldController} {
+	for _, manifest := range append([]string{heraldBinding}, heraldWorkloads(args)...) {
 		u := &unstructured.Unstructured{}
 		c.must(json.Unmarshal([]byte(manifest), &u.Object))
 		err := c.serve("helm: write "+u.GetKind(), func() error {

@@ -20,7 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-const nativeMetalLB = `
+const controllerOnlyMetalLB = `
 - {kind: ClusterRoleBinding, metadata: {name: speaker, labels: {app: metallb}}, subjects: [{namespace: lb}]}
 - {kind: CustomResourceDefinition, metadata: {name: bgppeers.metallb.io}, spec: {from: metallb}}
 - {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io, uid: this-cluster}, spec: {from: metallb}}
@@ -32,7 +32,9 @@ const nativeMetalLB = `
   - {name: peers, failurePolicy: Ignore, clientConfig: {}, sideEffects: None, admissionReviewVersions: [v1]}
 - kind: Deployment
   metadata: {name: controller, namespace: lb, labels: {app: metallb, component: controller}}
-  spec: {replicas: 1}
+  spec: {replicas: 1}`
+
+const nativeMetalLB = controllerOnlyMetalLB + `
 - kind: DaemonSet
   metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}
   spec: {template: {spec: {nodeSelector: {}, containers: [{name: speaker, env: [{name: METALLB_BGP_TYPE, value: native}]}]}}}
@@ -108,6 +110,8 @@ type recoveryTest struct {
 	saved string
 	want  map[Goal]map[objectKey]string
 	seen  map[string]bool // most faults leave a state that was already verified
+
+	hasSpeakers bool
 }
 
 // readSaved returns the content of the rollback file, or nil if there is none.
@@ -136,13 +140,17 @@ func (r *recoveryTest) verify(name string, failed *fakeCluster) {
 	}
 	r.seen[state] = true
 
-	if failed.objects[heraldSpeakerKey] == "" {
+	if r.hasSpeakers && failed.objects[heraldSpeakerKey] == "" {
 		if speaker := failed.fields(metallbSpeakerKey); workloadOf(speaker).Stopped || !speaker.rolledOut() {
 			r.t.Errorf("%s: no speakers are running", name)
 		}
 	}
 	goals := []Goal{Takeover, Finish, Rollback}
-	if speaker := failed.objects[metallbSpeakerKey]; speaker == "" || strings.Contains(speaker, annotationDeleting) {
+	last := failed.objects[metallbControllerKey]
+	if r.hasSpeakers {
+		last = failed.objects[metallbSpeakerKey]
+	}
+	if last == "" || strings.Contains(last, annotationDeleting) {
 		goals = []Goal{Finish}
 		c := failed.clone()
 		if err := r.run(c, Rollback, saved); err == nil || !maps.Equal(failed.objects, c.objects) {
@@ -166,18 +174,23 @@ func (r *recoveryTest) verify(name string, failed *fakeCluster) {
 
 func TestMetalLBMigrationRecoversFromEveryFault(t *testing.T) {
 	t.Parallel()
-	for name, manifest := range map[string]string{"native": nativeMetalLB, "frr-k8s": frrMetalLB} {
+	for name, manifest := range map[string]string{
+		"native":          nativeMetalLB,
+		"frr-k8s":         frrMetalLB,
+		"controller only": controllerOnlyMetalLB,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				r := &recoveryTest{t: t, saved: filepath.Join(t.TempDir(), "saved.yaml"), seen: map[string]bool{}}
 				original := newFakeCluster(t, manifest)
+				r.hasSpeakers = original.objects[metallbSpeakerKey] != ""
 				migrated := original.clone()
 				migrated.must(r.run(migrated, Takeover, nil))
 				saved := r.readSaved()
 				finished := migrated.clone()
 				finished.must(r.run(finished, Finish, saved))
-				checkFinished(t, finished)
+				checkFinished(t, finished, r.hasSpeakers)
 				r.want = map[Goal]map[objectKey]string{
 					Rollback: original.desiredState(),
 					Takeover: migrated.desiredState(),
@@ -192,7 +205,7 @@ func TestMetalLBMigrationRecoversFromEveryFault(t *testing.T) {
 }
 
 // checkFinished checks that only Herald and the user's objects are left.
-func checkFinished(t *testing.T, c *fakeCluster) {
+func checkFinished(t *testing.T, c *fakeCluster, hasSpeakers bool) {
 	t.Helper()
 	var got []string
 	for key := range c.objects {
@@ -210,8 +223,14 @@ func checkFinished(t *testing.T, c *fakeCluster) {
 		"Deployment herald-controller",
 		"Secret router-password",
 	}
+	if !hasSpeakers {
+		want = slices.DeleteFunc(want, func(o string) bool { return o == "DaemonSet herald-speaker" })
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("objects after the migration (-want +got):\n%s", diff)
+	}
+	if !hasSpeakers {
+		return
 	}
 	if herald := workloadOf(c.fields(heraldSpeakerKey)); !herald.Ready || herald.Port != defaultPort {
 		t.Errorf("Herald's speakers: ready = %t, port = %d", herald.Ready, herald.Port)

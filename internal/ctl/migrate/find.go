@@ -51,7 +51,7 @@ type Found struct {
 	Definitions []string
 	// HasHeraldCRDs is true if the CustomResourceDefinition of IPAddressPool is Herald's already.
 	HasHeraldCRDs bool
-	// Herald is the DaemonSet of Herald's speakers.
+	// Herald is the DaemonSet of Herald's speakers or, if there are no speakers at all, the controller's Deployment.
 	Herald Workload
 	// HeraldRelease is the latest revision of Herald's Helm release.
 	HeraldRelease helm.Revision
@@ -67,6 +67,11 @@ type Found struct {
 	poolCRDUID types.UID
 }
 
+// controllerOnly reports whether neither MetalLB nor Herald has speakers, because the CNI advertises the IPs.
+func (f *Found) controllerOnly() bool {
+	return f.Controller.exists() && !f.Speaker.exists() && f.Herald.kind != kindDaemonSet
+}
+
 func (f *Found) heraldDeployed() bool { return f.Herald.Ready && !f.HeraldRelease.Incomplete() }
 
 func (f *Found) heraldOnDefaultPorts() bool {
@@ -79,7 +84,7 @@ type Workload struct {
 	PodLabels k8slabels.Set
 	// HasPods is true until all Pods of a DaemonSet are gone.
 	HasPods bool
-	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date.
+	// Ready is true for a workload that has Pods, all of them ready and up to date.
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
 	Stopped bool
@@ -129,7 +134,7 @@ func find(ctx context.Context, c Cluster) (Found, error) {
 		}
 	}
 	if !f.Controller.exists() && !f.Speaker.exists() {
-		if slices.ContainsFunc(workloads, func(o object) bool { return o.isHeraldSpeaker() }) {
+		if slices.ContainsFunc(workloads, func(o object) bool { return o.isHeraldController() }) {
 			return f, errFinished
 		}
 		return f, errNone
@@ -173,7 +178,8 @@ func trustedNamespaces(ctx context.Context, api client.Client, pattern string) (
 	return out, err
 }
 
-// addMetalLB records a workload if it is MetalLB's controller or speaker.
+// addMetalLB records a workload if it is MetalLB's controller or speaker. DaemonSets are listed last, so the speaker's
+// settings replace the controller's.
 func (f *Found) addMetalLB(o *object) error {
 	if !o.hasMetalLBLabel() {
 		return nil
@@ -183,9 +189,6 @@ func (f *Found) addMetalLB(o *object) error {
 		f.Controller = workloadOf(o)
 	case o.Kind == "DaemonSet" && o.component() == "speaker":
 		f.Speaker = workloadOf(o)
-		f.Release = o.Metadata.Annotations["meta.helm.sh/release-name"]
-		f.Deleting = o.Metadata.Annotations[annotationDeleting] != ""
-		f.addSpeakerSettings(o.Spec.Template.Spec.Containers)
 		f.Placement = placementValues(&o.Spec.Template.Spec)
 	default:
 		return nil
@@ -195,18 +198,21 @@ func (f *Found) addMetalLB(o *object) error {
 			errSeveral, f.Namespace, o.Metadata.Namespace)
 	}
 	f.Namespace = o.Metadata.Namespace
+	f.Release = o.Metadata.Annotations["meta.helm.sh/release-name"]
+	f.Deleting = o.Metadata.Annotations[annotationDeleting] != ""
+	f.addSettings(o)
 	return nil
 }
 
-// addHeraldOrFRR records a DaemonSet if it is Herald's speaker, or the frr-k8s that MetalLB uses. Only frr-k8s may be
+// addHeraldOrFRR records a workload if it is Herald's, or the frr-k8s that MetalLB uses. Only frr-k8s may be
 // outside MetalLB's namespace, and one inside it takes precedence.
 func (f *Found) addHeraldOrFRR(o *object) {
-	if o.Kind != "DaemonSet" {
-		return
-	}
 	sameNamespace := o.Metadata.Namespace == f.Namespace
 	needsFRR := !f.FRR.exists() && strings.HasPrefix(f.BGP, "frr-k8s")
 	switch {
+	case o.isHeraldController() && sameNamespace && f.controllerOnly():
+		f.Herald = Workload{ref: o.ref(), Ready: o.rolledOut()}
+	case o.Kind != "DaemonSet":
 	case o.component() == "frr-k8s" && (sameNamespace || needsFRR):
 		f.FRR = workloadOf(o)
 	case o.isHeraldSpeaker() && sameNamespace:
@@ -237,14 +243,14 @@ func workloadOf(o *object) Workload {
 	return w
 }
 
-// addSpeakerSettings records the version, flags and BGP implementation from the containers of a speaker's Pod.
-func (f *Found) addSpeakerSettings(containers []corev1.Container) {
+// addSettings records the version, flags and BGP implementation of a controller or a speaker.
+func (f *Found) addSettings(o *object) {
 	f.BGP = "native"
-	for i, c := range containers {
-		if !strings.HasSuffix(c.Name, "speaker") { // Bitnami's chart calls it metallb-speaker
+	for _, c := range o.Spec.Template.Spec.Containers {
+		if !strings.HasSuffix(c.Name, o.component()) { // Bitnami's chart calls it metallb-speaker
 			continue
 		}
-		s := settingsOf(&containers[i], "", nil)
+		s := settingsOf(&c, "", nil)
 		_, f.Version = splitImage(c.Image)
 		f.LBClass, _ = s.args.Value("lb-class")
 		f.IgnoreExcludeLB = s.args.Bool("ignore-exclude-lb", false)
@@ -409,6 +415,9 @@ func (f Found) String() string {
 	fmt.Fprintf(&b, "MetalLB %s in namespace %s, installed %s. BGP: %s.", f.Version, f.Namespace, how, f.BGP)
 	if len(f.webhooks) > 0 {
 		b.WriteString(" A webhook checks its objects.")
+	}
+	if f.controllerOnly() {
+		b.WriteString("\nIt has no speakers, so Herald will only assign IPs, too.")
 	}
 	if f.Subchart {
 		fmt.Fprintf(&b, "\nThe release %s stays, because MetalLB seems to be a subchart of it. Do not uninstall it: "+

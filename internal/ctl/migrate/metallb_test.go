@@ -87,7 +87,7 @@ func TestResumeRejectsConflictingValues(t *testing.T) {
 	t.Parallel()
 	// The fake chart never sets a class.
 	c := newFakeCluster(t, strings.Replace(nativeMetalLB, "env:", "args: [--lb-class=mine], env:", 1))
-	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort))
+	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, []string{sideBySideFlag}))
 	m := MetalLB{Cluster: c.cluster(), Options: Options{HelmArgs: []string{"--set=loadBalancerClass="}}}
 	const want = `MetalLB uses "mine"`
 	if _, err := m.Plan(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
@@ -102,7 +102,7 @@ func TestResumeRejectsConflictingValues(t *testing.T) {
 func TestResumeChecksImagesAndNodes(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, nativeMetalLB)
-	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, sideBySidePort))
+	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, []string{sideBySideFlag}))
 	m := MetalLB{
 		Cluster:     c.cluster(),
 		Options:     Options{HelmArgs: []string{"--set=speaker.nodeSelector.typo=yes"}},

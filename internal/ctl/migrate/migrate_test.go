@@ -108,6 +108,35 @@ func TestFinishWithoutSpeakers(t *testing.T) {
 	}
 }
 
+// A GitOps tool may prune MetalLB's speakers during a migration. Herald's speakers must stay.
+func TestDeletedMetalLBSpeakersDoNotDisableHeralds(t *testing.T) {
+	t.Parallel()
+	found, err := findIn(t, controllerOnlyMetalLB+"\n- "+strings.Join(heraldWorkloads(nil), "\n- "))
+	if err != nil || found.controllerOnly() {
+		t.Errorf("found %+v, error %v", found, err)
+	}
+}
+
+func TestSpeakersCannotBeToggledDuringMigration(t *testing.T) {
+	t.Parallel()
+	for arg, metallb := range map[string]string{
+		"--set=speaker.enabled=false": nativeMetalLB,
+		"--set=speaker.enabled=true":  controllerOnlyMetalLB,
+	} {
+		found, err := findIn(t, metallb)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rendered, err := parseManifest([]byte(strings.Join(heraldWorkloads([]string{arg}), "\n---\n")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := checkValues(found, rendered); err == nil || !strings.Contains(err.Error(), "speaker.enabled") {
+			t.Errorf("%s: error = %v, want one about speaker.enabled", arg, err)
+		}
+	}
+}
+
 // A workload of a tenant does not decide where Herald is installed, or whether it runs.
 func TestFindIgnoresTenantWorkloads(t *testing.T) {
 	t.Parallel()

@@ -94,6 +94,10 @@ func (o *object) hasMetalLBLabel() bool {
 	return labels["app"] == "metallb" || labels[labelName] == "metallb" || fromChart
 }
 
+func (o *object) isHeraldController() bool {
+	return o.Kind == "Deployment" && o.component() == "controller" && o.Metadata.Labels[labelName] == "herald"
+}
+
 func (o *object) isHeraldSpeaker() bool {
 	return o.component() == "speaker" && o.Metadata.Labels[labelName] == "herald"
 }

@@ -161,7 +161,7 @@ func (c *converter) readCluster(ctx context.Context) {
 			c.speakers = append(c.speakers, model.NodeName(o.Spec.NodeName))
 		default:
 			c.installed = true
-			herald.addSpeakerSettings(o.Spec.Template.Spec.Containers)
+			herald.addSettings(&o)
 		}
 	}
 	c.options = snapshot.Options{

@@ -33,7 +33,7 @@ import (
 const (
 	// labelStopped is a label that no node has. A DaemonSet that selects it has no Pods, and is easy to start again.
 	labelStopped = "heraldlb.io/stopped-by-migration"
-	// annotationDeleting is set on MetalLB's speakers by the last step, before that deletes anything.
+	// annotationDeleting is set on one of MetalLB's workloads by the last step, before that deletes anything.
 	annotationDeleting = "heraldlb.io/deleted-by-migration"
 	// sideBySidePort is the gossip port of Herald's speakers while MetalLB's are running.
 	sideBySidePort = 7956
@@ -65,9 +65,11 @@ func allSteps(f Found, o Options, hasBackup bool) (steps []Step) {
 			saveDefinitions(f, r, hasBackup),
 			stopController(f),
 			replaceDefinitions(f, r, hasBackup),
-			startSideBySide(f, r),
-			stopSpeakers(f, r),
-			restartOnDefaultPorts(f, r),
+		}
+		if f.controllerOnly() {
+			steps = append(steps, startController(f, r))
+		} else {
+			steps = append(steps, startSideBySide(f, r), stopSpeakers(f, r), restartOnDefaultPorts(f, r))
 		}
 	}
 	if o.Goal == Finish {
@@ -112,6 +114,17 @@ func replaceDefinitions(f Found, r release, hasBackup bool) Step {
 		needsUndo: f.HasHeraldCRDs || (hasBackup && f.Controller.Stopped),
 		do:        []action{installCRDs(r)},
 		undo:      []action{restoreCRDs(f, r.options.Saved)},
+	}
+}
+
+// startController is the whole takeover if there are no speakers.
+func startController(f Found, r release) Step {
+	return Step{
+		Title:     "Start Herald's controller",
+		done:      f.heraldDeployed(),
+		needsUndo: f.Herald.exists() || f.HasHeraldCRDs,
+		do:        []action{r.upgrade(resetValues), r.awaitController()},
+		undo:      r.uninstall(),
 	}
 }
 
@@ -208,8 +221,8 @@ func deleteMetalLB(f Found, r release) Step {
 	last := f.Controller.ref
 	if f.Speaker.exists() {
 		last = f.Speaker.ref
-		s.do = append(s.do, annotate(last, annotationDeleting, "true"))
 	}
+	s.do = append(s.do, annotate(last, annotationDeleting, "true"))
 	for _, leftover := range f.leftovers {
 		if leftover != last {
 			s.do = append(s.do, remove(leftover))

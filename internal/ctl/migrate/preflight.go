@@ -111,21 +111,28 @@ func checkAddressPools(f Found) error {
 // checkValues finds values that are valid for a new installation, but not for one that replaces this MetalLB.
 func checkValues(f Found, rendered []*unstructured.Unstructured) error {
 	var errs []error
+	hasSpeakers := false
 	for _, u := range rendered {
 		o := fieldsOf(u)
 		// Helm would take the object away from the running MetalLB, and a rollback would delete it.
 		if slices.Contains(f.leftovers, o.ref()) {
 			errs = append(errs, fmt.Errorf("%s belongs to MetalLB: remove this name from your values", o.ref()))
 		}
-		if o.Kind != "DaemonSet" || !o.isHeraldSpeaker() {
+		if o.Kind == "DaemonSet" && o.isHeraldSpeaker() {
+			hasSpeakers = true
+		}
+		if !o.isHeraldController() {
 			continue
 		}
 		var herald Found
-		herald.addSpeakerSettings(o.Spec.Template.Spec.Containers)
+		herald.addSettings(o)
 		if herald.LBClass != f.LBClass {
 			errs = append(errs, fmt.Errorf("loadBalancerClass is %q, but MetalLB uses %q: remove it from your values",
 				herald.LBClass, f.LBClass))
 		}
+	}
+	if hasSpeakers == f.controllerOnly() {
+		errs = append(errs, errors.New("speaker.enabled differs from MetalLB's: change it after the migration"))
 	}
 	return errors.Join(errs...)
 }

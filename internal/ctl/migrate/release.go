@@ -42,6 +42,9 @@ func newRelease(f Found, o Options) release {
 	if f.LBClass != "" {
 		r.inherited = append(r.inherited, "loadBalancerClass="+f.LBClass)
 	}
+	if f.controllerOnly() {
+		r.inherited = append(r.inherited, "speaker.enabled=false")
+	}
 	if f.IgnoreExcludeLB {
 		r.inherited = append(r.inherited, "speaker.ignoreExcludeLB=true")
 	}
