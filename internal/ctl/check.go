@@ -161,6 +161,8 @@ func (c *checker) checkStatus(announced bool) {
 	switch {
 	case unreachable:
 		c.fail(name, why.Text, "heraldctl explain service "+key.String())
+	case c.view.cluster.NoSpeakers:
+		c.skip(name, "the speakers are disabled, so the CNI must advertise the address")
 	case c.owner != "":
 		c.pass(name, fmt.Sprintf("reports that %s answers", c.owner))
 	case announced:

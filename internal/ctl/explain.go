@@ -253,6 +253,11 @@ func (e *explanation) explainPendingChanges() {
 
 // explainAnnouncement sets the headline, and says which nodes announce the Service, or why none does.
 func (e *explanation) explainAnnouncement() {
+	if e.view.cluster.NoSpeakers && len(e.svc.Assigned) > 0 {
+		e.headline = fmt.Sprintf("Service %s has %s. Herald's speakers are disabled, so the CNI must advertise it.",
+			e.key, enumerate(e.svc.Assigned, 2))
+		return
+	}
 	parts := e.view.parts(e.key)
 	if len(parts) > 1 {
 		e.explainSeparateIPs(parts)

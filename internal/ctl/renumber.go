@@ -114,7 +114,7 @@ func (v *View) countUnadvertised(svc *model.Service) (count int) {
 		advertises := func(p model.Pool) bool {
 			return p.Contains(ip) && slices.Contains(d.Pools, p.Name) && v.hasAdvertisement(p.Name, svc)
 		}
-		if !slices.ContainsFunc(v.snap.Pools, advertises) {
+		if v.cluster.NoSpeakers || !slices.ContainsFunc(v.snap.Pools, advertises) {
 			count++
 		}
 	}

@@ -26,6 +26,8 @@ type Status struct {
 	// Leader is the Pod of the leading controller. It is empty if there is none, or if that is not known.
 	Leader  string          `json:"leader,omitempty"`
 	Speaker ComponentStatus `json:"speaker"`
+	// NoSpeakers means that the speakers are disabled. Services then counts those that have an IP.
+	NoSpeakers bool `json:"noSpeakers,omitempty"`
 	// DataPlanes lists the nodes by what forwards their Service traffic.
 	DataPlanes map[model.DataPlane][]model.NodeName `json:"dataPlanes,omitempty"`
 	// Sessions counts the established BGP sessions, out of those that should exist.
@@ -142,6 +144,7 @@ func (v *View) Status() Status {
 		Controller: v.componentStatus(api.ComponentController),
 		Leader:     v.cluster.Leader,
 		Speaker:    v.componentStatus(api.ComponentSpeaker),
+		NoSpeakers: v.cluster.NoSpeakers,
 		DataPlanes: v.dataPlanes(),
 		Pools:      []PoolFill{},
 		Problems:   []Finding{},
@@ -159,7 +162,9 @@ func (v *View) Status() Status {
 	s.checkObjects(v)
 	s.checkStrayPools(v)
 	s.checkInterference(v)
-	s.checkSessions(v)
+	if !s.NoSpeakers {
+		s.checkSessions(v)
+	}
 	s.checkServices(v)
 	s.checkOtherClasses(v)
 	s.checkPools(v)
@@ -202,7 +207,7 @@ func (s *Status) checkComponents(v *View) {
 			"A new leader is elected 15 seconds after the last one stops")
 	}
 	reported := s.checkPods(v)
-	if s.Speaker.Pods.Total == 0 {
+	if s.Speaker.Pods.Total == 0 && !s.NoSpeakers {
 		s.problem(whole(kindSpeaker), "", "no speaker is running, so no addresses are announced")
 	}
 	s.checkReachability(v, reported)
@@ -274,7 +279,7 @@ func describeProxy(proxy model.NodeName) string {
 // checkKubeProxy finds settings of kube-proxy that break L2 announcements.
 func (s *Status) checkKubeProxy(v *View) {
 	p := v.cluster.KubeProxy
-	if p == nil || p.Mode != "ipvs" {
+	if p == nil || p.Mode != "ipvs" || s.NoSpeakers {
 		return
 	}
 	if len(v.snap.L2Advertisements) > 0 && !p.StrictARP {
@@ -434,6 +439,9 @@ func (v *View) whyUnreachable(svc part, announced bool) (why reason.Reason, unre
 	}
 	if len(svc.Assigned) == 0 {
 		return v.whyNoIP(d), true
+	}
+	if v.cluster.NoSpeakers {
+		return reason.Reason{}, false
 	}
 	if failure := v.announcementFailure(svc.id); failure.Code != "" {
 		return failure, true

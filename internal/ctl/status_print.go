@@ -46,10 +46,16 @@ func (s *Status) summaryLines() []string {
 	if s.Leader != "" {
 		leader = s.Leader + " leads"
 	}
+	speakers := fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", "))
+	goal := "announced"
+	if s.NoSpeakers {
+		speakers = "speaker\tdisabled"
+		goal = "assigned an IP"
+	}
 	lines := []string{
 		fmt.Sprintf("controller\t%s ready\t%s\t%s",
 			s.Controller.Pods, strings.Join(s.Controller.Versions, ", "), leader),
-		fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", ")),
+		speakers,
 	}
 	if len(s.DataPlanes) > 0 {
 		lines = append(lines, "data plane\t"+dataPlaneText(s.DataPlanes))
@@ -60,7 +66,7 @@ func (s *Status) summaryLines() []string {
 	if s.Sessions.Total > 0 {
 		lines = append(lines, fmt.Sprintf("BGP sessions\t%s up", s.Sessions))
 	}
-	lines = append(lines, fmt.Sprintf("Services\t%s announced", s.Services))
+	lines = append(lines, fmt.Sprintf("Services\t%s %s", s.Services, goal))
 	for _, p := range s.Pools {
 		var free []string
 		if p.IPv4.Total > 0 {

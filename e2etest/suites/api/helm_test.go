@@ -200,7 +200,7 @@ spec: {type: LoadBalancer, loadBalancerClass: example.com/own, ports: [{port: 80
 	controller.stop(t)
 
 	err := r.heraldctlUninstall(t, "--release=other")
-	r.must(t, matches(fmt.Sprint(err), "Herald still runs as DaemonSet metallb-system/herald-speaker"))
+	r.must(t, matches(fmt.Sprint(err), "Herald still runs as Deployment metallb-system/herald-controller"))
 	r.must(t, r.heraldctlUninstall(t))
 	r.waitForField(t, services, "default", "own", "{.status.conditions[*].type}", "^$")
 	r.waitForField(t, services, "default", "web", allocatedCondition, "^True ")

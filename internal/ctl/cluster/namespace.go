@@ -48,11 +48,11 @@ func (r *reader) listSpeakerDaemonSets() []appsv1.DaemonSet {
 }
 
 // chooseNamespace returns the namespace in which Herald is installed. A tenant can create a DaemonSet with any labels,
-// so if the DaemonSets are ambiguous or unreadable, the pools decide.
+// so if the DaemonSets are missing, ambiguous or unreadable, the pools decide.
 func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
 	withSpeakers := sets.New[string]()
 	for i := range speakers {
-		if hasHeraldLabels(speakers[i].Labels) {
+		if HasHeraldLabels(speakers[i].Labels) {
 			withSpeakers.Insert(speakers[i].Namespace)
 		}
 	}
@@ -65,6 +65,8 @@ func (r *reader) chooseNamespace(speakers []appsv1.DaemonSet) string {
 	case slices.Contains(r.denied, "daemonsets"):
 		chosen = soleOrDefault(withPools)
 		r.noteAssumedNamespace("You are not allowed to list daemonsets", chosen)
+	case len(withSpeakers) == 0: // the speakers may be disabled
+		chosen = soleOrDefault(withPools)
 	case len(withSpeakers) > 1:
 		if !withSpeakers.Has(DefaultNamespace) {
 			chosen = soleOrDefault(withSpeakers.Intersection(withPools))
@@ -83,9 +85,9 @@ func soleOrDefault(namespaces sets.Set[string]) string {
 	return DefaultNamespace
 }
 
-// hasHeraldLabels reports whether an object is from Herald's manifests or chart. The chart's nameOverride value changes
+// HasHeraldLabels reports whether an object is from Herald's manifests or chart. The chart's nameOverride value changes
 // the name label.
-func hasHeraldLabels(labels map[string]string) bool {
+func HasHeraldLabels(labels map[string]string) bool {
 	return labels["app.kubernetes.io/name"] == "herald" || strings.HasPrefix(labels["helm.sh/chart"], "herald-")
 }
 

@@ -34,7 +34,7 @@ const BestEffortTimeout = 2 * time.Second
 
 // ReadOptions configure Read. Only Now is required.
 type ReadOptions struct {
-	// Namespace is Herald's. If it is empty, it is the namespace of the speaker DaemonSet.
+	// Namespace is Herald's. If it is empty, it is detected from the speaker DaemonSet or the pools.
 	Namespace string
 	// LBClass and IgnoreExcludeLB override the flags that Herald's Pods run with.
 	LBClass         *string
@@ -259,6 +259,9 @@ func (r *reader) addPod(p *corev1.Pod) {
 	}
 	if args.Bool("ignore-exclude-lb", false) {
 		c.IgnoreExcludeLB = true
+	}
+	if args.Bool("no-speakers", false) {
+		c.NoSpeakers = true
 	}
 }
 

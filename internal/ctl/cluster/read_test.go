@@ -160,7 +160,8 @@ func TestReadFindsNamespace(t *testing.T) {
 		{"pool elsewhere", herald("lb") + pool("metallb-system", "a"), "", "lb", "", 0},
 		{"renamed", speaker("lb", "helm.sh/chart: herald-0.1.0"), "", "lb", "", 0},
 		{"beside MetalLB", herald("lb") + speaker("a", "app.kubernetes.io/name: metallb"), "", "lb", "", 0},
-		{"none", pool("a", "p1"), "", "metallb-system", "", 0},
+		{"no speakers", pool("a", "p1"), "", "a", "", 1},
+		{"no speakers, ambiguous", pool("a", "p1") + pool("b", "p2"), "", "metallb-system", "", 0},
 		{
 			"two", herald("a") + herald("metallb-system") + pool("metallb-system", "p2"), "", "metallb-system",
 			"in the namespaces a, metallb-system", 1,

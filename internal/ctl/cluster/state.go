@@ -31,9 +31,10 @@ type State struct {
 
 	// Namespace is Herald's own.
 	Namespace string `json:"namespace"`
-	// LBClass and IgnoreExcludeLB are the flags that Herald's Pods run with.
+	// LBClass, IgnoreExcludeLB and NoSpeakers are the flags that Herald's Pods run with.
 	LBClass         string `json:"lbClass,omitempty"`
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
+	NoSpeakers      bool   `json:"noSpeakers,omitempty"`
 	// StrayPools are the pools, as namespace/name, in namespaces where no load balancer is installed.
 	StrayPools []string `json:"strayPools,omitempty"`
 	// Notes say what could not be read, and what was guessed.

@@ -154,6 +154,6 @@ func checkAdvertisements(losing []string) preflight.Result {
 	return preflight.Result{
 		Severity: preflight.Failure,
 		Message:  "no valid advertisement in the new configuration covers " + preflight.List(losing),
-		Fix:      "Check the pool names and selectors in l2Advertisements and bgpAdvertisements.",
+		Fix:      "Check the pool names and selectors in l2Advertisements and bgpAdvertisements, and speaker.enabled.",
 	}
 }

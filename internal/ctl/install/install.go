@@ -105,6 +105,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
 		return nil, err
 	}
+	p.next.NoSpeakers = !p.workloads.hasSpeakers()
 	if upgrade {
 		if p.installedClass, err = in.Helm.installedClass(ctx); err != nil {
 			return nil, err
@@ -140,7 +141,9 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	if len(p.ranges) > 0 {
 		in.report(rangesCheck, checkOverlap(p.ranges, p.workloads.lists.unlistedRanges(p.live)))
 	}
-	in.report(nodesCheck, p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+	if p.workloads.hasSpeakers() {
+		in.report(nodesCheck, p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+	}
 	if p.upgrade {
 		in.report(versionCheck, checkVersions(p.workloads, installedVersion, in.Build.Tag()))
 		in.report(bgpCheck, p.inventory.checkRestart())
@@ -278,6 +281,10 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 		in.report(imagesCheck, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		fmt.Fprintln(in.Out, "  The ports, the data plane and the IPs were not checked.")
 		in.warned = true // ignoring the images must not skip the other checks without confirmation
+		return
+	}
+	if !p.workloads.hasSpeakers() {
+		in.report(imagesCheck, preflight.Pass("%s runs", p.workloads.controllerContainer().Image))
 		return
 	}
 	in.report(imagesCheck, preflight.Pass("%s and the controller run", p.workloads.speakerContainer().Image))

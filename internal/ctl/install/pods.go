@@ -81,6 +81,9 @@ func (c *Cluster) tryImages(ctx context.Context, w *workloads) (preflight.Report
 
 // inspectNodes runs "speaker preflight" as the init container of a DaemonSet, so that Kubernetes selects the nodes.
 func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Reports, error) {
+	if !w.hasSpeakers() {
+		return preflight.Reports{}, nil
+	}
 	pod, err := c.temporaryPod(ctx, &w.speaker.Spec.Template.Spec, "preflight")
 	if err != nil {
 		return nil, err

@@ -49,6 +49,9 @@ func (w *workloads) addPortChecks(check *corev1.Container) {
 // speakerPorts returns the ports that the release's own speakers hold, by node. A speaker that keeps crashing holds
 // none. If the Pods cannot be listed, the checks that follow fail too, and report why.
 func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]preflight.Port {
+	if !w.hasSpeakers() {
+		return nil
+	}
 	pods, _ := c.pods(ctx, w.speaker.Spec.Selector.MatchLabels)
 	isRunning := func(s corev1.ContainerStatus) bool {
 		return s.Name == w.speakerContainer().Name && s.State.Running != nil

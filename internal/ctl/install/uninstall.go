@@ -74,18 +74,18 @@ func (in *Installer) removeRelease(ctx context.Context, version string) error {
 // requireRemoved fails if an installation still uses the namespace's Lease or serves the class. One from Argo CD or
 // from plain manifests has no Helm release.
 func (in *Installer) requireRemoved(ctx context.Context, class string) error {
-	var sets appsv1.DaemonSetList
-	if err := in.Client.List(ctx, &sets, client.MatchingLabels{kube.LabelComponent: api.ComponentSpeaker}); err != nil {
-		return fmt.Errorf("list DaemonSets: %w", err)
+	var deployments appsv1.DeploymentList
+	isController := client.MatchingLabels{kube.LabelComponent: api.ComponentController}
+	if err := in.Client.List(ctx, &deployments, isController); err != nil {
+		return fmt.Errorf("list Deployments: %w", err)
 	}
-	for _, set := range sets.Items {
-		speaker := set.Spec.Template.Spec.Containers[0]
-		served, _ := cluster.Args(speaker.Args).Value("lb-class")
-		if isHeraldSpeaker(speaker) && (set.Namespace == in.Namespace || served == class) {
-			return fmt.Errorf("namespace %s has no Helm release named %s, but Herald still runs as DaemonSet %s/%s; "+
+	for _, d := range deployments.Items {
+		served, _ := cluster.Args(d.Spec.Template.Spec.Containers[0].Args).Value("lb-class")
+		if cluster.HasHeraldLabels(d.Labels) && (d.Namespace == in.Namespace || served == class) {
+			return fmt.Errorf("namespace %s has no Helm release named %s, but Herald still runs as Deployment %s/%s; "+
 				"check --herald-namespace, --release and --lb-class, "+
 				"or first remove it with the tool that installed it",
-				in.Namespace, in.Helm.Release, set.Namespace, set.Name)
+				in.Namespace, in.Helm.Release, d.Namespace, d.Name)
 		}
 	}
 	return nil

@@ -80,24 +80,24 @@ func TestCleanUp(t *testing.T) {
 
 func TestNoCleanUpWhileHeraldRuns(t *testing.T) {
 	t.Parallel()
-	const herald = "--saved-plan=/var/lib/herald/plan"
 	for name, tc := range map[string]struct {
 		namespace string
+		app       string
 		args      []string
 		refused   bool
 	}{
-		"same namespace":     {"lb", []string{herald, "--lb-class=other"}, true},
-		"same class":         {"elsewhere", []string{herald}, true},
-		"other installation": {"elsewhere", []string{herald, "--lb-class=other"}, false},
-		"MetalLB":            {"lb", nil, false},
+		"same namespace":     {"lb", "herald", []string{"--lb-class=other"}, true},
+		"same class":         {"elsewhere", "herald", nil, true},
+		"other installation": {"elsewhere", "herald", []string{"--lb-class=other"}, false},
+		"MetalLB":            {"lb", "metallb", nil, false},
 	} {
-		set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
 			Namespace: tc.namespace,
-			Name:      "speaker",
-			Labels:    map[string]string{kube.LabelComponent: api.ComponentSpeaker},
+			Name:      "controller",
+			Labels:    map[string]string{kube.LabelComponent: api.ComponentController, "app.kubernetes.io/name": tc.app},
 		}}
-		set.Spec.Template.Spec.Containers = []corev1.Container{{Args: tc.args}}
-		in := Installer{Cluster: Cluster{Client: fake.NewClientBuilder().WithObjects(set).Build(), Namespace: "lb"}}
+		d.Spec.Template.Spec.Containers = []corev1.Container{{Args: tc.args}}
+		in := Installer{Cluster: Cluster{Client: fake.NewClientBuilder().WithObjects(d).Build(), Namespace: "lb"}}
 		if err := in.requireRemoved(t.Context(), ""); (err != nil) != tc.refused {
 			t.Errorf("%s: got %v, want refused: %t", name, err, tc.refused)
 		}

@@ -56,7 +56,7 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 		return err
 	}
 	step := announcementCheck
-	err = in.awaitAnnouncement(ctx, svc)
+	err = in.awaitAnnouncement(ctx, p.workloads, svc)
 	if err == nil {
 		step = testServiceCheck
 		err = in.connect(ctx, p.workloads, host, snapshot.IngressIPs(svc.Status.LoadBalancer))
@@ -110,8 +110,8 @@ func (in *Installer) testService(w *workloads) *corev1.Service {
 	return svc
 }
 
-// awaitAnnouncement refreshes the Service until Herald announces it.
-func (in *Installer) awaitAnnouncement(ctx context.Context, svc *corev1.Service) error {
+// awaitAnnouncement refreshes the Service until it has an IP, and the speakers, if any, announce it.
+func (in *Installer) awaitAnnouncement(ctx context.Context, w *workloads, svc *corev1.Service) error {
 	return in.wait(ctx, func() (string, error) {
 		if err := in.Client.Get(ctx, client.ObjectKeyFromObject(svc), svc); err != nil {
 			return "", err
@@ -122,7 +122,7 @@ func (in *Installer) awaitAnnouncement(ctx context.Context, svc *corev1.Service)
 			return "", errPoolsFull
 		case len(svc.Status.LoadBalancer.Ingress) == 0:
 			return "an IP", nil
-		case !meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced):
+		case w.hasSpeakers() && !meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced):
 			return "an announcement", nil
 		}
 		return "", nil
@@ -132,6 +132,10 @@ func (in *Installer) awaitAnnouncement(ctx context.Context, svc *corev1.Service)
 // connect waits until each VIP accepts a connection.
 func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network, vips []netip.Addr) error {
 	for _, vip := range vips {
+		if !w.hasSpeakers() {
+			in.report(testServiceCheck, preflight.Pass("%s is assigned; advertising it is up to the CNI", vip))
+			continue
+		}
 		obstacle := ""
 		if _, _, err := host.Route(vip); err != nil {
 			obstacle = "this host has no route to it"

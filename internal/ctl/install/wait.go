@@ -50,8 +50,10 @@ func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, d
 		return "", false, err
 	}
 	var speaker appsv1.DaemonSet
-	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.speaker), &speaker); err != nil {
-		return "", false, err
+	if w.hasSpeakers() {
+		if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.speaker), &speaker); err != nil {
+			return "", false, err
+		}
 	}
 	replicas := controller.Status
 	nodes := speaker.Status

@@ -46,10 +46,10 @@ func parseWorkloads(rendered []byte) (*workloads, error) {
 			return nil, fmt.Errorf("parse the rendered chart: %w", err)
 		}
 	}
-	if w.controller.Name == "" || w.speaker.Name == "" {
-		return nil, errors.New("with these values, the chart installs no controller or no speaker")
+	if w.controller.Name == "" {
+		return nil, errors.New("with these values, the chart installs no controller")
 	}
-	if lists, ok := cluster.Args(w.controller.Spec.Template.Spec.Containers[0].Args).Value("chart-objects"); ok {
+	if lists, ok := cluster.Args(w.controllerContainer().Args).Value("chart-objects"); ok {
 		if err := json.Unmarshal([]byte(lists), &w.lists); err != nil {
 			return nil, fmt.Errorf("parse the controller's --chart-objects: %w", err)
 		}
@@ -73,13 +73,19 @@ func (w *workloads) add(document []byte) error {
 	return nil
 }
 
+func (w *workloads) hasSpeakers() bool { return w.speaker.Name != "" }
+
+func (w *workloads) controllerContainer() *corev1.Container {
+	return &w.controller.Spec.Template.Spec.Containers[0]
+}
+
 func (w *workloads) speakerContainer() *corev1.Container {
 	return &w.speaker.Spec.Template.Spec.Containers[0]
 }
 
 // class returns the loadBalancerClass that the installation serves.
 func (w *workloads) class() string {
-	class, _ := cluster.Args(w.speakerContainer().Args).Value("lb-class")
+	class, _ := cluster.Args(w.controllerContainer().Args).Value("lb-class")
 	return class
 }
 
@@ -87,7 +93,10 @@ func (w *workloads) ignoresExcludeLabel() bool {
 	return cluster.Args(w.speakerContainer().Args).Bool("ignore-exclude-lb", false)
 }
 
-// containers returns the main containers of both components.
+// containers returns the main containers of the enabled components.
 func (w *workloads) containers() []*corev1.Container {
-	return []*corev1.Container{&w.controller.Spec.Template.Spec.Containers[0], w.speakerContainer()}
+	if !w.hasSpeakers() {
+		return []*corev1.Container{w.controllerContainer()}
+	}
+	return []*corev1.Container{w.controllerContainer(), w.speakerContainer()}
 }
