@@ -60,51 +60,19 @@ func PlanRenumbering(c, next *cluster.State) Renumbering {
 }
 
 // LosingAdvertisement names the Services that have more IPs without an advertisement in next than they have now.
-//
-// It checks the edited advertisements both as they are written, and as they take effect: if the controller rejects an
-// edit, the accepted version may not select the new pools.
 func LosingAdvertisement(c, next *cluster.State) (names []string) {
 	before := NewView(c)
-	written := NewView(next)
-	effective := NewView(withAcceptedAdvertisements(next, c))
-	for i := range written.snap.Services {
-		svc := &written.snap.Services[i]
+	after := NewView(next)
+	for i := range after.snap.Services {
+		svc := &after.snap.Services[i]
 		if len(svc.Assigned) == 0 || svc.Deleting {
 			continue
 		}
-		if max(written.countUnadvertised(svc), effective.countUnadvertised(svc)) > before.countUnadvertised(svc) {
+		if after.countUnadvertised(svc) > before.countUnadvertised(svc) {
 			names = append(names, svc.Key.String())
 		}
 	}
 	return names
-}
-
-// withAcceptedAdvertisements returns a copy of c whose advertisements have the status that they have in live.
-func withAcceptedAdvertisements(c, live *cluster.State) *cluster.State {
-	out := *c
-	out.L2Advertisements = mergeByName(c.L2Advertisements, live.L2Advertisements,
-		func(to, from *v1beta1.L2Advertisement) { to.Status = from.Status })
-	out.BGPAdvertisements = mergeByName(c.BGPAdvertisements, live.BGPAdvertisements,
-		func(to, from *v1beta1.BGPAdvertisement) { to.Status = from.Status })
-	return &out
-}
-
-// copyable is a pointer to an API object.
-type copyable[T any] interface {
-	GetName() string
-	DeepCopy() T
-}
-
-// mergeByName returns copies of the objects, each merged with the source of the same name, if any.
-func mergeByName[T copyable[T]](objects, sources []T, merge func(to, from T)) []T {
-	out := make([]T, len(objects))
-	for i, object := range objects {
-		out[i] = object.DeepCopy()
-		if n := slices.IndexFunc(sources, func(s T) bool { return s.GetName() == object.GetName() }); n >= 0 {
-			merge(out[i], sources[n])
-		}
-	}
-	return out
 }
 
 // countUnadvertised counts the IPs that the allocator plans for a Service, and that no advertisement selects.

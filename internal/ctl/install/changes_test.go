@@ -167,8 +167,7 @@ func TestLosingAdvertisement(t *testing.T) {
 	}
 }
 
-// The controller rejects the edit, and the version that stays in effect does not select the renamed pool.
-func TestRejectedEditLosesAdvertisement(t *testing.T) {
+func TestRenamedPoolKeepsAdvertisement(t *testing.T) {
 	t.Parallel()
 	values := func(pool, selected string) string {
 		return "ipAddressPools: [{name: " + pool + ", spec: {addresses: [192.0.2.0/28]}}]\n" +
@@ -176,7 +175,7 @@ func TestRejectedEditLosesAdvertisement(t *testing.T) {
 	}
 	live := applied(t, decode[*cluster.State](t, clusterWithService), values("default", "[default]"))
 	live.L2Advertisements[0].Status.Accepted.Spec = `{"ipAddressPools": ["default"]}`
-	for selected, want := range map[string]int{"[lan]": 0, "[lan, dmz]": 0, "[lan], gateway: 224.0.0.1": 1} {
+	for selected, want := range map[string]int{"[lan]": 0, "[lan, dmz]": 0, "[default]": 1} {
 		if got := ctl.LosingAdvertisement(live, applied(t, live, values("lan", selected))); len(got) != want {
 			t.Errorf("%s: got %v, want %d Services", selected, got, want)
 		}
