@@ -20,6 +20,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/bench/report"
 	"github.com/heraldlb/herald/e2etest/internal/burst"
 	"github.com/heraldlb/herald/e2etest/internal/harness"
+	"github.com/heraldlb/herald/e2etest/internal/metallb"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -57,9 +58,11 @@ func startCluster(
 	case report.Fast:
 		labOpts.ChartValues = lab.FastFailover()
 	case report.MetalLB:
-		if err := useMetalLB(ctx, &labOpts); err != nil {
+		release, err := metallb.Build(ctx, opts.Root)
+		if err != nil {
 			return nil, err
 		}
+		release.Configure(&labOpts)
 		c.speakerBinary = labOpts.Images["metallb/speaker"]
 	}
 	if c.Lab, err = lab.Up(ctx, labOpts); err != nil {
@@ -76,33 +79,8 @@ func (c *cluster) connect(ctx context.Context) (err error) {
 	if c.Cluster, err = harness.Connect(ctx, c.Lab); err != nil {
 		return err
 	}
-	// The API server calls MetalLB's webhook at a cluster IP. No benchmark injects faults into the last node.
-	gateway := c.Topology.Nodes[len(c.Topology.Nodes)-1].IPs[0]
-	_, err = c.Exec(ctx, "cp", "ip", "route", "replace", lab.ServiceRange4, "via", gateway.String())
-	return err
-}
-
-// useMetalLB builds MetalLB, and makes the lab install it instead of Herald.
-func useMetalLB(ctx context.Context, o *lab.Options) error {
-	const module = "go.universe.tf/metallb"
-	bin := filepath.Join(o.Root, "bin", "metallb")
-	dir := filepath.Join(o.Root, "e2etest", "third_party", "metallb")
-	// The images have no C library.
-	_, err := output(ctx, dir, "env", "CGO_ENABLED=0",
-		"go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker")
-	if err != nil {
-		return err
-	}
-	source, err := output(ctx, dir, "go", "list", "-m", "-f", "{{.Dir}}", module)
-	if err != nil {
-		return err
-	}
-	o.Manifests = []string{filepath.Join(source, "config", "manifests", "metallb-native.yaml")}
-	o.Images = map[string]string{
-		"metallb/controller": filepath.Join(bin, "controller"),
-		"metallb/speaker":    filepath.Join(bin, "speaker"),
-	}
-	return nil
+	// This route is safe, because no benchmark injects faults into the last node.
+	return metallb.RouteWebhook(ctx, c.Lab)
 }
 
 // keepLogs copies the lab's logs, which are deleted with it.

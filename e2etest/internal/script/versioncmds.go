@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/heraldlb/herald/e2etest/internal/metallb"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -105,35 +106,18 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 func buildMetalLB(ctx context.Context, s *session, args []string) (string, error) {
 	s.timer.Stop()
 	defer s.timer.Reset(scenarioTimeout)
-	const module = "go.universe.tf/metallb"
-	bin := filepath.Join(s.opts.Root, "bin", "metallb")
-	run := func(program string, args ...string) (string, error) {
-		cmd := exec.CommandContext(ctx, program, args...)
-		cmd.Dir = filepath.Join(s.opts.Root, "e2etest", "third_party", "metallb")
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("build MetalLB: %w: %s", err, out)
-		}
-		return strings.TrimSpace(string(out)), err
-	}
-	if err := os.MkdirAll(bin, 0o755); err != nil {
-		return "", err
-	}
-	// The lock is for scenarios that run at the same time: one builds, and none packs a program that is half written.
-	_, err := run("flock", bin, "go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker")
+	release, err := metallb.Build(ctx, s.opts.Root)
 	if err != nil {
 		return "", err
 	}
 	if mode := strings.Join(args, " "); mode == "frr" || mode == "frr-k8s" {
-		if _, err := run("./images.sh", bin, mode); err != nil {
+		if err := release.BuildImages(ctx, mode); err != nil {
 			return "", err
 		}
 	} else if len(args) > 0 {
 		return "", fmt.Errorf("want nothing, frr or frr-k8s, got %q", args)
 	}
-	source, err := run("go", "list", "-m", "-f", "{{.Dir}}", module)
-	s.script.Setenv("metallb", source)
-	s.script.Setenv("metallb_bin", bin)
-	return "", err
+	s.script.Setenv("metallb", release.SourceDir)
+	s.script.Setenv("metallb_bin", release.BinDir)
+	return "", nil
 }
