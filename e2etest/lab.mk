@@ -68,6 +68,10 @@ test-everyday: lab-programs bin/gotestsum bin/firewalls
 test-conformance: lab-programs bin/gotestsum bin/kubetests bin/agnhost.tar
 	@tools/test.sh conformance
 
+.PHONY: test-compat
+test-compat: lab-programs bin/gotestsum
+	@tools/test.sh compat
+
 test-release: release-programs bin/gotestsum
 	@tools/test.sh release
 
@@ -84,8 +88,8 @@ test-unprivileged: check-lab deps bin/gotestsum
 .PHONY: test-all
 test-all: check-lab ## Run every test suite
 	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-unprivileged test-race test-lab \
-		'test-scenarios ALL=1' test-everyday test-conformance test-ui test-images test-release test-kernels \
-		test-arm64 test-k3s test-noalpha
+		'test-scenarios ALL=1' test-everyday test-conformance test-compat test-ui test-images test-release \
+		test-kernels test-arm64 test-k3s test-noalpha
 
 .PHONY: bench
 bench: lab-programs bin/bench ## Run the benchmarks, and update the published figures

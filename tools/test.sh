@@ -18,7 +18,7 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | k3s | everyday | conformance | release | kernels) format=testname ;; esac
+	case $name in scenarios | k3s | everyday | conformance | compat | release | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped \
 		--jsonfile "$logs/$name.json" -- -count 1 -vet off -timeout 60m "$@")
 }
@@ -63,7 +63,7 @@ packages_except() { go list ./... | grep -Ev "$1"; }
 # shellcheck disable=SC2046 # one word per package
 suite() {
 	case $1 in
-	api | lab | scenarios | k3s | conformance) coarse_timers ;;
+	api | lab | scenarios | k3s | conformance | compat) coarse_timers ;;
 	esac
 	case $1 in
 	unit) run unit . $(packages_except "$drivers") ;;
@@ -79,7 +79,7 @@ suite() {
 	api | chart | ui) run "$1" e2etest "./suites/$1" ;;
 	# Tests start a lab only if -run selects them.
 	lab) run lab e2etest -run . -skip '^Test(Scenarios|Events)$' \
-		$(cd e2etest && packages_except '/suites/(api|chart|conformance|kernels|ui|release)$') ;;
+		$(cd e2etest && packages_except '/suites/(api|chart|compat|conformance|kernels|ui|release)$') ;;
 	release) run release e2etest -run "${RUN:-.}" ./suites/release ;;
 	scenarios)
 		has_scenario e2etest/suites/scenarios || return
@@ -97,6 +97,7 @@ suite() {
 		run conformance e2etest -parallel 20 -run "^TestLoadBalancers\$/^${MODE:-.*}\$/(${RUN:-.*})" ./suites/conformance -lab \
 			-rolling-updates="${ROLLING_UPDATES:-0}"
 		;;
+	compat) run compat e2etest -run . ./suites/compat ${SEEDS:+-seeds "$SEEDS"} ${FIRST_SEED:+-first-seed "$FIRST_SEED"} ;;
 	kernels)
 		[[ $(uname -m) == x86_64 ]] || { skip_suite "$1" "an x86-64 host"; return; }
 		has_scenario e2etest/suites/kernels/scenarios || return
