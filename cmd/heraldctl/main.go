@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command heraldctl installs Herald, explains why a Service has no IP or is unreachable, moves VIPs, drains nodes, and
-// migrates from other load balancers.
+// migrates from MetalLB.
 package main
 
 import (

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,7 @@ is left of MetalLB.
 Requires helm on the PATH. Herald's chart is built in. Arguments after --, such as your values file, are
 passed to Helm.`
 
-// migration holds the flags of heraldctl migrate and of its subcommand.
+// migration holds the flags of heraldctl migrate.
 type migration struct {
 	source  *source
 	options migrate.Options
@@ -62,9 +61,8 @@ func migrateCommand(s *source) *cobra.Command {
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.finish, "finish", false, "also delete what is left of MetalLB")
 	f.BoolVar(&m.back, "back", false, "roll back to MetalLB")
-	cmd.PersistentFlags().BoolVar(&m.dryRun, "dry-run", false, "describe the steps without running them")
-	cmd.PersistentFlags().BoolVarP(&m.yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.AddCommand(migrateFromCommand(m))
+	f.BoolVar(&m.dryRun, "dry-run", false, "describe the steps without running them")
+	f.BoolVarP(&m.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -199,72 +197,4 @@ func (m *migration) checkServices(ctx context.Context, found migrate.Found, warn
 		warn(warning)
 	}
 	return view.CheckTakeover()
-}
-
-const migrateFromLong = `Takes over from kube-vip and its cloud provider, from Cilium's LB-IPAM and L2 announcements,
-or from ServiceLB of k3s.
-
-The command prints which Services keep their LoadBalancer IPs, which do not, and why. Then it stops the other
-load balancer from allocating IPs, and creates pools and advertisements. Finally, it prints how to
-switch the other one off. If it is interrupted, run it again.
-
-Install Herald first, without pools. The other load balancer is looked for in --namespace, which is kube-system
-by default, and in the namespaces of its ClusterRoleBindings.`
-
-func migrateFromCommand(m *migration) *cobra.Command {
-	var addresses []string
-	cmd := &cobra.Command{
-		Use:   "from kube-vip|cilium|servicelb",
-		Short: "Replace kube-vip, Cilium's load balancer or ServiceLB with Herald",
-		Long:  migrateFromLong,
-		Example: `  heraldctl migrate from kube-vip --dry-run
-  heraldctl migrate from servicelb --addresses 192.168.2.130-192.168.2.140`,
-		Args:      cobra.ExactArgs(1),
-		ValidArgs: []string{"kube-vip", "cilium", "servicelb"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.fromOther(cmd, args[0], addresses)
-		},
-	}
-	cmd.Flags().StringSliceVar(&addresses, "addresses", nil,
-		"CIDRs or ranges for one more pool, for Services that cannot keep their IPs")
-	return cmd
-}
-
-// fromOther converts the configuration of the named load balancer, and prints how to switch that off.
-func (m *migration) fromOther(cmd *cobra.Command, name string, addresses []string) error {
-	cfg, err := m.source.restConfig()
-	if err != nil {
-		return err
-	}
-	target, err := migrationTarget(cmd, cfg)
-	if err != nil {
-		return err
-	}
-	kubectlFlags := m.source.printedFlagsFor("kubectl")
-	c, err := migrate.From(cmd.Context(), target.Client, migrate.Other{
-		Name:            name,
-		Namespace:       cmp.Or(m.source.namespace, "kube-system"),
-		HeraldNamespace: cmp.Or(m.source.heraldNamespace, "metallb-system"),
-		Addresses:       addresses,
-		KubectlFlags:    kubectlFlags.text,
-	})
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(cmd.OutOrStdout(), c.Report)
-	if !c.Installed && !m.dryRun {
-		return errors.New("nothing was changed: install Herald first, or name its namespace with --herald-namespace")
-	}
-	if err := m.run(cmd, target, c.Steps, adviceResume); err != nil {
-		return err
-	}
-	if c.SwitchOff != "" {
-		intro := "Give Herald a few seconds to announce the VIPs. Then switch " + name + " off, in this order. " +
-			"If Helm, GitOps or a manifest of k3s has installed it, make these changes there.\n"
-		fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", intro+c.SwitchOff)
-		for _, warning := range kubectlFlags.warnings {
-			printWarning(cmd, warning)
-		}
-	}
-	return nil
 }

@@ -57,7 +57,7 @@ func (s *source) addGlobalFlags(root *cobra.Command) {
 	s.addConnectionFlags(root)
 	f := root.PersistentFlags()
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
-		"Herald's namespace (default: detected; metallb-system for install, upgrade, uninstall and migrate from)")
+		"Herald's namespace (default: detected; metallb-system for install, upgrade and uninstall)")
 	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
 	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
 		"Herald's --ignore-exclude-lb (default: detected)")

@@ -138,7 +138,7 @@ func checkRenumbering(r ctl.Renumbering) preflight.Result {
 		return preflight.Result{
 			Severity: preflight.Warning,
 			Message:  "Herald will replace the IPs that another load balancer gave " + preflight.List(r.Adopted),
-			Fix:      "To keep these IPs, see: heraldctl migrate from --help",
+			Fix:      "To keep these IPs, add them to a pool.",
 		}
 	case len(r.Kept) == 0:
 		return preflight.Pass("no Service has an IP from a pool")

@@ -87,8 +87,10 @@ type otherLoadBalancer struct {
 	serves func(class string) bool
 }
 
-// migrateFrom is advice that ends with the name of a load balancer.
-const migrateFrom = "Install Herald without a pool, and then run: heraldctl migrate from "
+// migrationAdvice refers to the guide for migrating from a load balancer.
+func migrationAdvice(from string) string {
+	return "To migrate its Services, follow docs/how-to/migrate-from-" + from + ".md."
+}
 
 // isHeraldSpeaker tells Herald's speaker from MetalLB's, which has the same labels.
 func isHeraldSpeaker(c corev1.Container) bool {
@@ -110,10 +112,10 @@ func identify(c corev1.Container) (other otherLoadBalancer, found bool) {
 		const fix = "To replace it and keep your IPs, run: heraldctl migrate"
 		return otherLoadBalancer{name: "MetalLB", fix: fix, hasSameCRDs: true}, true
 	case strings.Contains(c.Image, "kube-vip") && kubeVIPServices:
-		return otherLoadBalancer{name: "kube-vip", fix: migrateFrom + "kube-vip"}, true
+		return otherLoadBalancer{name: "kube-vip", fix: migrationAdvice("kube-vip")}, true
 	case strings.Contains(c.Image, "klipper-lb"):
-		const fix = "Start k3s with --disable=servicelb, and remove ServiceLB's finalizer from its Services " +
-			"(see docs/how-to/k3s.md). Or: " + migrateFrom + "servicelb"
+		fix := "Start k3s with --disable=servicelb, and remove ServiceLB's finalizer from its Services " +
+			"(see docs/how-to/k3s.md). " + migrationAdvice("servicelb")
 		return otherLoadBalancer{name: "ServiceLB", fix: fix}, true
 	}
 	return other, false
@@ -130,7 +132,7 @@ func (inv *inventory) others() (others []otherLoadBalancer) {
 		}
 	}
 	if inv.cilium != ciliumOff {
-		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrateFrom + "cilium", serves: inv.cilium.manages}
+		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrationAdvice("cilium"), serves: inv.cilium.manages}
 		others = append(others, cilium)
 	}
 	return others
@@ -175,7 +177,7 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 		return preflight.Result{
 			Severity: preflight.Warning,
 			Message:  "another load balancer has assigned IPs to " + preflight.List(names),
-			Fix:      "If it is still running, set loadBalancerClass, or see: heraldctl migrate from --help",
+			Fix:      "If it is still running, set loadBalancerClass, or follow a migration guide in docs/how-to.",
 		}
 	}
 	if slices.ContainsFunc(inv.nodes.Items, enablesServiceLB) {

@@ -10,12 +10,9 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/internal/sleep"
 )
@@ -69,18 +66,8 @@ func annotate(r ref, key, value string) action {
 	return setField(fmt.Sprintf("annotate %s with %s=%s", r, key, value), r, value, "metadata", "annotations", key)
 }
 
-func label(r ref, key, value string) action {
-	return setField(fmt.Sprintf("label %s with %s=%s", r, key, value), r, value, "metadata", "labels", key)
-}
-
 func scale(r ref, replicas int) action {
 	return setField(fmt.Sprintf("scale %s to %d", r, replicas), r, replicas, "spec", "replicas")
-}
-
-// restart replaces a workload's Pods in the same way as kubectl rollout restart.
-func restart(r ref) action {
-	return setField("restart "+r.String(), r, time.Now().Format(time.RFC3339),
-		"spec", "template", "metadata", "annotations", "kubectl.kubernetes.io/restartedAt")
 }
 
 func stopDaemonSet(r ref) action {
@@ -91,30 +78,6 @@ func stopDaemonSet(r ref) action {
 func startDaemonSet(r ref) action {
 	return setField(fmt.Sprintf("start %s by removing the %s node selector", r, labelStopped), r, nil,
 		"spec", "template", "spec", "nodeSelector", labelStopped)
-}
-
-// apply creates an object, or merges it into the existing one.
-func apply(k kind, meta *metav1.ObjectMeta, spec any) (action, error) {
-	r := ref{k, meta.Namespace, meta.Name}
-	apiVersion, kindName := k.gvk().ToAPIVersionAndKind()
-	fields := map[string]any{"apiVersion": apiVersion, "kind": kindName, "metadata": meta, "spec": spec}
-	manifest, err := yaml.Marshal(fields)
-	return action{
-		description: "apply " + r.String(),
-		manifest:    string(manifest),
-		run: func(ctx context.Context, c Cluster) error {
-			obj, err := convert[*unstructured.Unstructured](fields)
-			if err != nil {
-				return err
-			}
-			api := client.WithFieldValidation(c.Client, metav1.FieldValidationStrict)
-			err = api.Create(ctx, obj)
-			if apierrors.IsAlreadyExists(err) {
-				return mergePatch(ctx, api, r, fields)
-			}
-			return err
-		},
-	}, err
 }
 
 // remove deletes an object if it exists, and waits for its finalizers.

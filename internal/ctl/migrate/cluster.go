@@ -64,12 +64,8 @@ func NewExecutor(cfg *rest.Config) Executor {
 // kind is an API kind in the form VERSION/KIND or GROUP/VERSION/KIND.
 type kind string
 
-// anyVersion stands for the API server's preferred version of a kind. Only list supports it.
-const anyVersion = "*"
-
 const (
 	kindConfigMap          kind = "v1/ConfigMap"
-	kindNamespace          kind = "v1/Namespace"
 	kindNode               kind = "v1/Node"
 	kindPod                kind = "v1/Pod"
 	kindSecret             kind = "v1/Secret"
@@ -77,25 +73,19 @@ const (
 	kindServiceAccount     kind = "v1/ServiceAccount"
 	kindDaemonSet          kind = "apps/v1/DaemonSet"
 	kindDeployment         kind = "apps/v1/Deployment"
-	kindStatefulSet        kind = "apps/v1/StatefulSet"
 	kindWebhooks           kind = "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration"
 	kindCRD                kind = "apiextensions.k8s.io/v1/CustomResourceDefinition"
 	kindLease              kind = "coordination.k8s.io/v1/Lease"
-	kindEndpointSlice      kind = "discovery.k8s.io/v1/EndpointSlice"
 	kindNetworkPolicy      kind = "networking.k8s.io/v1/NetworkPolicy"
 	kindClusterRole        kind = "rbac.authorization.k8s.io/v1/ClusterRole"
 	kindClusterRoleBinding kind = "rbac.authorization.k8s.io/v1/ClusterRoleBinding"
 	kindRole               kind = "rbac.authorization.k8s.io/v1/Role"
 	kindRoleBinding        kind = "rbac.authorization.k8s.io/v1/RoleBinding"
 
-	kindPool             kind = "metallb.io/v1beta1/IPAddressPool"
-	kindL2Advertisement  kind = "metallb.io/v1beta1/L2Advertisement"
 	kindBGPAdvertisement kind = "metallb.io/v1beta1/BGPAdvertisement"
 	kindBGPPeer          kind = "metallb.io/v1beta2/BGPPeer"
 	kindLegacyPool       kind = "metallb.io/v1beta1/AddressPool"
 	kindFRRConfiguration kind = "frrk8s.metallb.io/v1beta1/FRRConfiguration"
-	kindCiliumPool       kind = "cilium.io/*/CiliumLoadBalancerIPPool"
-	kindCiliumPolicy     kind = "cilium.io/*/CiliumL2AnnouncementPolicy"
 )
 
 func (k kind) gvk() schema.GroupVersionKind {
@@ -145,13 +135,6 @@ func list[T any](ctx context.Context, api client.Client, namespace string, kinds
 func listKind[T any](
 	ctx context.Context, api client.Client, namespace string, gvk schema.GroupVersionKind,
 ) ([]T, error) {
-	if gvk.Version == anyVersion {
-		mapping, err := api.RESTMapper().RESTMapping(gvk.GroupKind())
-		if err != nil {
-			return nil, err
-		}
-		gvk = mapping.GroupVersionKind
-	}
 	objects := &unstructured.UnstructuredList{}
 	objects.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
 	if err := api.List(ctx, objects, client.InNamespace(namespace)); err != nil {

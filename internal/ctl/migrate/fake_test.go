@@ -226,14 +226,6 @@ func (c *fakeCluster) Patch(_ context.Context, obj client.Object, patch client.P
 
 func (*fakeCluster) IsObjectNamespaced(runtime.Object) (bool, error) { return true, nil }
 
-func (*fakeCluster) RESTMapper() meta.RESTMapper {
-	cilium := schema.GroupVersion{Group: "cilium.io", Version: "v2"}
-	mapper := meta.NewDefaultRESTMapper([]schema.GroupVersion{cilium})
-	mapper.Add(cilium.WithKind("CiliumLoadBalancerIPPool"), meta.RESTScopeRoot)
-	mapper.Add(cilium.WithKind("CiliumL2AnnouncementPolicy"), meta.RESTScopeRoot)
-	return mapper
-}
-
 func (c *fakeCluster) exec(_ context.Context, pod client.ObjectKey, _ string, command ...string) (string, error) {
 	const failedSessions = `Neighbor  EstdCnt DropCnt ResetTime Reason
 192.0.2.1       0       0     never Notification received (Cease/Connection Collision Resolution)

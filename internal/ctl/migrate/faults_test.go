@@ -17,7 +17,6 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/rogpeppe/go-internal/txtar"
 )
 
 const controllerOnlyMetalLB = `
@@ -235,42 +234,4 @@ func checkFinished(t *testing.T, c *fakeCluster, hasSpeakers bool) {
 	if herald := workloadOf(c.fields(heraldSpeakerKey)); !herald.Ready || herald.Port != defaultPort {
 		t.Errorf("Herald's speakers: ready = %t, port = %d", herald.Ready, herald.Port)
 	}
-}
-
-func TestConversionRecoversFromEveryFault(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"kube-vip", "cilium", "servicelb"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			file, err := txtar.ParseFile("testdata/others/" + name + ".txtar")
-			if err != nil {
-				t.Fatal(err)
-			}
-			synctest.Test(t, func(t *testing.T) {
-				testConversionFaults(t, newFakeCluster(t, string(file.Files[0].Data)), other(file.Files[0].Name))
-			})
-		})
-	}
-}
-
-func testConversionFaults(t *testing.T, original *fakeCluster, o Other) {
-	command := func(c *fakeCluster) error {
-		conversion, err := From(t.Context(), c, o)
-		if err != nil {
-			return err
-		}
-		return c.cluster().Run(t.Context(), io.Discard, conversion.Steps)
-	}
-	converted := original.clone()
-	converted.must(command(converted))
-	want := converted.desiredState()
-	forEachFault(original, command, func(name string, failed *fakeCluster) {
-		c := failed.clone()
-		if err := command(c); err != nil {
-			t.Fatalf("%s, then a second run: %v", name, err)
-		}
-		if got := c.desiredState(); !maps.Equal(want, got) {
-			t.Fatalf("%s, then a second run (-want +got):\n%s", name, cmp.Diff(want, got))
-		}
-	})
 }

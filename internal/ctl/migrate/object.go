@@ -5,7 +5,6 @@ package migrate
 import (
 	"cmp"
 	"regexp"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
@@ -31,16 +30,9 @@ type object struct {
 	Subjects []struct{ Namespace string }
 	Data     map[string]string
 	Spec     struct {
-		// Fields of a Pod.
-		Containers []corev1.Container
-		NodeName   string
-
 		// Fields of a workload.
 		Replicas *int
 		Template corev1.PodTemplateSpec
-
-		// HolderIdentity is that of a Lease.
-		HolderIdentity string
 	}
 	Status struct {
 		ObservedGeneration int64
@@ -56,11 +48,6 @@ type object struct {
 
 func (o *object) ref() ref {
 	return ref{kind(o.APIVersion + "/" + o.Kind), o.Metadata.Namespace, o.Metadata.Name}
-}
-
-// kubectlName names the object as kubectl does, for example "daemonset/speaker".
-func (o *object) kubectlName() string {
-	return strings.ToLower(o.Kind) + "/" + o.Metadata.Name
 }
 
 // rolledOut reports whether all Pods of a Deployment or DaemonSet are up to date and available.

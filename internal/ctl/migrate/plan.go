@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package migrate replaces another load balancer with Herald. A migration is a list of steps, which Describe prints and
+// Package migrate replaces MetalLB with Herald. A migration is a list of steps, which Describe prints and
 // Cluster.Run performs.
 //
 // MetalLB.Plan plans the migration from MetalLB. The order of the steps keeps the VIPs reachable:
@@ -20,8 +20,6 @@
 // be rolled back from anywhere before the last step. Every action is idempotent, so a step that may have been
 // interrupted runs again, in either direction. One exception: while a speaker of Herald is not ready, a rollback may
 // skip the wait for a rollout.
-//
-// From plans the migration from kube-vip, Cilium or ServiceLB, whose configuration has to be converted.
 package migrate
 
 import (

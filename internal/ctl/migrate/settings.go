@@ -3,7 +3,6 @@
 package migrate
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strconv"
@@ -18,8 +17,6 @@ import (
 type settings struct {
 	env  map[string]string
 	args cluster.Args // including the command
-	// unread names the sources of variables that could not be read, such as "Secret foo".
-	unread []string
 }
 
 // settingsOf returns the settings of a container in a namespace. configMaps are those of that namespace. Secrets are
@@ -27,9 +24,6 @@ type settings struct {
 func settingsOf(x *corev1.Container, namespace string, configMaps []object) settings {
 	s := settings{env: map[string]string{}}
 	for _, from := range x.EnvFrom {
-		if from.SecretRef != nil {
-			s.unread = append(s.unread, "Secret "+from.SecretRef.Name)
-		}
 		if from.ConfigMapRef == nil {
 			continue
 		}
@@ -48,8 +42,6 @@ func settingsOf(x *corev1.Container, namespace string, configMaps []object) sett
 			}
 		case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.namespace":
 			s.env[e.Name] = namespace
-		case from.SecretKeyRef != nil:
-			s.unread = append(s.unread, "Secret "+from.SecretKeyRef.Name)
 		}
 	}
 	// Splitting at spaces also finds the flags in a script for sh -c.
@@ -74,20 +66,6 @@ func (s *settings) expand(text string) string {
 		pairs = append(pairs, "$("+name+")", value)
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
-}
-
-// value returns a setting of kube-vip: its environment variable or, if that is empty, its flag.
-func (s *settings) value(env, flag string) string {
-	value, _ := s.args.Value(flag)
-	return cmp.Or(s.env[env], value)
-}
-
-// enables reports whether a feature of kube-vip is on: by its environment variable or, if that is empty, by its flag.
-func (s *settings) enables(env, flag string) bool {
-	if s.env[env] != "" {
-		return isTrue(s.env[env])
-	}
-	return s.args.Bool(flag, false)
 }
 
 // isTrue reports whether a text is one of Go's ways to write true.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 )
 
 // Step is one step of a migration.
@@ -26,9 +25,7 @@ type Step struct {
 type action struct {
 	// description is in the imperative, and names the object. Plans, progress and errors all show it.
 	description string
-	// manifest is the YAML that the action applies, if the user should review it.
-	manifest string
-	run      func(ctx context.Context, c Cluster) error
+	run         func(ctx context.Context, c Cluster) error
 }
 
 // remaining returns the steps that are not done yet.
@@ -53,9 +50,6 @@ func Describe(out io.Writer, steps []Step) {
 		fmt.Fprintf(out, "\n%d. %s.\n", i+1, step.Title)
 		for _, a := range step.do {
 			fmt.Fprintln(out, "   -", a.description)
-			for line := range strings.Lines(a.manifest) {
-				fmt.Fprint(out, "       ", line)
-			}
 		}
 	}
 }
