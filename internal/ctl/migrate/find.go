@@ -250,7 +250,7 @@ func (f *Found) addSettings(o *object) {
 		if !strings.HasSuffix(c.Name, o.component()) { // Bitnami's chart calls it metallb-speaker
 			continue
 		}
-		s := settingsOf(&c, "", nil)
+		s := settingsOf(&c)
 		_, f.Version = splitImage(c.Image)
 		f.LBClass, _ = s.args.Value("lb-class")
 		f.IgnoreExcludeLB = s.args.Bool("ignore-exclude-lb", false)

@@ -5,7 +5,6 @@ package migrate
 import (
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,44 +18,17 @@ type settings struct {
 	args cluster.Args // including the command
 }
 
-// settingsOf returns the settings of a container in a namespace. configMaps are those of that namespace. Secrets are
-// not read.
-func settingsOf(x *corev1.Container, namespace string, configMaps []object) settings {
+// settingsOf returns the settings of a container. It ignores variables from ConfigMaps and Secrets.
+func settingsOf(x *corev1.Container) settings {
 	s := settings{env: map[string]string{}}
-	for _, from := range x.EnvFrom {
-		if from.ConfigMapRef == nil {
-			continue
-		}
-		for key, value := range dataOf(configMaps, from.ConfigMapRef.Name) {
-			s.env[from.Prefix+key] = value
-		}
-	}
-	for _, e := range x.Env { // later ones override earlier ones, and all override envFrom
-		switch from := e.ValueFrom; {
-		case from == nil:
+	for _, e := range x.Env {
+		if e.ValueFrom == nil {
 			s.env[e.Name] = s.expand(e.Value)
-		case from.ConfigMapKeyRef != nil:
-			ref := from.ConfigMapKeyRef
-			if value, ok := dataOf(configMaps, ref.Name)[ref.Key]; ok {
-				s.env[e.Name] = value
-			}
-		case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.namespace":
-			s.env[e.Name] = namespace
 		}
 	}
 	// Splitting at spaces also finds the flags in a script for sh -c.
 	s.args = strings.Fields(s.expand(strings.Join(slices.Concat(x.Command, x.Args), " ")))
 	return s
-}
-
-// dataOf returns the data of the ConfigMap with a name, or nil.
-func dataOf(configMaps []object, name string) map[string]string {
-	for _, o := range configMaps {
-		if o.Metadata.Name == name {
-			return o.Data
-		}
-	}
-	return nil
 }
 
 // expand replaces each $(NAME) of a known variable, as the kubelet does.
@@ -66,12 +38,6 @@ func (s *settings) expand(text string) string {
 		pairs = append(pairs, "$("+name+")", value)
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
-}
-
-// isTrue reports whether a text is one of Go's ways to write true.
-func isTrue(text string) bool {
-	on, err := strconv.ParseBool(text)
-	return err == nil && on
 }
 
 // splitImage returns the name of an image without registry and path, and its tag without the digest.
