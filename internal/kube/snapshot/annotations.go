@@ -67,7 +67,7 @@ func request(obj *corev1.Service) model.Request {
 		specIP = ""
 	}
 	r.Addresses, r.Invalid = requestedIPs(ipsName, ips, specIP)
-	if r.FromOtherLB { // for kube-vip, 0.0.0.0 and :: mean any IP from DHCP
+	if r.FromOtherLB || specIP != "" { // for kube-vip, 0.0.0.0 and :: mean any IP from DHCP
 		r.Addresses = slices.DeleteFunc(r.Addresses, netip.Addr.IsUnspecified)
 	}
 	return r

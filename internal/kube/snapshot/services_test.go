@@ -166,6 +166,9 @@ func TestService(t *testing.T) {
 			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "0.0.0.0,2001:db8::5"}
 			s.Spec.LoadBalancerIP = "0.0.0.0"
 		}, func(s *model.Service) { s.Request = model.Request{Addresses: addrs("2001:db8::5"), FromOtherLB: true} }},
+		{"kube-vip's DHCP in the field alone", func(s *corev1.Service) {
+			s.Spec.LoadBalancerIP = "0.0.0.0"
+		}, func(s *model.Service) { s.Request = model.Request{Addresses: []netip.Addr{}} }},
 		{"kube-vip's annotation against the field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.6"
