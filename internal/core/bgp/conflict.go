@@ -168,7 +168,8 @@ func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
 func (c *Conflicts) heldDown(a Adjacency) *Conflict {
 	text := fmt.Sprintf("another program on this node, such as the CNI, peers with %s from %s, "+
 		"and a router accepts only one session per IP. Herald waits until that session has been gone for %s. "+
-		"Set a different sourceAddress, peer with another router, "+
+		"If Herald replaces that program, set speaker.bgpConflictHoldDown=0s. "+
+		"Otherwise, set a different sourceAddress, peer with another router, "+
 		"or let the CNI advertise the IPs (docs/how-to/bgp.md)",
 		a.Router.Addr(), a.Local, c.HoldDown)
 	return &Conflict{Outcome: HeldDown, Text: text}
