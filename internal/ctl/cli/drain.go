@@ -42,10 +42,11 @@ func drainCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			node := trimKind(args[0], "no", "node", "nodes")
 			if undo {
-				return undoDrain(cmd, api, args[0])
+				return undoDrain(cmd, api, node)
 			}
-			return runDrain(cmd, s, api, args[0], wait)
+			return runDrain(cmd, s, api, node, wait)
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait for established connections to close")

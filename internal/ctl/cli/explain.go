@@ -37,10 +37,13 @@ func explainCommand(s *source) *cobra.Command {
 }
 
 const explainServiceLong = `Shows a Service's IPs, the nodes that announce them, and how to fix any problem.
-Client statistics require get on pods/proxy. See docs/reference/reasons.md for the reasons.`
+Client statistics require get on pods/proxy. See docs/reference/reasons.md for the reasons.
+
+As in kubectl, svc/ and service/ name the kind. For a namespace with one of these names, use -n.`
 
 const explainServiceExample = `  heraldctl explain service shop/web
-  heraldctl explain service -n shop web`
+  heraldctl explain service -n shop web
+  heraldctl explain -n shop svc/web`
 
 func explainServiceCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{

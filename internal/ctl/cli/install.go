@@ -105,7 +105,7 @@ func (d *deployment) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&d.release, "release", "herald", "name of the Helm release")
 	f.DurationVar(&d.timeout, "timeout", install.DefaultTimeout, "how long a step may go without progress")
-	f.BoolVar(&d.dryRun, "dry-run", false, "print the equivalent Helm command, and change nothing")
+	addDryRunFlag(f, &d.dryRun, "print the equivalent Helm command, and change nothing")
 	f.BoolVarP(&d.yes, "yes", "y", false, "skip the confirmation prompt")
 }
 

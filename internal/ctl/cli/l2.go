@@ -152,7 +152,7 @@ func balanceCommand(s *source) *cobra.Command {
 			return runBalance(cmd, s, dryRun)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print the moves")
+	addDryRunFlag(cmd.Flags(), &dryRun, "only print the moves")
 	return cmd
 }
 

@@ -61,7 +61,7 @@ func migrateCommand(s *source) *cobra.Command {
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.finish, "finish", false, "also delete what is left of MetalLB")
 	f.BoolVar(&m.back, "back", false, "roll back to MetalLB")
-	f.BoolVar(&m.dryRun, "dry-run", false, "describe the steps without running them")
+	addDryRunFlag(f, &m.dryRun, "describe the steps without running them")
 	f.BoolVarP(&m.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }

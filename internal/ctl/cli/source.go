@@ -154,8 +154,9 @@ func (s *source) changedClusterFlag(cmd *cobra.Command) (name string) {
 	return name
 }
 
-// serviceKey parses an argument of the form NAMESPACE/NAME or NAME.
+// serviceKey parses an argument of the form NAMESPACE/NAME, NAME or, as in kubectl, svc/NAME.
 func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
+	arg = trimKind(arg, "svc", "service") // not "services", which is a common name for a namespace
 	namespace, name, qualified := strings.Cut(arg, "/")
 	switch {
 	case !qualified && s.allNamespaces:
