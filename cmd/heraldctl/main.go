@@ -7,6 +7,8 @@ package main
 import (
 	"context"
 	"os"
+	"regexp"
+	"runtime/debug"
 
 	"github.com/go-logr/logr"
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
@@ -22,18 +24,27 @@ var (
 	registry = charts.DefaultRegistry //nolint:gochecknoglobals // make release pushes to any registry
 )
 
-// thisBuild returns the images that belong to this binary. A binary from go install has no version of its own, and uses
-// that of its chart.
-func thisBuild() charts.Build {
-	if version == "dev" {
-		return charts.Build{Registry: registry}
+// untagged matches the module versions that Go gives to a build that is not from a tag: (devel), a pseudo-version, or
+// a version with +dirty.
+var untagged = regexp.MustCompile(`devel|\d{14}-[0-9a-f]{12}|\+dirty`)
+
+// thisBuild returns the images that belong to this binary. go install sets no linker flags, so the version then comes
+// from info, which may be nil. An untagged version has no published images, and uses those that the chart names.
+func thisBuild(info *debug.BuildInfo) charts.Build {
+	build := charts.Build{Registry: registry}
+	switch {
+	case version != "dev":
+		build.Version = version
+	case info != nil && !untagged.MatchString(info.Main.Version):
+		build.Version = info.Main.Version
 	}
-	return charts.Build{Version: version, Registry: registry}
+	return build
 }
 
 func main() {
 	ctrllog.SetLogger(logr.Discard()) // informers would log to the terminal
-	cmd := cli.New(thisBuild())
+	info, _ := debug.ReadBuildInfo()
+	cmd := cli.New(thisBuild(info))
 	cli.AdaptToPlugin(cmd, os.Args)
 	ctx, stop := cli.CancelOnHangup(context.Background())
 	code := program.Run(ctx, cmd)
