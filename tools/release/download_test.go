@@ -16,21 +16,38 @@ import (
 	"testing"
 )
 
-const downloadedArchive = "heraldctl-linux-amd64.tar.gz"
-
 var releaseURL = regexp.MustCompile(`https://github.com/\S+/releases/download/[^/]+`)
 
 // TestDocumentedDownload runs each page's download commands against the files that a release writes. They must unpack
 // heraldctl, unless the archive was replaced.
 func TestDocumentedDownload(t *testing.T) {
 	t.Parallel()
-	genuine := serveRelease(t, nil)
-	tampered := serveRelease(t, archiveWith(t, "tampered"))
-	// Each match is a curl command and the line after it.
+	for uname, archive := range map[string]string{
+		"Linux x86_64":  "heraldctl-linux-amd64.tar.gz",
+		"Linux aarch64": "heraldctl-linux-arm64.tar.gz",
+		"Darwin x86_64": "heraldctl-darwin-amd64.tar.gz",
+		"Darwin arm64":  "heraldctl-darwin-arm64.tar.gz",
+	} {
+		t.Run(uname, func(t *testing.T) {
+			t.Parallel()
+			testDownload(t, uname, archive)
+		})
+	}
+}
+
+func testDownload(t *testing.T, uname, archive string) {
+	t.Helper()
+	genuine := serveRelease(t, archive, nil)
+	tampered := serveRelease(t, archive, archiveWith(t, "tampered"))
+	// Each match is the line that names the archive, and the two after it.
 	found, err := options{source: "../.."}.output(t.Context(), nil,
-		"git", "grep", "-h", "-A1", "^curl .*"+downloadedArchive, "--", "*.md")
+		"git", "grep", "-h", "-A2", "^archive=heraldctl-", "--", "*.md")
 	must(t, err)
 	for commands := range strings.SplitSeq(found, "\n--\n") {
+		if !strings.Contains(commands, "uname") && !strings.Contains(commands, archive) {
+			continue // this page names one platform
+		}
+		commands = "uname() { echo " + uname + "; }\n" + commands
 		if out, unpacked := download(t, commands, genuine); !unpacked {
 			t.Errorf("these commands do not unpack heraldctl:\n%s\n%s", commands, out)
 		}
@@ -51,16 +68,16 @@ func archiveWith(t *testing.T, text string) []byte {
 }
 
 // serveRelease returns the URL of a release. A replacement overwrites the archive after the checksums were written.
-func serveRelease(t *testing.T, replacement []byte) string {
+func serveRelease(t *testing.T, archive string, replacement []byte) string {
 	t.Helper()
 	dir := t.TempDir()
-	files := map[string][]byte{downloadedArchive: archiveWith(t, "genuine"), "herald.yaml": nil, "checksums.txt": nil}
+	files := map[string][]byte{archive: archiveWith(t, "genuine"), "herald.yaml": nil, "checksums.txt": nil}
 	for name, data := range files {
 		must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
 	must(t, completeChecksums(dir))
 	if replacement != nil {
-		must(t, os.WriteFile(filepath.Join(dir, downloadedArchive), replacement, 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, archive), replacement, 0o600))
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(server.Close)
