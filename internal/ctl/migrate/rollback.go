@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -39,7 +40,7 @@ func (c Cluster) warnAboutLostIPs(ctx context.Context, f Found) {
 			c.Warn(fmt.Sprintf("MetalLB will clear the IPs of Service %s, because it supports "+
 				"only one per family. To keep %s, request only that IP in the annotation %s, "+
 				"and remove spec.externalIPs",
-				keyOf(s), ips[0], api.AnnotationLoadBalancerIPs))
+				client.ObjectKeyFromObject(s), ips[0], api.AnnotationLoadBalancerIPs))
 		}
 	}
 }
