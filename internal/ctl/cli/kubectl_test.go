@@ -11,7 +11,7 @@ import (
 
 func TestDryRunValues(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"install", "upgrade", "migrate", "l2 rebalance"} {
+	for _, name := range []string{"install", "upgrade", "migrate", "l2 balance"} {
 		for arg, want := range map[string]bool{
 			"--dry-run":        true,
 			"--dry-run=client": true,
