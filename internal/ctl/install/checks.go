@@ -132,7 +132,8 @@ func (inv *inventory) others() (others []otherLoadBalancer) {
 		}
 	}
 	if inv.cilium != ciliumOff {
-		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: migrationAdvice("cilium"), serves: inv.cilium.manages}
+		fix := migrationAdvice("cilium")
+		cilium := otherLoadBalancer{name: "Cilium's LB-IPAM", fix: fix, serves: inv.cilium.manages}
 		others = append(others, cilium)
 	}
 	return others
