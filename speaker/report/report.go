@@ -114,7 +114,8 @@ func Writes(
 	}
 	out = append(out, status.BGPSessions(self, objs.BGPSessions, sessions)...)
 	l2Statuses, series := l2Reports(self.Node, p, n)
-	if n.Synced { // until then, the objects of the previous speaker on this node are the best guess
+	// Until the speaker is synced, the objects of the previous speaker on this node are the best guess.
+	if n.Synced && !self.SharesNode(objs) {
 		out = append(out, status.L2Statuses(self, objs.L2Statuses, l2Statuses)...)
 		out = append(out, status.BGPStatuses(self, objs.BGPStatuses, routes)...)
 	}

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -27,6 +28,29 @@ type Speaker struct {
 	// Set refers to the DaemonSet of the Pod. It owns the reports about Services, so that the next Pod on the node
 	// need not write them again.
 	Set []metav1.OwnerReference
+}
+
+// SharesNode reports whether a MetalLB speaker runs on this node, as it does during a migration. It deletes or rewrites
+// every ServiceL2Status and ServiceBGPStatus of the node, so Herald leaves those kinds to it until its Pod is gone.
+func (s Speaker) SharesNode(objs snapshot.Objects) bool {
+	return anyOfMetalLB(s, objs.ConfigurationStates) ||
+		anyOfMetalLB(s, objs.L2Statuses) ||
+		anyOfMetalLB(s, objs.BGPStatuses)
+}
+
+func anyOfMetalLB[T snapshot.Object](s Speaker, objs []T) bool {
+	return slices.ContainsFunc(objs, func(obj T) bool {
+		node := cmp.Or(obj.GetLabels()[api.LabelNode], obj.GetLabels()[api.LabelNodeName])
+		return node == string(s.Node) && slices.ContainsFunc(obj.GetOwnerReferences(), s.isMetalLB)
+	})
+}
+
+// isMetalLB reports whether the owner of a status object is a Pod of another DaemonSet. The Pods of one DaemonSet have
+// the same name, except for a random suffix.
+func (s Speaker) isMetalLB(owner metav1.OwnerReference) bool {
+	const suffixLength = 5
+	stem := func(name string) string { return name[:max(0, len(name)-suffixLength)] }
+	return owner.Kind == "Pod" && len(s.Owners) > 0 && stem(owner.Name) != stem(s.Owners[0].Name)
 }
 
 // L2Statuses returns the writes that leave this node with one ServiceL2Status for each report, and no others. The
@@ -81,7 +105,9 @@ func SpeakerState(
 			api.LabelNodeName:      string(speaker.Node),
 		},
 	})
-	if !sameOwner(obj.OwnerReferences, speaker.Owners) {
+	// MetalLB's object has the same name. It recreates the object if it is deleted, but leaves Herald's fields alone.
+	shared := slices.ContainsFunc(obj.OwnerReferences, speaker.isMetalLB)
+	if !shared && !sameOwner(obj.OwnerReferences, speaker.Owners) {
 		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
 	}
 	problems = slices.DeleteFunc(slices.Clone(problems), isDanglingAdvertisement)

@@ -317,3 +317,30 @@ func TestSpeakerStateChanges(t *testing.T) {
 		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}
 }
+
+func TestSpeakerBesideMetalLB(t *testing.T) {
+	t.Parallel()
+	pod := func(name string) []metav1.OwnerReference {
+		return []metav1.OwnerReference{{Kind: "Pod", Name: name, UID: types.UID(name)}}
+	}
+	self := status.Speaker{Node: "node1", Namespace: "herald", Owners: pod("herald-speaker-bbbbb")}
+	for owner, isMetalLB := range map[string]bool{"metallb-speaker-ccccc": true, "herald-speaker-ccccc": false} {
+		observed := v1beta1.ConfigurationStateStatus{}
+		created, _ := status.SpeakerState(self, nil, nil, observed, true, now.Time)
+		created.Object.SetOwnerReferences(pod(owner))
+		states := []*v1beta1.ConfigurationState{created.Object.(*v1beta1.ConfigurationState)}
+		if w, _ := status.SpeakerState(self, states, nil, observed, true, now.Time); w.Delete == isMetalLB {
+			t.Errorf("%s: deletes the ConfigurationState = %t", owner, w.Delete)
+		}
+		if got := self.SharesNode(snapshot.Objects{ConfigurationStates: states}); got != isMetalLB {
+			t.Errorf("%s: SharesNode = %t", owner, got)
+		}
+	}
+	for node, want := range map[string]bool{"node1": true, "node2": false} {
+		report := l2Status("a", node, "web", "")
+		report.OwnerReferences = pod("speaker-ccccc")
+		if got := self.SharesNode(snapshot.Objects{L2Statuses: []*v1beta1.ServiceL2Status{report}}); got != want {
+			t.Errorf("MetalLB reports from %s: SharesNode = %t", node, got)
+		}
+	}
+}
