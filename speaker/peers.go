@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -61,14 +62,11 @@ func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 	return shuttingDown || deselected
 }
 
-// portName is what the chart calls the UDP port for messages between speakers.
-const portName = "memberlist-udp"
-
-// gossipPort returns the container port named portName, or fallback if the Pod has none.
+// gossipPort returns the port for messages between speakers, or fallback if the Pod has none.
 func gossipPort(pod *corev1.Pod, fallback int) uint16 {
 	for _, c := range pod.Spec.Containers {
 		for _, p := range c.Ports {
-			if p.Name == portName {
+			if kube.IsGossipPort(p) {
 				return uint16(p.ContainerPort)
 			}
 		}

@@ -23,6 +23,12 @@ import (
 // LabelComponent says on a Pod of the chart which component it runs.
 const LabelComponent = "app.kubernetes.io/component"
 
+// IsGossipPort reports whether a container port is the one for messages between speakers. The chart lists it for both
+// TCP and UDP. Helm 3 merges ports by number, so an upgrade that changes the number leaves only the TCP entry.
+func IsGossipPort(p corev1.ContainerPort) bool {
+	return p.Name == "memberlist-tcp" || p.Name == "memberlist-udp"
+}
+
 const namespaceField = "metadata.namespace"
 
 // Selection says for each kind which objects a cache has, and which of their fields (transform.go). It is the type of
