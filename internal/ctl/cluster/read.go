@@ -236,12 +236,19 @@ func (r *reader) addPods() {
 	}
 }
 
-// addPod stores a Pod if it is Herald's, which means that it has a container named after its component label.
+// isMetalLB reports whether a Pod is MetalLB's, whose chart has the same component labels and container names. Users
+// can change both the name label and the image, so either one may tell.
+func isMetalLB(p *corev1.Pod, image string) bool {
+	names := p.Labels["app.kubernetes.io/name"] + " " + image
+	return strings.Contains(names, "metallb") && !strings.Contains(names, "herald")
+}
+
+// addPod stores a Pod if it is Herald's. Such a Pod has a container named after its component label.
 func (r *reader) addPod(p *corev1.Pod) {
 	c := r.state
 	component := p.Labels[kube.LabelComponent]
 	i := slices.IndexFunc(p.Spec.Containers, func(x corev1.Container) bool { return x.Name == component })
-	if i < 0 {
+	if i < 0 || isMetalLB(p, p.Spec.Containers[i].Image) {
 		return
 	}
 	container := &p.Spec.Containers[i]

@@ -299,3 +299,34 @@ func TestLoadInvalidDump(t *testing.T) {
 		}
 	}
 }
+
+func TestMetalLBPodsAreNotHeralds(t *testing.T) {
+	t.Parallel()
+	const pod = `
+apiVersion: v1
+kind: Pod
+metadata:
+  name: speaker
+  namespace: metallb-system
+  labels: {app.kubernetes.io/component: speaker, app.kubernetes.io/name: %s}
+spec: {containers: [{name: speaker, image: %s}]}
+`
+	for _, tc := range []struct {
+		name, image string
+		absent      bool
+	}{
+		{"metallb", "mirror.example/speaker", true},
+		{"lb", "quay.io/metallb/speaker", true},
+		{"metallb", "ghcr.io/heraldlb/speaker", false},
+		{"herald", "mirror.example/metallb/speaker", false},
+	} {
+		server := ctltest.NewServer(t, fmt.Sprintf(pod, tc.name, tc.image))
+		c, err := cluster.Read(t.Context(), server, cluster.ReadOptions{Now: now})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Absent != tc.absent {
+			t.Errorf("%+v: Absent = %t", tc, c.Absent)
+		}
+	}
+}
