@@ -96,6 +96,8 @@ const (
 	kindService      = "Service" // the page of heraldctl ui relies on it
 	kindController   = api.ComponentController
 	kindSpeaker      = api.ComponentSpeaker
+	kindHerald       = "Herald"
+	kindSession      = "BGP session"
 	kindControlPlane = "control plane"
 )
 
@@ -193,7 +195,7 @@ func (v *View) componentStatus(component string) ComponentStatus {
 func (s *Status) checkComponents(v *View) {
 	c := v.cluster
 	if c.Absent {
-		s.problem(whole("Herald"), "",
+		s.problem(whole(kindHerald), "",
 			"no Pods found in namespace %s: run heraldctl install, or set --herald-namespace", c.Namespace)
 	}
 	if len(c.Pods) == 0 {
@@ -349,7 +351,7 @@ func (s *Status) checkSessions(v *View) {
 	}
 	for _, session := range v.desiredSessions() {
 		s.Sessions.Total++
-		about := named("BGP session", session.Node+" to "+session.Peer)
+		about := named(kindSession, session.Node+" to "+session.Peer)
 		if !session.working() {
 			f := newFinding(about, reason.NoSession, cmp.Or(session.Problem, "the session is "+orDash(session.State)))
 			f.Fix = v.sessionFix(model.NodeName(session.Node))
@@ -463,13 +465,17 @@ func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
 	return d.Reason
 }
 
+// verdict says why the plan lets no node announce a part. The code is empty if some node may.
+func (v *View) verdict(id model.Part) reason.Reason {
+	if v.announce.PartCoveredByBGP(id) {
+		return v.announce.Verdict(announce.ProtocolBGP, id)
+	}
+	return v.announce.Verdict(announce.ProtocolL2, id)
+}
+
 // whyNotAnnounced says why no node announces a part that has an IP. The code is empty if the reason is unknown.
 func (v *View) whyNotAnnounced(id model.Part) reason.Reason {
-	protocol := announce.ProtocolL2
-	if v.announce.PartCoveredByBGP(id) {
-		protocol = announce.ProtocolBGP
-	}
-	if why := v.announce.Verdict(protocol, id); why.Code != "" {
+	if why := v.verdict(id); why.Code != "" {
 		return why
 	}
 	if v.noSpeakerReady(id) {

@@ -24,15 +24,17 @@ import (
 )
 
 const installLong = `Checks the cluster, installs the Helm chart that is built into heraldctl, and connects to a test
-Service. Requires helm on the PATH.
+Service. It ends with the check of heraldctl status. Requires helm on the PATH.
 
 Exit code:
   0  Herald is running
   1  a check or the installation failed
-  2  Herald is running, but the test Service is unreachable`
+  2  Herald is running, but the test Service is unreachable, or the status has new problems`
 
 const upgradeLong = `Upgrades Herald to the version of this heraldctl, or changes its values. Your earlier values are
-kept. The nodes pull the new speaker image before any speaker restarts.`
+kept. The nodes pull the new speaker image before any speaker restarts.
+
+It ends with the check of heraldctl status, and exits with code 2 if there are new problems.`
 
 const uninstallLong = `Uninstalls the Helm release, and removes Herald's conditions from Services and its leader Lease.
 The CRDs, your pools and the IPs of Services are kept.
@@ -151,11 +153,16 @@ func (d *deployment) deploy(cmd *cobra.Command, upgrade bool) error {
 	if err := installer.Apply(cmd.Context(), plan); err != nil {
 		return err
 	}
-	if upgrade {
-		fmt.Fprintln(installer.Out, "Herald is upgraded. To check your Services, run: heraldctl status")
-		return nil
+	if !upgrade {
+		if err := d.verify(cmd, installer, plan); err != nil {
+			return err
+		}
 	}
-	return d.verify(cmd, installer, plan)
+	err = installer.CheckStatus(cmd.Context(), plan)
+	if errors.Is(err, ctl.ErrUnhealthy) {
+		return program.Exit(exitProblems)
+	}
+	return err
 }
 
 // verify tests a new installation. The diagnosis of a failure is the output of explain and check.
@@ -172,9 +179,6 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")
 		fmt.Fprintln(installer.Out, "It has been deleted. To test again, create a Service and run: heraldctl check")
 		return program.Exit(exitProblems)
-	}
-	if err == nil {
-		fmt.Fprintln(installer.Out, "Herald is installed. To check it at any time, run: heraldctl status")
 	}
 	return err
 }

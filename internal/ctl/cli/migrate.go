@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
@@ -56,7 +57,8 @@ func migrateCommand(s *source) *cobra.Command {
 	f.StringVar(&m.options.Chart, "chart", "",
 		"directory, archive or OCI reference of Herald's chart (default: the built-in chart)")
 	f.BoolVar(&m.options.Force, "force", false,
-		"migrate even if preflight checks fail; with --back, do not wait for Herald's rollout")
+		"migrate even if preflight checks fail; with --finish after a migration, skip the final check; "+
+			"with --back, do not wait for Herald's rollout")
 	f.StringVar(&m.options.Saved, "saved", "metallb-definitions.yaml",
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.finish, "finish", false, "also delete what is left of MetalLB")
@@ -106,6 +108,9 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	if o.Goal == migrate.Takeover {
 		advice += ", or add --back to roll back"
 	}
+	if o.Goal == migrate.Finish {
+		advice += ". If the final check failed, use --back to roll back, or add --force to delete MetalLB anyway"
+	}
 	if o.Goal == migrate.Rollback && !o.Force {
 		advice += ". If Herald's Pods do not become ready, add --force"
 	}
@@ -113,6 +118,10 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 }
 
 const adviceResume = "Run the command again to resume"
+
+const adviceFinish = `MetalLB is stopped, but still installed, so --back can roll back.
+Once you have tested your Services, run this command again with --finish to delete MetalLB.
+Do not use "helm uninstall metallb" or "kubectl delete -f" for that: they delete the CRDs, and with them all pools.`
 
 // run describes the steps and, unless this is a dry run, performs them after confirmation. If a step fails, the error
 // ends with the advice.
@@ -137,6 +146,9 @@ func (m *migration) run(cmd *cobra.Command, target migrate.Cluster, steps []migr
 		return fmt.Errorf("%w\n%s", err, advice)
 	}
 	fmt.Fprintln(out, "\nAll steps succeeded.")
+	if !m.back && !m.finish {
+		fmt.Fprintln(out, adviceFinish)
+	}
 	return nil
 }
 
@@ -164,9 +176,16 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	if err != nil {
 		return nil, err
 	}
+	view, err := m.source.connect()
+	if err != nil {
+		return nil, err
+	}
+	target.AwaitHealthy = func(ctx context.Context, namespace string, scope ctl.Scope) error {
+		return ctl.AwaitHealthy(ctx, cmd.OutOrStdout(), view, namespace, scope)
+	}
 	planner := &migrate.MetalLB{Cluster: target, Options: o}
 	planner.CheckServices = func(ctx context.Context, found migrate.Found) error {
-		return m.checkServices(ctx, found, target.Warn)
+		return checkServices(ctx, view, found, target.Warn)
 	}
 	if !m.dryRun {
 		planner.CheckImages = func(ctx context.Context, namespace string, manifest []byte) error {
@@ -178,11 +197,7 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 }
 
 // checkServices runs Herald's planners on MetalLB's configuration, and fails if a Service would break.
-func (m *migration) checkServices(ctx context.Context, found migrate.Found, warn func(string)) error {
-	api, err := m.source.connect()
-	if err != nil {
-		return err
-	}
+func checkServices(ctx context.Context, api client.Client, found migrate.Found, warn func(string)) error {
 	state, err := cluster.Read(ctx, api, cluster.ReadOptions{
 		Namespace:       found.Namespace,
 		LBClass:         &found.LBClass,

@@ -7,11 +7,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
 // Client runs Helm commands for one release.
@@ -102,4 +106,23 @@ func (c Client) DryRun(ctx context.Context, chart string, stdin io.Reader, flags
 
 func (c Client) upgradeArgs(chart string, flags []string) []string {
 	return append([]string{"upgrade", "--install", c.Release, chart}, flags...)
+}
+
+// ParseManifest returns the objects of a rendered chart.
+func ParseManifest(manifest []byte) ([]*unstructured.Unstructured, error) {
+	var objects []*unstructured.Unstructured
+	decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(manifest))
+	for {
+		u := &unstructured.Unstructured{}
+		err := decoder.Decode(&u.Object)
+		if errors.Is(err, io.EOF) {
+			return objects, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("parse the rendered chart: %w", err)
+		}
+		if u.GetKind() != "" {
+			objects = append(objects, u)
+		}
+	}
 }

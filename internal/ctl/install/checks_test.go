@@ -3,13 +3,10 @@
 package install
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
@@ -167,19 +164,6 @@ func TestOnlyL2PoolsMustBeInTheSubnet(t *testing.T) {
 			t.Errorf("%s: got %+v, %t, %v", values, ranges, createsPool, err)
 		}
 	}
-}
-
-// A crash-looping Pod alternates between ready and not ready, which is not progress.
-func TestOnlyProgressExtendsTheTimeout(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := Cluster{Timeout: 3 * time.Minute}
-		start := time.Now()
-		err := c.wait(t.Context(), func() (string, error) { return fmt.Sprint(int(time.Since(start).Minutes()) % 10), nil })
-		if elapsed := time.Since(start); !errors.Is(err, errTimeout) || elapsed.Round(time.Minute) != 12*time.Minute {
-			t.Errorf("got %v after %s", err, elapsed)
-		}
-	})
 }
 
 func TestCiliumConfiguration(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
 const labelPodSecurity = "pod-security.kubernetes.io/enforce"
@@ -98,6 +99,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 		return nil, err
 	}
 	options := cluster.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
+	options.Operations = true // the final check compares with this state
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
@@ -247,7 +249,7 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 		return err
 	}
 	err := in.awaitRollout(ctx, p.workloads)
-	if errors.Is(err, errTimeout) && p.upgrade {
+	if errors.Is(err, poll.ErrTimeout) && p.upgrade {
 		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
 	}
 	return err
@@ -314,7 +316,7 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 	printed := ""
 	pending := "the rollout"
-	err := in.wait(ctx, func() (string, error) {
+	err := poll.Until(ctx, in.Timeout, func() (string, error) {
 		progress, done, err := in.rollout(ctx, w)
 		if err == nil {
 			pending = "the rollout: " + progress

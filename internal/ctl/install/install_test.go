@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
 func TestOnlyNamedChecksAreIgnored(t *testing.T) {
@@ -58,7 +59,7 @@ func TestAPIErrorsDoNotExtendTheTimeout(t *testing.T) {
 		in := Installer{Out: io.Discard, Cluster: Cluster{Client: failingClient{}, Timeout: time.Minute}}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		if err := in.awaitRollout(ctx, &workloads{}); !errors.Is(err, errTimeout) {
+		if err := in.awaitRollout(ctx, &workloads{}); !errors.Is(err, poll.ErrTimeout) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -107,7 +108,7 @@ func TestTimeoutNamesTheStuckPod(t *testing.T) {
 		{[]corev1.Pod{ready, terminating, pending}, `Pod new is not ready: it is Pending on node "node2"`},
 	} {
 		cluster := Cluster{Client: podClient{pods: tt.pods}}
-		if err := cluster.explainTimeout(t.Context(), errTimeout, nil); !strings.HasSuffix(err.Error(), tt.want) {
+		if err := cluster.explainTimeout(t.Context(), poll.ErrTimeout, nil); !strings.HasSuffix(err.Error(), tt.want) {
 			t.Errorf("got %q, want %q at the end", err, tt.want)
 		}
 	}

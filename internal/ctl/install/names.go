@@ -24,6 +24,7 @@ const (
 	othersCheck         check = "other-load-balancers"
 	portsCheck          check = "ports"
 	rangesCheck         check = "ranges"
+	statusCheck         check = "status"
 	strictARPCheck      check = "strict-arp"
 	subnetCheck         check = "subnet"
 	testServiceCheck    check = "test-service"
@@ -38,8 +39,8 @@ const (
 func IgnorableChecks() (names []string) {
 	for _, name := range []check{
 		advertisementsCheck, announcementCheck, assignedIPsCheck, bgpCheck, dataPlaneCheck, deletionsCheck,
-		freeIPsCheck, imagesCheck, nodesCheck, othersCheck, portsCheck, rangesCheck, strictARPCheck, subnetCheck,
-		testServiceCheck, valuesCheck, versionCheck,
+		freeIPsCheck, imagesCheck, nodesCheck, othersCheck, portsCheck, rangesCheck, statusCheck, strictARPCheck,
+		subnetCheck, testServiceCheck, valuesCheck, versionCheck,
 	} {
 		names = append(names, string(name))
 	}

@@ -22,13 +22,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
 const (
 	// DefaultTimeout is how long a step may go without progress.
 	DefaultTimeout = 3 * time.Minute
-	pollInterval   = 500 * time.Millisecond
 	// cleanupTimeout limits the deletion of a temporary object, which Ctrl-C does not interrupt.
 	cleanupTimeout = 10 * time.Second
 	// labelTemporary marks the objects of one check. Its value is their name.
@@ -99,7 +99,7 @@ func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Rep
 		return nil, err
 	}
 	reports := preflight.Reports{}
-	err = c.wait(ctx, func() (string, error) { return c.collectReports(ctx, set, reports) })
+	err = poll.Until(ctx, c.Timeout, func() (string, error) { return c.collectReports(ctx, set, reports) })
 	if err != nil {
 		return nil, c.explainTimeout(ctx, err, pod.Labels)
 	}
@@ -229,7 +229,7 @@ func (c *Cluster) temporaryPod(ctx context.Context, like *corev1.PodSpec, args .
 // serviceAccount returns the preferred ServiceAccount if it exists, as it does in an upgrade, and otherwise the default
 // one. In a new namespace, that takes a moment to appear.
 func (c *Cluster) serviceAccount(ctx context.Context, preferred string) (name string, err error) {
-	err = c.wait(ctx, func() (string, error) {
+	err = poll.Until(ctx, c.Timeout, func() (string, error) {
 		for _, name = range []string{preferred, "default"} {
 			err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: name}, &corev1.ServiceAccount{})
 			if !apierrors.IsNotFound(err) {
@@ -252,7 +252,7 @@ func (c *Cluster) runPod(ctx context.Context, pod *corev1.Pod) (message string, 
 	if err := c.Client.Create(ctx, pod); err != nil {
 		return "", err
 	}
-	err = c.wait(ctx, func() (pending string, err error) {
+	err = poll.Until(ctx, c.Timeout, func() (pending string, err error) {
 		var current corev1.Pod
 		if err := c.Client.Get(ctx, client.ObjectKeyFromObject(pod), &current); err != nil {
 			return "", err

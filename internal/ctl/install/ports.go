@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // envBindAddress is the IP on which a speaker opens its memberlist ports. It opens the others on all IPs.
@@ -38,7 +39,7 @@ func (w *workloads) addPortChecks(check *corev1.Container) {
 	}
 	for _, p := range speaker.Ports {
 		host := ""
-		if strings.HasPrefix(p.Name, "memberlist") {
+		if kube.IsGossipPort(p) {
 			host = "[$(" + envBindAddress + ")]" // the kubelet expands it
 		}
 		port := portOf(p)
@@ -63,6 +64,10 @@ func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]p
 		}
 		for _, p := range pod.Spec.Containers[0].Ports {
 			ports[pod.Spec.NodeName] = append(ports[pod.Spec.NodeName], portOf(p))
+			if kube.IsGossipPort(p) { // the UDP entry may be missing
+				p.Protocol = corev1.ProtocolUDP
+				ports[pod.Spec.NodeName] = append(ports[pod.Spec.NodeName], portOf(p))
+			}
 		}
 	}
 	return ports

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -112,7 +113,7 @@ func (in *Installer) cleanUp(ctx context.Context, class string) error {
 // awaitTermination waits for the release's Pods to exit, because a running controller would undo the cleanup. It does
 // not wait beyond a Pod's grace period: on a dead node, the Pod would never go away.
 func (in *Installer) awaitTermination(ctx context.Context) error {
-	return in.wait(ctx, func() (string, error) {
+	return poll.Until(ctx, in.Timeout, func() (string, error) {
 		pods, err := in.pods(ctx, client.MatchingLabels{"app.kubernetes.io/instance": in.Helm.Release})
 		for _, pod := range pods {
 			if pod.DeletionTimestamp == nil || time.Now().Before(pod.DeletionTimestamp.Time) {

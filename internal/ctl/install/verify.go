@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,14 +21,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-const (
-	testPort = 80
-	// testTimeout covers a leader election and the start of BGP sessions.
-	testTimeout = 45 * time.Second
-)
+const testPort = 80
 
 // ErrUnreachable means that Herald is running, but that the test Service did not answer.
 var ErrUnreachable = errors.New("the test Service is unreachable")
@@ -40,7 +36,7 @@ var errPoolsFull = errors.New("the pools have no free IP")
 // Service still exists, and returns ErrUnreachable. The announcement is a separate check, so that it still counts for
 // users who ignore the connection because their workstation is on another network.
 func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diagnose func(model.ServiceKey)) error {
-	in.Timeout = min(in.Timeout, testTimeout)
+	in.Timeout = min(in.Timeout, ctl.StartupTimeout)
 	pools, err := in.awaitPools(ctx, p)
 	if err != nil {
 		return err
@@ -65,7 +61,7 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 	case errors.Is(err, errPoolsFull):
 		in.report(testServiceCheck, preflight.Result{Severity: preflight.Warning, Message: "skipped: " + err.Error()})
 		return nil
-	case errors.Is(err, errTimeout):
+	case errors.Is(err, poll.ErrTimeout):
 		in.report(step, preflight.Result{Severity: preflight.Failure, Message: err.Error()})
 		if in.ignores(step) {
 			return nil
@@ -76,10 +72,37 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 	return err
 }
 
+// CheckStatus ends an installation or upgrade with the check of heraldctl status, and prints the outcome. It returns
+// ctl.ErrUnhealthy if there are new problems.
+func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
+	isNew := ctl.NewSince(p.live)
+	scope := isNew
+	outcome := "upgraded"
+	undo := in.Helm.printed("rollback")
+	if !p.upgrade {
+		// No session was up before, and the routers may not be configured yet.
+		scope = func(f ctl.Finding) bool { return ctl.OfComponents(f) || (isNew(f) && !ctl.OfSessions(f)) }
+		outcome = "installed"
+		undo = in.Helm.printed("uninstall")
+	}
+	if in.ignores(statusCheck) {
+		scope = func(ctl.Finding) bool { return false }
+	}
+	fmt.Fprintln(in.Out, "Checking the status")
+	err := ctl.AwaitHealthy(ctx, in.Out, in.ViewClient, in.Namespace, scope)
+	if err != nil {
+		fmt.Fprintf(in.Out, "\nHerald is %s, but the check failed. After a fix, run: heraldctl status\n", outcome)
+		fmt.Fprintln(in.Out, "To undo the change:", undo)
+		return err
+	}
+	fmt.Fprintf(in.Out, "Herald is %s. To check it at any time, run: heraldctl status\n", outcome)
+	return nil
+}
+
 // awaitPools returns the pools, once the controller has created those of the values.
 func (in *Installer) awaitPools(ctx context.Context, p *Plan) ([]v1beta1.IPAddressPool, error) {
 	var pools v1beta1.IPAddressPoolList
-	err := in.wait(ctx, func() (string, error) {
+	err := poll.Until(ctx, in.Timeout, func() (string, error) {
 		err := in.Client.List(ctx, &pools, client.InNamespace(in.Namespace))
 		if p.createsPool && len(pools.Items) == 0 {
 			return "the controller to create the pools; see its log", err
@@ -112,7 +135,7 @@ func (in *Installer) testService(w *workloads) *corev1.Service {
 
 // awaitAnnouncement refreshes the Service until it has an IP, and the speakers, if any, announce it.
 func (in *Installer) awaitAnnouncement(ctx context.Context, w *workloads, svc *corev1.Service) error {
-	return in.wait(ctx, func() (string, error) {
+	return poll.Until(ctx, in.Timeout, func() (string, error) {
 		if err := in.Client.Get(ctx, client.ObjectKeyFromObject(svc), svc); err != nil {
 			return "", err
 		}
@@ -147,7 +170,7 @@ func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network
 			in.report(testServiceCheck, preflight.Result{Severity: preflight.Warning, Message: message})
 			continue
 		}
-		err := in.wait(ctx, func() (pending string, _ error) {
+		err := poll.Until(ctx, in.Timeout, func() (pending string, _ error) {
 			if host.Connect(ctx, netip.AddrPortFrom(vip, testPort)) != nil {
 				pending = fmt.Sprintf("%s to accept a connection from this host", vip)
 			}

@@ -9,39 +9,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/sleep"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
-
-var errTimeout = errors.New("timed out")
-
-// wait polls until the condition fails, or reports that nothing is pending. A description that has not been seen before
-// counts as progress and restarts the timeout, so that the rollout in a large cluster can take its time.
-func (c *Cluster) wait(ctx context.Context, condition func() (pending string, err error)) error {
-	seen := map[string]bool{}
-	var deadline time.Time
-	for {
-		pending, err := condition()
-		switch {
-		case err != nil || pending == "":
-			return err
-		case !seen[pending]:
-			seen[pending] = true
-			deadline = time.Now().Add(c.Timeout)
-		case time.Now().After(deadline):
-			return fmt.Errorf("%w after %s, waiting for %s", errTimeout, c.Timeout, pending)
-		}
-		if !sleep.For(ctx, pollInterval) {
-			return ctx.Err()
-		}
-	}
-}
 
 // rollout describes the progress of both workloads, and reports whether all their Pods are up to date and ready.
 func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, done bool, err error) {
@@ -75,7 +50,7 @@ func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, d
 
 // explainTimeout adds to a timeout why a Pod with these labels is stuck. It returns other errors as they are.
 func (c *Cluster) explainTimeout(ctx context.Context, err error, labels map[string]string) error {
-	if !errors.Is(err, errTimeout) {
+	if !errors.Is(err, poll.ErrTimeout) {
 		return err
 	}
 	pods, _ := c.pods(ctx, labels) // best effort

@@ -3,19 +3,18 @@
 package install
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -31,18 +30,13 @@ type workloads struct {
 
 // parseWorkloads reads a stream of YAML documents.
 func parseWorkloads(rendered []byte) (*workloads, error) {
+	objects, err := helm.ParseManifest(rendered)
+	if err != nil {
+		return nil, err
+	}
 	w := &workloads{}
-	decoder := utilyaml.NewYAMLToJSONDecoder(bytes.NewReader(rendered))
-	for {
-		var document json.RawMessage
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil && len(document) > 0 {
-			err = w.add(document)
-		}
-		if err != nil {
+	for _, object := range objects {
+		if err := w.add(object); err != nil {
 			return nil, fmt.Errorf("parse the rendered chart: %w", err)
 		}
 	}
@@ -57,18 +51,14 @@ func parseWorkloads(rendered []byte) (*workloads, error) {
 	return w, nil
 }
 
-func (w *workloads) add(document []byte) error {
-	var object metav1.PartialObjectMetadata
-	if err := json.Unmarshal(document, &object); err != nil {
-		return err
-	}
-	switch object.Kind + " " + object.Labels[kube.LabelComponent] {
+func (w *workloads) add(object *unstructured.Unstructured) error {
+	switch object.GetKind() + " " + object.GetLabels()[kube.LabelComponent] {
 	case "Deployment " + api.ComponentController:
-		return json.Unmarshal(document, &w.controller)
+		return runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &w.controller)
 	case "NetworkPolicy " + api.ComponentController:
 		w.isolated = true
 	case "DaemonSet " + api.ComponentSpeaker:
-		return json.Unmarshal(document, &w.speaker)
+		return runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &w.speaker)
 	}
 	return nil
 }

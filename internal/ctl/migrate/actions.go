@@ -5,7 +5,6 @@ package migrate
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,31 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/sleep"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
-const (
-	pollInterval   = 250 * time.Millisecond
-	defaultTimeout = 5 * time.Minute
-)
-
-var errTimeout = errors.New("timed out")
-
-// poll waits until a condition is true or fails.
-func poll(ctx context.Context, timeout time.Duration, condition func() (bool, error)) error {
-	deadline := time.Now().Add(timeout)
-	for {
-		if done, err := condition(); err != nil || done {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w after %s", errTimeout, timeout)
-		}
-		if !sleep.For(ctx, pollInterval) {
-			return ctx.Err()
-		}
-	}
-}
+const defaultTimeout = 5 * time.Minute
 
 // setField sets the field at a path with a merge patch. A nil value removes the field.
 func setField(description string, r ref, value any, path ...string) action {
@@ -88,9 +66,12 @@ func remove(r ref) action {
 			if err := c.Client.Delete(ctx, r.stub()); err != nil {
 				return client.IgnoreNotFound(err)
 			}
-			err := poll(ctx, defaultTimeout, func() (bool, error) {
+			err := poll.Until(ctx, defaultTimeout, func() (string, error) {
 				o, err := get[metav1.PartialObjectMetadata](ctx, c.Client, r)
-				return o.DeletionTimestamp == nil, err
+				if o.DeletionTimestamp == nil {
+					return "", err
+				}
+				return "its finalizers", err
 			})
 			return client.IgnoreNotFound(err)
 		},
@@ -114,24 +95,13 @@ func awaitWorkload(description string, r ref, timeout time.Duration, condition f
 	return action{
 		description: description,
 		run: func(ctx context.Context, c Cluster) error {
-			err := poll(ctx, timeout, func() (bool, error) {
+			return poll.Until(ctx, timeout, func() (string, error) {
 				o, err := get[object](ctx, c.Client, r)
-				return condition(&o), err
+				if condition(&o) {
+					return "", err
+				}
+				return "its Pods; check them and their nodes", err
 			})
-			if errors.Is(err, errTimeout) {
-				return fmt.Errorf("%w; check its Pods and their nodes", err)
-			}
-			return err
-		},
-	}
-}
-
-func pause(d time.Duration, purpose string) action {
-	return action{
-		description: fmt.Sprintf("wait %s %s", d, purpose),
-		run: func(ctx context.Context, _ Cluster) error {
-			sleep.For(ctx, d)
-			return ctx.Err()
 		},
 	}
 }

@@ -22,6 +22,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 var errInjected = errors.New("injected failure")
@@ -47,6 +49,7 @@ type fakeCluster struct {
 	releaseValues string // JSON
 	heraldCrashes bool
 	noHeraldNodes bool
+	problems      []ctl.Finding // of heraldctl status
 
 	fault    fault
 	requests []string
@@ -71,7 +74,14 @@ func (c *fakeCluster) clone() *fakeCluster {
 
 func (c *fakeCluster) cluster() Cluster {
 	warn := func(message string) { c.warnings = append(c.warnings, message) }
-	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn}
+	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy}
+}
+
+func (c *fakeCluster) awaitHealthy(_ context.Context, _ string, scope ctl.Scope) error {
+	if slices.ContainsFunc(c.problems, scope) {
+		return ctl.ErrUnhealthy
+	}
+	return c.serveReadOnly("check status")
 }
 
 func (c *fakeCluster) must(err error) {
@@ -234,7 +244,7 @@ func (c *fakeCluster) exec(_ context.Context, pod client.ObjectKey, _ string, co
 	return failedSessions, c.serveReadOnly(fmt.Sprint("exec ", pod, command))
 }
 
-// The fake chart's objects. They are always in the lb namespace.
+// The fake chart's objects. They are always in the lb namespace. As with Helm 3, the speaker lists no UDP port.
 const (
 	heraldCRDs = `
 {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: bgpsessions.heraldlb.io}, spec: {}}
@@ -249,7 +259,7 @@ const (
 	heraldSpeaker = `{"apiVersion": "apps/v1", "kind": "DaemonSet",
   "metadata": {"name": "herald-speaker", "namespace": "lb", "generation": 1,
     "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
-  "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-udp", "containerPort": %d}]}]}}}}`
+  "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-tcp", "containerPort": %d}]}]}}}}`
 )
 
 const (
@@ -270,8 +280,10 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 	switch {
 	case slices.Contains(args, "--help"):
 		out = "--take-ownership"
-	case verb == "template":
+	case slices.Contains(args, "--show-only=templates/crds.yaml"):
 		out = heraldCRDs
+	case verb == "template":
+		out = strings.Join(heraldWorkloads(args), "\n---\n")
 	case verb == "list" && c.releaseStatus == "":
 		out = "[]"
 	case verb == "list":

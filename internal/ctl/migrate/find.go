@@ -15,9 +15,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	k8slabels "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl/helm"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
@@ -39,8 +41,6 @@ type Found struct {
 	IgnoreExcludeLB bool
 	// Placement names the chart values that Herald's speakers need to run on the same nodes as MetalLB's.
 	Placement []string
-	// AddressPools names the objects of the old kind AddressPool, which Herald does not read.
-	AddressPools []string
 	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
 	UnsetLocalPref []string
 	// FRR is the DaemonSet of frr-k8s.
@@ -61,6 +61,8 @@ type Found struct {
 	// webhooks are MetalLB's ValidatingWebhookConfigurations. webhooksRelaxed is true if any has annotationRelaxed.
 	webhooks        []ref
 	webhooksRelaxed bool
+	// unsupported has an error for each object that would stop working, or keep Herald from working.
+	unsupported []error
 	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements.
 	leftovers []ref
 	// poolCRDUID is the UID of the IPAddressPool CRD. It ties a rollback file to its cluster.
@@ -70,6 +72,11 @@ type Found struct {
 // controllerOnly reports whether neither MetalLB nor Herald has speakers, because the CNI advertises the IPs.
 func (f *Found) controllerOnly() bool {
 	return f.Controller.exists() && !f.Speaker.exists() && f.Herald.kind != kindDaemonSet
+}
+
+// passedPreflight reports whether an earlier run has begun to install Herald.
+func (f *Found) passedPreflight() bool {
+	return f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending())
 }
 
 func (f *Found) heraldDeployed() bool { return f.Herald.Ready && !f.HeraldRelease.Incomplete() }
@@ -235,7 +242,7 @@ func workloadOf(o *object) Workload {
 	}
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
-			if p.Name == "memberlist-udp" {
+			if kube.IsGossipPort(p) {
 				w.Port = int(p.ContainerPort)
 			}
 		}
@@ -315,7 +322,8 @@ func (f *Found) findAddressPools(ctx context.Context, api client.Client) error {
 	}
 	pools, err := list[object](ctx, api, f.Namespace, kindLegacyPool)
 	for _, o := range pools {
-		f.AddressPools = append(f.AddressPools, o.Metadata.Name)
+		f.unsupported = append(f.unsupported, fmt.Errorf("legacy AddressPool %s is not supported: "+
+			"replace it with an IPAddressPool and an advertisement", o.Metadata.Name))
 	}
 	return err
 }
@@ -324,12 +332,22 @@ func (f *Found) findAddressPools(ctx context.Context, api client.Client) error {
 func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) error {
 	// All namespaces count: older versions of frr-k8s read them all, and deleting the CustomResourceDefinition would
 	// delete the objects everywhere.
-	configurations, err := list[object](ctx, api, allNamespaces, kindFRRConfiguration)
+	configurations, err := list[frrConfiguration](ctx, api, allNamespaces, kindFRRConfiguration)
+	ofMetalLB := sets.New[frrSession]()
+	var others []frrConfiguration
 	for _, o := range configurations {
 		if o.Metadata.Namespace == f.FRR.namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
 			f.MetalLBFRR = append(f.MetalLBFRR, o.Metadata.Name)
+			ofMetalLB.Insert(o.sessions()...)
 		} else {
-			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
+			others = append(others, o)
+		}
+	}
+	for _, o := range others {
+		f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
+		if ofMetalLB.HasAny(o.sessions()...) {
+			f.unsupported = append(f.unsupported, fmt.Errorf("FRRConfiguration %s shares a BGP session with MetalLB, "+
+				"so frr-k8s would keep that session from Herald: remove the neighbor from it", o.Metadata.Name))
 		}
 	}
 	return err
@@ -353,6 +371,10 @@ func (f *Found) findLeftovers(ctx context.Context, api client.Client) error {
 		return o.isHelmRecordOf(f.Release) && !o.recordsMetalLBChart()
 	})
 	for _, o := range slices.Concat(clusterScoped, namespaced) {
+		if o.ref() == (ref{kindConfigMap, f.Namespace, "bgpextras"}) && o.Data["extras"] != "" {
+			f.unsupported = append(f.unsupported, errors.New("ConfigMap bgpextras is not supported, "+
+				"because Herald does not run FRR: delete it once your routing works without it"))
+		}
 		if !f.isLeftover(&o) {
 			continue
 		}

@@ -12,6 +12,31 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
+// frrConfiguration has the fields of an FRRConfiguration that identify its BGP sessions.
+type frrConfiguration struct {
+	Metadata struct{ Name, Namespace string }
+	Spec     struct {
+		BGP struct {
+			Routers []struct {
+				VRF       string
+				Neighbors []struct{ Address, Interface string }
+			}
+		}
+	}
+}
+
+// frrSession is the key by which frr-k8s merges the neighbors of all FRRConfigurations.
+type frrSession struct{ vrf, address, iface string }
+
+func (c *frrConfiguration) sessions() (all []frrSession) {
+	for _, router := range c.Spec.BGP.Routers {
+		for _, neighbor := range router.Neighbors {
+			all = append(all, frrSession{router.VRF, neighbor.Address, neighbor.Interface})
+		}
+	}
+	return all
+}
+
 // reconnectFRR makes FRR reconnect immediately to the routers that refused it while Herald held the session. FRR would
 // do that by itself within a minute, so an unreachable Pod only causes a warning.
 func reconnectFRR(frr Workload) action {

@@ -33,6 +33,7 @@ type Options struct {
 	// Saved is the path of the rollback file, which holds MetalLB's CRDs.
 	Saved string
 	// Force turns failed preflight checks into a warning. In a rollback, it skips the wait for Herald's rollout.
+	// If an earlier run has completed the takeover, it lets Finish skip the final check.
 	Force bool
 }
 
@@ -80,8 +81,9 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		return nil, err
 	}
 	steps = remaining(steps)
-	if f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending()) {
-		return steps, m.recheckValues(ctx, f) // an earlier run passed the other checks
+	hasNewValues := len(m.HelmArgs) > 0 && redeploys(f, newRelease(f, m.Options))
+	if f.passedPreflight() && !hasNewValues {
+		return steps, nil
 	}
 	fmt.Fprintln(out, "Running preflight checks.")
 	if err := m.preflight(ctx, f, steps); err != nil {

@@ -5,11 +5,15 @@ package migrate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
 func TestForcedRollbackRemovesCrashingHerald(t *testing.T) {
@@ -19,7 +23,7 @@ func TestForcedRollbackRemovesCrashingHerald(t *testing.T) {
 		c := newFakeCluster(t, frrMetalLB)
 		c.must(migrateTo(c, Takeover, saved))
 		c.heraldCrashes = true
-		if err := migrateTo(c, Rollback, saved); !errors.Is(err, errTimeout) {
+		if err := migrateTo(c, Rollback, saved); !errors.Is(err, poll.ErrTimeout) {
 			t.Fatalf("without Force: got error %v, want a timeout", err)
 		}
 
@@ -90,13 +94,18 @@ func TestResumeRejectsConflictingValues(t *testing.T) {
 	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, []string{sideBySideFlag}))
 	m := MetalLB{Cluster: c.cluster(), Options: Options{HelmArgs: []string{"--set=loadBalancerClass="}}}
 	const want = `MetalLB uses "mine"`
-	if _, err := m.Plan(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got error %v, want %q", err, want)
+	for _, c.releaseStatus = range []string{"deployed", "pending-upgrade"} {
+		if _, err := m.Plan(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", c.releaseStatus, err, want)
+		}
 	}
 
 	m.Force = true
 	_, err := m.Plan(t.Context(), io.Discard)
 	c.must(err)
+	if !strings.Contains(strings.Join(c.warnings, "\n"), want) {
+		t.Errorf("with Force: got warnings %q, want %q", c.warnings, want)
+	}
 }
 
 func TestResumeChecksImagesAndNodes(t *testing.T) {
@@ -110,5 +119,81 @@ func TestResumeChecksImagesAndNodes(t *testing.T) {
 	}
 	if _, err := m.Plan(t.Context(), io.Discard); !errors.Is(err, errInjected) {
 		t.Errorf("got error %v, want %v", err, errInjected)
+	}
+}
+
+func TestProblemsStopTheMigration(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		kind         string
+		goal         Goal
+		want         string
+		stopsMetalLB bool
+	}{
+		{"speaker", Takeover, "step 5 failed", false},
+		{"Service", Takeover, "step 7 failed", true},
+		{"BGP session", Takeover, "<nil>", true},
+		{"BGP session", Finish, "step 7 failed", true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			saved := filepath.Join(t.TempDir(), "saved.yaml")
+			c := newFakeCluster(t, nativeMetalLB)
+			c.problems = []ctl.Finding{{Kind: tt.kind}}
+			for _, run := range []string{"first", "resumed"} {
+				if err := migrateTo(c, tt.goal, saved); !strings.HasPrefix(fmt.Sprint(err), tt.want) {
+					t.Fatalf("%+v, %s run: got error %v", tt, run, err)
+				}
+			}
+			if stopped := workloadOf(c.fields(metallbSpeakerKey)).Stopped; stopped != tt.stopsMetalLB {
+				t.Errorf("%+v: MetalLB's speakers stopped = %t", tt, stopped)
+			}
+			c.must(migrateTo(c, Rollback, saved))
+		})
+	}
+}
+
+func TestForceSkipsTheFinalCheckOnlyAfterTheTakeover(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, nativeMetalLB)
+		c.problems = []ctl.Finding{{Kind: "BGP session"}}
+		m := MetalLB{
+			Cluster:       c.cluster(),
+			Options:       Options{Goal: Finish, Force: true, Saved: filepath.Join(t.TempDir(), "saved.yaml")},
+			CheckServices: func(context.Context, Found) error { return nil },
+		}
+		for _, want := range []error{ctl.ErrUnhealthy, nil} {
+			steps, err := m.Plan(t.Context(), io.Discard)
+			c.must(err)
+			if err := m.Run(t.Context(), io.Discard, steps); !errors.Is(err, want) {
+				t.Fatalf("got error %v, want %v", err, want)
+			}
+		}
+		checkFinished(t, c, true)
+	})
+}
+
+func TestPreflightRefusesCustomFRRConfiguration(t *testing.T) {
+	t.Parallel()
+	peering := func(name, vrf, address string) string {
+		return fmt.Sprintf(`
+- {kind: FRRConfiguration, metadata: {name: %s, namespace: lb},
+   spec: {bgp: {routers: [{vrf: %q, neighbors: [{address: %s}]}]}}}`, name, vrf, address)
+	}
+	const extras = "\n- {kind: ConfigMap, metadata: {name: bgpextras, namespace: lb}, data: {extras: %q}}"
+	for object, want := range map[string]string{
+		peering("learn", "", "192.0.2.1"):    "nothing was changed:\nFRRConfiguration learn shares",
+		peering("learn", "", "192.0.2.2"):    "<nil>",
+		peering("learn", "red", "192.0.2.1"): "<nil>",
+		fmt.Sprintf(extras, "router bgp 1"):  "nothing was changed:\nConfigMap bgpextras",
+		fmt.Sprintf(extras, ""):              "<nil>",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeCluster(t, frrMetalLB+peering("metallb-node1", "", "192.0.2.1")+object)
+			err := migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml"))
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: got error %v, want %q", object, err, want)
+			}
+		})
 	}
 }

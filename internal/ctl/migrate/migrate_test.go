@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/heraldlb/herald/internal/ctl/helm"
 )
 
 var updateGolden = flag.Bool("update", false, "update the golden files in testdata")
@@ -103,7 +105,7 @@ func TestPlanRejectsHelmConnectionFlags(t *testing.T) {
 func TestFinishWithoutSpeakers(t *testing.T) {
 	t.Parallel()
 	found := Found{Controller: Workload{ref: ref{kindDeployment, "lb", "controller"}}}
-	if got := string(text([]Step{deleteMetalLB(found, release{})})); strings.Contains(got, "DaemonSet") {
+	if got := string(text([]Step{deleteMetalLB(found)})); strings.Contains(got, "DaemonSet") {
 		t.Errorf("the step refers to a DaemonSet:\n%s", got)
 	}
 }
@@ -127,7 +129,7 @@ func TestSpeakersCannotBeToggledDuringMigration(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rendered, err := parseManifest([]byte(strings.Join(heraldWorkloads([]string{arg}), "\n---\n")))
+		rendered, err := helm.ParseManifest([]byte(strings.Join(heraldWorkloads([]string{arg}), "\n---\n")))
 		if err != nil {
 			t.Fatal(err)
 		}

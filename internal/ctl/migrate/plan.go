@@ -12,6 +12,7 @@
 //	                                BGP routers refuse its sessions, and it retries twice a second
 //	takeover      speakers stop     has the BGP sessions half a second later
 //	ports         -                 restarts on the usual ports, one node after the other
+//	check         -                 passes the check of heraldctl status
 //	finish        is deleted
 //
 // Preflight checks look for anything that would make a step fail, before the first one runs.
@@ -25,7 +26,8 @@ package migrate
 import (
 	"fmt"
 	"slices"
-	"time"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 const (
@@ -56,22 +58,23 @@ func rollbackValues() []string {
 }
 
 // allSteps returns the steps of the migration from MetalLB in order, including those that are done.
-func allSteps(f Found, o Options, hasBackup bool) (steps []Step) {
+func allSteps(f Found, o Options, hasBackup bool) []Step {
 	r := newRelease(f, o)
-	if !f.Deleting {
-		steps = []Step{
-			saveDefinitions(f, r, hasBackup),
-			stopController(f),
-			replaceDefinitions(f, r, hasBackup),
-		}
-		if f.controllerOnly() {
-			steps = append(steps, startController(f, r))
-		} else {
-			steps = append(steps, startSideBySide(f, r), stopSpeakers(f, r), restartOnDefaultPorts(f, r))
-		}
+	steps := []Step{saveDefinitions(f, r, hasBackup), stopController(f), replaceDefinitions(f, r, hasBackup)}
+	if f.controllerOnly() {
+		steps = append(steps, startController(f, r))
+	} else {
+		steps = append(steps, startSideBySide(f, r), stopSpeakers(f, r), restartOnDefaultPorts(f, r))
+	}
+	steps = append(steps, checkHerald(f, r))
+	for i := range steps {
+		steps[i].done = steps[i].done || f.Deleting
 	}
 	if o.Goal == Finish {
-		steps = append(steps, deleteMetalLB(f, r))
+		steps = append(steps, deleteMetalLB(f))
+	}
+	for i := range steps {
+		steps[i].number = i + 1
 	}
 	return steps
 }
@@ -178,7 +181,8 @@ func stopSpeakers(f Found, r release) Step {
 	}
 	awaitHerald := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
-		pause(3*time.Second, "for Herald to detect which nodes announce the VIPs"),
+		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs.
+		r.awaitHealthy("Herald's speakers reach each other", ctl.OfComponents),
 	}
 	isRunning := func(w Workload) bool { return !w.Stopped || w.HasPods }
 	return Step{
@@ -210,11 +214,27 @@ func restartOnDefaultPorts(f Found, r release) Step {
 	}
 }
 
-func deleteMetalLB(f Found, r release) Step {
-	s := Step{
-		Title: "Delete what is left of MetalLB. This cannot be rolled back",
-		do:    []action{r.awaitController()}, // the previous step counts as done as soon as the speakers are ready
+// checkHerald is the final check. MetalLB does not publish which of its sessions were up, so a session that is down
+// fails a takeover only by leaving a Service unannounced. It always prevents the deletion of MetalLB.
+func checkHerald(f Found, r release) Step {
+	finish := r.options.Goal == Finish
+	goal := "heraldctl status finds no fault in Herald's Pods or the Services"
+	if finish {
+		goal += ", and all BGP sessions are up"
 	}
+	scope := func(p ctl.Finding) bool {
+		return ctl.OfComponents(p) || ctl.OfServices(p) || (finish && ctl.OfSessions(p))
+	}
+	return Step{
+		Title: "Check that Herald works",
+		// Before the takeover is complete, --force is meant for the preflight checks.
+		done: finish && r.options.Force && restartOnDefaultPorts(f, r).done,
+		do:   []action{r.awaitController(), r.awaitHealthy(goal, scope)},
+	}
+}
+
+func deleteMetalLB(f Found) Step {
+	s := Step{Title: "Delete what is left of MetalLB. This cannot be rolled back"}
 	// One of MetalLB's workloads is deleted last, because find needs it to locate the rest after an interruption.
 	last := f.Controller.ref
 	if f.Speaker.exists() {

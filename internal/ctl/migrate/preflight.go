@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,10 +18,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl/helm"
 )
 
 // checkHelm verifies that Helm is recent enough, and that the user's arguments do not point it at another cluster.
@@ -42,54 +41,52 @@ func (m *MetalLB) checkHelm(ctx context.Context) error {
 	return nil
 }
 
-// preflight returns all the problems that would make one of the steps fail, or break a Service.
+// preflight returns all the problems that would make one of the steps fail, or break a Service. A resumed run checks
+// only what depends on its Helm arguments, which may differ from the first run's.
 func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	r := newRelease(f, m.Options)
-	rendered, err := r.render(ctx, m.Cluster)
+	manifest, err := m.manifest(ctx, f, r)
 	if err != nil {
 		return fmt.Errorf("helm cannot install Herald: %w", err)
+	}
+	objects, err := helm.ParseManifest(manifest)
+	if err != nil {
+		return err
+	}
+	problems := checkValues(f, objects)
+	if !f.passedPreflight() {
+		dryRun := m.Cluster
+		dryRun.Client = client.NewDryRunClient(m.Client)
+		problems = errors.Join(
+			problems,
+			m.CheckServices(ctx, f),
+			errors.Join(f.unsupported...),
+			checkSaved(f, m.Saved),
+			checkNodes(ctx, m.Client),
+			rehearseSteps(ctx, dryRun, steps),
+			rehearseCRDs(ctx, dryRun, r),
+			rehearseRelease(ctx, dryRun, f.Namespace, objects),
+		)
+	}
+	if m.CheckImages == nil || (problems != nil && !m.Force) {
+		return problems
+	}
+	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, manifest))
+}
+
+// manifest renders the release with its final values, and reports the chart's warnings.
+func (m *MetalLB) manifest(ctx context.Context, f Found, r release) ([]byte, error) {
+	if f.passedPreflight() && f.HeraldRelease.Pending() { // Helm refuses even a dry run of an upgrade
+		return r.template(ctx, m.Cluster)
+	}
+	rendered, err := r.render(ctx, m.Cluster)
+	if err != nil {
+		return nil, err
 	}
 	for _, warning := range rendered.Warnings() {
 		m.Warn(warning)
 	}
-	objects, err := parseManifest([]byte(rendered.Manifest))
-	if err != nil {
-		return err
-	}
-	dryRun := m.Cluster
-	dryRun.Client = client.NewDryRunClient(m.Client)
-	problems := errors.Join(
-		m.CheckServices(ctx, f),
-		checkAddressPools(f),
-		checkValues(f, objects),
-		checkSaved(f, m.Saved),
-		checkNodes(ctx, m.Client),
-		rehearseSteps(ctx, dryRun, steps),
-		rehearseCRDs(ctx, dryRun, r),
-		rehearseRelease(ctx, dryRun, f.Namespace, objects),
-	)
-	if m.CheckImages == nil || (problems != nil && !m.Force) {
-		return problems
-	}
-	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, []byte(rendered.Manifest)))
-}
-
-func parseManifest(manifest []byte) ([]*unstructured.Unstructured, error) {
-	var objects []*unstructured.Unstructured
-	decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(manifest))
-	for {
-		u := &unstructured.Unstructured{}
-		err := decoder.Decode(&u.Object)
-		if errors.Is(err, io.EOF) {
-			return objects, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("parse the rendered chart: %w", err)
-		}
-		if u.GetKind() != "" {
-			objects = append(objects, u)
-		}
-	}
+	return []byte(rendered.Manifest), nil
 }
 
 // fieldsOf decodes a rendered object. A custom resource may use a field name of object with another type; only that
@@ -97,15 +94,6 @@ func parseManifest(manifest []byte) ([]*unstructured.Unstructured, error) {
 func fieldsOf(u *unstructured.Unstructured) *object {
 	o, _ := convert[object](u)
 	return &o
-}
-
-func checkAddressPools(f Found) error {
-	var errs []error
-	for _, name := range f.AddressPools {
-		errs = append(errs, fmt.Errorf("legacy AddressPool %s is not supported: "+
-			"replace it with an IPAddressPool and an advertisement", name))
-	}
-	return errors.Join(errs...)
 }
 
 // checkValues finds values that are valid for a new installation, but not for one that replaces this MetalLB.

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/helm"
+	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
 const (
@@ -80,16 +82,20 @@ func (r release) render(ctx context.Context, c Cluster, overrides ...string) (*h
 	return c.helmClient(r.namespace).DryRun(ctx, r.options.Chart, nil, r.upgradeFlags(resetValues, overrides)...)
 }
 
+// template renders the chart without looking at the cluster or at the release.
+func (r release) template(ctx context.Context, c Cluster, flags ...string) ([]byte, error) {
+	args := []string{"template", releaseName, r.options.Chart, "--kube-version=" + r.options.KubeVersion}
+	onlyForUpgrade := func(flag string) bool { return flag == string(resetValues) }
+	values := slices.DeleteFunc(r.valueFlags(), onlyForUpgrade)
+	return c.helmClient(r.namespace).Run(ctx, nil, slices.Concat(args, values, flags)...)
+}
+
 func (r release) renderCRDs(ctx context.Context, c Cluster) ([]*crd, error) {
-	args := []string{
-		"template", releaseName, r.options.Chart,
-		"--kube-version=" + r.options.KubeVersion, "--show-only=templates/crds.yaml",
-	}
-	manifest, err := c.helmClient(r.namespace).Run(ctx, nil, append(args, r.valueFlags("crds.enabled=true")...)...)
+	manifest, err := r.template(ctx, c, "--set=crds.enabled=true", "--show-only=templates/crds.yaml")
 	if err != nil {
 		return nil, err
 	}
-	return parseManifest(manifest)
+	return helm.ParseManifest(manifest)
 }
 
 func (r release) validate(overrides ...string) action {
@@ -173,6 +179,14 @@ func (r release) awaitController() action {
 	return awaitRollout(ref{kindDeployment, r.namespace, releaseName + "-controller"}, defaultTimeout)
 }
 
+// awaitHealthy runs the check of heraldctl status.
+func (r release) awaitHealthy(goal string, scope ctl.Scope) action {
+	return action{
+		description: "wait until " + goal,
+		run:         func(ctx context.Context, c Cluster) error { return c.AwaitHealthy(ctx, r.namespace, scope) },
+	}
+}
+
 // uninstall removes the release, and the objects that Herald creates at run time.
 func (r release) uninstall() []action {
 	return []action{
@@ -198,11 +212,14 @@ func (r release) runUninstall(ctx context.Context, c Cluster) error {
 // awaitExit is needed because Helm does not wait for Pods, and speakers hold their BGP sessions until they exit.
 func (r release) awaitExit(ctx context.Context, c Cluster) error {
 	isHerald := func(pod object) bool { return pod.Metadata.Labels["app.kubernetes.io/instance"] == releaseName }
-	err := poll(ctx, time.Minute, func() (bool, error) {
+	err := poll.Until(ctx, time.Minute, func() (string, error) {
 		pods, err := list[object](ctx, c.Client, r.namespace, kindPod)
-		return !slices.ContainsFunc(pods, isHerald), err
+		if slices.ContainsFunc(pods, isHerald) {
+			return "Herald's Pods", err
+		}
+		return "", err
 	})
-	if errors.Is(err, errTimeout) { // a dead node must not block the rollback
+	if errors.Is(err, poll.ErrTimeout) { // a dead node must not block the rollback
 		c.Warn("some of Herald's Pods have not exited; check their nodes")
 		return nil
 	}

@@ -12,6 +12,8 @@ import (
 // Step is one step of a migration.
 type Step struct {
 	Title string
+	// number is the position among all steps, so it stays the same when a run resumes or rolls back.
+	number int
 	// done is true if the step is complete.
 	done bool
 	// needsUndo is true if a rollback must undo the step even if it is not done.
@@ -38,7 +40,7 @@ func rollback(steps []Step) []Step {
 	var out []Step
 	for _, s := range slices.Backward(steps) {
 		if (s.done || s.needsUndo) && len(s.undo) > 0 {
-			out = append(out, Step{Title: "Undo: " + s.Title, do: s.undo})
+			out = append(out, Step{Title: "Undo: " + s.Title, number: s.number, do: s.undo})
 		}
 	}
 	return out
@@ -46,8 +48,8 @@ func rollback(steps []Step) []Step {
 
 // Describe prints what Run would do.
 func Describe(out io.Writer, steps []Step) {
-	for i, step := range steps {
-		fmt.Fprintf(out, "\n%d. %s.\n", i+1, step.Title)
+	for _, step := range steps {
+		fmt.Fprintf(out, "\n%d. %s.\n", step.number, step.Title)
 		for _, a := range step.do {
 			fmt.Fprintln(out, "   -", a.description)
 		}
@@ -56,12 +58,12 @@ func Describe(out io.Writer, steps []Step) {
 
 // Run performs the steps and prints its progress. It stops at the first error.
 func (c Cluster) Run(ctx context.Context, out io.Writer, steps []Step) error {
-	for i, step := range steps {
-		fmt.Fprintf(out, "\n%d. %s.\n", i+1, step.Title)
+	for _, step := range steps {
+		fmt.Fprintf(out, "\n%d. %s.\n", step.number, step.Title)
 		for _, a := range step.do {
 			fmt.Fprintln(out, "   -", a.description)
 			if err := a.run(ctx, c); err != nil {
-				return fmt.Errorf("step %d failed: %s: %w", i+1, a.description, err)
+				return fmt.Errorf("step %d failed: %s: %w", step.number, a.description, err)
 			}
 		}
 	}

@@ -15,34 +15,6 @@ func redeploys(f Found, r release) bool {
 	return f.HeraldRelease.Exists() && !f.Deleting && !restartOnDefaultPorts(f, r).done
 }
 
-// recheckValues repeats the preflight checks of the values, images and node selectors for a resumed migration, whose
-// Helm arguments may differ from the first run's.
-func (m *MetalLB) recheckValues(ctx context.Context, f Found) error {
-	r := newRelease(f, m.Options)
-	canRender := !f.HeraldRelease.Pending()
-	if !redeploys(f, r) || !canRender || len(m.HelmArgs) == 0 || m.Force {
-		return nil
-	}
-	rendered, err := r.render(ctx, m.Cluster)
-	if err != nil {
-		return fmt.Errorf("helm cannot install Herald: %w", err)
-	}
-	objects, err := parseManifest([]byte(rendered.Manifest))
-	if err != nil {
-		return err
-	}
-	if err := checkValues(f, objects); err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	if m.CheckImages == nil {
-		return nil
-	}
-	if err := m.CheckImages(ctx, f.Namespace, []byte(rendered.Manifest)); err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	return nil
-}
-
 // checkValuesKept fails if a run without Helm arguments would reset values that the user has set. Reusing the release's
 // values is not an option, because they may include the temporary ports.
 func (m *MetalLB) checkValuesKept(ctx context.Context, f Found) error {
