@@ -116,10 +116,11 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
 	out := make(map[model.Part][]announce.Report, len(statuses))
 	for _, s := range statuses {
+		// MetalLB lists no interfaces, and gives no reason, if it answers on all of them.
 		r := announce.Report{
 			Node:             model.NodeName(s.Status.Node),
 			At:               s.CreationTimestamp.Time,
-			Suppressed:       len(s.Status.Interfaces) == 0,
+			Suppressed:       len(s.Status.Interfaces) == 0 && s.Status.Reason != "",
 			ConflictingNodes: nodeNames(s.Status.ConflictingNodes),
 		}
 		code := reason.Code(s.Status.Reason)
