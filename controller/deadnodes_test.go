@@ -159,7 +159,7 @@ func (m *deadNodeFixture) dies(node string) {
 // waitOutSilence lets the controller notice a failure, and waits until it may act. It needs a synctest bubble.
 func (m *deadNodeFixture) waitOutSilence(t *testing.T) {
 	t.Helper()
-	for range deadnode.MinSilence / recheckInterval {
+	for range deadnode.MaxSilence / recheckInterval {
 		if got := m.reconcileOnce(t); len(got) > 0 {
 			t.Errorf("the controller has acted on what may be a pause: %q", got)
 		}

@@ -40,6 +40,8 @@ type Speaker struct {
 	Proxying []model.NodeName
 	// ARPOnly are the nodes that answer ARP or NDP for their VIPs, while nothing else on them responds to it.
 	ARPOnly []model.NodeName
+	// DeadInterval is its speaker.failoverAfter, or 0 if it does not report that.
+	DeadInterval time.Duration
 	// Port is where it listens for other speakers, or 0 if it does not report that.
 	Port int
 	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.

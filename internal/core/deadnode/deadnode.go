@@ -8,8 +8,8 @@
 //   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. Nobody waits for the others.
 //   - The controller's own probe of the node fails. If only the speaker is down, the probe succeeds. An answer of the
 //     kernel is enough, unless two of the reporters say that the node hangs: then its kubelet must respond.
-//   - All of its probes have failed for MinSilence. A mark is not free even if it is undone: a stalled rollout replaces
-//     Pods that are not ready.
+//   - All of its probes have failed for requiredSilence. A mark is not free even if it is undone: a stalled rollout
+//     replaces Pods that are not ready.
 //   - The controller reaches at least two of the nodes that report it. Otherwise it is probably the controller that
 //     is isolated.
 //
@@ -50,14 +50,24 @@ const (
 	// maxPodsPerNamespace bounds the Pods of one namespace and node in one plan. A real node has fewer, but whoever
 	// may write EndpointSlices can make up any number. The next plans have the rest.
 	maxPodsPerNamespace = 256
-	// MinSilence is how long a node must fail the controller's probes before its Pods are marked. It outlasts the pause
-	// of a VM, whatever the speakers' dead interval is.
-	MinSilence = 5 * time.Second
+	// minSilence and MaxSilence bound requiredSilence.
+	minSilence = time.Second
+	MaxSilence = 3 * time.Second
 	// Window is how long a failure still counts towards the limit of a third of the nodes.
 	Window = time.Minute
 	// massFailureGrace is how long a node's Pods are left alone after the node was part of a mass failure.
 	massFailureGrace = 10 * time.Second
 )
+
+// requiredSilence returns how long a node must fail the controller's probes before its Pods are marked. The probes
+// begin after the dead interval, so with the default of 2 s, a VM can pause for 5 s. An administrator who shortens the
+// dead interval prefers a quick reaction, so the wait shrinks with it.
+func requiredSilence(s *announce.Speaker) time.Duration {
+	if s == nil || s.DeadInterval == 0 {
+		return MaxSilence
+	}
+	return min(max(s.DeadInterval*3/2, minSilence), MaxSilence)
+}
 
 // Pod identifies one Pod. The UID tells it from a later Pod of the same name.
 type Pod struct {

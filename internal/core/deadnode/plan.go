@@ -30,7 +30,8 @@ func Plan(s *Snapshot) Result {
 			continue
 		}
 		result.Silent = append(result.Silent, node)
-		if since := p.History[node].SilentSince; !since.IsZero() && p.Now.Sub(since) >= MinSilence {
+		since := p.History[node].SilentSince
+		if !since.IsZero() && p.Now.Sub(since) >= requiredSilence(p.Speakers[node]) {
 			result.Changes = append(result.Changes, p.planMarking(node, markable[node]))
 		}
 	}

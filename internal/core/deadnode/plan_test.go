@@ -34,7 +34,7 @@ type cluster struct {
 	history deadnode.History
 }
 
-// snapshot returns the cluster with faults that have lasted for MinSilence.
+// snapshot returns the cluster with faults that have lasted for MaxSilence.
 func (c cluster) snapshot() *deadnode.Snapshot {
 	s := &deadnode.Snapshot{
 		Now:      now,
@@ -68,7 +68,7 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 			})
 		}
 	}
-	s.History.RecordSilent(slices.Collect(maps.Keys(s.Speakers)), now.Add(-deadnode.MinSilence))
+	s.History.RecordSilent(slices.Collect(maps.Keys(s.Speakers)), now.Add(-deadnode.MaxSilence))
 	return s
 }
 
@@ -463,11 +463,11 @@ func TestForgedEndpoints(t *testing.T) {
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, timeline, want string }{
-		{"a pause", "#####.", "------"},
-		{"a failure", "#######.", "-----M-R"},
-		{"pauses do not add up", "####.####.", "----------"},
+		{"a pause", "###.", "----"},
+		{"a failure", "#####.", "---M-R"},
+		{"pauses do not add up", "###.###.", "--------"},
 		{"pauses while the speaker is down", "ssssss###s###s", "--------------"},
-		{"repeated failures", "######.######.", "-----MR-----MR"},
+		{"repeated failures", "####.####.", "---MR---MR"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -505,4 +505,23 @@ func planSecond(history deadnode.History, second int, state rune) byte {
 		return 'R'
 	}
 	return 'M'
+}
+
+func TestSilenceFollowsDeadInterval(t *testing.T) {
+	t.Parallel()
+	for deadInterval, wait := range map[time.Duration]time.Duration{
+		250 * time.Millisecond: time.Second,
+		2 * time.Second:        3 * time.Second,
+		10 * time.Second:       3 * time.Second,
+	} {
+		for _, silence := range []time.Duration{wait - time.Millisecond, wait} {
+			s := cluster{speakers: "a:x b:x x", endpoints: "web=a,x"}.snapshot()
+			s.Speakers["x"].DeadInterval = deadInterval
+			s.Reached = map[model.NodeName]bool{"a": true, "b": true, "x": false}
+			s.History = deadnode.History{"x": {SilentSince: now.Add(-silence)}}
+			if marked := len(deadnode.Plan(s).Changes) > 0; marked != (silence == wait) {
+				t.Errorf("dead interval %v, silent for %v: marked is %t", deadInterval, silence, marked)
+			}
+		}
+	}
 }

@@ -51,6 +51,9 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 		for _, condition := range s.Status.WaitingFor {
 			speaker.WaitingFor = append(speaker.WaitingFor, readiness.Condition(condition))
 		}
+		if s.Status.Failover != nil {
+			speaker.DeadInterval = s.Status.Failover.DeadInterval.Duration
+		}
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem
