@@ -105,6 +105,11 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Spe
 			continue
 		}
 		n := cmp.Or(before[speaker.Node], &probedNode{})
+		if speaker.Current() && !n.speakerUp {
+			// Probes that were lost along with the heartbeats say nothing about a firewall. The outage may even have
+			// been this node's own.
+			n = &probedNode{}
+		}
 		n.paths = paths[speaker.Node]
 		n.speakerUp = speaker.Current()
 		if !n.speakerUp {

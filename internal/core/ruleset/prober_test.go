@@ -95,10 +95,11 @@ func TestNodeWithoutSpeaker(t *testing.T) {
 		t.Error("a dead node is still probed")
 	}
 	p.setSpeaker(true)
-	p.run(3*ruleset.ProbeInterval, true)
-	p.expect(true, false)
-	p.run(ruleset.ProbeInterval, true)
 	p.expect(false, false)
+	p.run(4*ruleset.ProbeInterval, false) // after a link flap, IPv6 takes longer to return
+	p.expect(false, false)
+	p.run(10*ruleset.ProbeInterval, false) // a real firewall
+	p.expect(true, true)
 }
 
 func TestPausedPreviousOwnerIsNotSkipped(t *testing.T) {
