@@ -276,7 +276,7 @@ const (
 	Freeze Action = "freeze"
 	// Thaw undoes Freeze.
 	Thaw Action = "thaw"
-	// Suspend imitates a hypervisor that stops a VM: it freezes the node, and blocks the ports of all its NICs. Unlike
+	// Suspend imitates a hypervisor that stops a VM: it freezes the node, and queues the frames for its NICs. Unlike
 	// in a VM, the kernel's timers keep running.
 	Suspend Action = "suspend"
 	// Resume undoes Suspend.

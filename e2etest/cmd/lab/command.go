@@ -279,7 +279,7 @@ func nodeCommand(attach attachFunc) *cobra.Command {
 		{lab.Unblock, "Undo block", []string{"unblackhole"}},
 		{lab.Freeze, "Stop every process of the node; its kernel still answers", nil},
 		{lab.Thaw, "Undo freeze", nil},
-		{lab.Suspend, "Freeze the node and block its ports, like a paused VM", nil},
+		{lab.Suspend, "Freeze the node and queue its frames, like a paused VM", nil},
 		{lab.Resume, "Undo suspend", nil},
 		{lab.Kill, "Cut the power: all of the node is gone at once", nil},
 		{lab.Reboot, "Cut the power, if it is on, and start the node again", nil},

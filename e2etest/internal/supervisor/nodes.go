@@ -194,9 +194,9 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	case action == lab.Thaw:
 		return s.signalAll(n, unix.SIGCONT, lab.PowerOn)
 	case action == lab.Suspend:
-		return errors.Join(s.act(ctx, lab.Freeze, name), s.actOnAllPorts(ctx, lab.Block, name))
+		return errors.Join(s.act(ctx, lab.Freeze, name), s.onAllPorts(ctx, name, queueFrames))
 	case action == lab.Resume:
-		return errors.Join(s.actOnAllPorts(ctx, lab.Unblock, name), s.act(ctx, lab.Thaw, name))
+		return errors.Join(s.onAllPorts(ctx, name, deliverFrames), s.act(ctx, lab.Thaw, name))
 	case action == lab.Kill:
 		return s.powerOff(n)
 	}
@@ -210,12 +210,23 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	return nil
 }
 
-// actOnAllPorts applies an action to the switch port of each NIC of a node.
-func (s *Supervisor) actOnAllPorts(ctx context.Context, action lab.Action, name string) error {
-	if err := s.act(ctx, action, name); err != nil || !s.opts.SecondSubnet {
+// Scripts for the switch port in $1. Like the tap device of a paused VM, it queues the frames for the node. The node's
+// kernel keeps running, so what it sends is dropped.
+const (
+	queueFrames = `nft "table bridge paused-$1 { chain in { type filter hook prerouting priority 0; iif $1 drop; }; }"
+tc qdisc replace dev $1 root tbf rate 1kbit burst 1600 limit 300k`
+	// Deleting the qdisc would discard its queue.
+	deliverFrames = `nft "add table bridge paused-$1; delete table bridge paused-$1"
+tc qdisc replace dev $1 root tbf rate 20gbit burst 1m limit 10m`
+)
+
+// onAllPorts runs a shell script for the switch port of each NIC of a node.
+func (s *Supervisor) onAllPorts(ctx context.Context, name, script string) error {
+	run := func(port string) error { return s.runIn(ctx, "switch", lanName, "sh", "-ec", script, "sh", port) }
+	if err := run(name); err != nil || !s.opts.SecondSubnet {
 		return err
 	}
-	return s.act(ctx, action, name+"-"+secondNIC)
+	return run(name + "-" + secondNIC)
 }
 
 // setPort changes a port of the switch, and returns the new state of its cable.

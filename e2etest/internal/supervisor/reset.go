@@ -66,6 +66,9 @@ func (s *Supervisor) repair(ctx context.Context) error {
 			errs = append(errs, s.reboot(ctx, n, h))
 			continue
 		}
+		if n.power == lab.PowerFrozen {
+			errs = append(errs, s.act(ctx, lab.Resume, h.name))
+		}
 		errs = append(errs, s.act(ctx, lab.Thaw, h.name), s.act(ctx, lab.Plug, h.name))
 		if len(h.second) > 0 {
 			errs = append(errs, s.act(ctx, lab.Plug, h.name+"-"+secondNIC))

@@ -56,6 +56,7 @@ func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
 		indexOf[role.VIP] = i
+		roles[i].Unsettled = network.followsSilentPreviousOwner(&role)
 	}
 	var hops chainHops
 	for _, c := range chains {
@@ -74,6 +75,16 @@ func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
 		role.After = hops.after
 	}
 	return roles
+}
+
+// followsSilentPreviousOwner reports whether a previous owner ahead of this node in an L2 handoff chain may be paused,
+// and so have outdated rules. For example, C pauses, and the order C, B, A becomes A, C, B. When C wakes up, it
+// forwards its queued packets to B. B must not conclude that no node has their connection, because A has not seen them.
+func (n *Network) followsSilentPreviousOwner(role *Role) bool {
+	return slices.ContainsFunc(role.Before, func(m Member) bool {
+		isSilent := func(s chain.Speaker) bool { return s.Node == m.Node && !s.Alive }
+		return slices.Contains(role.PreviousOwners, m.Node) && slices.ContainsFunc(n.Speakers, isSilent)
+	})
 }
 
 // chainHops is how this node reaches the other nodes of a chain, in one IP family. Thousands of VIPs may share them.

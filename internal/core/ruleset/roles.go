@@ -41,8 +41,10 @@ type Role struct {
 	PreviousOwners []model.NodeName
 	// Before and After are the nodes that precede and follow this one in the chain. Roles may share these slices.
 	Before, After []Member
-	// Left and Unsettled apply to BGP: see chain.Chain.
-	Left, Unsettled bool
+	// Left applies to BGP: see chain.Chain.
+	Left bool
+	// Unsettled means that the members may disagree about the order of the handoff chain.
+	Unsettled bool
 }
 
 // Member is another node in a chain.
