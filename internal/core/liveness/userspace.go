@@ -16,8 +16,10 @@ type UserSpaceResult uint8
 const (
 	// UserSpaceUnreachable means that not even the node's kernel has answered: the node is down, or behind a firewall.
 	UserSpaceUnreachable UserSpaceResult = iota
-	// UserSpaceSilent means that the kernel has accepted or refused the connection, but no process has responded
-	// within UserSpaceTimeout.
+	// UserSpaceRefused means that the kernel has refused the connection: no daemon is listening.
+	UserSpaceRefused
+	// UserSpaceSilent means that the kernel has accepted the connection, but no process has responded within
+	// UserSpaceTimeout.
 	UserSpaceSilent
 	// UserSpaceResponds means that a process has responded, with any status.
 	UserSpaceResponds
@@ -47,6 +49,9 @@ type userSpace struct {
 	lastServed time.Time
 	// failuresWhileUp counts the checks in a row that have failed although the peer's speaker was running.
 	failuresWhileUp int
+	// booting means that a check was refused, and that no process has responded since. The daemons of a hung node
+	// keep their sockets, so this node is starting up or shutting down.
+	booting bool
 	// blocked is whether Detector.BlockedPeers has the peer.
 	blocked bool
 	// hung and hungSince are the results of Detector.Hung and Detector.HungSince.
@@ -78,7 +83,8 @@ func (c *hangChecker) checkUserSpace(p *peer) {
 	}
 
 	silence := min(c.now.Sub(p.lastHeartbeat), c.now.Sub(p.userSpace.lastResponse))
-	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= c.stallLimit(p)
+	onlyKernelAnswers := p.userSpace.lastResult == UserSpaceSilent || p.userSpace.lastResult == UserSpaceRefused
+	silent := onlyKernelAnswers && silence >= c.stallLimit(p)
 	c.setHung(p, silent && p.userSpaceVerified())
 }
 
@@ -120,7 +126,11 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 	if result == UserSpaceServes {
 		p.userSpace.lastServed = d.now
 	}
+	if result == UserSpaceRefused {
+		p.userSpace.booting = true
+	}
 	if result >= UserSpaceResponds {
+		p.userSpace.booting = false
 		p.userSpace.lastResponse = d.now
 		p.userSpace.failuresWhileUp = 0
 	} else if p.state == Up {
@@ -156,10 +166,11 @@ func (d *Detector) HungSince(node model.NodeName) time.Time {
 	return d.peers.byName[node].userSpace.hungSince
 }
 
-// HungPeers returns the peers that are Hung, sorted.
+// HungPeers returns the peers to report as hung, sorted. A booting node loses its VIPs in the same way, but needs no
+// attention.
 func (d *Detector) HungPeers() (nodes []model.NodeName) {
 	for _, p := range d.peers.active {
-		if p.userSpace.hung {
+		if p.userSpace.hung && !p.userSpace.booting {
 			nodes = append(nodes, p.name)
 		}
 	}

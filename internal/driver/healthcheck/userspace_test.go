@@ -89,7 +89,7 @@ func TestUserSpace(t *testing.T) {
 		"kube-proxy is slow":          {loopback, []Daemon{slow(t), withTLS(t, kubelet)}, liveness.UserSpaceServes},
 		"kube-proxy hangs":            {loopback, []Daemon{hung(t, kubeProxy), withTLS(t, kubelet)}, liveness.UserSpaceResponds},
 		"all hang":                    {loopback, []Daemon{hung(t, kubeProxy), hung(t, kubelet)}, liveness.UserSpaceSilent},
-		"all have ended":              {loopback, []Daemon{ended}, liveness.UserSpaceSilent},
+		"all have ended":              {loopback, []Daemon{ended}, liveness.UserSpaceRefused},
 		"no route":                    {netip.MustParseAddr("ff02::1"), []Daemon{ended}, liveness.UserSpaceUnreachable},
 	} {
 		t.Run(name, func(t *testing.T) {

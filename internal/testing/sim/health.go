@@ -77,7 +77,7 @@ func (c *Cluster) askDaemon(from, to *node, daemon Component) (liveness.UserSpac
 	case !haveIPs || !c.connects(from, to, LAN) || slices.Contains(c.cfg.ClosedPorts, daemon):
 		return liveness.UserSpaceUnreachable, liveness.UserSpaceTimeout
 	case to.rejecting || !to.runs(daemon):
-		return liveness.UserSpaceSilent, checkLatency
+		return liveness.UserSpaceRefused, checkLatency
 	case to.hung:
 		return liveness.UserSpaceSilent, liveness.UserSpaceTimeout
 	case daemon == KubeProxy && to.runs(Rules):

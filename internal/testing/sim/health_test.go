@@ -51,6 +51,23 @@ func TestHungNode(t *testing.T) {
 	})
 }
 
+// The kernel of a booting node refuses connections, because no daemon is listening yet.
+func TestBootingNodeIsNotReportedAsHung(t *testing.T) {
+	t.Parallel()
+	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Kill(owner)
+		w.SetRejecting(owner, true)
+		w.Run(hungFailoverTime)
+		w.wantNoVIPsOn(owner)
+		if hung := w.Status(w.Owner(w.vip)).Hung; len(hung) > 0 {
+			w.fail("the new owner reports %v as hung", hung)
+		}
+		w.SetRejecting(owner, false)
+		w.Start(owner)
+		return nodeList{owner}
+	})
+}
+
 func TestShortHang(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
