@@ -10,10 +10,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/readiness"
@@ -127,9 +129,27 @@ func (g *gate) step(now time.Time, input gateInput, node readiness.Node) time.Ti
 		vips[a.Address] = a.HealthPort
 	}
 	g.core.ServedElsewhere = plan.ServedElsewhere
+	g.core.Covered = g.coveredBy(input.planned)
 	state, gateDue := g.core.Step(now, vips, node)
 	g.apply(input.planned, &state, kept)
 	return pace.Earlier(gateDue, handoverDue)
+}
+
+// coveredBy returns readiness.Gate.Covered for one step.
+func (g *gate) coveredBy(p *planned) func(netip.Addr, time.Time) bool {
+	status := sync.OnceValue(func() (s election.Status) {
+		g.engine.Query(func(m *election.Machine) { s = m.Status() })
+		return s
+	})
+	return func(vip netip.Addr, since time.Time) bool {
+		for node, started := range p.input.Started { // in any order
+			down := status().Synced && slices.Contains(status().Unreachable, node)
+			if started.Before(since) && !down && p.plan.ServedBy(vip, node) {
+				return true
+			}
+		}
+		return false
+	}
 }
 
 // stepHandover returns the routes to terminating endpoints that must stay for now, and when the first one times out.

@@ -7,6 +7,7 @@ package speaker
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,6 +37,20 @@ func findPeers(pods []*corev1.Pod, self model.NodeName, port int) map[model.Node
 		peers[node] = addr
 	}
 	return peers
+}
+
+// peerStartTimes returns when each running speaker on another node was started.
+func peerStartTimes(pods []*corev1.Pod, self model.NodeName) map[model.NodeName]time.Time {
+	started := map[model.NodeName]time.Time{}
+	for _, pod := range pods {
+		for _, c := range pod.Status.ContainerStatuses {
+			if c.State.Running != nil {
+				started[model.NodeName(pod.Spec.NodeName)] = c.State.Running.StartedAt.Time
+			}
+		}
+	}
+	delete(started, self)
+	return started
 }
 
 // isLeaving reports whether a speaker that stops now is unlikely to come back: its node is deleted, is cordoned, shuts

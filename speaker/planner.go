@@ -191,6 +191,7 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	input := planInput{
 		Node:       self,
 		Peers:      findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
+		Started:    peerStartTimes(objs.SpeakerPods, self),
 		Leaving:    isLeaving(objs, self),
 		Snapshot:   &snap,
 		Interfaces: namedInterfaces(objs, &snap),

@@ -105,6 +105,8 @@ type planInput struct {
 	Node model.NodeName
 	// Peers are the other speakers: see findPeers.
 	Peers map[model.NodeName]netip.AddrPort
+	// Started is the result of peerStartTimes.
+	Started map[model.NodeName]time.Time `json:"-"`
 	// Leaving means that this node is about to leave the cluster: see isLeaving.
 	Leaving  bool `json:"-"`
 	Snapshot *model.Snapshot

@@ -176,7 +176,13 @@ func stripPod(p *corev1.Pod) {
 		p.Spec.Containers[i] = corev1.Container{Ports: p.Spec.Containers[i].Ports}
 	}
 	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, NodeSelector: p.Spec.NodeSelector, Containers: p.Spec.Containers}
+	containers := p.Status.ContainerStatuses
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
+	for _, c := range containers {
+		if c.Name == api.ComponentSpeaker && c.State.Running != nil {
+			p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: c.State}}
+		}
+	}
 }
 
 func stripNodePod(p *corev1.Pod) {

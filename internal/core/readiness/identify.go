@@ -15,14 +15,12 @@ type Observation struct {
 	Redirected bool
 	// Translated means that conntrack shows DNAT for the connection. Reading that requires NET_ADMIN.
 	Translated bool
-	// CiliumInterface means that the node has Cilium's interface, as it also does when Cilium is only the CNI.
-	CiliumInterface bool
 }
 
 // Identify returns the node's data plane after an observation. Only positive evidence changes it.
 func (n Node) Identify(o Observation) model.DataPlane {
 	switch {
-	case o.Redirected && o.CiliumInterface:
+	case o.Redirected && n.CiliumInterface:
 		return model.DataPlaneCilium
 	case o.Redirected:
 		return model.DataPlaneEBPF

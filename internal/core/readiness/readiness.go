@@ -15,6 +15,7 @@
 package readiness
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -35,6 +36,9 @@ const (
 	noAnswerTimeout = time.Second
 	// staleTime is how long a port may still count an endpoint that is gone: one sync period, and the sync itself.
 	staleTime = 2 * time.Second
+
+	// coverInterval is how often a VIP that waits for Cilium checks that another node still serves it.
+	coverInterval = time.Second
 
 	// overdueTime is how long a VIP waits until it counts for State.Overdue. An ordinary wait is shorter.
 	overdueTime = 2 * time.Second
@@ -81,6 +85,8 @@ type Node struct {
 	// ProxyMode is the mode that kube-proxy has reported: iptables, ipvs or nftables. It is empty if that is unknown,
 	// as with a replacement of kube-proxy that serves only its health endpoint.
 	ProxyMode string
+	// CiliumInterface means that the node has Cilium's interface, as it also does when Cilium is only the CNI.
+	CiliumInterface bool
 	// DataPlane is the result of Identify.
 	DataPlane model.DataPlane
 }
@@ -121,7 +127,11 @@ type Gate struct {
 	Port func(port uint16) PortState
 	// ServedElsewhere reports whether another node can announce a VIP.
 	ServedElsewhere func(vip netip.Addr) bool
+	// Covered reports whether a VIP is served by another node whose speaker has been running since the given time.
+	Covered func(vip netip.Addr, since time.Time) bool
 
+	// started is the time of the first Step.
+	started time.Time
 	// vips has those of the last Step. It is nil before the first one.
 	vips map[netip.Addr]vipState
 	// rulesAt is when the wait for ServiceRules has ended, or will time out.
@@ -158,6 +168,7 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 	first := g.vips == nil
 	restarted := first && node.HasRules && !g.Booted
 	if first {
+		g.started = now
 		g.rulesAt = now.Add(rulesTimeout)
 	}
 	if node.HasRules {
@@ -175,7 +186,7 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 		if now.Before(v.staleUntil) && !g.ServedElsewhere(vip) {
 			v.staleUntil = now
 		}
-		w := g.waitOf(now, v, port)
+		w := cmp.Or(g.waitForCilium(now, vip, node), g.waitOf(now, v, port))
 		v.open = !now.Before(w.until)
 		states[vip] = v
 		if v.open {
@@ -200,6 +211,18 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 	g.recordDepartures(now, vips)
 	g.vips = states
 	return s, next
+}
+
+// waitForCilium holds a VIP back for the whole rulesTimeout after a boot. When Cilium replaces kube-proxy, it looks
+// ready about 15 s before it attaches to the NICs. Waiting is harmless only while another node serves the VIP. Nodes
+// that booted at about the same time do not count, or after a power failure they would all wait for each other.
+func (g *Gate) waitForCilium(now time.Time, vip netip.Addr, node Node) wait {
+	end := g.started.Add(rulesTimeout)
+	mayBeAttaching := g.Booted && node.CiliumInterface && node.ProxyMode == "" && now.Before(end)
+	if !mayBeAttaching || g.vips[vip].open || !g.Covered(vip, g.started.Add(-rulesTimeout)) {
+		return wait{}
+	}
+	return wait{condition: ServiceRules, until: pace.Earlier(end, now.Add(coverInterval))}
 }
 
 // waitOf returns the wait for the first condition that a VIP does not meet. That wait may already have timed out.

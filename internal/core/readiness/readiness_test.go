@@ -160,3 +160,39 @@ func TestReports(t *testing.T) {
 		t.Errorf("after 10 s: %+v", state)
 	}
 }
+
+func TestCiliumAfterBoot(t *testing.T) {
+	t.Parallel()
+	cilium := readiness.Node{HasRules: true, CiliumInterface: true}
+	onlyCNI := readiness.Node{HasRules: true, CiliumInterface: true, ProxyMode: "iptables"}
+	for name, tt := range map[string]struct {
+		node   readiness.Node
+		booted bool
+		// The other node has been up for uptime when the gate starts, and serves the VIP for servesFor after that.
+		uptime, servesFor time.Duration
+		wantWait          time.Duration
+	}{
+		"another node serves":  {cilium, true, time.Hour, time.Hour, time.Minute},
+		"that node dies":       {cilium, true, time.Hour, 5 * time.Second, 5 * time.Second},
+		"no other node serves": {cilium, true, time.Hour, 0, 0},
+		"all nodes boot":       {cilium, true, 10 * time.Second, time.Hour, 0},
+		"the speaker restarts": {cilium, false, time.Hour, time.Hour, 0},
+		"kube-proxy forwards":  {onlyCNI, true, time.Hour, time.Hour, 0},
+	} {
+		ip := netip.MustParseAddr("192.0.2.1")
+		boot := time.Now()
+		now := boot
+		gate := readiness.Gate{Booted: tt.booted}
+		gate.Covered = func(_ netip.Addr, since time.Time) bool {
+			return boot.Add(-tt.uptime).Before(since) && now.Sub(boot) < tt.servesFor
+		}
+		for range 100 {
+			if state, next := gate.Step(now, map[netip.Addr]uint16{ip: 0}, tt.node); !state.Open[ip] {
+				now = next
+			}
+		}
+		if got := now.Sub(boot); got != tt.wantWait {
+			t.Errorf("%s: waited %v, want %v", name, got, tt.wantWait)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"net/http/httptrace"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -31,7 +32,9 @@ const (
 	livezURL = "http://127.0.0.1:10256/livez"
 	// healthzURL is the fallback for a replacement of kube-proxy that has no /livez, such as Cilium.
 	healthzURL = "http://127.0.0.1:10256/healthz"
-	// proxyModeURL tells its mode.
+	// ciliumSysctls exists if Cilium's interface does. Checking it is cheaper than listing all interfaces.
+	ciliumSysctls = "/proc/sys/net/ipv4/conf/cilium_host"
+	// proxyModeURL tells the mode of kube-proxy.
 	proxyModeURL = "http://127.0.0.1:10249/proxyMode"
 )
 
@@ -130,6 +133,8 @@ func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.No
 	if healthy && node.ProxyMode == "" {
 		node.ProxyMode = d.askProxyMode(ctx)
 	}
+	_, err := os.Stat(ciliumSysctls)
+	node.CiliumInterface = err == nil
 	return node
 }
 

@@ -48,8 +48,6 @@ func (d *DataPlane) observe(ctx context.Context) readiness.Observation {
 	if client, ok := conn.LocalAddr().(*net.TCPAddr); ok && d.Translated != nil {
 		seen.Translated = d.Translated(client.AddrPort(), server)
 	}
-	_, err = net.InterfaceByName("cilium_host")
-	seen.CiliumInterface = err == nil
 	return seen
 }
 
