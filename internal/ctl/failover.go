@@ -97,6 +97,7 @@ func (s *Status) checkFailover(v *View) {
 	}
 	nodes := slices.Sorted(maps.Keys(v.speakers))
 	s.Failover = v.failoverTimes(nodes)
+	s.checkFastFailover(v, nodes)
 
 	var slowBonds []v1beta1.BondStatus
 	nodesWith := map[v1beta1.BondStatus][]model.NodeName{}
@@ -114,6 +115,18 @@ func (s *Status) checkFailover(v *View) {
 	}
 	for _, b := range slowBonds {
 		s.warning(named("bond", b.Name), "", "on %s: %s", enumerate(nodesWith[b], 3), b.Warning)
+	}
+}
+
+// checkFastFailover warns about the first node whose dead interval is under a second without working handoff.
+func (s *Status) checkFastFailover(v *View, nodes []model.NodeName) {
+	for _, node := range nodes {
+		interval := v.speakers[node].DeadInterval
+		if why := v.whyNoHandoff(node); why != "" && 0 < interval && interval < time.Second {
+			s.warning(whole("speaker.failoverAfter"), "", "a node that pauses for %v loses its connections: "+
+				"use at least 1s while connection handoff is unavailable (%s)", interval, why)
+			return
+		}
 	}
 }
 

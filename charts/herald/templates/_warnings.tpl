@@ -57,5 +57,10 @@ MetalLB's chart ignores this too:
 {{- if ((.Values.speaker.resources).limits).cpu }}
 {{- $warnings = append $warnings "speaker.resources.limits.cpu: throttling can delay heartbeats and BFD packets. Consider removing the limit." }}
 {{- end }}
+{{- $subsecond := regexMatch `^(\d{3}ms|0\.\d+s)$` (.Values.speaker.failoverAfter | default "") }}
+{{- $handoffOff := regexMatch `^0+[a-z]*$` (.Values.speaker.connectionHandoffTimeout | toString) }}
+{{- if and $subsecond (or (not .Values.speaker.netAdmin) $handoffOff) }}
+{{- $warnings = append $warnings "speaker.failoverAfter: without connection handoff, a pause of under a second resets a node's connections. Enable handoff with speaker.netAdmin, or use at least 1s." }}
+{{- end }}
 {{- join "\n" $warnings }}
 {{- end }}

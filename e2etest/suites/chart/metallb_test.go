@@ -161,3 +161,18 @@ func TestLowLimits(t *testing.T) {
 		t.Errorf("warnings:\n%s", warnings)
 	}
 }
+
+func TestFastFailoverWithoutHandoff(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]bool{
+		"250ms": true,
+		"0.5s,speaker.netAdmin=true,speaker.connectionHandoffTimeout=0s": true,
+		"250ms,speaker.netAdmin=true":                                    false,
+		"1000ms":                                                         false,
+	} {
+		warnings := warningsOf(t, render(t, "--set=speaker.failoverAfter="+values))
+		if strings.Contains(warnings, "without connection handoff") != want {
+			t.Errorf("%s: warnings are %q", values, warnings)
+		}
+	}
+}
