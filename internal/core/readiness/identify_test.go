@@ -12,8 +12,9 @@ func TestIdentify(t *testing.T) {
 	t.Parallel()
 	kubeProxy := Node{ProxyMode: "ipvs"}
 	plain := Observation{Connected: true}
-	cni := Observation{Connected: true, CiliumInterface: true}
-	cilium := Observation{Connected: true, CiliumInterface: true, Redirected: true}
+	redirected := Observation{Connected: true, Redirected: true}
+	cilium := Node{CiliumInterface: true}
+	both := Node{CiliumInterface: true, ProxyMode: "ipvs"}
 	for _, tc := range []struct {
 		name string
 		node Node
@@ -21,12 +22,12 @@ func TestIdentify(t *testing.T) {
 		want model.DataPlane
 	}{
 		{"kube-proxy", kubeProxy, plain, model.DataPlaneKubeProxy},
-		{"Cilium as a plain CNI", kubeProxy, cni, model.DataPlaneKubeProxy},
-		{"the same while kube-proxy is stopped", Node{}, cni, model.DataPlaneUnknown},
+		{"Cilium as a plain CNI", both, plain, model.DataPlaneKubeProxy},
+		{"the same while kube-proxy is stopped", cilium, plain, model.DataPlaneUnknown},
 		{"kube-router", Node{}, Observation{Connected: true, Translated: true}, model.DataPlaneNetfilter},
-		{"Cilium", Node{}, cilium, model.DataPlaneCilium},
-		{"Cilium in front of kube-proxy", kubeProxy, cilium, model.DataPlaneCilium},
-		{"Calico", Node{}, Observation{Connected: true, Redirected: true}, model.DataPlaneEBPF},
+		{"Cilium", cilium, redirected, model.DataPlaneCilium},
+		{"Cilium in front of kube-proxy", both, redirected, model.DataPlaneCilium},
+		{"Calico", Node{}, redirected, model.DataPlaneEBPF},
 		{"no API server yet", kubeProxy, Observation{}, model.DataPlaneUnknown},
 		{"API server outage", Node{DataPlane: model.DataPlaneEBPF}, Observation{}, model.DataPlaneEBPF},
 		{"conntrack flushed", Node{DataPlane: model.DataPlaneNetfilter}, plain, model.DataPlaneNetfilter},

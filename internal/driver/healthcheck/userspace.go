@@ -121,7 +121,7 @@ func (d Daemon) ask(ctx context.Context, addr netip.Addr) liveness.UserSpaceResu
 	switch Probe(ctx, netip.AddrPortFrom(addr, d.Port).String(), d.Request) {
 	case NoAnswer:
 		return liveness.UserSpaceUnreachable
-	case Refused:
+	case KernelRefused:
 		return liveness.UserSpaceRefused
 	case ProcessResponded:
 		return liveness.UserSpaceResponds
