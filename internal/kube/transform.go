@@ -180,7 +180,7 @@ func stripPod(p *corev1.Pod) {
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
 	for _, c := range containers {
 		if c.Name == api.ComponentSpeaker && c.State.Running != nil {
-			p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: c.State}}
+			p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: c.Name, State: c.State}}
 		}
 	}
 }
