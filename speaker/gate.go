@@ -144,7 +144,7 @@ func (g *gate) coveredBy(p *planned) func(netip.Addr, time.Time) bool {
 	return func(vip netip.Addr, since time.Time) bool {
 		for node, started := range p.input.Started { // in any order
 			down := status().Synced && slices.Contains(status().Unreachable, node)
-			if started.Before(since) && !down && p.plan.ServedBy(vip, node) {
+			if started.Before(since) && !down && p.plan.MayBeServing(vip, node) {
 				return true
 			}
 		}

@@ -178,7 +178,7 @@ func stripPod(p *corev1.Pod) {
 	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, NodeSelector: p.Spec.NodeSelector, Containers: p.Spec.Containers}
 	containers := p.Status.ContainerStatuses
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
-	for _, c := range containers {
+	for _, c := range containers { // the readiness gate needs to know for how long a speaker has been running
 		if c.Name == api.ComponentSpeaker && c.State.Running != nil {
 			p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: c.Name, State: c.State}}
 		}

@@ -132,6 +132,9 @@ func (l *loop) reconcile() {
 	l.kernel.set(desired)
 	l.applied.Put(l.roles.Version)
 	l.extension.Put(l.chains.publish(in, roles, l.kernel.tablesErr == nil))
+	if !slices.Equal(in.Unreachable, l.chains.prober.Unreachable()) {
+		l.reconcile() // the rules still skip a node that has just returned
+	}
 }
 
 // completeInputs returns a copy of the inputs with the fields that describe this node.

@@ -64,7 +64,7 @@ func labCommands() map[string]command {
 		},
 		"pause-node": {
 			usage: "NODE TIME",
-			help: "Pause a node like a VM during a snapshot: its processes stop, and its ports queue all frames while " +
+			help: "Pause a node like a VM during a snapshot: its processes stop, and its ports queue frames while " +
 				"the links stay up. Returns when the node runs again.",
 			run: pauseNode,
 		},

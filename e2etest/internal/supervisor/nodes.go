@@ -211,7 +211,7 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 }
 
 // Scripts for the switch port in $1. Like the tap device of a paused VM, it queues the frames for the node. The node's
-// kernel keeps running, so what it sends is dropped.
+// kernel keeps running, so what it sends is dropped. The two rates stand for "stopped" and "unlimited".
 const (
 	queueFrames = `nft "table bridge paused-$1 { chain in { type filter hook prerouting priority 0; iif $1 drop; }; }"
 tc qdisc replace dev $1 root tbf rate 1kbit burst 1600 limit 300k`

@@ -116,8 +116,8 @@ func (r *Result) ServedElsewhere(vip netip.Addr) bool {
 	return len(r.Successors(vip)) > 0
 }
 
-// ServedBy reports whether a VIP has been announced before, and a node is eligible to announce it with either protocol.
-func (r *Result) ServedBy(vip netip.Addr, node model.NodeName) bool {
+// MayBeServing reports whether a VIP has been announced before, and a node is eligible to announce it.
+func (r *Result) MayBeServing(vip netip.Addr, node model.NodeName) bool {
 	eligible := func(i int) bool {
 		id := r.parts[i].id()
 		return r.Explain(ProtocolL2, id, node).Code == "" || r.Explain(ProtocolBGP, id, node).Code == ""

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -31,7 +32,9 @@ func Plan(s *Snapshot) Result {
 		}
 		result.Silent = append(result.Silent, node)
 		since := p.History[node].SilentSince
-		if !since.IsZero() && p.Now.Sub(since) >= requiredSilence(p.Speakers[node]) {
+		// The probes repeat every second, so a millisecond of jitter must not postpone the decision to the next one.
+		silence := p.Now.Sub(since).Round(100 * time.Millisecond)
+		if !since.IsZero() && silence >= requiredSilence(p.Speakers[node]) {
 			result.Changes = append(result.Changes, p.planMarking(node, markable[node]))
 		}
 	}

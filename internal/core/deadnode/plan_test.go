@@ -514,7 +514,7 @@ func TestSilenceFollowsDeadInterval(t *testing.T) {
 		2 * time.Second:        3 * time.Second,
 		10 * time.Second:       3 * time.Second,
 	} {
-		for _, silence := range []time.Duration{wait - time.Millisecond, wait} {
+		for _, silence := range []time.Duration{wait - 100*time.Millisecond, wait} {
 			s := cluster{speakers: "a:x b:x x", endpoints: "web=a,x"}.snapshot()
 			s.Speakers["x"].DeadInterval = deadInterval
 			s.Reached = map[model.NodeName]bool{"a": true, "b": true, "x": false}

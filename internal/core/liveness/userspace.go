@@ -126,7 +126,7 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 	if result == UserSpaceServes {
 		p.userSpace.lastServed = d.now
 	}
-	if result == UserSpaceRefused {
+	if result == UserSpaceRefused && !p.userSpace.hung {
 		p.userSpace.booting = true
 	}
 	if result >= UserSpaceResponds {

@@ -78,8 +78,11 @@ func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
 }
 
 // followsSilentPreviousOwner reports whether a previous owner ahead of this node in an L2 handoff chain may be paused,
-// and so have outdated rules. For example, C pauses, and the order C, B, A becomes A, C, B. When C wakes up, it
-// forwards its queued packets to B. B must not conclude that no node has their connection, because A has not seen them.
+// and so have outdated rules.
+//
+// For example, a VIP has moved from A to B to C, and its connections are on A. C pauses and A takes over, so the order
+// C, B, A becomes A, C, B. When C wakes up, it forwards its queued packets to B. B is now last, but must not have them
+// reset, because A has not seen them.
 func (n *Network) followsSilentPreviousOwner(role *Role) bool {
 	return slices.ContainsFunc(role.Before, func(m Member) bool {
 		isSilent := func(s chain.Speaker) bool { return s.Node == m.Node && !s.Alive }

@@ -169,3 +169,21 @@ func TestLimits(t *testing.T) {
 	expect(9*time.Minute, "connectionHandoffTimeout", "connectionHandoffRate")
 	expect(time.Minute)
 }
+
+func TestSilentPreviousOwnerUnsettlesL2Handoff(t *testing.T) {
+	t.Parallel()
+	last := ruleset.Role{
+		VIP:            first,
+		PreviousOwners: []model.NodeName{"previous", "self"},
+		Before:         []ruleset.Member{{Node: "owner"}, {Node: "previous"}},
+	}
+	for silent, want := range map[model.NodeName]bool{"previous": true, "owner": false, "other": false} {
+		network := &ruleset.Network{}
+		for _, node := range []model.NodeName{"other", "owner", "previous"} {
+			network.Speakers = append(network.Speakers, chain.Speaker{Node: node, Alive: node != silent})
+		}
+		if got := ruleset.WithChains([]ruleset.Role{last}, nil, network)[0].Unsettled; got != want {
+			t.Errorf("%s is silent: Unsettled is %t, want %t", silent, got, want)
+		}
+	}
+}

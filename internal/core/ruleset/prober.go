@@ -50,6 +50,8 @@ type Probe struct {
 type Prober struct {
 	lastID uint16
 	nodes  map[model.NodeName]*probedNode
+	// downNICs is how many of this node's NICs were down at the last SetRoles.
+	downNICs int
 }
 
 // probedNode is the state of the paths to one node.
@@ -89,11 +91,26 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 			}
 		}
 	}
+	p.forgetOwnOutage(network.Interfaces)
 	p.setPaths(paths, network.Speakers)
 	for name, n := range p.nodes {
 		ownedBefore := func(r Role) bool { return slices.Contains(r.PreviousOwners, name) }
 		n.previousOwner = slices.ContainsFunc(roles, ownedBefore)
 	}
+}
+
+// forgetOwnOutage discards all results when a local NIC comes back up, because it may have lost the probes.
+func (p *Prober) forgetOwnOutage(nics []election.Interface) {
+	down := 0
+	for i := range nics {
+		if !nics[i].Up {
+			down++
+		}
+	}
+	if down < p.downNICs {
+		p.nodes = nil
+	}
+	p.downNICs = down
 }
 
 // setPaths keeps the state of the nodes that still have a path, and forgets the others.

@@ -21,6 +21,8 @@ type probing struct {
 	role   ruleset.Role
 	echoed map[uint16]bool
 	sent   int
+	// linkDown is the state of the local NIC.
+	linkDown bool
 }
 
 func newProbing(t *testing.T) *probing {
@@ -33,8 +35,10 @@ func newProbing(t *testing.T) *probing {
 func (p *probing) setSpeaker(alive bool) {
 	nic := nicWith("203.0.113.12/24")
 	nic.Up = true
+	local := nicWith("203.0.113.11/24")
+	local.Up = !p.linkDown
 	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &ruleset.Network{
-		Interfaces:     []election.Interface{{Index: 1, Interface: nicWith("203.0.113.11/24")}},
+		Interfaces:     []election.Interface{{Index: 1, Interface: local}},
 		Speakers:       []chain.Speaker{{Node: "peer", Alive: alive, Membership: chain.Membership{Forwarding: true}}},
 		PeerInterfaces: map[model.NodeName][]replication.Interface{"peer": {nic}},
 	})
@@ -139,4 +143,17 @@ func TestOwnersProbeDifferentNeighbours(t *testing.T) {
 			t.Errorf("%s sends %+v, want one probe to %s", self, probes, want)
 		}
 	}
+}
+
+// The heartbeats use another NIC, so the peer's speaker stays up.
+func TestOwnOutageIsForgotten(t *testing.T) {
+	t.Parallel()
+	p := newProbing(t)
+	p.linkDown = true
+	p.setSpeaker(true)
+	p.run(time.Minute, false)
+	p.expect(true, true)
+	p.linkDown = false
+	p.setSpeaker(true)
+	p.expect(false, false)
 }
