@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -39,6 +40,8 @@ type Config struct {
 	Interface string
 	// Watch selects the addresses that must have a single owner. All others are ignored.
 	Watch func(netip.Addr) bool
+	// Probe lists addresses to probe from the start. Others are probed only after a host has claimed them.
+	Probe []netip.Addr
 	// SourceIP is the sender of the ARP requests: an unused IPv4 address of the subnet.
 	SourceIP netip.Addr
 	// Name translates a MAC into a host's name; may be nil.
@@ -57,7 +60,6 @@ type Watcher struct {
 	claims []Claim
 	lost   int // claims beyond maxClaims
 	probed []netip.Addr
-	known  map[netip.Addr]bool
 }
 
 // Listen opens the socket. Call Run to start recording frames.
@@ -69,7 +71,7 @@ func Listen(cfg Config) (*Watcher, error) {
 	if cfg.Name == nil {
 		cfg.Name = frames.MAC.String
 	}
-	return &Watcher{cfg: cfg, sock: sock, start: time.Now(), known: map[netip.Addr]bool{}}, nil
+	return &Watcher{cfg: cfg, sock: sock, start: time.Now(), probed: slices.Clone(cfg.Probe)}, nil
 }
 
 // Run listens and probes until ctx is done.
@@ -97,11 +99,8 @@ func (w *Watcher) record(c Claim) {
 		return
 	}
 	w.claims = append(w.claims, c)
-	if !w.known[c.Addr] {
-		w.known[c.Addr] = true
-		if len(w.probed) < maxProbed {
-			w.probed = append(w.probed, c.Addr)
-		}
+	if len(w.probed) < maxProbed && !slices.Contains(w.probed, c.Addr) {
+		w.probed = append(w.probed, c.Addr)
 	}
 }
 

@@ -122,7 +122,7 @@ func eventually(t *testing.T, what string, cond func() bool) {
 
 func TestRecordIsBounded(t *testing.T) {
 	t.Parallel()
-	w := &Watcher{known: map[netip.Addr]bool{}}
+	w := &Watcher{}
 	for range maxClaims + 1 {
 		w.record(Claim{At: epoch, Answer: frames.Answer{Addr: addr, MAC: mac("A")}})
 	}
