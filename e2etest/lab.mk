@@ -91,6 +91,11 @@ test-all: check-lab ## Run every test suite
 		'test-scenarios ALL=1' test-everyday test-conformance test-compat test-ui test-images test-release \
 		test-kernels test-arm64 test-k3s test-noalpha
 
+.PHONY: soak
+soak: lab-programs ## Inject random faults for DURATION (10m), and check that Herald recovers
+	go test -C e2etest ./suites/soak -v -count 1 -vet off -timeout 0 -parallel 2 \
+		-duration $(or $(DURATION),10m) -seed $(or $(SEED),0) -setup '$(SETUP)'
+
 .PHONY: bench
 bench: lab-programs bin/bench ## Run the benchmarks, and update the published figures
 	bin/bench $(BENCH_ARGS)

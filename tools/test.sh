@@ -79,7 +79,7 @@ suite() {
 	api | chart | ui) run "$1" e2etest "./suites/$1" ;;
 	# Tests start a lab only if -run selects them.
 	lab) run lab e2etest -run . -skip '^Test(Scenarios|Events)$' \
-		$(cd e2etest && packages_except '/suites/(api|chart|compat|conformance|kernels|ui|release)$') ;;
+		$(cd e2etest && packages_except '/suites/(api|chart|compat|conformance|kernels|ui|release|soak)$') ;;
 	release) run release e2etest -run "${RUN:-.}" ./suites/release ;;
 	scenarios)
 		has_scenario e2etest/suites/scenarios || return

@@ -1,4 +1,4 @@
-# Runs the simulation with new seeds, the fuzz tests, and the oldest supported Kubernetes version.
+# Runs the simulation and the soak test with new seeds, the fuzz tests, and the oldest supported Kubernetes version.
 name: weekly
 on:
   schedule:
@@ -12,6 +12,10 @@ jobs:
     with:
       # Each run gets its own range of seeds. A failure prints its seed.
       command: make sim SEEDS=300000 FIRST_SEED=$((GITHUB_RUN_NUMBER * 1000000))
+  soak:
+    uses: ./.github/workflows/test.yaml
+    with:
+      command: make soak
   fuzz:
     uses: ./.github/workflows/test.yaml
     with:
