@@ -3,6 +3,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 const (
@@ -23,6 +26,9 @@ const (
 	StartupTimeout = 45 * time.Second
 	// settleTime is how long the status must stay clean, because a speaker's report lags behind its readiness.
 	settleTime = 3 * time.Second
+	// serviceGrace is how long a Service may be unannounced before that counts. Otherwise, the status would never stay
+	// clean in a cluster where Services or their Pods keep coming and going.
+	serviceGrace = 2 * time.Second
 )
 
 // ErrUnhealthy means that AwaitHealthy has found problems, and has printed them.
@@ -42,7 +48,7 @@ func OfServices(f Finding) bool { return f.Kind == kindService }
 // OfSessions selects the BGP sessions that are down.
 func OfSessions(f Finding) bool { return f.Kind == kindSession }
 
-// NewSince selects the problems of everything that had none in an earlier state.
+// NewSince selects the problems of the objects that were healthy in an earlier state.
 func NewSince(before *cluster.State) Scope {
 	known := map[string]bool{}
 	for _, f := range NewView(before).Status().Problems {
@@ -56,12 +62,14 @@ func NewSince(before *cluster.State) Scope {
 func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namespace string, scope Scope) error {
 	var failures, others []Finding
 	var readErr error
+	var seen firstSeen
 	lastFailure := time.Now()
 	err := poll.Until(ctx, StartupTimeout, func() (string, error) {
 		var state *cluster.State
 		options := cluster.ReadOptions{Namespace: namespace, Operations: true, Now: time.Now()}
 		if state, readErr = cluster.Read(ctx, from, options); readErr == nil {
 			failures, others = NewView(state).splitProblems(scope)
+			failures = seen.lasting(failures, options.Now)
 		}
 		switch {
 		case readErr != nil || len(failures) > 0: // the API server may be restarting
@@ -80,6 +88,22 @@ func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namesp
 	return ErrUnhealthy
 }
 
+// firstSeen maps Finding.About to the time since which it has had a problem in every poll.
+type firstSeen map[string]time.Time
+
+// lasting records the findings of one poll, and returns them without the Services that are within serviceGrace.
+func (s *firstSeen) lasting(findings []Finding, now time.Time) (out []Finding) {
+	next := firstSeen{}
+	for _, f := range findings {
+		next[f.About] = cmp.Or((*s)[f.About], now)
+		if f.Kind != kindService || now.Sub(next[f.About]) >= serviceGrace {
+			out = append(out, f)
+		}
+	}
+	*s = next
+	return out
+}
+
 // splitProblems separates the problems that make a command fail from the others.
 func (v *View) splitProblems(scope Scope) (failures, others []Finding) {
 	s := v.Status()
@@ -90,7 +114,7 @@ func (v *View) splitProblems(scope Scope) (failures, others []Finding) {
 		}
 	}
 	for _, f := range s.Problems {
-		if scope(f) && !v.followsFromManifests(f) {
+		if scope(f) && !v.tenantCanCause(f) {
 			failures = append(failures, f)
 		} else {
 			others = append(others, f)
@@ -99,15 +123,20 @@ func (v *View) splitProblems(scope Scope) (failures, others []Finding) {
 	return failures, others
 }
 
-// followsFromManifests reports whether a problem is about a Service that a healthy Herald would not announce either,
-// such as one without endpoints. A tenant can create those at any time, so they never make a command fail.
-func (v *View) followsFromManifests(f Finding) bool {
+// tenantCanCause reports whether a tenant can bring about a problem at any time, such as a Service without endpoints or
+// with an overwritten annotation. These never make a command fail.
+func (v *View) tenantCanCause(f Finding) bool {
 	if f.Kind != kindService {
 		return false
 	}
 	namespace, name, _ := strings.Cut(f.Name, "/")
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}
-	return len(v.decision(id.Service).Addresses) == 0 || v.verdict(id).Code != ""
+	verdict := v.verdict(id).Code
+	if svc, ok := v.announce.Service(id); ok && verdict == reason.NoCandidate {
+		return svc.Local // with the Cluster policy, the administrator has ruled out all nodes
+	}
+	overwritten := f.Text == status.Overwritten(v.objects[id.Service])
+	return verdict != "" || overwritten || len(v.decision(id.Service).Addresses) == 0
 }
 
 // fixes returns the distinct advice for the findings.

@@ -38,6 +38,7 @@ spec: {type: LoadBalancer, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2], ports:
 	blocked := silent + report("node1", "node3") + report("node3", "node1")
 	dark := strings.Replace(working, `"True", reason: Announcing`, `"False", reason: NoSession`, 1)
 	noEndpoints := strings.ReplaceAll(dark, "{ready: true}", "{ready: false}")
+	excluded := strings.ReplaceAll(dark, "kubernetes.io/hostname", "node.kubernetes.io/exclude-from-external-load-balancers")
 	for _, tt := range []struct {
 		name, before, after, prints string
 		want                        error
@@ -48,6 +49,7 @@ spec: {type: LoadBalancer, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2], ports:
 		{"old problem", blocked, blocked, "open port 7946", nil},
 		{"unannounced Service", working, dark, "shop/web", ctl.ErrUnhealthy},
 		{"Service without endpoints", working, noEndpoints, "shop/web", nil},
+		{"no eligible node", working, excluded, "shop/web", ctl.ErrUnhealthy},
 		{"pending Service", working, working + pending, "shop/typo", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -109,7 +109,8 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 		advice += ", or add --back to roll back"
 	}
 	if o.Goal == migrate.Finish {
-		advice += ". If the final check failed, use --back to roll back, or add --force to delete MetalLB anyway"
+		advice += ". If the final check failed, roll back with --back. " +
+			"Rerunning with --force skips that check, and deletes MetalLB for good"
 	}
 	if o.Goal == migrate.Rollback && !o.Force {
 		advice += ". If Herald's Pods do not become ready, add --force"

@@ -81,8 +81,8 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		return nil, err
 	}
 	steps = remaining(steps)
-	hasNewValues := len(m.HelmArgs) > 0 && redeploys(f, newRelease(f, m.Options))
-	if f.passedPreflight() && !hasNewValues {
+	deploysHelmArgs := len(m.HelmArgs) > 0 && redeploys(f, newRelease(f, m.Options))
+	if f.passedPreflight() && !deploysHelmArgs && f.checkSupported() == nil {
 		return steps, nil
 	}
 	fmt.Fprintln(out, "Running preflight checks.")

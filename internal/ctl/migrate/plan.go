@@ -66,7 +66,8 @@ func allSteps(f Found, o Options, hasBackup bool) []Step {
 	} else {
 		steps = append(steps, startSideBySide(f, r), stopSpeakers(f, r), restartOnDefaultPorts(f, r))
 	}
-	steps = append(steps, checkHerald(f, r))
+	tookOver := steps[len(steps)-1].done
+	steps = append(steps, checkHerald(r, tookOver))
 	for i := range steps {
 		steps[i].done = steps[i].done || f.Deleting
 	}
@@ -215,8 +216,8 @@ func restartOnDefaultPorts(f Found, r release) Step {
 }
 
 // checkHerald is the final check. MetalLB does not publish which of its sessions were up, so a session that is down
-// fails a takeover only by leaving a Service unannounced. It always prevents the deletion of MetalLB.
-func checkHerald(f Found, r release) Step {
+// fails a takeover only by leaving a Service unannounced. It does prevent --finish, unless that is forced.
+func checkHerald(r release, tookOver bool) Step {
 	finish := r.options.Goal == Finish
 	goal := "heraldctl status finds no fault in Herald's Pods or the Services"
 	if finish {
@@ -228,7 +229,7 @@ func checkHerald(f Found, r release) Step {
 	return Step{
 		Title: "Check that Herald works",
 		// Before the takeover is complete, --force is meant for the preflight checks.
-		done: finish && r.options.Force && restartOnDefaultPorts(f, r).done,
+		done: finish && r.options.Force && tookOver,
 		do:   []action{r.awaitController(), r.awaitHealthy(goal, scope)},
 	}
 }

@@ -53,14 +53,13 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	if err != nil {
 		return err
 	}
-	problems := checkValues(f, objects)
+	problems := errors.Join(checkValues(f, objects), f.checkSupported())
 	if !f.passedPreflight() {
 		dryRun := m.Cluster
 		dryRun.Client = client.NewDryRunClient(m.Client)
 		problems = errors.Join(
 			problems,
 			m.CheckServices(ctx, f),
-			errors.Join(f.unsupported...),
 			checkSaved(f, m.Saved),
 			checkNodes(ctx, m.Client),
 			rehearseSteps(ctx, dryRun, steps),
@@ -72,6 +71,15 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 		return problems
 	}
 	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, manifest))
+}
+
+// checkSupported reports the FRR settings that Herald cannot take over. A resumed run checks them again until MetalLB's
+// speakers have stopped, because a GitOps tool may have restored them.
+func (f *Found) checkSupported() error {
+	if f.Speaker.Stopped {
+		return nil
+	}
+	return errors.Join(f.unsupported...)
 }
 
 // manifest renders the release with its final values, and reports the chart's warnings.
