@@ -102,9 +102,6 @@ func TestPasswords(t *testing.T) {
 		store.fail(forbidden)
 		s.names.Put([]string{"tor"})
 		expect(time.Second, "", "cannot be read (Forbidden)")
-		if got := known.problems(); len(got) > 0 {
-			t.Errorf("a Secret that was never read is reported: %v", got)
-		}
 		store.fail(nil)
 		expect(secretRetryInterval, "", "does not exist")
 		store.put(corev1.SecretTypeOpaque, "password", "x")
@@ -122,9 +119,6 @@ func TestPasswords(t *testing.T) {
 		store.fail(nil)
 		store.remove()
 		expect(time.Minute, "", "does not exist")
-		if known.problems()["tor"] == "" {
-			t.Error("the missing Secret is not reported")
-		}
 		store.put(corev1.SecretTypeBasicAuth, "password", "")
 		expect(secretPollInterval, "", "has no key password")
 		store.remove()
@@ -139,4 +133,16 @@ func TestPasswords(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestOnlyFaultsOfTheSecretAreReported(t *testing.T) {
+	t.Parallel()
+	store := &fakeStore{}
+	p := passwords{read: store.read}
+	found := secrets{"missing": p.readOne(t.Context(), "missing", secret{})}
+	store.fail(apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "new", nil))
+	found["new"] = p.readOne(t.Context(), "new", secret{})
+	if got := found.problems(); len(got) != 1 || got["missing"] == "" {
+		t.Errorf("got %v, want only the missing Secret", got)
+	}
 }

@@ -50,8 +50,9 @@ const (
 	// maxPodsPerNamespace bounds the Pods of one namespace and node in one plan. A real node has fewer, but whoever
 	// may write EndpointSlices can make up any number. The next plans have the rest.
 	maxPodsPerNamespace = 256
-	// minSilence and MaxSilence bound requiredSilence.
+	// minSilence is the lower bound of requiredSilence.
 	minSilence = time.Second
+	// MaxSilence is the longest time for which a node must fail its probes before its Pods are marked.
 	MaxSilence = 3 * time.Second
 	// Window is how long a failure still counts towards the limit of a third of the nodes.
 	Window = time.Minute

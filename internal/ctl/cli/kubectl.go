@@ -27,6 +27,7 @@ func addDryRunFlag(flags *pflag.FlagSet, enabled *bool, usage string) {
 // dryRunValue is a Boolean flag that also accepts kubectl's values. heraldctl has only one kind of dry run.
 type dryRunValue bool
 
+// Set implements pflag.Value.
 func (v *dryRunValue) Set(text string) error {
 	switch text {
 	case "true", "client", "server":
@@ -41,4 +42,5 @@ func (v *dryRunValue) Set(text string) error {
 
 func (v *dryRunValue) String() string { return strconv.FormatBool(bool(*v)) }
 
+// Type implements pflag.Value.
 func (*dryRunValue) Type() string { return "bool" }
