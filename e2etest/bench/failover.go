@@ -77,13 +77,18 @@ func podFailure(ctx context.Context, c *cluster) error {
 	// This client does not reuse source ports, whose conntrack entries could still point to the dead Pod.
 	client := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip, 80), interval, c.From(clientHost)))
 	defer func() { _ = client.Stop() }()
-	outage, err := c.outage(ctx, vip, cableCut(), func(ctx context.Context) (time.Time, error) {
-		return client.WaitStable(ctx, time.Now(), consecutive)
-	})
-	if err != nil {
-		return err
+	stable := func(ctx context.Context) (time.Time, error) { return client.WaitStable(ctx, time.Now(), consecutive) }
+	for range c.opts.Size.FailureSamples {
+		// A Pod that is still marked from the previous sample would get no connections.
+		if err := c.kubectl(ctx, "wait", "--for=condition=Ready", "pods", "--all", "--timeout=2m"); err != nil {
+			return err
+		}
+		outage, err := c.outage(ctx, vip, cableCut(), stable)
+		if err != nil {
+			return err
+		}
+		c.record(report.PodFailure, outage.Seconds())
 	}
-	c.record(report.PodFailure, outage.Seconds())
 	return nil
 }
 
