@@ -38,7 +38,7 @@ const (
 	AnnotationAllowSharedIP       = Prefix + "allow-shared-ip"
 	AnnotationAllowSharedIPLegacy = PrefixLegacy + "allow-shared-ip"
 
-	// AnnotationL2MoveTo requests a handover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time, or
+	// AnnotationL2MoveTo requests a switchover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time, or
 	// "NODE TIME IP" for one of several IPs. The speakers move the VIPs once, and only if TIME is at most a minute ago.
 	// While the annotation is present, preferences and balancing do not move the VIPs away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"

@@ -206,7 +206,7 @@ func TestTakeOver(t *testing.T) {
 	s.reports("b")
 	s.reports("c")
 	s.answers("a")
-	s.want("a is back, and takes it by a planned handover", s.after(0), fromA, "nodeAssigned")
+	s.want("a is back, and takes it by a switchover", s.after(0), fromA, "nodeAssigned")
 }
 
 // TestPartition: two nodes answer for the same address, because they cannot reach each other. Both are named, and

@@ -54,7 +54,7 @@ test-lab: lab-programs bin/gotestsum
 test-scenarios: scenario-programs
 	@tools/test.sh scenarios
 
-CORE_SCENARIOS := quickstart|cable-cut|handover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
+CORE_SCENARIOS := quickstart|cable-cut|switchover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
 test-k3s: lab-programs bin/gotestsum bin/kine
 	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
 

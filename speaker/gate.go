@@ -50,7 +50,7 @@ type gate struct {
 
 	// Only the goroutine of run uses these.
 	core       readiness.Gate
-	handover   readiness.Handover
+	switchover readiness.Switchover
 	advertised map[netip.Addr]bool // the VIPs that were last passed to BGP
 }
 
@@ -74,13 +74,13 @@ type gateStatus struct {
 
 func newGate(delay time.Duration, d drivers, engine *failover.Engine, report latest.Signal, log *slog.Logger) *gate {
 	g := &gate{
-		drivers:  d,
-		engine:   engine,
-		report:   report,
-		log:      log,
-		inputs:   latest.New[gateInput](),
-		core:     readiness.Gate{Delay: delay, Booted: d.booted, Port: d.nodePorts.Health},
-		handover: readiness.Handover{Port: d.successorPorts.Health},
+		drivers:    d,
+		engine:     engine,
+		report:     report,
+		log:        log,
+		inputs:     latest.New[gateInput](),
+		core:       readiness.Gate{Delay: delay, Booted: d.booted, Port: d.nodePorts.Health},
+		switchover: readiness.Switchover{Port: d.successorPorts.Health},
 	}
 	g.status.Store(&gateStatus{})
 	return g
@@ -122,7 +122,7 @@ func (g *gate) run(ctx context.Context) error {
 // step decides what the node may announce, and applies that. It returns when the next step is due, or the zero time.
 func (g *gate) step(now time.Time, input gateInput, node readiness.Node) time.Time {
 	plan := &input.planned.plan
-	kept, handoverDue := g.stepHandover(now, plan)
+	kept, switchoverDue := g.stepSwitchover(now, plan)
 	// The gate stays open for a kept route, in case the node becomes eligible again.
 	vips := maps.Clone(input.vips)
 	for _, a := range kept {
@@ -132,7 +132,7 @@ func (g *gate) step(now time.Time, input gateInput, node readiness.Node) time.Ti
 	g.core.Covered = g.coveredBy(input.planned)
 	state, gateDue := g.core.Step(now, vips, node)
 	g.apply(input.planned, &state, kept)
-	return pace.Earlier(gateDue, handoverDue)
+	return pace.Earlier(gateDue, switchoverDue)
 }
 
 // coveredBy returns readiness.Gate.Covered for one step.
@@ -152,15 +152,15 @@ func (g *gate) coveredBy(p *planned) func(netip.Addr, time.Time) bool {
 	}
 }
 
-// stepHandover returns the routes to terminating endpoints that must stay for now, and when the first one times out.
-func (g *gate) stepHandover(now time.Time, plan *announce.Result) (kept []announce.Announcement, next time.Time) {
+// stepSwitchover returns the routes to terminating endpoints that must stay for now, and when the first one times out.
+func (g *gate) stepSwitchover(now time.Time, plan *announce.Result) (kept []announce.Announcement, next time.Time) {
 	vips := map[netip.Addr]uint16{}
 	for _, a := range plan.TerminatingBGP {
 		if g.advertised[a.Address] {
 			vips[a.Address] = a.HealthPort
 		}
 	}
-	keep, next := g.handover.Step(now, vips)
+	keep, next := g.switchover.Step(now, vips)
 	kept, _ = announce.Partition(plan.TerminatingBGP, func(vip netip.Addr) bool { return keep[vip] })
 
 	ports := map[uint16][]healthcheck.NodeIPs{}

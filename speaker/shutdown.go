@@ -14,7 +14,7 @@ import (
 )
 
 // podLookupTimeout is how long a speaker waits for the API server after SIGTERM. It is short because, if the node is
-// shutting down, the lookup delays the handover.
+// shutting down, the lookup delays the switchover.
 const podLookupTimeout = time.Second
 
 // willRestart reports whether there is evidence that a new speaker will follow this one after SIGTERM: its Pod is

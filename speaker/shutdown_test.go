@@ -20,15 +20,15 @@ func TestSIGTERM(t *testing.T) {
 		w.api.edit(podOf(node), func(pod fakeObject) { metaOf(pod)["deletionTimestamp"] = "2026-01-02T03:04:05Z" })
 	}
 	tests := []struct {
-		name         string
-		before       func(w *world, owner model.NodeName)
-		wantHandover bool
+		name           string
+		before         func(w *world, owner model.NodeName)
+		wantSwitchover bool
 	}{
-		{name: "reboot", before: func(*world, model.NodeName) {}, wantHandover: true},
+		{name: "reboot", before: func(*world, model.NodeName) {}, wantSwitchover: true},
 		{
-			name:         "reboot without the API server",
-			before:       func(w *world, _ model.NodeName) { w.api.down.Store(true) },
-			wantHandover: true,
+			name:           "reboot without the API server",
+			before:         func(w *world, _ model.NodeName) { w.api.down.Store(true) },
+			wantSwitchover: true,
 		},
 		{name: "rollout", before: deletePod},
 		{name: "rollout, then the API server fails", before: func(w *world, owner model.NodeName) {
@@ -41,7 +41,7 @@ func TestSIGTERM(t *testing.T) {
 			defer w.api.mu.Unlock()
 			w.api.drop(podOf(owner))
 		}},
-		{name: "rollout on a cordoned node", wantHandover: true, before: func(w *world, owner model.NodeName) {
+		{name: "rollout on a cordoned node", wantSwitchover: true, before: func(w *world, owner model.NodeName) {
 			w.api.edit("nodes//"+string(owner), func(node fakeObject) { node["spec"] = fakeObject{"unschedulable": true} })
 			time.Sleep(time.Second)
 			deletePod(w, owner)
@@ -60,11 +60,11 @@ func TestSIGTERM(t *testing.T) {
 				stopped := w.alive[owner]
 				delete(w.alive, owner)
 				stopped.end(t)
-				if got := stopped.routers.left; got != tt.wantHandover {
-					t.Errorf("the routes were withdrawn: %v, want %v", got, tt.wantHandover)
+				if got := stopped.routers.left; got != tt.wantSwitchover {
+					t.Errorf("the routes were withdrawn: %v, want %v", got, tt.wantSwitchover)
 				}
-				if got := len(w.answering()) > 0; got != tt.wantHandover {
-					t.Errorf("when the speaker has ended, another node answers: %v, want %v", got, tt.wantHandover)
+				if got := len(w.answering()) > 0; got != tt.wantSwitchover {
+					t.Errorf("when the speaker has ended, another node answers: %v, want %v", got, tt.wantSwitchover)
 				}
 			})
 		})

@@ -200,7 +200,7 @@ func newManager(cfg *rest.Config, o Options, log *slog.Logger) (ctrl.Manager, *k
 		Options: ctrl.Options{
 			Cache:            cache.Options{ByObject: kube.SpeakerSelection(o.Namespace, o.NodeName, speakers)},
 			PprofBindAddress: o.Ports.Profiles,
-			// No timeout: the handover of VIPs and the withdrawal of routes may use the Pod's whole grace period.
+			// No timeout: the switchover of VIPs and the withdrawal of routes may use the Pod's whole grace period.
 			GracefulShutdownTimeout: new(time.Duration(-1)),
 		},
 	})
@@ -457,7 +457,7 @@ func (s *speaker) followControlPlane(ctx context.Context) error {
 }
 
 // runEngine runs the failover engine, the readiness gate, BGP and the drivers. The drivers stop last, because the
-// engine needs them for the handover at shutdown.
+// engine needs them for the switchover at shutdown.
 func (s *speaker) runEngine(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()

@@ -34,7 +34,7 @@ type Address struct {
 	// SinceAtLatest is set if Since is not: it is when the condition heraldlb.io/Allocated became True. The assignment
 	// may be older.
 	SinceAtLatest string `json:"sinceAtLatest,omitempty"`
-	// Nodes announce the IP. With L2 that is one node, or two during a handover. With BGP it is all that have sent a
+	// Nodes announce the IP. With L2 that is one node, or two during a switchover. With BGP it is all that have sent a
 	// route.
 	Nodes []string `json:"nodes,omitempty"`
 	// Routers are the names of the BGPPeers that have a route to the IP.

@@ -66,14 +66,14 @@ func (d Drain) Check(wait bool) error {
 	if d.started() {
 		return nil // its Services are leaving already
 	}
-	handovers := slices.Concat(d.l2Handovers(), d.bgpHandovers())
-	if err := checkSuccessors(d.node, handovers); err != nil || !wait {
+	switchovers := slices.Concat(d.l2Switchovers(), d.bgpSwitchovers())
+	if err := checkSuccessors(d.node, switchovers); err != nil || !wait {
 		return err
 	}
 	if why := d.view.whyVIPsLackChain(d.node); why != "" {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
-	for _, h := range handovers {
+	for _, h := range switchovers {
 		if h.whyBreaks != "" {
 			return fmt.Errorf("the connections of Service %s would break: %s. To drain anyway, omit --wait",
 				h.service, h.whyBreaks)
@@ -82,8 +82,8 @@ func (d Drain) Check(wait bool) error {
 	return nil
 }
 
-// handover is what happens to a Service that a node announces with one protocol, when the node is drained.
-type handover struct {
+// switchover is what happens to a Service that a node announces with one protocol, when the node is drained.
+type switchover struct {
 	service model.ServiceKey
 	// orphaned means that no other node can announce it with that protocol.
 	orphaned bool
@@ -92,9 +92,9 @@ type handover struct {
 }
 
 // checkSuccessors returns an error that names the Services that only the node can announce, if there are any.
-func checkSuccessors(node model.NodeName, handovers []handover) error {
+func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 	var orphans []model.ServiceKey
-	for _, h := range handovers {
+	for _, h := range switchovers {
 		if h.orphaned {
 			orphans = append(orphans, h.service)
 		}
@@ -110,8 +110,8 @@ func checkSuccessors(node model.NodeName, handovers []handover) error {
 		node, enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
 
-// l2Handovers returns a handover for the oldest Service of each VIP group that the node owns.
-func (d Drain) l2Handovers() (out []handover) {
+// l2Switchovers returns a switchover for the oldest Service of each VIP group that the node owns.
+func (d Drain) l2Switchovers() (out []switchover) {
 	for i := range d.view.announce.Groups {
 		g := &d.view.announce.Groups[i]
 		if !slices.Contains(d.view.ownership(g).Nodes, string(d.node)) || !d.needsSuccessor(g.Addresses) {
@@ -119,7 +119,7 @@ func (d Drain) l2Handovers() (out []handover) {
 		}
 		// The speakers choose one of these, so each of them must be able to forward the connections.
 		successors := mostPreferred(g, func(c announce.Candidate) bool { return d.canTakeOver(g, c) })
-		out = append(out, handover{
+		out = append(out, switchover{
 			service:   g.Services[0],
 			orphaned:  len(successors) == 0,
 			whyBreaks: firstReason(successors, d.view.whyNoHandoff),
@@ -140,8 +140,8 @@ func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
 }
 
-// bgpHandovers returns a handover for each part of a Service that the node announces with BGP.
-func (d Drain) bgpHandovers() (out []handover) {
+// bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP.
+func (d Drain) bgpSwitchovers() (out []switchover) {
 	for i := range d.view.snap.Services {
 		for _, p := range d.view.parts(d.view.snap.Services[i].Key) {
 			paths := d.view.bgpPaths[p.id]
@@ -149,7 +149,7 @@ func (d Drain) bgpHandovers() (out []handover) {
 			if own == nil || !own.Announces() || !d.needsSuccessor(p.Assigned) {
 				continue
 			}
-			h := handover{service: p.Key, orphaned: isOnlyPath(own, paths)}
+			h := switchover{service: p.Key, orphaned: isOnlyPath(own, paths)}
 			if hasTCPPort(p.Service) {
 				h.whyBreaks = d.view.whyNoChain(announcers(paths))
 			}
@@ -200,7 +200,7 @@ func (d Drain) Progress(wait bool) (DrainProgress, error) {
 		return DrainProgress{Done: true, Text: text}, nil
 	}
 	// A report without drained may be older than the annotation, and then its idle means nothing.
-	if !state.Drained || len(d.l2Handovers()) > 0 {
+	if !state.Drained || len(d.l2Switchovers()) > 0 {
 		return DrainProgress{Text: fmt.Sprintf("Node %s is releasing its VIPs and routes.", node)}, nil
 	}
 	p := DrainProgress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
@@ -237,7 +237,7 @@ func (d Drain) Warnings() (warnings []string) {
 	if warning := d.ownIPWarning(); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	movesTraffic := len(d.l2Handovers()) > 0 || len(d.bgpHandovers()) > 0
+	movesTraffic := len(d.l2Switchovers()) > 0 || len(d.bgpSwitchovers()) > 0
 	if warning := d.view.resetWarning(string(d.node)); movesTraffic && warning != "" {
 		warnings = append(warnings, warning)
 	}

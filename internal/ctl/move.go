@@ -24,7 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// Move is a requested handover of a Service's VIPs from one node to another.
+// Move is a requested switchover of a Service's VIPs from one node to another.
 type Move struct {
 	Service model.ServiceKey `json:"service"`
 	// IP is the VIP to move if the Service's VIPs have separate owners. Otherwise it is the zero Addr.
@@ -262,7 +262,7 @@ func (v *View) Balance() []Move {
 	for i := range v.announce.Groups {
 		g := &v.announce.Groups[i]
 		o := v.ownership(g)
-		if len(o.Nodes) != 1 { // it has no owner, or a handover is in progress
+		if len(o.Nodes) != 1 { // it has no owner, or a switchover is in progress
 			continue
 		}
 		moves[g.Key] = newMove(g.Parts[0], g)

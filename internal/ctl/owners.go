@@ -21,7 +21,7 @@ import (
 type Ownership struct {
 	Addresses []netip.Addr `json:"addresses"`
 	Services  []string     `json:"services"`
-	// Nodes report that they answer for the VIPs: one node, or two during a handover.
+	// Nodes report that they answer for the VIPs: one node, or two during a switchover.
 	Nodes      []string `json:"nodes,omitempty"`
 	Interfaces []string `json:"interfaces,omitempty"`
 	// Others are the nodes that could take over, sorted by name.

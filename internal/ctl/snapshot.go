@@ -70,7 +70,7 @@ type owner struct {
 	interfaces []string // sorted
 }
 
-// reportedOwners returns the owners of each part, sorted by node. During a handover there may be two.
+// reportedOwners returns the owners of each part, sorted by node. During a switchover there may be two.
 func reportedOwners(c *cluster.State) map[model.Part][]owner {
 	byNode := func(a, b owner) int { return cmp.Compare(a.node, b.node) }
 	out := map[model.Part][]owner{}

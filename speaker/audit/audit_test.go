@@ -97,7 +97,7 @@ func TestWithdrawals(t *testing.T) {
 			cluster: func(s *model.Snapshot) { s.Services[0].Endpoints = nil },
 			want:    bothProtocols("withdrew", "NoEndpoints"),
 		},
-		"handed over": {node: func(s *audit.State) { s.VIPs = nil }, want: line("withdrew", "layer2", "NotElected")},
+		"switched over": {node: func(s *audit.State) { s.VIPs = nil }, want: line("withdrew", "layer2", "NotElected")},
 		"cable cut": {
 			node: func(s *audit.State) {
 				s.VIPs = nil
@@ -143,10 +143,10 @@ func TestTakeoversAndStop(t *testing.T) {
 	log, expect := newLog(t)
 	_, state := announcing()
 	log.AddTakeovers([]election.Takeover{{Key: vip, From: "n2", Cause: election.CauseNodeFailed}})
-	log.AddTakeovers([]election.Takeover{{Key: vip, From: "n3", Cause: election.CauseHandover}})
+	log.AddTakeovers([]election.Takeover{{Key: vip, From: "n3", Cause: election.CauseSwitchover}})
 	expect("")
 	log.Update(&audit.State{Plan: state.Plan, VIPs: []l2.VIPState{{IP: vip}}})
-	expect(line("moved", "layer2", "NodeFailed from=n2") + line("moved", "layer2", "Handover from=n3"))
+	expect(line("moved", "layer2", "NodeFailed from=n2") + line("moved", "layer2", "Switchover from=n3"))
 	log.Update(state)
 	expect(bothProtocols("announced", "Announcing"))
 	log.Stop(state.Plan)

@@ -91,7 +91,7 @@ func (k *kernel) tick() {
 	case k.writeErr != nil:
 		k.rewrite = true
 	case k.tables.Tables() > 0 && nft.LeaseAge(k.written) >= renewInterval:
-		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
+		// Each write clears the counters. Other writes do not read them first, because a switchover may be waiting.
 		k.firewall.Observe(k.tables.Counts())
 		k.rewrite = true
 	}

@@ -98,7 +98,7 @@ func (l *loop) handleEvent(ctx context.Context, checks <-chan time.Time) bool {
 	return true
 }
 
-// shutdown applies the roles of the last handover, and waits for running scans.
+// shutdown applies the roles of the last switchover, and waits for running scans.
 func (l *loop) shutdown() {
 	select {
 	case l.roles = <-l.newRoles:

@@ -7,7 +7,7 @@ package datapath
 import "time"
 
 // scanner runs one pass over conntrack at a time, in a goroutine of its own: that takes long on a busy node, and a
-// handover must not wait for it.
+// switchover must not wait for it.
 type scanner struct {
 	// pauseFactor bounds the CPU time: the pause after a scan is so many times its duration.
 	pauseFactor int64

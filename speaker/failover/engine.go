@@ -92,7 +92,7 @@ func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestSte
 // SetLeaving tells that no speaker will follow this one. Call it before the context of Run ends.
 func (e *Engine) SetLeaving() { e.leaving.Store(true) }
 
-// Run works until ctx ends. After SetLeaving, it then goes on until it has handed over its VIPs. It may be
+// Run works until ctx ends. After SetLeaving, it then goes on until it has switched over its VIPs. It may be
 // called once, and always returns nil.
 func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
@@ -202,7 +202,7 @@ func (e *Engine) receive(event gossip.Event) {
 func (e *Engine) stop() {
 	leaving := e.leaving.Load()
 	if leaving {
-		e.cfg.Logger.Info("this node is leaving: handing over its addresses")
+		e.cfg.Logger.Info("this node is leaving: switching its VIPs over to other nodes")
 	}
 	e.machine.Stop(leaving)
 }
@@ -244,7 +244,7 @@ func (e *Engine) podPortFailed(port netip.AddrPort) {
 	if !slices.Contains(e.probedPorts, port) {
 		return // the result is late
 	}
-	e.cfg.Logger.Info("a terminating Pod no longer accepts connections: handing over its addresses", "endpoint", port)
+	e.cfg.Logger.Info("a terminating Pod no longer accepts connections: switching its VIPs over to other nodes", "endpoint", port)
 	e.terminating.ProbeFailed(port)
 	e.planIsNew = true
 }

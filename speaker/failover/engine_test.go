@@ -166,9 +166,9 @@ func withPair(t *testing.T, test func(*testing.T, *pair), newer ...model.NodeNam
 	})
 }
 
-// expectHandover stops a while it is leaving. The new owner answers, then sends its claim, and only then the previous
+// expectSwitchover stops a while it is leaving. The new owner answers, then sends its claim, and only then the previous
 // owner stops.
-func expectHandover(t *testing.T, p *pair) {
+func expectSwitchover(t *testing.T, p *pair) {
 	p.nodes["a"].engine.SetLeaving()
 	p.nodes["a"].stop()
 	p.expect(t, 0, "b answers", "b claims", "a stops")
@@ -177,9 +177,9 @@ func expectHandover(t *testing.T, p *pair) {
 	}
 }
 
-func TestHandover(t *testing.T) {
+func TestSwitchover(t *testing.T) {
 	t.Parallel()
-	withPair(t, expectHandover)
+	withPair(t, expectSwitchover)
 }
 
 // During a rolling upgrade, a peer sends unknown fields and unknown types of messages. The two speakers still agree on
@@ -196,7 +196,7 @@ func TestPeerOfNewerVersion(t *testing.T) {
 					}
 				})
 			}
-			expectHandover(t, p)
+			expectSwitchover(t, p)
 		}, newer)
 	}
 }
@@ -304,7 +304,7 @@ func TestTerminatingPodWithoutTCPPorts(t *testing.T) {
 	})
 }
 
-// The ready Pods are on nodes that may not announce the Service, so a handover would only break connections.
+// The ready Pods are on nodes that may not announce the Service, so a switchover would only break connections.
 func TestRefusingPodKeepsVIPWithoutSuccessor(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, p *pair) {

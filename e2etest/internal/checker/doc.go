@@ -9,7 +9,7 @@
 //
 //	A  ######################                     ######         A again, a left-over: overlap from B's start to here
 //	B                    ########################################
-//	                     |-| overlap of a handover
+//	                     |-| overlap of a switchover
 //
 // Find is pure: the received claims go in, overlaps come out. Watcher listens on the LAN bridge of a lab, and also
 // probes every VIP that it has seen, many times a second, because an owner sends nothing unless it is asked.

@@ -64,7 +64,7 @@ func TestFind(t *testing.T) {
 	}{
 		{"one owner", "A! 0, A 50-5000, A! 1000", nil},
 		{"the owner dies, another takes over", "A 0-2000, B! 2500, B 2550-5000", nil},
-		{"a clean handover", "A 0-2000, B! 2010, B 2050-5000", nil},
+		{"a clean switchover", "A 0-2000, B! 2010, B 2050-5000", nil},
 		{"there and back", "A 0-2000, B! 2010, B 2050-5000, A! 5100, A 5150-9000", nil},
 		{"there and back at once", "A 0-2000, B! 2010, B 2050-2350, A! 2400, A 2450-9000", nil},
 		{"there and back between three requests", "A 0-2000, B! 2020, B 2100, A! 2182, A 2200-9000", nil},
@@ -72,7 +72,7 @@ func TestFind(t *testing.T) {
 			"between", "A 0-9000, B! 2020, B 2101, A! 2182", []string{"A then B, 2020-2182"}},
 		{"there and back, without stopping", "A 0-9000, B! 2010, B 2050-2350, A! 2400",
 			[]string{"A then B, 2010-2400"}},
-		{"a handover with a short overlap", "A 0-2000, B! 1960, B 1980-5000", []string{"A then B, 1960-2000"}},
+		{"a switchover with a short overlap", "A 0-2000, B! 1960, B 1980-5000", []string{"A then B, 1960-2000"}},
 		{"the older owner does not stop", "A 0-3000, B! 2000, B 2050-5000", []string{"A then B, 2000-3000"}},
 		{"it never stops", "A 0-5000, B! 2000, B 2050-5050", []string{"A then B, 2000-5000"}},
 		{"a previous owner answers once more", "A 0-2000, B! 2050, B 2100-9000, A 6000",
@@ -151,7 +151,7 @@ func TestOwners(t *testing.T) {
 		mac frames.MAC
 	}{
 		{0, a}, {100, a}, {900, a}, // a pause is no move
-		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a handover
+		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a switchover
 		{2000, a},
 	} {
 		claims = append(claims, Claim{At: time.UnixMilli(c.ms), Answer: frames.Answer{Addr: addr, MAC: c.mac}})

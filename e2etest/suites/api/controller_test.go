@@ -42,7 +42,7 @@ func TestController(t *testing.T) {
 		{"a Service is assigned an IP in one request", c.testAssignment},
 		{"a type change releases the IP to a pending Service", c.testTypeChange},
 		{"nothing is written in a converged cluster", func(t *testing.T) { c.waitForIdle(t, "default", "two") }},
-		{"a stopping leader releases its Lease", func(t *testing.T) { c.testLeaderHandover(t, first) }},
+		{"a stopping leader releases its Lease", func(t *testing.T) { c.testLeaseRelease(t, first) }},
 		{"a corrupt journal is replaced", c.testCorruptJournal},
 		{"Services keep their IPs when the pool CRD is deleted", c.testCRDDeletion},
 	} {
@@ -214,7 +214,7 @@ func (r *replica) writeCounters(t *testing.T) []string {
 	return out
 }
 
-func (c *cluster) testLeaderHandover(t *testing.T, first *replica) {
+func (c *cluster) testLeaseRelease(t *testing.T, first *replica) {
 	leader := c.waitForLeader(t, "")
 	second := c.start(t)
 	second.waitReady(t)

@@ -154,7 +154,7 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	p := &m.problems
 	foreign := m.checkForeignOwner(now, reachable)
 
-	// Without its first IP, the node reaches no other node, so it cannot hand over. Without the second one, it is
+	// Without its first IP, the node reaches no other node, so it cannot switch over. Without the second one, it is
 	// still better than nothing.
 	isolated := slices.Contains(p.missingIPs, m.attachment.Own[0])
 	var missing string

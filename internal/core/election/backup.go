@@ -137,7 +137,7 @@ func (e *elector) nodeFailed(g *group, owner replication.NodeRecord, failedAt ti
 }
 
 // invalidClaim is the failover from an owner whose claim the plan no longer allows. A speaker with the same plan would
-// hand over by itself, so it gets the time for that, unless it is down or was never heard from.
+// switch over by itself, so it gets the time for that, unless it is down or was never heard from.
 func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
 	f := failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
 	if e.cluster.hasStopped(c.Owner) && c.OfferedTo == "" {
@@ -145,7 +145,7 @@ func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
 	}
 	f.probeFirst = !e.alive(c.Owner)
 	if e.alive(c.Owner) && e.cluster.hasRecord(c.Owner) {
-		f.at = f.at.Add(e.handoverTime())
+		f.at = f.at.Add(e.switchoverTime())
 	}
 	return f
 }

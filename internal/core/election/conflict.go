@@ -59,7 +59,7 @@ func (h *conflictHistory) recordDefence(now time.Time, against model.NodeName) {
 }
 
 // resolveConflict handles a group that this node answers for, while the table has the winning claim of another node.
-// That is how a handover ends, and how two owners meet after a partition or a false suspicion.
+// That is how a switchover ends, and how two owners meet after a partition or a false suspicion.
 func (e *elector) resolveConflict(g *group, theirs replication.Claim) {
 	if e.shouldDefend(g, theirs) {
 		e.defend(g, theirs)

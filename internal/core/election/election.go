@@ -4,7 +4,7 @@
 // protocol, and the section numbers in this package refer to it.
 //
 // Moving a VIP breaks its connections. So a VIP stays with its owner until that node cannot carry it (a failover), or
-// hands it over to a node that ranks higher (a handover). There is no quorum and no vote, and the API server is not
+// hands it over to a node that ranks higher (a switchover). There is no quorum and no vote, and the API server is not
 // needed. A Machine combines three inputs:
 //
 //	announce.Plan            package liveness             package replication
@@ -28,11 +28,11 @@
 //	backup.go      when to proxy, and the reasons for a failover                sections 6.5, 6.6
 //	owner.go       taking a group, and keeping its claim up to date             section 6.2
 //	answers.go     what an owner or a proxy answers                             sections 6.5, 6.9
-//	handover.go    offers                                                       section 6.7
+//	switchover.go    offers                                                       section 6.7
 //	conflict.go    two owners, as after a partition                             section 6.8
 //	gate.go        the groups that this node is not ready to take               section 6.12
-//	incumbent.go   handovers to a node on which another load balancer answers   section 6.13
-//	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
+//	incumbent.go   switchovers to a node on which another load balancer answers   section 6.13
+//	ranking.go     the order of nodes, and so the reasons for a switchover        section 6.3
 //	extension.go   what optional features get of the table and of liveness      section 3.2
 //	sync.go        what a speaker may do after a start or a pause               section 5
 //	timers.go      all timers                                                   section 7
@@ -134,8 +134,8 @@ type Cause string
 const (
 	// CauseUnowned means that the group had no owner (section 6.4).
 	CauseUnowned Cause = "Unowned"
-	// CauseHandover means that the owner has offered the group to this node (section 6.7).
-	CauseHandover Cause = "Handover"
+	// CauseSwitchover means that the owner has offered the group to this node (section 6.7).
+	CauseSwitchover Cause = "Switchover"
 	// CauseNodeFailed means that the owner's node does not answer liveness probes (section 6.6, as the following).
 	CauseNodeFailed Cause = "NodeFailed"
 	// CauseInvalidClaim means that the plan no longer allows the owner's claim, and that the owner has not reacted.

@@ -20,8 +20,8 @@ import (
 type incumbency struct {
 	// replies are those since the claim last changed, because the speaker of a former owner replies too.
 	replies nodeReplies
-	// handedOverAt is when an incumbent last accepted the group from this node.
-	handedOverAt time.Time
+	// switchedOverAt is when an incumbent last accepted the group from this node.
+	switchedOverAt time.Time
 }
 
 // nodeReplies is a series of replies of one node for the VIPs of a group. It has no node if there was none.
@@ -55,7 +55,7 @@ func (r *responderLink) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
 // onClaim is called when a peer has changed the claim on a group that is in the given state.
 func (i *incumbency) onClaim(now time.Time, state State, c replication.Claim) {
 	if state == Offering && c.Owner == i.replies.node {
-		i.handedOverAt = now
+		i.switchedOverAt = now
 	}
 	i.replies = nodeReplies{}
 }
@@ -75,7 +75,7 @@ func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 	if node == "" || node != g.replyingNode(rk.now) {
 		return false
 	}
-	if rk.now.Sub(g.incumbency.handedOverAt) < incumbentHoldTime {
+	if rk.now.Sub(g.incumbency.switchedOverAt) < incumbentHoldTime {
 		return false
 	}
 	if g.Owner == "" && !rk.claim(g).Announced {

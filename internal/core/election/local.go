@@ -17,7 +17,7 @@ type lifecycle uint8
 const (
 	operating      lifecycle = iota
 	restarting               // a new speaker will follow on this node, so its groups stay
-	leavingCluster           // none will follow, so its groups are handed over
+	leavingCluster           // none will follow, so its groups are switched over
 )
 
 // localNode is the state of this node, which it publishes in its record.

@@ -255,7 +255,7 @@ func (m *Machine) SetMember(node model.NodeName, member bool) {
 }
 
 // Stop begins the shutdown of this speaker; keep stepping until Done. If the node is leaving the cluster, the speaker
-// hands over its groups first. Otherwise they stay with the node, and the backups proxy until a new speaker runs.
+// switches over its groups first. Otherwise they stay with the node, and the backups proxy until a new speaker runs.
 func (m *Machine) Stop(leaving bool) {
 	if leaving {
 		m.local.lifecycle = leavingCluster

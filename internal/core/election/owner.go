@@ -78,7 +78,7 @@ func (e *elector) abandonTakeover(g *group, c replication.Claim) {
 func (e *elector) actAsOwner(g *group, current replication.Claim) {
 	eligible, _ := e.cluster.eligibility(g, e.cfg.Self)
 	canKeep := eligible && e.local.lifecycle == operating
-	h := e.planHandover(g, current, canKeep)
+	h := e.planSwitchover(g, current, canKeep)
 
 	c := e.updatedClaim(g, current, h)
 	claimedByOther := func(ip netip.Addr) bool { return e.table.Claim(ip).Owner != e.cfg.Self }
@@ -119,7 +119,7 @@ func (e *elector) reportTakeover(g *group) {
 }
 
 // updatedClaim returns this node's claim on a group as it should be now.
-func (e *elector) updatedClaim(g *group, current replication.Claim, h handover) replication.Claim {
+func (e *elector) updatedClaim(g *group, current replication.Claim, h switchover) replication.Claim {
 	c := current
 	c.OfferedTo = h.to
 	c.NoCandidates = len(g.Candidates) == 0

@@ -30,7 +30,7 @@ type ranker struct {
 }
 
 // rank is how well a node suits a group (section 6.3). The first field that differs decides. An owner hands a group
-// over to a node with a higher rank, so a new reason for a handover is a new field here.
+// over to a node with a higher rank, so a new reason for a switchover is a new field here.
 type rank struct {
 	eligible  bool // the node is a candidate with an interface for each VIP, and is not leaving
 	requested bool // a user has asked to move the group to the node
@@ -77,7 +77,7 @@ func (rk *ranker) movePending(g *group) bool {
 
 // compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first, and then a node in
 // the VIPs' subnets. Next comes the node with fewer siblings, which a failover does not count.
-// Neither is part of the rank, because neither is a reason for a handover. Ties are broken in the same order as in
+// Neither is part of the rank, because neither is a reason for a switchover. Ties are broken in the same order as in
 // MetalLB, so that a cluster which migrates keeps its owners.
 func (rk *ranker) compareNodes(g *group, a, b model.NodeName, siblings siblingCounts) int {
 	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
@@ -195,9 +195,9 @@ func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.Nod
 	return backups, slices.Contains(backups, rk.cfg.Self)
 }
 
-// handoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
+// switchoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
 // best node only. The owner wins a tie, so no group moves for the sake of balance.
-func (rk *ranker) handoverTargets(g *group, canKeep bool, siblings siblingCounts) []model.NodeName {
+func (rk *ranker) switchoverTargets(g *group, canKeep bool, siblings siblingCounts) []model.NodeName {
 	targets := rk.backups(g, rk.cfg.Self)
 	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
 		if node != rk.cfg.Self && !slices.Contains(targets, node) && rk.canOwn(g, node) {

@@ -100,7 +100,7 @@ type groupState struct {
 	monitor ownerMonitor
 }
 
-// becomeInactive: the speaker has no table yet, or shuts down without handing over.
+// becomeInactive: the speaker has no table yet, or shuts down without a switchover.
 func (s *groupState) becomeInactive() { *s = groupState{state: Inactive} }
 
 // becomeUnowned: the claim has no owner, and this node cannot take the group.
@@ -147,7 +147,7 @@ func (s *groupState) becomeOwner(c replication.Claim, answers []l2.VIP) {
 	*s = groupState{state: Owner, serving: c, answers: answers}
 }
 
-// becomeOffering: this node has the claim, and has written an offer into it. The handover began at since.
+// becomeOffering: this node has the claim, and has written an offer into it. The switchover began at since.
 func (s *groupState) becomeOffering(since time.Time, c replication.Claim, answers []l2.VIP) {
 	*s = groupState{state: Offering, since: since, answers: answers}
 	if len(answers) > 0 {

@@ -117,8 +117,8 @@ func (v *view) offerTime() time.Duration {
 	return min(v.takeoverTimeoutWithGrace(), maxOfferTime)
 }
 
-// handoverTime is how long an owner makes offers before it backs off.
-func (v *view) handoverTime() time.Duration { return offersPerHandover * v.offerTime() }
+// switchoverTime is how long an owner makes offers before it backs off.
+func (v *view) switchoverTime() time.Duration { return offersPerSwitchover * v.offerTime() }
 
 // holdDownTime is the shortest hold-down for a winner that this node did not monitor; see conflictHistory.winner.
 func (v *view) holdDownTime() time.Duration { return 2 * v.takeoverTimeoutWithGrace() }

@@ -91,7 +91,7 @@ type VIP struct {
 	ProxyWhileProbing MAC
 	// Generation restarts the announcements or probes of the VIP when it differs from that of the previous Set.
 	Generation uint64
-	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a handover, because
+	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a switchover, because
 	// clients follow the last announcement that they receive. Clearing it restarts the announcements.
 	AnswerOnly bool
 	// OnShims makes the node also answer on the shims of the interface, once it announces the VIP. See Shim.

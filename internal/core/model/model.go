@@ -268,7 +268,7 @@ type Service struct {
 	SourceRanges []netip.Prefix `json:",omitempty"`
 
 	Request Request
-	// Move requests a handover of the VIPs to another node. It is zero without a valid request.
+	// Move requests a switchover of the VIPs to another node. It is zero without a valid request.
 	Move Move
 	// Rules is nil unless an annotation requests egress.
 	Rules *Rules `json:",omitempty"`

@@ -9,7 +9,7 @@
 //
 // A speaker that restarts on a node with rules waits for nothing: the node has been forwarding all along.
 //
-// Handover is the counterpart for the node that a BGP route moves away from.
+// Switchover is the counterpart for the node that a BGP route moves away from.
 //
 // The package has no I/O and reads no clock.
 package readiness

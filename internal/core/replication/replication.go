@@ -34,7 +34,7 @@ type Claim struct {
 	Epoch uint64
 	// Owner is the node that answers ARP and NDP for the VIP. It is empty if the last owner has released the VIP.
 	Owner model.NodeName
-	// OfferedTo is the node that the owner asks to take the VIP over. It is empty unless a handover is under way.
+	// OfferedTo is the node that the owner asks to take the VIP over. It is empty unless a switchover is under way.
 	OfferedTo model.NodeName
 	// ServiceID identifies the Service for which the claim was made; see announce.Group.IDs. A Service that is deleted
 	// and created again has another ID.

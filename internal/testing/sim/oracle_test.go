@@ -40,7 +40,7 @@ func TestRegressionTrials(t *testing.T) {
 	for _, seed := range []uint64{
 		// After a cold start, memberlist listed an owner whose node had no rules, and that counted as a heartbeat.
 		11909,
-		// A backup waited for a handover from a speaker that had never run.
+		// A backup waited for a switchover from a speaker that had never run.
 		46168,
 		// A speaker got SIGTERM while it was joining, and that counted as an announced restart.
 		30886,

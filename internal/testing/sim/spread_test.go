@@ -77,7 +77,7 @@ func TestSiblingsOfOnePoolComeFirst(t *testing.T) {
 }
 
 // VIPs that must leave a node, as in a rolling update with externalTrafficPolicy Local, go to different ones.
-func TestSiblingsAreHandedOverToDifferentNodes(t *testing.T) {
+func TestSiblingsSwitchOverToDifferentNodes(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{4}, func(w *world, owner model.NodeName) nodeList {
 		vips := w.addSiblings(nil, 140, 141, 142)

@@ -110,7 +110,7 @@ func TestStatesWhenPartitionHeals(t *testing.T) {
 	})
 }
 
-// The target of a handover receives no claims, from the owner or by anti-entropy, while heartbeats pass. The owner
+// The target of a switchover receives no claims, from the owner or by anti-entropy, while heartbeats pass. The owner
 // retransmits its offer, backs off, and succeeds with the next offer. It answers all the time.
 func TestStatesWhenOfferIsLost(t *testing.T) {
 	t.Parallel()
@@ -168,7 +168,7 @@ func TestStatesAreAllReached(t *testing.T) {
 	w.Start(owner)
 	w.Run(time.Second)
 
-	// A handover: Offering and Accepting.
+	// A switchover: Offering and Accepting.
 	w.requestMove(w.vip, w.other(owner))
 	w.Run(time.Second)
 

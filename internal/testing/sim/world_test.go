@@ -145,7 +145,7 @@ func (w *world) editGroup(vip netip.Addr, edit func(*announce.Group)) {
 // addGroups creates Services.
 func (w *world) addGroups(groups ...announce.Group) { w.SetGroups(append(w.Groups(), groups...)...) }
 
-// requestMove asks for a VIP to be handed over to a node, as a user does with an annotation.
+// requestMove asks for a VIP to be switched over to a node, as a user does with an annotation.
 func (w *world) requestMove(vip netip.Addr, to model.NodeName) {
 	w.editGroup(vip, func(g *announce.Group) { g.Move = model.Move{To: to, At: w.Time()} })
 }

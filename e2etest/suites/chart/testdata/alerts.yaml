@@ -59,7 +59,7 @@ tests:
             exp_annotations:
               summary: 'Node n2 is failing a health check: KubeProxyDown'
               description: 'For the cause and the fix, run: heraldctl status'
-  - name: two owners; a shared address, a handover, and BGP are no problem
+  - name: two owners; a shared address, a switchover, and BGP are no problem
     interval: 1m
     input_series:
       - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n1",ip="192.0.2.1",pod="speaker-1"}'

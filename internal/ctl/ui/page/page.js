@@ -82,7 +82,7 @@ function recordEvents(services) {
       s.moved = { from, at: Date.now() };
       moved.push(`${s.ips.join(", ")} has moved from ${from.join(", ")} to ${to.join(", ")}`);
     }
-    // During an L2 handover, both nodes may report the Service, or none. Keep the old owner until it is over.
+    // During an L2 switchover, both nodes may report the Service, or none. Keep the old owner until it is over.
     const hadL2Owner = old?.nodes.length && !s.routers.length;
     const noneOrBoth = !s.nodes.length || (to.length && !from.length);
     const moving = hadL2Owner && !s.problem && noneOrBoth;

@@ -9,11 +9,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// offersPerHandover is the number of offers, each for offerTime, after which an owner backs off.
-const offersPerHandover = 3
+// offersPerSwitchover is the number of offers, each for offerTime, after which an owner backs off.
+const offersPerSwitchover = 3
 
-// handover is what an owner has decided about giving a group away (section 6.7).
-type handover struct {
+// switchover is what an owner has decided about giving a group away (section 6.7).
+type switchover struct {
 	// to is the node that the group is offered to now. It is empty if the owner makes no offer.
 	to model.NodeName
 	// since is when the current series of offers began.
@@ -31,7 +31,7 @@ type offerPacing struct {
 	couldKeep bool
 }
 
-// backOff begins a pause. It doubles each time for an owner that can keep the group: that handover is not urgent.
+// backOff begins a pause. It doubles each time for an owner that can keep the group: that switchover is not urgent.
 func (p *offerPacing) backOff(now time.Time, canKeep bool) {
 	if canKeep {
 		p.backoff = min(max(minOfferBackoff, 2*p.backoff), maxOfferBackoff)
@@ -47,16 +47,16 @@ func (p *offerPacing) resetBackoff() {
 	p.notBefore = time.Time{}
 }
 
-// planHandover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
+// planSwitchover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
 // the node is no longer eligible, or is leaving the cluster.
-func (e *elector) planHandover(g *group, c replication.Claim, canKeep bool) handover {
-	targets := e.ranker.handoverTargets(g, canKeep, e.locateSiblings(g))
-	h := handover{since: e.now}
+func (e *elector) planSwitchover(g *group, c replication.Claim, canKeep bool) switchover {
+	targets := e.ranker.switchoverTargets(g, canKeep, e.locateSiblings(g))
+	h := switchover{since: e.now}
 	if g.state == Offering {
 		h.since = g.since
 	}
 	elapsed := e.now.Sub(h.since)
-	if elapsed >= e.handoverTime() {
+	if elapsed >= e.switchoverTime() {
 		g.offers.backOff(e.now, canKeep)
 	}
 	becameUrgent := !canKeep && g.offers.couldKeep
@@ -100,7 +100,7 @@ func (e *elector) canAcceptOffer(g *group, c replication.Claim) bool {
 // acceptOffer takes a group that is offered to this node, as soon as it can hand off the owner's connections.
 func (e *elector) acceptOffer(g *group, c replication.Claim) {
 	if e.connectionHandoff.prepare(g, c) {
-		e.takeOver(g, c, CauseHandover, false)
+		e.takeOver(g, c, CauseSwitchover, false)
 		return
 	}
 	serving := g.serving

@@ -9,10 +9,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// Handover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic. A
-// successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Handover waits
+// Switchover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic. A
+// successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Switchover waits
 // for the same health check node port, with the same limits. It is not safe for concurrent use.
-type Handover struct {
+type Switchover struct {
 	// Port returns the best of the successors' last answers at a health check node port.
 	Port func(port uint16) PortState
 
@@ -22,7 +22,7 @@ type Handover struct {
 
 // Step takes the VIPs that the node still advertises although its endpoints are terminating, each with its health check
 // node port. It returns those to keep, and when the first of them times out, or the zero time.
-func (h *Handover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[netip.Addr]bool, next time.Time) {
+func (h *Switchover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[netip.Addr]bool, next time.Time) {
 	before := h.since
 	h.since = map[netip.Addr]time.Time{}
 	keep = map[netip.Addr]bool{}
@@ -31,7 +31,7 @@ func (h *Handover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[net
 		if !known {
 			since = now
 		}
-		if until := since.Add(handoverTimeout(h.Port(port))); now.Before(until) {
+		if until := since.Add(switchoverTimeout(h.Port(port))); now.Before(until) {
 			h.since[vip] = since
 			keep[vip] = true
 			next = pace.Earlier(next, until)
@@ -40,8 +40,8 @@ func (h *Handover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[net
 	return keep, next
 }
 
-// handoverTimeout returns how long a route stays while the successors give this answer.
-func handoverTimeout(answer PortState) time.Duration {
+// switchoverTimeout returns how long a route stays while the successors give this answer.
+func switchoverTimeout(answer PortState) time.Duration {
 	switch answer {
 	case NoAnswer:
 		return noAnswerTimeout

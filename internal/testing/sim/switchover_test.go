@@ -136,8 +136,8 @@ func TestNodeLeavesJustAfterProbing(t *testing.T) {
 	})
 }
 
-// The new owner is not a neighbour of the previous one, and fails just after the handover. That takes the VIP back.
-func TestNewOwnerFailsAfterHandover(t *testing.T) {
+// The new owner is not a neighbour of the previous one, and fails just after the switchover. That takes the VIP back.
+func TestNewOwnerFailsAfterSwitchover(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{9}, func(w *world, owner model.NodeName) nodeList {
 		target := w.other(w.neighbourhood(owner)...)

@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
-func TestHandover(t *testing.T) {
+func TestSwitchover(t *testing.T) {
 	t.Parallel()
 	start := time.Unix(1_000_000, 0)
 	vip := netip.MustParseAddr("2001:db8::1")
@@ -21,7 +21,7 @@ func TestHandover(t *testing.T) {
 		readiness.Unresponsive: 10 * time.Second,
 		readiness.NotServing:   10 * time.Second,
 	} {
-		h := readiness.Handover{Port: func(uint16) readiness.PortState { return readiness.NoAnswer }}
+		h := readiness.Switchover{Port: func(uint16) readiness.PortState { return readiness.NoAnswer }}
 		if keep, _ := h.Step(start, vips); !keep[vip] {
 			t.Fatal("the route is withdrawn before the first answer")
 		}
