@@ -21,7 +21,7 @@ func TestAlphaFeaturesAreSeparable(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, pkg := range []string{
-			"speaker/datapath", "speaker/dynamicpools", "core/chain", "core/ruleset", "driver/dhcp",
+			"speaker/datapath", "speaker/dynamicpools", "core/handoffchain", "core/ruleset", "driver/dhcp",
 		} {
 			if got := strings.Contains(string(imported), pkg+"\n"); got != wantAlpha {
 				t.Errorf("with tag %q, the speaker imports %s: %v", tag, pkg, got)

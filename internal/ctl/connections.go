@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
@@ -128,9 +128,9 @@ func (v *View) whyNoChain(nodes []model.NodeName) string {
 	if why := firstReason(nodes, v.whyNoHandoff); why != "" {
 		return why
 	}
-	if len(nodes) > chain.MaxLength {
+	if len(nodes) > handoffchain.MaxLength {
 		return fmt.Sprintf("more than %d nodes advertise the Service: select fewer in the BGPAdvertisement",
-			chain.MaxLength)
+			handoffchain.MaxLength)
 	}
 	if why := v.whySubnetsDiffer(nodes); why != "" {
 		return why

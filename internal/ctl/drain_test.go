@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/ctltest"
 )
@@ -91,7 +91,7 @@ const announcingNode = `---
 // A Service with too many nodes has no connection handoff, even if other VIPs of these nodes have it.
 func TestHandoffNodeLimit(t *testing.T) {
 	t.Parallel()
-	for nodes, want := range map[int]bool{chain.MaxLength: true, chain.MaxLength + 1: false} {
+	for nodes, want := range map[int]bool{handoffchain.MaxLength: true, handoffchain.MaxLength + 1: false} {
 		objects := []string{routedService}
 		for i := range nodes {
 			objects = append(objects, fmt.Sprintf(announcingNode, i))

@@ -12,8 +12,8 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/nft"
@@ -23,10 +23,10 @@ import (
 // chains is the part of the loop that drives the chains of BGP, and probes the paths of all chains.
 type chains struct {
 	cfg     *Config
-	tracker *chain.Tracker
+	tracker *handoffchain.Tracker
 	network *ruleset.Network // nil until SetNetwork
 	// ready is the output of the tracker's last step, and timer fires when the next one is due.
-	ready chain.Ready
+	ready handoffchain.Ready
 	timer *time.Timer
 	// announceable is what Config.Announceable has got last.
 	announceable map[netip.Addr]bool
@@ -38,11 +38,11 @@ type chains struct {
 
 func newChains(cfg *Config) *chains {
 	c := &chains{cfg: cfg, timer: stoppedTimer(), prober: &ruleset.Prober{}, probeTimer: stoppedTimer()}
-	c.tracker = chain.NewTracker(chain.Config{
+	c.tracker = handoffchain.NewTracker(handoffchain.Config{
 		Self:         cfg.Node,
 		Addr:         cfg.Addr,
 		Unreachable:  c.prober.IsUnreachable,
-		SharesSubnet: func(node chain.Node, family model.Family) bool { return c.network.SharesSubnet(node, family) },
+		SharesSubnet: func(node handoffchain.Node, family model.Family) bool { return c.network.SharesSubnet(node, family) },
 		Timeout:      cfg.ConnectionHandoffTimeout,
 		Lease:        cfg.Lease,
 	})

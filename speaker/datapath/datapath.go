@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package datapath keeps the packet rules of a speaker that has NET_ADMIN. core/ruleset and core/chain decide.
+// Package datapath keeps the packet rules of a speaker that has NET_ADMIN. core/ruleset and core/handoffchain decide.
 //
 //	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing
 //	engine -----assignments, network--->  | Reconciler | <--- conntrack
@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -48,7 +48,7 @@ type Config struct {
 	ForwardRate uint32
 	// Secret is the same on all nodes, and unknown to clients. The token in path probes derives from it.
 	Secret []byte
-	// Announceable is called when chain.Ready.Announceable has changed. It must not modify the map.
+	// Announceable is called when handoffchain.Ready.Announceable has changed. It must not modify the map.
 	Announceable func(vips map[netip.Addr]bool)
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
 	Interfaces        func() []netlink.Interface
@@ -82,7 +82,7 @@ type Reconciler struct {
 type View struct {
 	Desired ruleset.Desired
 	// Chains are those of BGP.
-	Chains []chain.Chain
+	Chains []handoffchain.Chain
 }
 
 // New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
@@ -17,7 +17,7 @@ type Network struct {
 	Self       model.NodeName
 	Addr       netip.Addr
 	Interfaces []election.Interface
-	Speakers   []chain.Speaker
+	Speakers   []handoffchain.Speaker
 	// PeerInterfaces has the NICs of each speaker.
 	PeerInterfaces map[model.NodeName][]replication.Interface
 }
@@ -27,16 +27,16 @@ func NewNetwork(from *election.Network) *Network {
 	n := &Network{Self: from.Self, Addr: from.Addr, Interfaces: from.Interfaces}
 	n.PeerInterfaces = map[model.NodeName][]replication.Interface{}
 	for _, s := range from.Speakers {
-		speaker := chain.Speaker{Node: s.Node, Alive: s.Alive, Membership: chain.Decode(s.Extension)}
+		speaker := handoffchain.Speaker{Node: s.Node, Alive: s.Alive, Membership: handoffchain.Decode(s.Extension)}
 		n.Speakers = append(n.Speakers, speaker)
 		n.PeerInterfaces[s.Node] = s.Interfaces
 	}
 	return n
 }
 
-// ChainVIPs returns the VIPs for chain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
+// ChainVIPs returns the VIPs for handoffchain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
 // has one chain, so its owner counts as announcing it. A node that cannot forward the packets of a VIP is no member.
-func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
+func ChainVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range l2 {
 		owned[role.VIP] = role.Owner || role.Accepting
@@ -51,7 +51,7 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 
 // WithChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
 // both, the chain of BGP replaces the other one.
-func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
+func WithChains(l2 []Role, chains []handoffchain.Chain, network *Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
@@ -85,25 +85,25 @@ func WithChains(l2 []Role, chains []chain.Chain, network *Network) []Role {
 // reset, because A has not seen them.
 func (n *Network) followsSilentPreviousOwner(role *Role) bool {
 	return slices.ContainsFunc(role.Before, func(m Member) bool {
-		isSilent := func(s chain.Speaker) bool { return s.Node == m.Node && !s.Alive }
+		isSilent := func(s handoffchain.Speaker) bool { return s.Node == m.Node && !s.Alive }
 		return slices.Contains(role.PreviousOwners, m.Node) && slices.ContainsFunc(n.Speakers, isSilent)
 	})
 }
 
 // chainHops is how this node reaches the other nodes of a chain, in one IP family. Thousands of VIPs may share them.
 type chainHops struct {
-	nodes  []chain.Node
+	nodes  []handoffchain.Node
 	family model.Family
 
 	before, after []Member
 }
 
 // isFor reports whether the hops are those of a chain.
-func (h *chainHops) isFor(c chain.Chain) bool {
+func (h *chainHops) isFor(c handoffchain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-func newChainHops(c chain.Chain, network *Network) chainHops {
+func newChainHops(c handoffchain.Chain, network *Network) chainHops {
 	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
 	side := &h.before
 	for _, node := range c.Nodes {
@@ -118,15 +118,15 @@ func newChainHops(c chain.Chain, network *Network) chainHops {
 	return h
 }
 
-// SharesSubnet implements chain.Config.SharesSubnet.
-func (n *Network) SharesSubnet(with chain.Node, family model.Family) bool {
+// SharesSubnet implements handoffchain.Config.SharesSubnet.
+func (n *Network) SharesSubnet(with handoffchain.Node, family model.Family) bool {
 	_, ok := n.member(with, family)
 	return ok
 }
 
 // member returns the way to another node on the subnet of both speakers. It reports false if there is none. No other
 // subnet counts, so that all nodes of a chain agree on whether they can reach each other.
-func (n *Network) member(to chain.Node, family model.Family) (Member, bool) {
+func (n *Network) member(to handoffchain.Node, family model.Family) (Member, bool) {
 	nics := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic election.Interface) bool {
 		return !nic.OnSubnet(n.Addr)
 	})

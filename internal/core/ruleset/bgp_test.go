@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -44,7 +44,7 @@ func twoSubnets() *ruleset.Network {
 
 func TestSharesSubnet(t *testing.T) {
 	t.Parallel()
-	for node, want := range map[chain.Node][2]bool{
+	for node, want := range map[handoffchain.Node][2]bool{
 		{Name: "near", Addr: addr("192.0.2.12")}:      {model.IPv4: true, model.IPv6: true},
 		{Name: "ipv4-only", Addr: addr("192.0.2.14")}: {model.IPv4: true},
 		{Name: "far", Addr: addr("192.0.3.11")}:       {}, // only the speakers' subnet counts
@@ -59,13 +59,13 @@ func TestSharesSubnet(t *testing.T) {
 
 func TestBGPChains(t *testing.T) {
 	t.Parallel()
-	self := chain.Node{Name: "self"}
-	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
-	dead := chain.Node{Name: "dead", Addr: addr("192.0.2.13")}
+	self := handoffchain.Node{Name: "self"}
+	near := handoffchain.Node{Name: "near", Addr: addr("192.0.2.12")}
+	dead := handoffchain.Node{Name: "dead", Addr: addr("192.0.2.13")}
 	network := twoSubnets()
 	six := addr("2001:db8::80")
-	settled := func(vip netip.Addr, nodes ...chain.Node) chain.Chain {
-		return chain.Chain{VIP: vip, Nodes: nodes, Settled: true}
+	settled := func(vip netip.Addr, nodes ...chain.Node) handoffchain.Chain {
+		return handoffchain.Chain{VIP: vip, Nodes: nodes, Settled: true}
 	}
 	direct := func(to string, vips ...netip.Addr) []ruleset.Forward {
 		return []ruleset.Forward{{To: ruleset.Hop{Interface: 1, Addr: addr(to)}, VIPs: vips}}
@@ -73,35 +73,35 @@ func TestBGPChains(t *testing.T) {
 	toNear := []ruleset.Return{{To: []ruleset.Hop{{Interface: 1, Addr: near.Addr}}, VIPs: list(first)}}
 	for name, tc := range map[string]struct {
 		l2          []ruleset.Role
-		chains      []chain.Chain
+		chains      []handoffchain.Chain
 		unreachable []model.NodeName
 		want        ruleset.Desired
 	}{
-		"a node that is alone has no rules": {chains: []chain.Chain{settled(first, self)}},
+		"a node that is alone has no rules": {chains: []handoffchain.Chain{settled(first, self)}},
 		"the first node": {
-			chains: []chain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
+			chains: []handoffchain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
 			want:   ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
 		},
 		"the last node returns packets": {
-			chains: []chain.Chain{settled(first, near, self)},
+			chains: []handoffchain.Chain{settled(first, near, self)},
 			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
 		},
 		"but not while the chain is unsettled": {
-			chains: []chain.Chain{{VIP: first, Nodes: []chain.Node{near, self}}},
+			chains: []handoffchain.Chain{{VIP: first, Nodes: []handoffchain.Node{near, self}}},
 			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Drop: list(first)},
 		},
 		"an unreachable node is skipped": {
-			chains:      []chain.Chain{settled(six, self, dead, near)},
+			chains:      []handoffchain.Chain{settled(six, self, dead, near)},
 			unreachable: []model.NodeName{"dead"},
 			want:        ruleset.Desired{ToNext: direct("fe80::2", six)},
 		},
 		"a node that reaches no other has no rules": {
-			chains:      []chain.Chain{settled(first, near, self)},
+			chains:      []handoffchain.Chain{settled(first, near, self)},
 			unreachable: []model.NodeName{"near"},
 		},
 		"a VIP of both protocols has one chain": {
 			l2:     []ruleset.Role{{VIP: first, Owner: true, After: members(ruleset.Hop{Interface: 1})}},
-			chains: []chain.Chain{settled(first, near, self)},
+			chains: []handoffchain.Chain{settled(first, near, self)},
 			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
 		},
 	} {
@@ -117,11 +117,11 @@ func TestChainVIPs(t *testing.T) {
 	t.Parallel()
 	six := addr("2001:db8::80")
 	in := &ruleset.Inputs{
-		BGP:         []chain.VIP{{Addr: first}, {Addr: second}, {Addr: six, Announced: true}},
+		BGP:         []handoffchain.VIP{{Addr: first}, {Addr: second}, {Addr: six, Announced: true}},
 		Unsupported: []ruleset.Unsupported{{Feature: model.ConnectionHandoff, Family: model.IPv6}},
 	}
 	got := ruleset.ChainVIPs(in, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}})
-	want := []chain.VIP{{Addr: first, Announced: true}, {Addr: second}, {Addr: six}}
+	want := []handoffchain.VIP{{Addr: first, Announced: true}, {Addr: second}, {Addr: six}}
 	if diff := cmp.Diff(want, got, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -160,12 +160,12 @@ func TestLimits(t *testing.T) {
 	}
 	limits.ObserveDrops(now, 0)
 	expect(0)
-	limits.ObserveChains(now, &chain.Ready{AcrossSubnets: list(first)})
+	limits.ObserveChains(now, &handoffchain.Ready{AcrossSubnets: list(first)})
 	expect(0, "select nodes of one subnet")
-	limits.ObserveChains(now, &chain.Ready{TooLong: list(first, second), TimedOut: list(second)})
+	limits.ObserveChains(now, &handoffchain.Ready{TooLong: list(first, second), TimedOut: list(second)})
 	limits.ObserveDrops(now, 1)
 	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were dropped", "connectionHandoffRate")
-	limits.ObserveChains(now, &chain.Ready{})
+	limits.ObserveChains(now, &handoffchain.Ready{})
 	expect(9*time.Minute, "connectionHandoffTimeout", "connectionHandoffRate")
 	expect(time.Minute)
 }
@@ -180,7 +180,7 @@ func TestSilentPreviousOwnerUnsettlesL2Handoff(t *testing.T) {
 	for silent, want := range map[model.NodeName]bool{"previous": true, "owner": false, "other": false} {
 		network := &ruleset.Network{}
 		for _, node := range []model.NodeName{"other", "owner", "previous"} {
-			network.Speakers = append(network.Speakers, chain.Speaker{Node: node, Alive: node != silent})
+			network.Speakers = append(network.Speakers, handoffchain.Speaker{Node: node, Alive: node != silent})
 		}
 		if got := ruleset.WithChains([]ruleset.Role{last}, nil, network)[0].Unsettled; got != want {
 			t.Errorf("%s is silent: Unsettled is %t, want %t", silent, got, want)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -18,7 +18,7 @@ type Inputs struct {
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
 	ReturnPaths []ReturnPath
 	// BGP has the VIPs that BGP announces from any node, sorted. Announced is true for those of this node.
-	BGP []chain.VIP
+	BGP []handoffchain.VIP
 	// Nodes are the IPs of all nodes, sorted.
 	Nodes []netip.Addr
 	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
@@ -78,13 +78,13 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 }
 
 // bgpVIPs returns Inputs.BGP.
-func bgpVIPs(plan *announce.Result) (vips []chain.VIP) {
+func bgpVIPs(plan *announce.Result) (vips []handoffchain.VIP) {
 	announced := map[netip.Addr]bool{}
 	for _, a := range slices.Concat(plan.BGP, plan.TerminatingBGP) {
 		announced[a.Address] = true
 	}
 	for _, ip := range plan.BGPVIPs() {
-		vips = append(vips, chain.VIP{Addr: ip, Announced: announced[ip]})
+		vips = append(vips, handoffchain.VIP{Addr: ip, Announced: announced[ip]})
 	}
 	return vips
 }

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 )
 
 // limitReportTime is how long a limit is reported after it was last met.
@@ -42,7 +42,7 @@ type Limits struct {
 }
 
 // ObserveChains takes the output of a step of the chains.
-func (l *Limits) ObserveChains(now time.Time, ready *chain.Ready) {
+func (l *Limits) ObserveChains(now time.Time, ready *handoffchain.Ready) {
 	l.tooLong = ready.TooLong
 	l.acrossSubnets = ready.AcrossSubnets
 	if len(ready.TimedOut) > 0 {
@@ -63,7 +63,7 @@ func (l *Limits) Met(now time.Time) (met []MetLimit) {
 	if len(l.tooLong) > 0 {
 		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes advertise "+
 			"it or still serve its connections: select fewer nodes in the BGPAdvertisement",
-			someOf(l.tooLong), chain.MaxLength)
+			someOf(l.tooLong), handoffchain.MaxLength)
 		met = append(met, MetLimit{Limit: LimitChainLength, Problem: problem})
 	}
 	if len(l.acrossSubnets) > 0 {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -114,7 +114,7 @@ func (p *Prober) forgetOwnOutage(nics []election.Interface) {
 }
 
 // setPaths keeps the state of the nodes that still have a path, and forgets the others.
-func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Speaker) {
+func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []handoffchain.Speaker) {
 	before := p.nodes
 	p.nodes = map[model.NodeName]*probedNode{}
 	for _, speaker := range speakers {
@@ -140,7 +140,7 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []chain.Spe
 // tests a different one, so that a single firewalled node does not make all owners report a problem.
 func nextNeighbour(network *Network, vip netip.Addr) []Member {
 	isDown := func(nic replication.Interface) bool { return !nic.Up }
-	next := max(0, slices.IndexFunc(network.Speakers, func(s chain.Speaker) bool { return s.Node > network.Self }))
+	next := max(0, slices.IndexFunc(network.Speakers, func(s handoffchain.Speaker) bool { return s.Node > network.Self }))
 	for _, speaker := range slices.Concat(network.Speakers[next:], network.Speakers[:next]) {
 		peer := election.Peer{
 			SpeakerAddr: speaker.Membership.Addr,

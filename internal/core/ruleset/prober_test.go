@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -39,7 +39,7 @@ func (p *probing) setSpeaker(alive bool) {
 	local.Up = !p.linkDown
 	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &ruleset.Network{
 		Interfaces:     []election.Interface{{Index: 1, Interface: local}},
-		Speakers:       []chain.Speaker{{Node: "peer", Alive: alive, Membership: chain.Membership{Forwarding: true}}},
+		Speakers:       []handoffchain.Speaker{{Node: "peer", Alive: alive, Membership: handoffchain.Membership{Forwarding: true}}},
 		PeerInterfaces: map[model.NodeName][]replication.Interface{"peer": {nic}},
 	})
 }
@@ -135,7 +135,7 @@ func TestOwnersProbeDifferentNeighbours(t *testing.T) {
 			PeerInterfaces: map[model.NodeName][]replication.Interface{"b": {nic}, "d": {nic}},
 		}
 		for _, node := range []model.NodeName{"b", "d"} {
-			network.Speakers = append(network.Speakers, chain.Speaker{Node: node, Alive: true, Membership: chain.Membership{Forwarding: true}})
+			network.Speakers = append(network.Speakers, handoffchain.Speaker{Node: node, Alive: true, Membership: handoffchain.Membership{Forwarding: true}})
 		}
 		var p ruleset.Prober
 		p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}}, network)

@@ -3,7 +3,7 @@
 // Package ruleset decides which packet rules a node needs beside those of kube-proxy. All of them need NET_ADMIN.
 //
 //	announce.Plan --NewInputs--> Inputs --+
-//	core/election, core/chain -> Roles ---+--Plan--> Desired --> nftables, policy routing
+//	core/election, core/handoffchain -> Roles ---+--Plan--> Desired --> nftables, policy routing
 //	the node's interfaces ----------------+
 //
 // The rules serve three features:

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
-	corechain "github.com/heraldlb/herald/internal/core/chain"
+	corechain "github.com/heraldlb/herald/internal/core/handoffchain"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package chain_test
+package handoffchain_test
 
 import (
 	"net/netip"
@@ -9,13 +9,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 )
 
 func TestWire(t *testing.T) {
 	t.Parallel()
-	want := chain.Membership{Forwarding: true, Addr: vip(1), VIPs: chain.VIPSet{vip(2), netip.IPv6Loopback()}}
-	if diff := cmp.Diff(want, chain.Decode(want.Encode()), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
+	want := handoffchain.Membership{Forwarding: true, Addr: vip(1), VIPs: handoffchain.VIPSet{vip(2), netip.IPv6Loopback()}}
+	if diff := cmp.Diff(want, handoffchain.Decode(want.Encode()), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -25,7 +25,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, data string) {
-		if m := chain.Decode(data); m.Forwarding && (m.Encode() != data || !m.VIPs.Valid()) {
+		if m := handoffchain.Decode(data); m.Forwarding && (m.Encode() != data || !m.VIPs.Valid()) {
 			t.Errorf("%q is decoded as %+v", data, m)
 		}
 	})

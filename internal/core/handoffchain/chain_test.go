@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package chain_test
+package handoffchain_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ring"
 )
@@ -25,10 +25,10 @@ func vip(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 51, byte(i >> 8
 // node is a node with its speaker. The fields from announces on are set by tests.
 type node struct {
 	name    model.NodeName
-	tracker *chain.Tracker
+	tracker *handoffchain.Tracker
 	// ready is the last output with chains: what the kernel has. last is the last output of all.
-	ready, last chain.Ready
-	published   chain.Membership
+	ready, last handoffchain.Ready
+	published   handoffchain.Membership
 	timedOut    []netip.Addr
 
 	announces   func(vip int) bool
@@ -49,12 +49,12 @@ type cluster struct {
 
 // inputs are what the plan and gossip tell a node.
 type inputs struct {
-	vips     []chain.VIP
-	speakers []chain.Speaker
+	vips     []handoffchain.VIP
+	speakers []handoffchain.Speaker
 }
 
 func (in inputs) equal(other inputs) bool {
-	sameSpeaker := func(a, b chain.Speaker) bool {
+	sameSpeaker := func(a, b handoffchain.Speaker) bool {
 		sameVIPs := slices.Equal(a.Membership.VIPs, b.Membership.VIPs)
 		return a.Current() == b.Current() && sameVIPs
 	}
@@ -77,24 +77,24 @@ func newCluster(t *testing.T, size int) *cluster {
 		c.start(n)
 		c.nodes = append(c.nodes, n)
 	}
-	c.run(chain.SettleTime + time.Second)
+	c.run(handoffchain.SettleTime + time.Second)
 	return c
 }
 
 // start gives a node a new speaker.
 func (c *cluster) start(n *node) {
 	isDead := func(name model.NodeName) bool { return c.nodes[c.indexOf(name)].dead }
-	sharesSubnet := func(with chain.Node, _ model.Family) bool {
+	sharesSubnet := func(with handoffchain.Node, _ model.Family) bool {
 		return c.nodes[c.indexOf(with.Name)].subnet == n.subnet
 	}
-	n.tracker = chain.NewTracker(chain.Config{
+	n.tracker = handoffchain.NewTracker(handoffchain.Config{
 		Self:         n.name,
 		Unreachable:  isDead,
 		SharesSubnet: sharesSubnet,
 		Timeout:      timeout,
 		Lease:        lease,
 	})
-	n.published = chain.Membership{}
+	n.published = handoffchain.Membership{}
 	n.speakerDown = false
 	n.dead = false
 	delete(c.inputs, n.name)
@@ -112,11 +112,11 @@ func (c *cluster) run(d time.Duration) {
 
 func (c *cluster) inputsOf(n *node) (in inputs) {
 	for i := range c.vips {
-		in.vips = append(in.vips, chain.VIP{Addr: vip(i), Announced: n.announces(i)})
+		in.vips = append(in.vips, handoffchain.VIP{Addr: vip(i), Announced: n.announces(i)})
 	}
 	for _, other := range c.nodes {
 		if other != n {
-			in.speakers = append(in.speakers, chain.Speaker{
+			in.speakers = append(in.speakers, handoffchain.Speaker{
 				Node:       other.name,
 				Alive:      !other.speakerDown && !other.dead,
 				Membership: other.published,
@@ -208,9 +208,9 @@ func TestJoinComesBeforeRoute(t *testing.T) {
 	c := newCluster(t, 3)
 	joiner := c.nodes[1]
 	joiner.announces = none
-	c.expect(lease+2*chain.MinStay, 1, "none")
+	c.expect(lease+2*handoffchain.MinStay, 1, "none")
 	joiner.announces = all
-	c.expect(chain.JoinDelay, 2, "[0 1 2]")
+	c.expect(handoffchain.JoinDelay, 2, "[0 1 2]")
 	c.expect(0, 1, "[0 1 2]")
 	if joiner.ready.Announceable[vip(0)] {
 		t.Error("the route may be announced before JoinDelay")
@@ -219,7 +219,7 @@ func TestJoinComesBeforeRoute(t *testing.T) {
 	if !joiner.ready.Announceable[vip(0)] {
 		t.Error("the route may not be announced after JoinDelay")
 	}
-	c.expect(chain.SettleTime, 2, "[0 1 2] settled")
+	c.expect(handoffchain.SettleTime, 2, "[0 1 2] settled")
 }
 
 func TestStaysUntilLastConnection(t *testing.T) {
@@ -227,7 +227,7 @@ func TestStaysUntilLastConnection(t *testing.T) {
 	c := newCluster(t, 3)
 	leaving := c.nodes[2]
 	leaving.announces = none
-	c.expect(chain.MinStay-time.Second, 0, "[0 1 2] settled") // it has no connection yet, but routers may send some
+	c.expect(handoffchain.MinStay-time.Second, 0, "[0 1 2] settled") // it has no connection yet, but routers may send some
 	leaving.connections = 1
 	c.expect(timeout/2, 0, "[0 1 2] settled")
 	leaving.connections = 0
@@ -266,7 +266,7 @@ func TestRestartAfterWithdrawal(t *testing.T) {
 	if leaving.last.Known {
 		t.Error("the rules are replaced before the connections are counted")
 	}
-	c.expect(2*chain.MinStay, 2, "[0 1 2] settled")
+	c.expect(2*handoffchain.MinStay, 2, "[0 1 2] settled")
 	c.expect(0, 1, "[0 1 2] settled")
 }
 
@@ -279,7 +279,7 @@ func TestRecreatedAdvertisement(t *testing.T) {
 	c.vips = 0
 	c.expect(time.Second, 1, "none")
 	c.vips = 1
-	c.expect(chain.JoinDelay/2, 1, "[0 1]")
+	c.expect(handoffchain.JoinDelay/2, 1, "[0 1]")
 	if c.nodes[1].ready.Announceable[vip(0)] {
 		t.Error("the route does not wait again")
 	}
@@ -291,7 +291,7 @@ func TestNodeWithoutSpeakerStays(t *testing.T) {
 	c.nodes[1].speakerDown = true
 	c.expect(time.Minute, 2, "[0 1 2]") // its rules may be out of date, so nothing is reset
 	c.start(c.nodes[1])
-	c.expect(chain.SettleTime-time.Second, 2, "[0 1 2]")
+	c.expect(handoffchain.SettleTime-time.Second, 2, "[0 1 2]")
 	c.expect(2*time.Second, 2, "[0 1 2] settled")
 }
 
@@ -310,7 +310,7 @@ func TestDeadNodeIsSkipped(t *testing.T) {
 	c := newCluster(t, 3)
 	c.nodes[1].dead = true
 	c.expect(tick, 2, "[0 2]")
-	c.expect(chain.SettleTime, 2, "[0 2] settled")
+	c.expect(handoffchain.SettleTime, 2, "[0 2] settled")
 	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[1].name) {
 		t.Error("the dead node is no longer monitored, so memberlist may consider it alive")
 	}
@@ -324,7 +324,7 @@ func TestAllSpeakersRestart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.nodes[0].speakerDown = true
-	c.nodes[0].published = chain.Membership{} // the table is lost
+	c.nodes[0].published = handoffchain.Membership{} // the table is lost
 	c.start(c.nodes[1])
 	c.expect(20*time.Second, 1, "[1]")
 	c.expect(20*time.Second, 1, "[1] settled")
@@ -334,7 +334,7 @@ func TestAllSpeakersRestart(t *testing.T) {
 
 func TestMaxChainLength(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, chain.MaxLength+1)
+	c := newCluster(t, handoffchain.MaxLength+1)
 	first := c.nodes[0]
 	c.expect(0, 0, "none")
 	if len(first.ready.TooLong) != 1 || len(first.ready.Monitor) > 0 || !first.ready.Announceable[vip(0)] {
@@ -342,7 +342,7 @@ func TestMaxChainLength(t *testing.T) {
 	}
 	c.nodes[1].speakerDown = true
 	c.run(2 * time.Second)
-	if len(first.ready.TooLong) > 0 || first.ready.Longest != chain.MaxLength {
+	if len(first.ready.TooLong) > 0 || first.ready.Longest != handoffchain.MaxLength {
 		t.Errorf("with the maximum number of nodes: %+v", first.ready)
 	}
 }
@@ -355,7 +355,7 @@ func TestAcrossSubnets(t *testing.T) {
 	far.subnet = 1
 	far.announces = func(i int) bool { return i == 0 }
 	c.vips = 2
-	c.run(chain.SettleTime + time.Second)
+	c.run(handoffchain.SettleTime + time.Second)
 	for i, n := range c.nodes {
 		isReported := slices.Equal(n.ready.AcrossSubnets, []netip.Addr{vip(0)})
 		if got := c.chainOf(i, 0); got != "none" || !isReported || !n.ready.Announceable[vip(0)] {
@@ -371,7 +371,7 @@ func TestAcrossSubnets(t *testing.T) {
 
 	expectChain := func(event string) {
 		t.Helper()
-		c.run(chain.SettleTime + time.Second)
+		c.run(handoffchain.SettleTime + time.Second)
 		if got := c.chainOf(0, 0); got != "[0 1] settled" || len(first.ready.AcrossSubnets) > 0 {
 			t.Errorf("after the other subnet %s, the chain is %s: %+v", event, got, first.ready)
 		}
@@ -388,22 +388,22 @@ func TestAcrossSubnets(t *testing.T) {
 func TestEachVIPHasItsOwnChain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	c.vips = 2 * chain.MaxBounds
+	c.vips = 2 * handoffchain.MaxBounds
 	c.nodes[1].announces = func(i int) bool { return i == 0 || i == 5 }
 	c.nodes[2].announces = func(i int) bool { return i%2 == 0 } // more ranges than a record can have
-	c.run(chain.SettleTime + time.Second)
+	c.run(handoffchain.SettleTime + time.Second)
 	for i, want := range map[int]string{
 		0: "[0 1 2] settled", 1: "[0] settled", 2: "[0 2] settled", 5: "[0 1] settled",
-		chain.MaxBounds: "[0 2] settled", chain.MaxBounds + 1: "[0 2] settled",
+		handoffchain.MaxBounds: "[0 2] settled", handoffchain.MaxBounds + 1: "[0 2] settled",
 	} {
 		if got := c.chainOf(0, i); got != want {
 			t.Errorf("VIP %d has the chain %s, want %s", i, got, want)
 		}
 	}
-	if got := c.chainOf(2, chain.MaxBounds); got != "[0 2] settled" {
+	if got := c.chainOf(2, handoffchain.MaxBounds); got != "[0 2] settled" {
 		t.Errorf("a node that has published a VIP without announcing it has the chain %s", got)
 	}
-	for i, want := range []int{1, 4, chain.MaxBounds} {
+	for i, want := range []int{1, 4, handoffchain.MaxBounds} {
 		if set := c.nodes[i].published.VIPs; len(set) != want || !set.Valid() {
 			t.Errorf("node %d has published %v, want %d bounds", i, set, want)
 		}

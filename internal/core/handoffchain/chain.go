@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package chain decides which nodes take part in the connection handoff of the VIPs that BGP announces
+// Package handoffchain decides which nodes take part in the connection handoff of the VIPs that BGP announces
 // (docs/development/protocol.md, section 6.14).
 //
 // A router picks the node for a packet by a hash over the nodes that announce its VIP (ECMP). When that group changes,
@@ -19,7 +19,7 @@
 //	heartbeats, path probes ----> peers.go: which other nodes count ----------> Chains, to package ruleset
 //
 // The package has no I/O and reads no clock; speaker/datapath drives it.
-package chain
+package handoffchain
 
 import (
 	"net/netip"
