@@ -21,7 +21,7 @@ import (
 func TestProtocolTimers(t *testing.T) {
 	t.Parallel()
 	inCode := map[string]time.Duration{}
-	for _, pkg := range []string{"chain", "election", "health", "liveness", "replication"} {
+	for _, pkg := range []string{"election", "handoffchain", "health", "liveness", "replication"} {
 		addConstants(t, inCode, "core/"+pkg+"/timers.go")
 	}
 	page, err := os.ReadFile("../docs/development/protocol.md")

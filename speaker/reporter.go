@@ -194,7 +194,7 @@ func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 
 // interfacesUp returns the sorted names of the interfaces that are up, and their subnets without host and link-local
 // addresses.
-func interfacesUp(interfaces []replication.Interface) (names, subnets []string) {
+func interfacesUp(interfaces []replication.NICRecord) (names, subnets []string) {
 	for _, iface := range interfaces {
 		if !iface.Up {
 			continue

@@ -144,7 +144,7 @@ type speaker struct {
 	cache, apiReader client.Reader
 }
 
-// Run runs a speaker until ctx ends. Unless a new speaker will follow, it then hands its VIPs over to the other
+// Run runs a speaker until ctx ends. Unless a new speaker will follow, it then switches its VIPs over to the other
 // speakers and withdraws its routes. It returns an error if the options are invalid, or if a driver or a port fails.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.Validate(); err != nil {

@@ -51,7 +51,7 @@ type Config struct {
 	// Announceable is called when handoffchain.Ready.Announceable has changed. It must not modify the map.
 	Announceable func(vips map[netip.Addr]bool)
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
-	Interfaces        func() []netlink.Interface
+	Interfaces        func() []netlink.Device
 	InterfacesChanged <-chan struct{}
 	// RulesChanged signals that another program may have removed rules; see netlink.WatchRules.
 	RulesChanged <-chan struct{}

@@ -48,14 +48,14 @@ func start(
 	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
 	subnet := netip.MustParsePrefix("192.0.2.11/24")
 	ns.AddAddr(t, "eth0", subnet)
-	eth0 := netlink.Interface{Name: "eth0", Index: ns.Link(t, "eth0").Attrs().Index, Up: true}
+	eth0 := netlink.Device{Name: "eth0", Index: ns.Link(t, "eth0").Attrs().Index, Up: true}
 	eth0.Addrs = []netip.Prefix{subnet}
 	log := slog.New(slog.DiscardHandler)
 	changed := latest.NewSignal()
 	r := New(Config{
 		Lease:        time.Minute,
 		ForwardRate:  1000,
-		Interfaces:   func() []netlink.Interface { return []netlink.Interface{eth0} },
+		Interfaces:   func() []netlink.Device { return []netlink.Device{eth0} },
 		RulesChanged: changed,
 		Probe:        probe,
 		Changed:      func() {},

@@ -50,7 +50,7 @@ func (e *egressCleaner) observe(before, after *ruleset.Desired, rulesWereMissing
 }
 
 // clean starts a scan if one is needed and due.
-func (e *egressCleaner) clean(in *ruleset.Inputs, desired *ruleset.Desired, interfaces func() []ruleset.Interface) {
+func (e *egressCleaner) clean(in *ruleset.Inputs, desired *ruleset.Desired, interfaces func() []ruleset.HostNIC) {
 	if !e.needed || !e.scanner.due() {
 		return
 	}

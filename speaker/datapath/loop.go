@@ -178,10 +178,10 @@ func (l *loop) finishCount(result scanResult) bool {
 	return true
 }
 
-func (l *loop) upInterfaces() (up []ruleset.Interface) {
+func (l *loop) upInterfaces() (up []ruleset.HostNIC) {
 	for _, iface := range l.cfg.Interfaces() {
 		if iface.Up {
-			up = append(up, ruleset.Interface{
+			up = append(up, ruleset.HostNIC{
 				Name:         iface.Name,
 				Index:        iface.Index,
 				Addrs:        iface.Addrs,

@@ -44,7 +44,7 @@ func (s *support) probe() {
 }
 
 // report updates s.reported, and logs what is new in it.
-func (s *support) report(interfaces []ruleset.Interface) {
+func (s *support) report(interfaces []ruleset.HostNIC) {
 	before := s.reported
 	s.reported = nil
 	for _, u := range s.missing {

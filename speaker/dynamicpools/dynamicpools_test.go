@@ -31,11 +31,11 @@ func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	const one, two, forged = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:bad::/64"
 	synctest.Test(t, func(t *testing.T) {
-		var iface atomic.Pointer[netlink.Interface]
+		var iface atomic.Pointer[netlink.Device]
 		var router atomic.Pointer[[]netip.Prefix]
 		var asked atomic.Int32
 		p := &dynamicpools.Prefixes{
-			Interfaces: func() []netlink.Interface { return []netlink.Interface{*iface.Load()} },
+			Interfaces: func() []netlink.Device { return []netlink.Device{*iface.Load()} },
 			Trigger:    latest.NewSignal(),
 			Changed:    func() {},
 			Solicit: func(ctx context.Context, _ string, advertised func([]netip.Prefix)) error {
@@ -49,7 +49,7 @@ func TestPrefixes(t *testing.T) {
 		}
 		has := func(deprecated int, all ...string) {
 			iface.Store(
-				&netlink.Interface{
+				&netlink.Device{
 					Name:       "eth0",
 					Up:         true,
 					Addrs:      prefixes(all...),
@@ -107,7 +107,7 @@ func TestPrefixes(t *testing.T) {
 
 		// After an interface was down, or no pool has followed a prefix, it waits for all routers: a part of the
 		// prefixes would look like a change.
-		iface.Store(&netlink.Interface{Name: "eth0"})
+		iface.Store(&netlink.Device{Name: "eth0"})
 		p.Trigger.Notify()
 		after(time.Hour)
 		has(0, two)
@@ -127,8 +127,8 @@ func TestInterfaceWithoutRouter(t *testing.T) {
 		routed := prefixes("2001:db8:1::/64")
 		p := &dynamicpools.Prefixes{
 			Trigger: latest.NewSignal(), Changed: func() {},
-			Interfaces: func() []netlink.Interface {
-				return []netlink.Interface{
+			Interfaces: func() []netlink.Device {
+				return []netlink.Device{
 					{Name: "eth0", Up: true, Addrs: routed},
 					{Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")},
 				}

@@ -36,7 +36,7 @@ type Leases struct {
 	// Node is the name of this node.
 	Node model.NodeName
 	// Interfaces returns the node's current interfaces.
-	Interfaces func() []netlink.Interface
+	Interfaces func() []netlink.Device
 	// Conflicts returns the hosts that claim a VIP of this node.
 	Conflicts func() []l2.Conflict
 	// Trigger must be notified when the conflicts change.
@@ -264,7 +264,7 @@ func (c *Leases) obtain(ctx context.Context, s *model.Snapshot, pool *model.Pool
 
 // interfaceFor returns the interface on which to request a lease. leased is its IP, or zero. If neither the pool
 // nor that IP determines a subnet, it is the interface of the default route.
-func (c *Leases) interfaceFor(pool *model.Pool, leased netip.Addr) (netlink.Interface, bool) {
+func (c *Leases) interfaceFor(pool *model.Pool, leased netip.Addr) (netlink.Device, bool) {
 	subnetKnown := pool.DHCP.Subnet.IsValid() || leased.IsValid()
 	canRequestIn := func(subnet netip.Prefix) bool {
 		return !subnet.IsSingleIP() && dynamic.CanRequestIn(pool.DHCP, leased, subnet)
@@ -277,7 +277,7 @@ func (c *Leases) interfaceFor(pool *model.Pool, leased netip.Addr) (netlink.Inte
 			return iface, true
 		}
 	}
-	return netlink.Interface{}, false
+	return netlink.Device{}, false
 }
 
 // publish updates the result of Requested.

@@ -46,9 +46,9 @@ func withRig(t *testing.T, test func(*rig)) {
 		r := &rig{T: t}
 		r.Leases = &dynamicpools.Leases{
 			Node: "n1", Trigger: latest.NewSignal(), Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
-			Interfaces: func() []netlink.Interface {
+			Interfaces: func() []netlink.Device {
 				gateway := netip.MustParseAddr("192.168.2.1")
-				return []netlink.Interface{
+				return []netlink.Device{
 					{Name: "cni", Up: true, Addrs: prefixes("10.244.0.1/24")},
 					{Name: "eth0", Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: gateway},
 				}

@@ -39,7 +39,7 @@ const (
 // only if no router has ever answered, on any interface.
 type Prefixes struct {
 	// Interfaces returns the node's current interfaces.
-	Interfaces func() []netlink.Interface
+	Interfaces func() []netlink.Device
 	// Trigger must be notified when the interfaces change.
 	Trigger latest.Signal
 	// Solicit is arpndp.SolicitRouters, except in tests.
@@ -145,7 +145,7 @@ func (p *Prefixes) targets() []kernelPrefixes {
 	return out
 }
 
-func kernelPrefixesOf(iface netlink.Interface) kernelPrefixes {
+func kernelPrefixesOf(iface netlink.Device) kernelPrefixes {
 	k := kernelPrefixes{iface: iface.Name}
 	for _, addr := range iface.Addrs {
 		if !addr.Addr().IsGlobalUnicast() || addr.Bits() != model.PrefixBits {
@@ -177,7 +177,7 @@ func (p *Prefixes) forgetOthers(targets []kernelPrefixes) {
 }
 
 func (p *Prefixes) isUp(name string) bool {
-	return slices.ContainsFunc(p.Interfaces(), func(i netlink.Interface) bool { return i.Name == name && i.Up })
+	return slices.ContainsFunc(p.Interfaces(), func(i netlink.Device) bool { return i.Name == name && i.Up })
 }
 
 // solicit sends one solicitation on an interface, and updates its state from the answers.

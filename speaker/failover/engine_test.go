@@ -183,7 +183,7 @@ func TestSwitchover(t *testing.T) {
 }
 
 // During a rolling upgrade, a peer sends unknown fields and unknown types of messages. The two speakers still agree on
-// one owner, stay reachable for each other, and hand the VIP over: from the newer one, and to it.
+// one owner, stay reachable for each other, and switch the VIP over: from the newer one, and to it.
 func TestPeerOfNewerVersion(t *testing.T) {
 	t.Parallel()
 	for _, newer := range []model.NodeName{"a", "b"} {
@@ -320,12 +320,12 @@ func TestRefusingPodKeepsVIPWithoutSuccessor(t *testing.T) {
 
 func TestUsable(t *testing.T) {
 	t.Parallel()
-	iface := func(name, addr string, edit func(*netlink.Interface)) netlink.Interface {
+	iface := func(name, addr string, edit func(*netlink.Device)) netlink.Device {
 		l := fake.Ethernet(name, true, addr)
 		edit(&l)
 		return l
 	}
-	veth := func(l *netlink.Interface) { l.Veth = true }
+	veth := func(l *netlink.Device) { l.Veth = true }
 	excluded, err := LoadExclusions("")
 	if err != nil {
 		t.Fatal(err)
@@ -336,13 +336,13 @@ func TestUsable(t *testing.T) {
 		named:     []string{"named", "port"},
 		speakerIP: netip.MustParseAddr("10.0.0.1"),
 	}
-	for _, l := range selector.usable([]netlink.Interface{
-		iface("bare", "fe80::1/64", func(l *netlink.Interface) { l.Addrs = nil }),
-		iface("down", "192.0.2.1/24", func(l *netlink.Interface) { l.Up = false }),
-		iface("port", "fe80::1/64", func(l *netlink.Interface) { l.NoARP = true }),
-		iface("tunnel", "10.0.0.1/24", func(l *netlink.Interface) { l.MAC = l2.MAC{} }),
-		iface("docker0", "172.17.0.1/16", func(*netlink.Interface) {}),
-		iface("br-0123456789ab", "172.18.0.1/16", func(*netlink.Interface) {}),
+	for _, l := range selector.usable([]netlink.Device{
+		iface("bare", "fe80::1/64", func(l *netlink.Device) { l.Addrs = nil }),
+		iface("down", "192.0.2.1/24", func(l *netlink.Device) { l.Up = false }),
+		iface("port", "fe80::1/64", func(l *netlink.Device) { l.NoARP = true }),
+		iface("tunnel", "10.0.0.1/24", func(l *netlink.Device) { l.MAC = l2.MAC{} }),
+		iface("docker0", "172.17.0.1/16", func(*netlink.Device) {}),
+		iface("br-0123456789ab", "172.18.0.1/16", func(*netlink.Device) {}),
 		iface("pod", "fe80::1/64", veth), iface("named", "fe80::1/64", veth), iface("nic", "10.0.0.1/24", veth),
 	}) {
 		got = append(got, l.Name)
@@ -360,10 +360,10 @@ func TestManyAddresses(t *testing.T) {
 	used := netip.MustParsePrefix("198.51.100.11/24")
 	l.Addrs = append(l.Addrs, netip.MustParsePrefix("192.0.2.5/24"), used, own)
 	selector := interfaceSelector{
-		inUse:     []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}},
+		inUse:     []replication.NICRecord{{Name: "eth0", Addrs: []netip.Prefix{used}}},
 		speakerIP: own.Addr(),
 	}
-	got := selector.usable([]netlink.Interface{l})[0].Addrs
+	got := selector.usable([]netlink.Device{l})[0].Addrs
 	if len(got) != 3 || got[0] != own || got[1] != used {
 		t.Errorf("the order is %v", got)
 	}

@@ -55,7 +55,7 @@ type Gossip interface {
 // Interfaces lists the network interfaces of this node (internal/driver/netlink).
 type Interfaces interface {
 	// Snapshot returns the interfaces sorted by name, or nil before the first listing.
-	Snapshot() []netlink.Interface
+	Snapshot() []netlink.Device
 	// Changed is signalled after an interface or one of its IPs has changed.
 	Changed() <-chan struct{}
 }

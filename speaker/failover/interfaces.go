@@ -17,7 +17,7 @@ import (
 type interfaceSelector struct {
 	excluded  Exclusions
 	named     []string                // the interfaces that an advertisement names
-	inUse     []replication.Interface // those that the election has so far
+	inUse     []replication.NICRecord // those that the election has so far
 	speakerIP netip.Addr              // where the other speakers reach this one
 }
 
@@ -25,8 +25,8 @@ type interfaceSelector struct {
 // are not excluded. A veth without a global IP leads to a Pod, unless it is named or in use.
 //
 // Of very many interfaces, the election takes only the first ones. So those come first that matter already.
-func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface {
-	var out []election.Interface
+func (s *interfaceSelector) usable(all []netlink.Device) []election.LocalNIC {
+	var out []election.LocalNIC
 	ranks := map[string]int{}
 	for _, iface := range all {
 		if !iface.MAC.IsUnicast() || iface.NoARP || s.excluded.match(iface.Name) {
@@ -40,8 +40,8 @@ func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface
 		if iface.Veth && !hasGlobalIP && !known {
 			continue
 		}
-		out = append(out, election.Interface{
-			Interface: replication.Interface{
+		out = append(out, election.LocalNIC{
+			NICRecord: replication.NICRecord{
 				Name:         iface.Name,
 				MAC:          iface.MAC,
 				Up:           iface.Up,
@@ -56,7 +56,7 @@ func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface
 		hasSpeakerIP := hasGlobalIP && addrs[0].Addr() == s.speakerIP
 		ranks[iface.Name] = rank(hasSpeakerIP, named, iface.Gateway.IsValid(), hasGlobalIP, inUse)
 	}
-	slices.SortStableFunc(out, func(a, b election.Interface) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
+	slices.SortStableFunc(out, func(a, b election.LocalNIC) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
 	return out
 }
 
@@ -91,7 +91,7 @@ func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip
 
 // tappedNICs returns the indexes of the NICs on which to watch for clients: the usable ones, and the ports of those
 // that are bridges. With br_netfilter, a packet has lost its VIP by the time it reaches the bridge's own interface.
-func tappedNICs(usable []election.Interface, all []netlink.Interface) (indexes []int) {
+func tappedNICs(usable []election.LocalNIC, all []netlink.Device) (indexes []int) {
 	for _, nic := range usable {
 		indexes = append(indexes, nic.Index)
 	}
@@ -104,9 +104,9 @@ func tappedNICs(usable []election.Interface, all []netlink.Interface) (indexes [
 }
 
 // bondsBelow returns the bonds below the usable interfaces, each once, sorted by name.
-func bondsBelow(usable []election.Interface, all []netlink.Interface) (bonds []bond.Bond) {
+func bondsBelow(usable []election.LocalNIC, all []netlink.Device) (bonds []bond.Bond) {
 	for _, iface := range all {
-		used := slices.ContainsFunc(usable, func(nic election.Interface) bool { return nic.Name == iface.Name })
+		used := slices.ContainsFunc(usable, func(nic election.LocalNIC) bool { return nic.Name == iface.Name })
 		if used && iface.Bond.Name != "" && !slices.Contains(bonds, iface.Bond) {
 			bonds = append(bonds, iface.Bond)
 		}

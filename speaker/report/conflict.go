@@ -49,7 +49,7 @@ func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2
 
 // hasIPVS reports whether kube-proxy runs in IPVS mode on this node, or has done so.
 func (n *Node) hasIPVS() bool {
-	return slices.ContainsFunc(n.Interfaces, func(l netlink.Interface) bool { return l.Name == model.IPVSInterface })
+	return slices.ContainsFunc(n.Interfaces, func(l netlink.Device) bool { return l.Name == model.IPVSInterface })
 }
 
 // kernelAnswersFrom returns the name of an interface of this node that has a VIP, if that makes the kernel answer for

@@ -45,7 +45,7 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 			vip := netip.MustParseAddr(tt.vip)
 			n := &Node{
 				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
-				Interfaces: []netlink.Interface{
+				Interfaces: []netlink.Device{
 					{Name: tt.holder, Addrs: []netip.Prefix{netip.PrefixFrom(vip, vip.BitLen())}},
 				},
 			}

@@ -15,7 +15,7 @@ func TestConfiguredExternalIPs(t *testing.T) {
 	onNIC := netip.MustParsePrefix("192.0.2.1/24")
 	onDummy := netip.MustParsePrefix("192.0.2.2/32")
 	onlyListed := netip.MustParseAddr("192.0.2.3")
-	n := Node{Interfaces: []netlink.Interface{
+	n := Node{Interfaces: []netlink.Device{
 		{Name: "eth0", Addrs: []netip.Prefix{onNIC, netip.MustParsePrefix("10.0.0.1/24")}},
 		{Name: "kube-ipvs0", NoARP: true, Addrs: []netip.Prefix{onDummy}},
 	}}

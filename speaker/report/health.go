@@ -47,7 +47,7 @@ func forwardingOff(p Plan, n *Node) []string {
 	if off == [2]bool{} {
 		return nil
 	}
-	usable := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic netlink.Interface) bool {
+	usable := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic netlink.Device) bool {
 		return !slices.Contains(n.State.Interfaces, nic.Name)
 	})
 	found := map[string]bool{}
@@ -92,7 +92,7 @@ func eachVIP(p Plan, n *Node, visit func(vip netip.Addr, named []string)) {
 
 // receivingInterfaces returns the names of the interfaces on which the traffic of a VIP is expected: those in its
 // subnet, or else the named ones, or else those with a default route. Others may have forwarding off on purpose.
-func receivingInterfaces(usable []netlink.Interface, vip netip.Addr, named []string) []string {
+func receivingInterfaces(usable []netlink.Device, vip netip.Addr, named []string) []string {
 	var onSubnet, fallback []string
 	for i := range usable {
 		nic := &usable[i]

@@ -105,7 +105,7 @@ func TestForwardingOff(t *testing.T) {
 // nodeWithoutForwarding has three NICs. The sysctls to set are called as the NIC, followed by 4 or 6.
 func nodeWithoutForwarding() *report.Node {
 	n := &report.Node{HealthChecks: true, HasKubeProxy: true}
-	n.Interfaces = []netlink.Interface{
+	n.Interfaces = []netlink.Device{
 		{Name: "lan", Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}},
 		{Name: "san"},
 		{Name: "wan", Gateway: netip.MustParseAddr("198.51.100.1")},

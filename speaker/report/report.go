@@ -42,7 +42,7 @@ type Node struct {
 	// NodesByMAC maps MAC addresses to the nodes of the cluster. It is only needed if L2 has conflicts.
 	NodesByMAC map[l2.MAC]model.NodeName
 	// Interfaces are all network interfaces of the node.
-	Interfaces []netlink.Interface
+	Interfaces []netlink.Device
 
 	// HealthChecks means that the health checks are on. Otherwise the node's health is not reported.
 	HealthChecks bool
@@ -166,9 +166,9 @@ func (n *Node) unmonitoredInUse() (names []string) {
 // clients leave through another interface. strictRPF are the IPv4 subnets among them whose interface drops such
 // clients, according to isStrict. Both are sorted, and empty if the node has no default route.
 func SecondarySubnets(
-	all []netlink.Interface, used []string, isStrict func(name string) bool,
+	all []netlink.Device, used []string, isStrict func(name string) bool,
 ) (secondary, strictRPF []string) {
-	if !slices.ContainsFunc(all, func(iface netlink.Interface) bool { return iface.Gateway.IsValid() }) {
+	if !slices.ContainsFunc(all, func(iface netlink.Device) bool { return iface.Gateway.IsValid() }) {
 		return nil, nil
 	}
 	for _, iface := range all {

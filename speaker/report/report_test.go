@@ -62,7 +62,7 @@ func TestL2Status(t *testing.T) {
 	tests := []struct {
 		name       string
 		state      l2.State
-		interfaces []netlink.Interface
+		interfaces []netlink.Device
 		want       string // interfaces and reason; empty: no report
 		text       []string
 	}{
@@ -82,7 +82,7 @@ func TestL2Status(t *testing.T) {
 		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
 			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "another load balancer runs there"}},
 		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
-			[]netlink.Interface{
+			[]netlink.Device{
 				{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}},
 			}, "eth0 AddressConflict",
 			[]string{"configured on interface kube-ipvs0", "strictARP: true"}},

@@ -24,7 +24,7 @@ func (n *Node) NeedsReach() bool {
 // filteringInterfaces returns the interfaces on which an IPv4 VIP is announced, if all of them have rp_filter and no
 // IPv4 address. Otherwise it returns nil: clients may use the one that works. So it does without kube-proxy, whose
 // replacements take packets before the kernel filters them.
-func (n *Node) filteringInterfaces(s *l2.VIPState) (filtering []*netlink.Interface) {
+func (n *Node) filteringInterfaces(s *l2.VIPState) (filtering []*netlink.Device) {
 	if !s.IP.Is4() || !n.HasKubeProxy {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (n *Node) filteringInterfaces(s *l2.VIPState) (filtering []*netlink.Interfa
 		if !sysctls.RPFByAll && !sysctls.RPFByInterface {
 			return nil
 		}
-		i := slices.IndexFunc(n.Interfaces, func(iface netlink.Interface) bool { return iface.Name == name })
+		i := slices.IndexFunc(n.Interfaces, func(iface netlink.Device) bool { return iface.Name == name })
 		if i < 0 || slices.ContainsFunc(n.Interfaces[i].Addrs, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
 			return nil
 		}
@@ -53,7 +53,7 @@ func (n *Node) describeFiltering(self model.NodeName, p Plan, key model.ServiceK
 	if hasGateway(self, p, key, s.IP) {
 		needed = netlink.ReachesRemote
 	}
-	if slices.ContainsFunc(filtering, func(iface *netlink.Interface) bool { return n.Reach[iface.Index] >= needed }) {
+	if slices.ContainsFunc(filtering, func(iface *netlink.Device) bool { return n.Reach[iface.Index] >= needed }) {
 		return ""
 	}
 	name := filtering[0].Name

@@ -24,7 +24,7 @@ func filteringNode() *report.Node {
 		Status:       election.Status{Synced: true},
 		HasKubeProxy: true,
 		L2:           l2.State{Addresses: []l2.VIPState{{IP: ip, Interfaces: []string{"eth0.7"}}}},
-		Interfaces: []netlink.Interface{
+		Interfaces: []netlink.Device{
 			{Name: "eth0", Index: 2, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.1/24")}},
 			{Name: "eth0.7", Index: 3, Addrs: []netip.Prefix{netip.MustParsePrefix("fe80::1/64")}},
 		},

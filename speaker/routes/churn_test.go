@@ -66,7 +66,7 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *bgpS
 			}
 			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
 		},
-		Interfaces: func() []netlink.Interface { return nil }, Changed: func() {},
+		Interfaces: func() []netlink.Device { return nil }, Changed: func() {},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))

@@ -36,7 +36,7 @@ type bfdSessions interface {
 // and closes the BGP session when that fails (RFC 5882, section 10.2).
 type detector struct {
 	sessions   bfdSessions
-	interfaces func() []netlink.Interface
+	interfaces func() []netlink.Device
 	onFailure  func(peer string) // closes the BGP session with a peer
 	onChange   func()            // called after each BFD event
 	log        *slog.Logger
@@ -66,7 +66,7 @@ const never = time.Duration(math.MaxInt64)
 
 func newDetector(
 	sessions bfdSessions,
-	interfaces func() []netlink.Interface,
+	interfaces func() []netlink.Device,
 	onFailure func(peer string),
 	onChange func(),
 	log *slog.Logger,

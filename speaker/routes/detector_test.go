@@ -71,8 +71,8 @@ func TestDetector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		driver := &fakeBFD{events: make(chan bfd.Event)}
 		var lost []string
-		interfaces := func() []netlink.Interface {
-			return []netlink.Interface{
+		interfaces := func() []netlink.Device {
+			return []netlink.Device{
 				{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}},
 			}
 		}

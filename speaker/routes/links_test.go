@@ -25,7 +25,7 @@ func TestLinkRestored(t *testing.T) {
 		{"it comes back", true, true, 1},
 		{"the Pod stops", true, false, 0},
 	} {
-		r.updateLinks([]netlink.Interface{{Index: 2, Up: step.uplinkUp}, {Index: 3, Up: step.podUp}})
+		r.updateLinks([]netlink.Device{{Index: 2, Up: step.uplinkUp}, {Index: 3, Up: step.podUp}})
 		if got := sessions.linksRestored.Swap(0); got != step.want {
 			t.Errorf("%s: %d calls of LinkRestored, want %d", step.name, got, step.want)
 		}

@@ -83,7 +83,7 @@ func (r *Routes) updateControlPlane(c bgp.ControlPlane) bool {
 
 // updateAddresses updates the next hops and the BFD sessions if the node's addresses have changed. Most changes of
 // interfaces, such as those for each new Pod, leave them as they are.
-func (r *Routes) updateAddresses(interfaces []netlink.Interface) {
+func (r *Routes) updateAddresses(interfaces []netlink.Device) {
 	addresses := addressesOf(interfaces)
 	if slices.Equal(addresses, r.addresses) {
 		return
@@ -94,7 +94,7 @@ func (r *Routes) updateAddresses(interfaces []netlink.Interface) {
 }
 
 // addressesOf returns the addresses of these interfaces that could be next hops.
-func addressesOf(interfaces []netlink.Interface) []netip.Prefix {
+func addressesOf(interfaces []netlink.Device) []netip.Prefix {
 	var out []netip.Prefix
 	for _, iface := range interfaces {
 		out = append(out, iface.Addrs...)
@@ -107,7 +107,7 @@ func addressesOf(interfaces []netlink.Interface) []netip.Prefix {
 type linkStates map[int]bool
 
 // updateLinks tells the sessions if an interface has come back up.
-func (r *Routes) updateLinks(interfaces []netlink.Interface) {
+func (r *Routes) updateLinks(interfaces []netlink.Device) {
 	links := linkStates{}
 	for _, iface := range interfaces {
 		wasUp, known := r.links[iface.Index]

@@ -76,7 +76,7 @@ type Config struct {
 	// ReadSecret reads a Secret of Herald's own namespace.
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
 	// Interfaces returns the network interfaces of this node.
-	Interfaces func() []netlink.Interface
+	Interfaces func() []netlink.Device
 	// InterfacesChanged is signalled when the result of Interfaces has changed.
 	InterfacesChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.

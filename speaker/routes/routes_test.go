@@ -84,7 +84,7 @@ func testConfig() Config {
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
-		Interfaces: func() []netlink.Interface { return nil }, Changed: func() {},
+		Interfaces: func() []netlink.Device { return nil }, Changed: func() {},
 		Logger: slog.New(slog.DiscardHandler),
 	}
 }
@@ -132,24 +132,24 @@ func bgpService(name, address string) model.Service {
 func TestNodeAddressChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		nic := func(name, address string) netlink.Interface {
-			return netlink.Interface{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
+		nic := func(name, address string) netlink.Device {
+			return netlink.Device{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
 		}
 		changed := make(chan struct{})
-		read := make(chan []netlink.Interface)
+		read := make(chan []netlink.Device)
 		held := &fakeSessions{}
 		cfg := testConfig()
 		cfg.InterfacesChanged = changed
-		cfg.Interfaces = func() []netlink.Interface { return <-read }
+		cfg.Interfaces = func() []netlink.Device { return <-read }
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
-			interfaces []netlink.Interface
+			interfaces []netlink.Device
 			want       int32
 		}{
-			{[]netlink.Interface{nic("eth0", "2001:db8::1/64")}, 1},
-			{[]netlink.Interface{nic("eth0", "2001:db8::1/64"), nic("veth1", "fe80::1/64")}, 0},
-			{[]netlink.Interface{nic("eth0", "2001:db8::2/64"), nic("veth1", "fe80::1/64")}, 1},
+			{[]netlink.Device{nic("eth0", "2001:db8::1/64")}, 1},
+			{[]netlink.Device{nic("eth0", "2001:db8::1/64"), nic("veth1", "fe80::1/64")}, 0},
+			{[]netlink.Device{nic("eth0", "2001:db8::2/64"), nic("veth1", "fe80::1/64")}, 1},
 		} {
 			changed <- struct{}{}
 			read <- step.interfaces
@@ -399,8 +399,8 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		changed := make(chan struct{})
 		var address atomic.Value
 		cfg.InterfacesChanged = changed
-		cfg.Interfaces = func() []netlink.Interface {
-			return []netlink.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
+		cfg.Interfaces = func() []netlink.Device {
+			return []netlink.Device{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
 		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
 		r := assemble(cfg, &fakeSessions{}, failures)

@@ -118,10 +118,10 @@ func (d *daemon) publishError(err error) {
 }
 
 // interfaces returns the interfaces that have an IP, and the configured one in any case.
-func (d *daemon) interfaces() (out []controlplane.Interface) {
+func (d *daemon) interfaces() (out []controlplane.CandidateNIC) {
 	for _, iface := range d.watcher.Snapshot() {
 		if len(iface.Addrs) > 0 || iface.Name == d.cfg.Interface {
-			out = append(out, controlplane.Interface{
+			out = append(out, controlplane.CandidateNIC{
 				Name:         iface.Name,
 				MAC:          iface.MAC,
 				Addrs:        iface.Addrs,

@@ -24,7 +24,7 @@ type HandoffGate struct {
 }
 
 // Step returns those of the desired announcements that are due, and the time until the next one is at the latest. That
-// time is 0 if all are due. ready is chain.Ready.Announceable. Step does not modify its arguments.
+// time is 0 if all are due. ready is handoffchain.Ready.Announceable. Step does not modify its arguments.
 func (g *HandoffGate) Step(
 	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
 ) (due []announce.Announcement, next time.Duration) {

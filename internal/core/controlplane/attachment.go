@@ -12,8 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// Interface is a network interface of this node.
-type Interface struct {
+// CandidateNIC is a NIC of this node that Locate may choose for the VIPs.
+type CandidateNIC struct {
 	Name string
 	// MAC is zero if the interface has none.
 	MAC l2.MAC
@@ -26,7 +26,7 @@ type Interface struct {
 }
 
 // hasIP reports whether an IP is configured on the interface.
-func (i Interface) hasIP(ip netip.Addr) bool {
+func (i CandidateNIC) hasIP(ip netip.Addr) bool {
 	return slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Addr() == ip })
 }
 
@@ -41,12 +41,12 @@ type Attachment struct {
 func (a Attachment) Addr() netip.Addr { return a.Own[0].Addr() }
 
 // Intact reports whether the interface still has all of the node's own IPs.
-func (a Attachment) Intact(interfaces []Interface) bool { return len(a.missing(interfaces)) == 0 }
+func (a Attachment) Intact(interfaces []CandidateNIC) bool { return len(a.missing(interfaces)) == 0 }
 
 // missing returns those of the node's own IPs that the interface no longer has.
-func (a Attachment) missing(interfaces []Interface) []netip.Prefix {
+func (a Attachment) missing(interfaces []CandidateNIC) []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(a.Own), func(own netip.Prefix) bool {
-		return slices.ContainsFunc(interfaces, func(i Interface) bool {
+		return slices.ContainsFunc(interfaces, func(i CandidateNIC) bool {
 			return i.Name == a.Interface && slices.Contains(i.Addrs, own)
 		})
 	})
@@ -63,7 +63,7 @@ func (a Attachment) allNodes() netip.Addr {
 // Locate finds the Attachment of a node with these interfaces. It takes Config.Interface, or else the first interface
 // in the subnet of the first VIP. With BGP it takes the one in the subnet of the first router, or else one with a
 // default route. The error tells the user what to correct.
-func (c *Config) Locate(interfaces []Interface) (Attachment, error) {
+func (c *Config) Locate(interfaces []CandidateNIC) (Attachment, error) {
 	chosen, err := c.chooseInterface(interfaces)
 	if err != nil {
 		return Attachment{}, err
@@ -85,12 +85,12 @@ func (c *Config) Locate(interfaces []Interface) (Attachment, error) {
 }
 
 // chooseInterface picks the interface as Locate describes.
-func (c *Config) chooseInterface(interfaces []Interface) (Interface, error) {
+func (c *Config) chooseInterface(interfaces []CandidateNIC) (CandidateNIC, error) {
 	if c.Interface != "" {
-		if i := slices.IndexFunc(interfaces, func(i Interface) bool { return i.Name == c.Interface }); i >= 0 {
+		if i := slices.IndexFunc(interfaces, func(i CandidateNIC) bool { return i.Name == c.Interface }); i >= 0 {
 			return interfaces[i], nil
 		}
-		return Interface{}, fmt.Errorf("this node has no interface %s: fix or omit --interface",
+		return CandidateNIC{}, fmt.Errorf("this node has no interface %s: fix or omit --interface",
 			c.Interface)
 	}
 	target := c.Sorted()[0]
@@ -103,22 +103,22 @@ func (c *Config) chooseInterface(interfaces []Interface) (Interface, error) {
 		}
 	}
 	if c.usesBGP() {
-		if i := slices.IndexFunc(interfaces, func(i Interface) bool { return i.Default }); i >= 0 {
+		if i := slices.IndexFunc(interfaces, func(i CandidateNIC) bool { return i.Default }); i >= 0 {
 			return interfaces[i], nil
 		}
-		return Interface{}, fmt.Errorf("this node has no default route, and is not in the subnet of the router %s: "+
+		return CandidateNIC{}, fmt.Errorf("this node has no default route, and is not in the subnet of the router %s: "+
 			"set --interface", target)
 	}
-	if slices.ContainsFunc(interfaces, func(i Interface) bool { return i.hasIP(target) }) {
-		return Interface{}, fmt.Errorf("%s is this node's own address: set --address to an unused IP", target)
+	if slices.ContainsFunc(interfaces, func(i CandidateNIC) bool { return i.hasIP(target) }) {
+		return CandidateNIC{}, fmt.Errorf("%s is this node's own address: set --address to an unused IP", target)
 	}
-	return Interface{}, fmt.Errorf("no interface of this node is in the subnet of %s: fix --address, "+
+	return CandidateNIC{}, fmt.Errorf("no interface of this node is in the subnet of %s: fix --address, "+
 		"or set --interface or --bgp-router", target)
 }
 
 // ownIP returns the best global IP of the node on an interface, in the family of target. A VIP does not count:
 // keepalived may have put it there.
-func (c *Config) ownIP(iface Interface, target netip.Addr) (own netip.Prefix, ok bool) {
+func (c *Config) ownIP(iface CandidateNIC, target netip.Addr) (own netip.Prefix, ok bool) {
 	var candidates []netip.Prefix
 	for _, p := range iface.Addrs {
 		ip := p.Addr()

@@ -124,8 +124,8 @@ func (c *cluster) start(n *node) {
 	})
 	n.engine.Tick(c.now)
 	n.engine.SetInterfaces(
-		[]election.Interface{
-			{Index: 2, Interface: replication.Interface{Name: "eth0", MAC: n.mac(), Up: true, Addrs: n.attachment.Own}},
+		[]election.LocalNIC{
+			{Index: 2, NICRecord: replication.NICRecord{Name: "eth0", MAC: n.mac(), Up: true, Addrs: n.attachment.Own}},
 		},
 	)
 }

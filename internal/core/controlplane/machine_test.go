@@ -530,7 +530,7 @@ func TestHellosWaitForTheBond(t *testing.T) {
 	c := converged(t, config())
 	owner, others := c.owner()
 	n := others[0]
-	n.machine.SetInterfaces([]Interface{
+	n.machine.SetInterfaces([]CandidateNIC{
 		{Name: n.attachment.Interface, MAC: n.mac(), Addrs: n.attachment.Own, RecoveryTime: recoveryTime},
 	})
 	missesOwner := func() bool {
@@ -553,7 +553,7 @@ func TestNodesLoseSecondFamily(t *testing.T) {
 	c := converged(t, config())
 	for _, n := range c.nodes {
 		n.machine.attachment.Own = append(n.machine.attachment.Own, netip.MustParsePrefix("2001:db8::1/64"))
-		n.machine.SetInterfaces([]Interface{{Name: "eth0", Addrs: n.attachment.Own}})
+		n.machine.SetInterfaces([]CandidateNIC{{Name: "eth0", Addrs: n.attachment.Own}})
 	}
 	c.run(Window)
 	before, _ := c.owner()
@@ -569,7 +569,7 @@ func TestKeepalivedOnTheNode(t *testing.T) {
 	c := newCluster(t, config(), Ready)
 	n := c.nodes[0]
 	n.machine.SetInterfaces(
-		[]Interface{{Name: "eth0", Addrs: append([]netip.Prefix{netip.PrefixFrom(address, 32)}, n.attachment.Own...)}},
+		[]CandidateNIC{{Name: "eth0", Addrs: append([]netip.Prefix{netip.PrefixFrom(address, 32)}, n.attachment.Own...)}},
 	)
 	c.run(10 * time.Second)
 	if s := n.machine.Status(); n.serves || !strings.Contains(s.Problem(), "on interface eth0") {
@@ -578,7 +578,7 @@ func TestKeepalivedOnTheNode(t *testing.T) {
 	if n.work.Rules == nil || len(n.work.Rules) > 0 {
 		t.Errorf("the rules take the clients of a proxy that listens on the address: %#v", n.work.Rules)
 	}
-	n.machine.SetInterfaces([]Interface{{Name: "eth0", Addrs: n.attachment.Own}})
+	n.machine.SetInterfaces([]CandidateNIC{{Name: "eth0", Addrs: n.attachment.Own}})
 	c.run(4 * tick)
 	if !n.serves {
 		t.Error("the node still waits")
@@ -590,7 +590,7 @@ func TestIPVS(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready)
 	n := c.nodes[0]
-	n.machine.SetInterfaces([]Interface{
+	n.machine.SetInterfaces([]CandidateNIC{
 		{Name: "eth0", Addrs: n.attachment.Own},
 		{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(address, 32)}},
 	})
@@ -840,14 +840,14 @@ func TestValidate(t *testing.T) {
 
 func TestLocate(t *testing.T) {
 	t.Parallel()
-	iface := func(name string, gateway bool, addrs ...string) Interface {
-		l := Interface{Name: name, Default: gateway}
+	iface := func(name string, gateway bool, addrs ...string) CandidateNIC {
+		l := CandidateNIC{Name: name, Default: gateway}
 		for _, a := range addrs {
 			l.Addrs = append(l.Addrs, netip.MustParsePrefix(a))
 		}
 		return l
 	}
-	interfaces := []Interface{
+	interfaces := []CandidateNIC{
 		iface("cni0", false, "10.244.0.1/24"),
 		iface("eth0", true, "198.51.100.5/32", "198.51.100.11/24"),
 		// keepalived has the first one

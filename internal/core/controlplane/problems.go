@@ -92,7 +92,7 @@ func (m *Machine) SetL2(state l2.State) {
 }
 
 // SetInterfaces gives the network interfaces of this node.
-func (m *Machine) SetInterfaces(interfaces []Interface) {
+func (m *Machine) SetInterfaces(interfaces []CandidateNIC) {
 	m.problems.missingIPs = m.attachment.missing(interfaces)
 	m.problems.vipOnInterface = ""
 	for _, iface := range interfaces {

@@ -56,7 +56,7 @@ func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, 
 // that are up. If the L2Advertisement names none, and some are on the VIP's subnet and known to work, it is only the
 // oldest of those. Clients must not learn the MAC address of an interface that comes and goes, such as a macvlan.
 func (r *responderLink) answeringInterfaces(g *group, i int) (nics []l2.Interface) {
-	var oldest *localInterface
+	var oldest *nicState
 	for _, allowed := range r.cluster.allowedInterfaces(g, i, r.cfg.Self) {
 		nic := r.local.interfaceNamed(allowed.Name)
 		if nic == nil || !allowed.Up { // until the end of a step, the record may still have a NIC that is gone
@@ -130,7 +130,7 @@ func (r *responderLink) proxy(g *group, owner model.NodeName) {
 
 // ownerMAC returns the MAC address with which the owner would answer for the i-th VIP of a group, on the segment of a
 // local interface. It comes from the owner's record or, if this node has none, from the replies to its probes.
-func (r *responderLink) ownerMAC(g *group, i int, owner model.NodeName, nic *localInterface) (mac l2.MAC, known bool) {
+func (r *responderLink) ownerMAC(g *group, i int, owner model.NodeName, nic *nicState) (mac l2.MAC, known bool) {
 	theirs := r.cluster.allowedInterfaces(g, i, owner)
 	if k := slices.IndexFunc(theirs, nic.SameSegment); k >= 0 {
 		return theirs[k].MAC, theirs[k].MAC != l2.MAC{}

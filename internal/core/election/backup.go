@@ -207,7 +207,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 	// A speaker that announces a restart shows only that its node worked at that moment. That is enough if no check
 	// has ever found the node's kube-proxy healthy, as when its port is closed.
-	// A speaker that has stopped before it wrote any claim never served the group, and could not hand it over.
+	// A speaker that has stopped before it wrote any claim never served the group, and could not switch it over.
 	trustRestart := e.cluster.hasStopped(c.Owner) && e.peers.LastServed(c.Owner).IsZero() && c.Epoch > 0
 	// If no host has ever answered on a client interface, this node may be the one that is cut off. A node that only
 	// proxies has no such interface, and nobody could take over from it.

@@ -43,7 +43,7 @@ func newLargeCluster() *largeCluster {
 	for i := range 1000 {
 		node := model.NodeName(fmt.Sprintf("n%03d", i))
 		ip = ip.Next()
-		eth0 := replication.Interface{
+		eth0 := replication.NICRecord{
 			Name:  "eth0",
 			MAC:   l2.MAC{2, byte(i >> 8), byte(i)},
 			Up:    true,
@@ -55,7 +55,7 @@ func newLargeCluster() *largeCluster {
 			c.Machine = New(
 				Config{Self: node, Addr: ip, ProxyTimeout: DefaultProxyTimeout},
 			)
-			c.step(func() { c.SetInterfaces([]Interface{{Interface: eth0, Index: 1, Gateway: gateway}}) })
+			c.step(func() { c.SetInterfaces([]LocalNIC{{NICRecord: eth0, Index: 1, Gateway: gateway}}) })
 			continue
 		}
 		c.plan.Speakers[node] = netip.AddrPortFrom(ip, 7946)
@@ -65,7 +65,7 @@ func newLargeCluster() *largeCluster {
 				Node:       node,
 				Version:    1,
 				Stage:      replication.StageReady,
-				Interfaces: []replication.Interface{eth0},
+				Interfaces: []replication.NICRecord{eth0},
 			},
 		)
 	}

@@ -85,7 +85,7 @@ func (c *cluster) setNodes(now time.Time, p Plan) (changed bool) {
 
 // onRecordChanged updates what the cluster derives from the records.
 func (c *cluster) onRecordChanged(change replication.RecordChange) {
-	sameAddresses := func(a, b replication.Interface) bool {
+	sameAddresses := func(a, b replication.NICRecord) bool {
 		return a.MAC == b.MAC && slices.Equal(a.MemberMACs, b.MemberMACs) && slices.Equal(a.Addrs, b.Addrs)
 	}
 	if !slices.EqualFunc(change.Before.Interfaces, change.After.Interfaces, sameAddresses) {

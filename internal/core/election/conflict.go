@@ -160,7 +160,7 @@ func (e *elector) redirectClients(g *group) {
 		return
 	}
 	clientInterfaces := e.cluster.localClientInterfaces(g)
-	cutOff := slices.ContainsFunc(e.local.interfaces, func(nic *localInterface) bool {
+	cutOff := slices.ContainsFunc(e.local.interfaces, func(nic *nicState) bool {
 		return !nic.usable() && slices.Contains(clientInterfaces, nic.Name)
 	})
 	c := e.claim(g)

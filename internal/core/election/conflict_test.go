@@ -27,7 +27,7 @@ func afterTakeover() (m *Machine, g *group, others []model.NodeName) {
 		m.SetMember(node, i > 0)
 	}
 	addrs := []netip.Prefix{netip.MustParsePrefix("10.0.0.99/24")}
-	m.SetInterfaces([]Interface{{Interface: replication.Interface{Name: "eth0", Up: true, Addrs: addrs}}})
+	m.SetInterfaces([]LocalNIC{{NICRecord: replication.NICRecord{Name: "eth0", Up: true, Addrs: addrs}}})
 	m.peers.Ready()
 	m.sync.becomeSynced()
 	m.publishRecord()
@@ -115,7 +115,7 @@ func TestStaleRecordMovesNothing(t *testing.T) {
 	_, plan := newMachineWithPeers(rand.New(rand.NewPCG(1, 1)))
 	plan.Speakers = map[model.NodeName]netip.AddrPort{c.Owner: {}}
 	backup.SetPlan(plan)
-	backup.SetInterfaces([]Interface{})
+	backup.SetInterfaces([]LocalNIC{})
 	backup.SetMember(c.Owner, true)
 	backup.Receive(&replication.Message{Sender: others[2], Records: []replication.NodeRecord{stale}})
 	g = backup.plan.groups[0]

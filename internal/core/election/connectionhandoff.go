@@ -21,7 +21,7 @@ type Assignments struct {
 	Version uint64
 	// Self is this node, and Interfaces are its NICs.
 	Self       model.NodeName
-	Interfaces []Interface
+	Interfaces []LocalNIC
 	// List has the VIPs that this node owns, has owned, or is about to take, in the order of the plan.
 	List []Assignment
 	// Peers has the other nodes that List names as an owner, as a previous owner or in TakeoverFrom.
@@ -43,7 +43,7 @@ type Assignment struct {
 // Peer tells how to reach another node. Callers must not change its Interfaces.
 type Peer struct {
 	SpeakerAddr netip.Addr
-	Interfaces  []replication.Interface
+	Interfaces  []replication.NICRecord
 }
 
 // connectionHandoff keeps the previous owners of the groups, and tracks which Assignments the kernel has applied.

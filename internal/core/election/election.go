@@ -4,7 +4,7 @@
 // protocol, and the section numbers in this package refer to it.
 //
 // Moving a VIP breaks its connections. So a VIP stays with its owner until that node cannot carry it (a failover), or
-// hands it over to a node that ranks higher (a switchover). There is no quorum and no vote, and the API server is not
+// switches it over to a node that ranks higher (a switchover). There is no quorum and no vote, and the API server is not
 // needed. A Machine combines three inputs:
 //
 //	announce.Plan            package liveness             package replication
@@ -84,15 +84,15 @@ type Plan struct {
 	Speakers map[model.NodeName]netip.AddrPort
 }
 
-// Interface is a NIC on which this node may answer ARP and NDP.
-type Interface struct {
-	// Interface has the NIC's name, MAC address and IPs. Its Up means that there is a carrier; Isolated is ignored.
-	replication.Interface
+// LocalNIC is a NIC on which this node may answer ARP and NDP.
+type LocalNIC struct {
+	// NICRecord has the NIC's name, MAC address and IPs. Its Up means that there is a carrier; Isolated is ignored.
+	replication.NICRecord
 	// Index is the kernel's index of the NIC.
 	Index int
 	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
-	// BalancesLoad is that of liveness.Interface.
+	// BalancesLoad is that of liveness.MonitoredNIC.
 	BalancesLoad bool
 }
 

@@ -29,7 +29,7 @@ func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfac
 		if len(nics) == 0 {
 			return false, false
 		}
-		if !slices.ContainsFunc(nics, func(nic *replication.Interface) bool { return nic.Up }) {
+		if !slices.ContainsFunc(nics, func(nic *replication.NICRecord) bool { return nic.Up }) {
 			interfacesUp = false
 		}
 	}
@@ -43,23 +43,23 @@ func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfac
 //  3. else those on that subnet, if the node has any;
 //  4. else all, if the node is on that subnet's L2 segment. Another node's IP thus takes nothing away from it;
 //  5. else none: the node is in another network, such as another rack.
-func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*replication.Interface {
+func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*replication.NICRecord {
 	candidate, isCandidate := g.CandidateFor(i, node)
 	if !isCandidate {
 		return nil
 	}
 	all := c.table.Record(node).Interfaces
 	if named := candidate.Interfaces; named != nil {
-		return selectInterfaces(all, func(nic *replication.Interface) bool { return slices.Contains(named, nic.Name) })
+		return selectInterfaces(all, func(nic *replication.NICRecord) bool { return slices.Contains(named, nic.Name) })
 	}
 	vip := g.Addresses[i]
-	nics := selectInterfaces(all, func(nic *replication.Interface) bool { return !g.onSubnet[i] || nic.OnSubnet(vip) })
+	nics := selectInterfaces(all, func(nic *replication.NICRecord) bool { return !g.onSubnet[i] || nic.OnSubnet(vip) })
 	if len(nics) > 0 {
 		return nics
 	}
 	// During IPv6 renumbering, a Service has the same VIP in the old and the new prefix. The nodes do not gain and lose
 	// a prefix at the same moment, and that must not move the group. So an interface in either prefix will do.
-	nics = selectInterfaces(all, func(nic *replication.Interface) bool {
+	nics = selectInterfaces(all, func(nic *replication.NICRecord) bool {
 		return slices.ContainsFunc(g.Addresses, func(other netip.Addr) bool {
 			return sameInterfaceID(other, vip) && nic.OnSubnet(other)
 		})
@@ -67,9 +67,9 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	if len(nics) > 0 {
 		return nics
 	}
-	connects := func(nic replication.Interface) bool { return c.segments.connects(&nic, vip) }
+	connects := func(nic replication.NICRecord) bool { return c.segments.connects(&nic, vip) }
 	onSegment := slices.ContainsFunc(all, connects)
-	return selectInterfaces(all, func(*replication.Interface) bool { return onSegment })
+	return selectInterfaces(all, func(*replication.NICRecord) bool { return onSegment })
 }
 
 // inSubnets reports whether a node is on the subnet of each VIP of a group, as far as any candidate is. Such nodes are
@@ -77,7 +77,7 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 func (c *cluster) inSubnets(g *group, node model.NodeName) bool {
 	nics := c.table.Record(node).Interfaces
 	for i, vip := range g.Addresses {
-		onSubnet := func(nic replication.Interface) bool { return nic.OnSubnet(vip) }
+		onSubnet := func(nic replication.NICRecord) bool { return nic.OnSubnet(vip) }
 		if g.onSubnet[i] && !slices.ContainsFunc(nics, onSubnet) {
 			return false
 		}
@@ -87,8 +87,8 @@ func (c *cluster) inSubnets(g *group, node model.NodeName) bool {
 
 // selectInterfaces returns pointers to the interfaces that match.
 func selectInterfaces(
-	all []replication.Interface, match func(*replication.Interface) bool,
-) (nics []*replication.Interface) {
+	all []replication.NICRecord, match func(*replication.NICRecord) bool,
+) (nics []*replication.NICRecord) {
 	for i := range all {
 		if match(&all[i]) {
 			nics = append(nics, &all[i])
@@ -107,7 +107,7 @@ func sameInterfaceID(a, b netip.Addr) bool {
 // clientInterfaces returns those of a node's allowed interfaces on which the clients of the i-th VIP are expected, and
 // whose failure therefore moves the group. If neither an L2Advertisement nor a subnet tells, that is the interface with
 // the speaker's IP, if there is one.
-func (c *cluster) clientInterfaces(g *group, i int, node model.NodeName) []*replication.Interface {
+func (c *cluster) clientInterfaces(g *group, i int, node model.NodeName) []*replication.NICRecord {
 	nics := c.allowedInterfaces(g, i, node)
 	if len(nics) <= 1 {
 		return nics

@@ -37,9 +37,9 @@ func TestTwoInterfacesOnOneSubnet(t *testing.T) {
 			own := []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
 			m := election.New(election.Config{Self: "a", Addr: own[0].Addr(), Liveness: liveness.Config{Clock: 1}})
 			m.Tick(time.Unix(1_800_000_000, 0))
-			nics := []election.Interface{
-				{Interface: replication.Interface{Name: "new", MAC: l2.MAC{2, 2}, Up: true, Addrs: own}, Index: 2},
-				{Interface: replication.Interface{Name: "old", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}, Index: 1},
+			nics := []election.LocalNIC{
+				{NICRecord: replication.NICRecord{Name: "new", MAC: l2.MAC{2, 2}, Up: true, Addrs: own}, Index: 2},
+				{NICRecord: replication.NICRecord{Name: "old", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}, Index: 1},
 			}
 			m.SetInterfaces(nics)
 			if !tc.addresses {
@@ -81,8 +81,8 @@ func TestInterfaceDisappears(t *testing.T) {
 	m := election.New(cfg)
 	now := time.Unix(1_800_000_000, 0)
 	m.Tick(now)
-	nic := replication.Interface{Name: "vlan7", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}
-	m.SetInterfaces([]election.Interface{{Interface: nic, Index: 1}})
+	nic := replication.NICRecord{Name: "vlan7", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}
+	m.SetInterfaces([]election.LocalNIC{{NICRecord: nic, Index: 1}})
 	m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
 		Key: vip, Addresses: []netip.Addr{vip}, IDs: []uint64{1}, Owner: "a",
 		Candidates: []announce.Candidate{{Node: "a"}},
@@ -92,7 +92,7 @@ func TestInterfaceDisappears(t *testing.T) {
 		t.Fatalf("the node is %v", state)
 	}
 	m.Tick(now.Add(time.Second))
-	m.SetInterfaces([]election.Interface{})
+	m.SetInterfaces([]election.LocalNIC{})
 	if answers := m.Ready().Responder.VIPs; len(answers) > 0 {
 		t.Errorf("the node still answers: %v", answers)
 	}

@@ -26,7 +26,7 @@ type Network struct {
 	// Self is this node, Addr is the IP of its speaker, and Interfaces are its NICs.
 	Self       model.NodeName
 	Addr       netip.Addr
-	Interfaces []Interface
+	Interfaces []LocalNIC
 	// Speakers are those that have published a record, or are in the plan.
 	Speakers []Speaker
 }
@@ -35,7 +35,7 @@ type Network struct {
 type Speaker struct {
 	Node       model.NodeName
 	Alive      bool
-	Interfaces []replication.Interface
+	Interfaces []replication.NICRecord
 	Extension  string
 }
 

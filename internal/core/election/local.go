@@ -26,13 +26,13 @@ type localNode struct {
 
 	lifecycle lifecycle
 	// interfaces is nil until the first SetInterfaces.
-	interfaces []*localInterface
+	interfaces []*nicState
 	// scratch is reused for the interfaces of the record, which is rebuilt in every step.
-	scratch []replication.Interface
+	scratch []replication.NICRecord
 }
 
 // interfaceNamed returns the interface of a name, or nil.
-func (n *localNode) interfaceNamed(name string) *localInterface {
+func (n *localNode) interfaceNamed(name string) *nicState {
 	for _, nic := range n.interfaces {
 		if nic.Name == name {
 			return nic
@@ -55,7 +55,7 @@ func (n *localNode) lastOutOfTouch() time.Time {
 // offClusterNetwork reports whether the NIC with the speaker's IP is isolated. The node may still reach clients on
 // other NICs, but no Pods on other nodes.
 func (n *localNode) offClusterNetwork() bool {
-	return slices.ContainsFunc(n.interfaces, func(nic *localInterface) bool {
+	return slices.ContainsFunc(n.interfaces, func(nic *nicState) bool {
 		return nic.isolated && slices.ContainsFunc(nic.Addrs, n.isSpeakerIP)
 	})
 }
@@ -64,14 +64,14 @@ func (n *localNode) isSpeakerIP(p netip.Prefix) bool { return p.Addr() == n.cfg.
 
 // hasLostSpeakerIP reports whether a NIC had the speaker's IP, and no NIC has it now, as when a DHCP lease has expired.
 // The node can then send no reply to a client, although its link still works.
-func (n *localNode) hasLostSpeakerIP(nic *localInterface) bool {
-	hasSpeakerIP := func(other *localInterface) bool { return slices.ContainsFunc(other.Assigned, n.isSpeakerIP) }
+func (n *localNode) hasLostSpeakerIP(nic *nicState) bool {
+	hasSpeakerIP := func(other *nicState) bool { return slices.ContainsFunc(other.Assigned, n.isSpeakerIP) }
 	return slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 }
 
-// localInterface is a NIC of this node (section 5.2).
-type localInterface struct {
-	liveness.Interface
+// nicState is a NIC of this node (section 5.2).
+type nicState struct {
+	liveness.MonitoredNIC
 
 	// isolated means that the NIC has lost its carrier or its reference hosts, and that the table has not been
 	// confirmed since they came back. The node answers nothing on it.
@@ -84,16 +84,16 @@ type localInterface struct {
 }
 
 // usable reports whether the node may answer on the NIC.
-func (nic *localInterface) usable() bool { return nic.Up && !nic.isolated }
+func (nic *nicState) usable() bool { return nic.Up && !nic.isolated }
 
 // assignedSubnetContains reports whether an IP lies in the subnet of an IP that the NIC has at this moment.
-func (nic *localInterface) assignedSubnetContains(ip netip.Addr) bool {
-	assigned := replication.Interface{Addrs: nic.Assigned}
+func (nic *nicState) assignedSubnetContains(ip netip.Addr) bool {
+	assigned := replication.NICRecord{Addrs: nic.Assigned}
 	return assigned.OnSubnet(ip)
 }
 
 // onPause records that the process was paused until now, which also restarts the NIC's wait for the table.
-func (nic *localInterface) onPause(now time.Time) {
+func (nic *nicState) onPause(now time.Time) {
 	nic.lastOutage = now
 	nic.isolatedAt = now
 }
@@ -111,31 +111,31 @@ func (n *localNode) gateways() map[int]netip.Addr {
 
 // SetInterfaces sets the NICs on which this node may answer, also those without a carrier. It uses the first
 // replication.MaxInterfaces of them.
-func (m *Machine) SetInterfaces(interfaces []Interface) {
+func (m *Machine) SetInterfaces(interfaces []LocalNIC) {
 	m.local.setInterfaces(interfaces)
 	m.extension.stale = true
 	m.responder.stale = true
 }
 
 // setInterfaces replaces the NICs. Those that stay keep their history.
-func (n *localNode) setInterfaces(interfaces []Interface) {
+func (n *localNode) setInterfaces(interfaces []LocalNIC) {
 	interfaces = interfaces[:min(len(interfaces), replication.MaxInterfaces)]
-	nics := make([]*localInterface, len(interfaces))
-	specs := make([]liveness.Interface, len(interfaces))
+	nics := make([]*nicState, len(interfaces))
+	specs := make([]liveness.MonitoredNIC, len(interfaces))
 	for i, given := range interfaces {
 		nic := n.interfaceNamed(given.Name)
 		if nic == nil {
-			nic = &localInterface{}
+			nic = &nicState{}
 		}
-		spec := liveness.Interface{
-			Interface:    given.Interface,
+		spec := liveness.MonitoredNIC{
+			NICRecord:    given.NICRecord,
 			Index:        given.Index,
 			Assigned:     given.Addrs,
 			Gateway:      given.Gateway,
 			BalancesLoad: given.BalancesLoad,
 		}
 		spec.Addrs = withRememberedAddrs(given.Addrs, nic.Addrs)
-		nic.Interface = spec
+		nic.MonitoredNIC = spec
 		nics[i] = nic
 		specs[i] = spec
 	}
@@ -159,11 +159,11 @@ func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
 }
 
 // Interfaces returns this node's NICs as it has published them. Callers must not change them.
-func (m *Machine) Interfaces() []replication.Interface { return m.table.Record(m.cfg.Self).Interfaces }
+func (m *Machine) Interfaces() []replication.NICRecord { return m.table.Record(m.cfg.Self).Interfaces }
 
 // vipInterfaces returns the names of this node's interfaces on whose segments there is a VIP.
 func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names []string) {
-	hasSpeakerIP := func(nic *localInterface) bool { return nic.OnSubnet(n.cfg.Addr) }
+	hasSpeakerIP := func(nic *nicState) bool { return nic.OnSubnet(n.cfg.Addr) }
 	speakerIPOnNoNIC := !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 	for _, nic := range n.interfaces {
 		// The clients of a VIP that is in no subnet of this node are expected here; see clientInterfaces.
@@ -177,11 +177,11 @@ func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names
 
 // hasVIPOn reports whether a VIP of a group is on the segment of a local interface, is advertised on it by name, or
 // is in no node's subnet while the interface is the default for such VIPs.
-func (n *localNode) hasVIPOn(g *group, nic *localInterface, segments segmentIndex, isDefault bool) bool {
+func (n *localNode) hasVIPOn(g *group, nic *nicState, segments segmentIndex, isDefault bool) bool {
 	for i, vip := range g.Addresses {
 		candidate, _ := g.CandidateFor(i, n.cfg.Self)
 		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
-		if segments.connects(&nic.Interface.Interface, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
+		if segments.connects(&nic.NICRecord, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
 			return true
 		}
 		if offSubnet && isDefault {
@@ -202,18 +202,18 @@ func (n *localNode) solicitationSource(name string) netip.Addr {
 }
 
 // indexedInterfaces returns this node's NICs with their subnets and indexes, in a new slice.
-func (n *localNode) indexedInterfaces() (nics []Interface) {
+func (n *localNode) indexedInterfaces() (nics []LocalNIC) {
 	for _, nic := range n.interfaces {
-		nics = append(nics, Interface{Interface: nic.Interface.Interface, Index: nic.Index})
+		nics = append(nics, LocalNIC{NICRecord: nic.NICRecord, Index: nic.Index})
 	}
 	return nics
 }
 
 // publishedInterfaces returns the NICs as the record lists them. The result is valid until the next call.
-func (n *localNode) publishedInterfaces() []replication.Interface {
+func (n *localNode) publishedInterfaces() []replication.NICRecord {
 	nics := n.scratch[:0]
 	for _, nic := range n.interfaces {
-		nics = append(nics, replication.Interface{
+		nics = append(nics, replication.NICRecord{
 			Name:         nic.Name,
 			MAC:          nic.MAC,
 			Up:           nic.usable(),

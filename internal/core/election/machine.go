@@ -205,7 +205,7 @@ func (m *Machine) selectPeers() {
 
 // idle reports whether this node has no duty for any group or peer, and does not wait for the table (section 4.2).
 func (m *Machine) idle() bool {
-	isolated := func(nic *localInterface) bool { return nic.Up && nic.isolated }
+	isolated := func(nic *nicState) bool { return nic.Up && nic.isolated }
 	if m.sync.state != synced || slices.ContainsFunc(m.local.interfaces, isolated) {
 		return false
 	}

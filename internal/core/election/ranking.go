@@ -147,7 +147,7 @@ func (rk *ranker) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
 		return ""
 	}
 	ownerNIC := rk.cluster.clientInterfaces(g, 0, owner)[0]
-	onSegment := func(nic replication.Interface) bool { return nic.Up && ownerNIC.SameSegment(&nic) }
+	onSegment := func(nic replication.NICRecord) bool { return nic.Up && ownerNIC.SameSegment(&nic) }
 	for node := range rk.cluster.speakers.Around(owner) {
 		record := rk.table.Record(node)
 		ready := record.Stage == replication.StageReady && rk.alive(node)

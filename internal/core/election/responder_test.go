@@ -18,7 +18,7 @@ func TestMemberMACsBelongToTheNode(t *testing.T) {
 	record := replication.NodeRecord{Node: others[1], Version: 1 << 50}
 	for _, macs := range [][]l2.MAC{nil, {member}} { // the second record differs only in them
 		record.Version++
-		record.Interfaces = []replication.Interface{{Name: "bond0", MAC: l2.MAC{2, 0, 0, 0, 0, 1}, MemberMACs: macs}}
+		record.Interfaces = []replication.NICRecord{{Name: "bond0", MAC: l2.MAC{2, 0, 0, 0, 0, 1}, MemberMACs: macs}}
 		m.Receive(&replication.Message{Sender: record.Node, Records: []replication.NodeRecord{record}})
 		m.responder.updateSettings(nil)
 	}

@@ -48,7 +48,7 @@ func randomizeNodes(rng *rand.Rand, m *Machine) {
 		}
 		for subnet := range byte(1 + rng.IntN(2)) {
 			own := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, subnet, byte(1 + i)}), 24)
-			nic := replication.Interface{
+			nic := replication.NICRecord{
 				Name:  fmt.Sprint("eth", subnet),
 				Up:    rng.IntN(8) > 0,
 				Addrs: []netip.Prefix{own},

@@ -46,7 +46,7 @@ func hasGlobalSubnet(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() &&
 
 // connects reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or shares
 // another subnet with an interface that is.
-func (x segmentIndex) connects(nic *replication.Interface, vip netip.Addr) bool {
+func (x segmentIndex) connects(nic *replication.NICRecord, vip netip.Addr) bool {
 	if nic.OnSubnet(vip) {
 		return true
 	}
@@ -61,10 +61,10 @@ func (x segmentIndex) connects(nic *replication.Interface, vip netip.Addr) bool 
 }
 
 // narrow filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it keeps all.
-func (x segmentIndex) narrow(nics []*replication.Interface, vip netip.Addr) []*replication.Interface {
-	connects := func(nic *replication.Interface) bool { return x.connects(nic, vip) }
+func (x segmentIndex) narrow(nics []*replication.NICRecord, vip netip.Addr) []*replication.NICRecord {
+	connects := func(nic *replication.NICRecord) bool { return x.connects(nic, vip) }
 	if !slices.ContainsFunc(nics, connects) {
 		return nics
 	}
-	return slices.DeleteFunc(nics, func(nic *replication.Interface) bool { return !connects(nic) })
+	return slices.DeleteFunc(nics, func(nic *replication.NICRecord) bool { return !connects(nic) })
 }

@@ -242,7 +242,7 @@ func (s *synchronizer) stage() replication.Stage {
 
 // updateIsolation isolates a NIC that does not work, and ends the isolation when the wait for the table times out.
 // Usually a heartbeat ends it sooner; see onMatchingDigest.
-func (s *synchronizer) updateIsolation(nic *localInterface) {
+func (s *synchronizer) updateIsolation(nic *nicState) {
 	hasPeers := len(s.cluster.speakerAddrs) > 0
 	if hasPeers && (s.peers.Isolated(nic.Name) || s.local.hasLostSpeakerIP(nic)) {
 		nic.isolated = true

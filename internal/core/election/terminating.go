@@ -22,7 +22,7 @@ const terminatingPenalty = 1 << 24
 //
 // An owner keeps the group nevertheless, but only while its Pods accept new connections: many servers close their ports
 // as soon as they start terminating. The caller probes PortsToProbe, and calls ProbeFailed. After a failure, Apply
-// removes the TerminatingPorts of the group, and an owner without any hands the group over (see ranker.rankAsOwner).
+// removes the TerminatingPorts of the group, and an owner without any switches the group over (see ranker.rankAsOwner).
 //
 // The zero value is ready to use. It is not safe for concurrent use.
 type TerminatingEndpoints struct {

@@ -87,7 +87,7 @@ const (
 	incumbentConfirmTime = 800 * time.Millisecond
 	// incumbentTTL is how long a reply counts. The responder checks a lasting conflict every 5 seconds.
 	incumbentTTL = 6 * time.Second
-	// incumbentHoldTime is how long a node that has handed a group over to an incumbent does not do so again. If
+	// incumbentHoldTime is how long a node that has switched a group over to an incumbent does not do so again. If
 	// several nodes answer, the group would otherwise go round for ever.
 	incumbentHoldTime = 10 * time.Minute
 

@@ -24,9 +24,9 @@ const (
 	unmonitoredAfterProbes = 5
 )
 
-// localInterface is a NIC of this node, with what shows whether it works (docs/development/protocol.md, section 4.4).
-type localInterface struct {
-	Interface
+// nicState is a NIC of this node, with what shows whether it works (docs/development/protocol.md, section 4.4).
+type nicState struct {
+	MonitoredNIC
 
 	// gateway is the router as a reference host. Its MAC address is zero until it has answered.
 	gateway target
@@ -51,13 +51,13 @@ type localInterface struct {
 }
 
 // everAnswered reports whether any host has ever answered on the interface.
-func (nic *localInterface) everAnswered() bool { return !nic.lastReply.IsZero() }
+func (nic *nicState) everAnswered() bool { return !nic.lastReply.IsZero() }
 
 // forgetReplies makes the interface one on which no host has ever answered.
-func (nic *localInterface) forgetReplies() { nic.lastReply = time.Time{} }
+func (nic *nicState) forgetReplies() { nic.lastReply = time.Time{} }
 
 // onReply records that some host has answered.
-func (nic *localInterface) onReply(now time.Time, sender target) {
+func (nic *nicState) onReply(now time.Time, sender target) {
 	nic.lastReply = now
 	nic.silentRounds = 0
 	nic.silent = false
@@ -67,7 +67,7 @@ func (nic *localInterface) onReply(now time.Time, sender target) {
 }
 
 // onPeerReply records that another node has answered, which is a better reference host than a client.
-func (nic *localInterface) onPeerReply() {
+func (nic *nicState) onPeerReply() {
 	nic.peerAnswered = true
 	nic.unmonitored = false
 	nic.client = target{}
@@ -75,7 +75,7 @@ func (nic *localInterface) onPeerReply() {
 
 // onRequest makes the sender of a request a reference host if the interface is silent. The request itself proves
 // nothing: packets may pass in one direction only.
-func (nic *localInterface) onRequest(sender target) {
+func (nic *nicState) onRequest(sender target) {
 	if nic.silent && !sender.addr.IsUnspecified() {
 		nic.client = sender
 	}
@@ -85,7 +85,7 @@ func (nic *localInterface) onRequest(sender target) {
 type nicSet struct {
 	*step
 	peers      *peerSet
-	interfaces []*localInterface
+	interfaces []*nicState
 	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch that forwards nothing for a
 	// moment still counts them.
 	silentARP pace.TokenBucket
@@ -94,15 +94,15 @@ type nicSet struct {
 }
 
 // SetInterfaces sets the NICs of this node, also those without a carrier. A NIC that keeps its name keeps its state.
-func (d *Detector) SetInterfaces(interfaces []Interface) {
-	next := make([]*localInterface, len(interfaces))
+func (d *Detector) SetInterfaces(interfaces []MonitoredNIC) {
+	next := make([]*nicState, len(interfaces))
 	for i, spec := range interfaces {
-		nic := &localInterface{}
-		old := slices.IndexFunc(d.nics.interfaces, func(o *localInterface) bool { return o.Name == spec.Name })
+		nic := &nicState{}
+		old := slices.IndexFunc(d.nics.interfaces, func(o *nicState) bool { return o.Name == spec.Name })
 		if old >= 0 {
 			nic = d.nics.interfaces[old]
 		}
-		nic.Interface = spec
+		nic.MonitoredNIC = spec
 		if spec.Gateway.IsValid() && spec.Gateway != nic.gateway.addr {
 			nic.gateway = target{nic: spec.Name, addr: spec.Gateway}
 		}
@@ -117,7 +117,7 @@ func (d *Detector) SetInterfaces(interfaces []Interface) {
 }
 
 // markSilent records that nothing answers on an interface. The probes that peers have missed there prove nothing.
-func (n *nicSet) markSilent(nic *localInterface) {
+func (n *nicSet) markSilent(nic *nicState) {
 	nic.silentRounds = maxSilentRounds + 1
 	nic.silent = true
 	n.ready.Changed = true
@@ -131,7 +131,7 @@ func (n *nicSet) markSilent(nic *localInterface) {
 }
 
 // upInterface returns the local interface of a name, or nil if there is none or it has no carrier.
-func (n *nicSet) upInterface(name string) *localInterface {
+func (n *nicSet) upInterface(name string) *nicState {
 	for _, nic := range n.interfaces {
 		if nic.Name == name && nic.Up {
 			return nic
@@ -143,7 +143,7 @@ func (n *nicSet) upInterface(name string) *localInterface {
 // referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
 // They come in tiers, of which none is empty: peers that answer link probes, the gateway and a client, and the kernels
 // of peers. Each unanswered round adds a tier, so ARP is sent only if nothing else gets a reply.
-func (n *nicSet) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]target) {
+func (n *nicSet) referenceHosts(nic *nicState, suspect *peer) (tiers [][]target) {
 	var links, others, kernels []target
 	for _, p := range n.peers.active {
 		for _, path := range p.paths {
@@ -180,7 +180,7 @@ func (n *nicSet) answersLinkProbes(p *peer, path *path) bool {
 // probeReferenceHosts sends a round of probes to the reference hosts because a path is unanswered, unless another path
 // has just caused one. The interface becomes silent when too many rounds have been unanswered for the recovery time.
 func (n *nicSet) probeReferenceHosts(
-	nic *localInterface, tiers [][]target, unanswered *path, recoveryTime time.Duration,
+	nic *nicState, tiers [][]target, unanswered *path, recoveryTime time.Duration,
 ) {
 	if n.now.Sub(nic.lastRound) < n.timing.fastProbeInterval()/2 || n.awaitsSpeakers(nic) {
 		return
@@ -209,7 +209,7 @@ func (n *nicSet) probeReferenceHosts(
 
 // sendReferenceProbe probes a reference host. A silent interface probes all its paths often anyway, so it sends no
 // kernel probes for peers here: they would all reach the switch when the port forwards again.
-func (n *nicSet) sendReferenceProbe(nic *localInterface, host target) {
+func (n *nicSet) sendReferenceProbe(nic *nicState, host target) {
 	if !nic.silent || host == nic.gateway || host == nic.client {
 		n.sendProbe(nic, host)
 	}
@@ -253,7 +253,7 @@ func (d *Detector) HeartbeatInterfaceIsolated() bool {
 
 // noteUnmonitored marks an interface on which no node has ever answered, although a running peer reports a working
 // interface on its segment. On the path of the heartbeats that does no harm: they show whether it works.
-func (n *nicSet) noteUnmonitored(nic *localInterface, p *peer, path *path) {
+func (n *nicSet) noteUnmonitored(nic *nicState, p *peer, path *path) {
 	if nic.peerAnswered || nic.unmonitored || path.carriesHeartbeats {
 		return
 	}
@@ -284,7 +284,7 @@ func (n *nicSet) canProbe(host target) bool {
 }
 
 // sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if it can.
-func (n *nicSet) sendProbe(nic *localInterface, to target) {
+func (n *nicSet) sendProbe(nic *nicState, to target) {
 	if !n.canProbe(to) {
 		return
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // linkLocalOf returns the link-local address of a NIC or, if it has none, the one that follows from its MAC address.
-func linkLocalOf(nic *replication.Interface) netip.Addr {
+func linkLocalOf(nic *replication.NICRecord) netip.Addr {
 	for _, p := range nic.Addrs {
 		if p.Addr().Is6() && p.Addr().IsLinkLocalUnicast() {
 			return p.Addr()
@@ -48,8 +48,8 @@ func (p *path) kernelTarget() target {
 
 // answerLinkProbe answers a link probe for a local NIC. The answer takes the same way through this process as its
 // heartbeats, so a peer that gets those can expect it.
-func (n *nicSet) answerLinkProbe(nic *localInterface, probe *l2.Packet) {
-	if probe.TargetIP == linkLocalOf(&nic.Interface.Interface) || probe.TargetIP == l2.LinkLocal(nic.MAC) {
+func (n *nicSet) answerLinkProbe(nic *nicState, probe *l2.Packet) {
+	if probe.TargetIP == linkLocalOf(&nic.NICRecord) || probe.TargetIP == l2.LinkLocal(nic.MAC) {
 		n.ready.Probes = append(n.ready.Probes, probe.LinkProbeReply())
 	}
 }
@@ -124,7 +124,7 @@ func (p *path) dependsOnSpeaker() bool { return p.remoteHasNoIP && p.verified() 
 // forgetStoppedSpeaker makes a path untested if it dependsOnSpeaker, and that has stopped. The other paths then decide
 // whether the node has failed. A silent interface keeps its paths: it fell silent while the speakers ran, and must stay
 // isolated.
-func (pr *prober) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *path) {
+func (pr *prober) forgetStoppedSpeaker(nic *nicState, p *peer, probed *path) {
 	stopped := pr.overdue(p) && probed.unanswered >= maxUnansweredLinkProbes
 	wasUp := probed.up() && probed.dependsOnSpeaker()
 	if !stopped || !wasUp || nic.silent {
@@ -141,7 +141,7 @@ func (pr *prober) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *pat
 // awaitsSpeakers reports whether the next round of probes to the reference hosts must wait, because the last one is
 // unanswered and some of these hosts are speakers. If those have stopped, their heartbeats must show it before the
 // interface counts as silent.
-func (n *nicSet) awaitsSpeakers(nic *localInterface) bool {
+func (n *nicSet) awaitsSpeakers(nic *nicState) bool {
 	interval := max(n.timing.retryProbeInterval(), n.timing.HeartbeatInterval())
 	tooSoon := nic.silentRounds > 0 && n.now.Sub(nic.lastRound) < interval
 	return tooSoon && n.peers.anyPathOn(nic.Name, (*path).dependsOnSpeaker)

@@ -58,10 +58,10 @@ type Directory interface {
 	SpeakerAddr(node model.NodeName) netip.Addr
 }
 
-// Interface is a NIC of this node.
-type Interface struct {
-	// Interface has the NIC's name, MAC address and subnets. Its Up means that there is a carrier; Isolated is ignored.
-	replication.Interface
+// MonitoredNIC is a NIC of this node from which probes are sent, and whose own link they test.
+type MonitoredNIC struct {
+	// NICRecord has the NIC's name, MAC address and subnets. Its Up means that there is a carrier; Isolated is ignored.
+	replication.NICRecord
 	// Index is the kernel's index of the NIC.
 	Index int
 	// Assigned are those of Addrs that the NIC has at this moment. Only they are used as the source IPs of probes.
@@ -74,7 +74,7 @@ type Interface struct {
 }
 
 // L2 returns the NIC as package l2 describes it.
-func (nic *Interface) L2() l2.Interface {
+func (nic *MonitoredNIC) L2() l2.Interface {
 	return l2.Interface{Name: nic.Name, Index: nic.Index, MAC: nic.MAC}
 }
 

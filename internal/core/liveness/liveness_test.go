@@ -55,11 +55,11 @@ func (n *testNode) monitorPaths(paths map[model.NodeName][]pathSpec) {
 	n.selector.monitor(selected, func(node model.NodeName) []pathSpec { return paths[node] })
 }
 
-func eth0(carrier bool) Interface {
-	return Interface{Interface: replication.Interface{Name: "eth0", Up: carrier}, Index: 1, Gateway: gatewayAddr}
+func eth0(carrier bool) MonitoredNIC {
+	return MonitoredNIC{NICRecord: replication.NICRecord{Name: "eth0", Up: carrier}, Index: 1, Gateway: gatewayAddr}
 }
 
-func (n *testNode) setCarrier(up bool) { n.SetInterfaces([]Interface{eth0(up)}) }
+func (n *testNode) setCarrier(up bool) { n.SetInterfaces([]MonitoredNIC{eth0(up)}) }
 
 // run lets time pass, and answers the probes.
 func (n *testNode) run(d time.Duration) {
@@ -123,7 +123,7 @@ func TestNeverAnswered(t *testing.T) {
 		if !filtered {
 			n.hosts[peerAddr] = l2.MAC{2, 12}
 		}
-		n.SetInterfaces([]Interface{eth0(true), {Interface: replication.Interface{Name: "pub0", Up: true}, Index: 2}})
+		n.SetInterfaces([]MonitoredNIC{eth0(true), {NICRecord: replication.NICRecord{Name: "pub0", Up: true}, Index: 2}})
 		n.monitorPaths(map[model.NodeName][]pathSpec{
 			"b": {{target: target{nic: "eth0", addr: peerAddr}, carriesHeartbeats: true}},
 			"c": {
@@ -222,7 +222,7 @@ func TestOtherSubnetIsNotUnmonitored(t *testing.T) {
 		n := newTestNode(Config{}, nil)
 		nic := eth0(true)
 		nic.Addrs = []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
-		n.SetInterfaces([]Interface{nic})
+		n.SetInterfaces([]MonitoredNIC{nic})
 		spec := pathSpec{target: target{nic: "eth0", addr: netip.MustParseAddr(addr), mac: l2.MAC{2, 12}}}
 		silentPath := &path{pathSpec: spec, unanswered: unmonitoredAfterProbes}
 		n.nics.noteUnmonitored(n.nics.interfaces[0], &peer{lastHeartbeat: n.clock}, silentPath)

@@ -117,7 +117,7 @@ func (pr *prober) probe(p *peer, path *path) {
 
 // onUnansweredProbe counts an unanswered probe as a miss if this end of the path is known to work, and probes the
 // reference hosts so that this is known for the next one.
-func (pr *prober) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
+func (pr *prober) onUnansweredProbe(nic *nicState, p *peer, path *path) {
 	references := pr.nics.referenceHosts(nic, p)
 	hasReferences := len(references) > 0
 	trustLocalEnd := !hasReferences && pr.blamePeer(nic, p, path)
@@ -159,7 +159,7 @@ func (pr *prober) failIfDue(path *path) {
 
 // blamePeer reports whether a missed probe counts against a peer although there is no reference host. It does if the
 // peer reports that it has no carrier, or if it is silent on all paths. So two nodes without a gateway fail over.
-func (pr *prober) blamePeer(nic *localInterface, p *peer, missed *path) bool {
+func (pr *prober) blamePeer(nic *nicState, p *peer, missed *path) bool {
 	if missed.remoteDown && !missed.remoteIsolated {
 		return true
 	}
@@ -174,7 +174,7 @@ func (pr *prober) blamePeer(nic *localInterface, p *peer, missed *path) bool {
 
 // ReceivePacket takes an ARP or NDP packet that has arrived on a local interface.
 func (d *Detector) ReceivePacket(packet l2.Packet) {
-	i := slices.IndexFunc(d.nics.interfaces, func(nic *localInterface) bool { return nic.Index == packet.Interface })
+	i := slices.IndexFunc(d.nics.interfaces, func(nic *nicState) bool { return nic.Index == packet.Interface })
 	if i < 0 || !d.nics.interfaces[i].Up {
 		return
 	}
@@ -192,7 +192,7 @@ func (d *Detector) ReceivePacket(packet l2.Packet) {
 }
 
 // onReply takes a reply from any host. It does not matter whether this speaker or its kernel has sent the request.
-func (pr *prober) onReply(nic *localInterface, sender target) {
+func (pr *prober) onReply(nic *nicState, sender target) {
 	if nic.silent {
 		pr.ready.Changed = true
 		pr.restartOutages(nic)
@@ -214,7 +214,7 @@ func (pr *prober) onReply(nic *localInterface, sender target) {
 }
 
 // restartOutages gives the peers a whole dead interval to answer on a local interface that works again.
-func (pr *prober) restartOutages(nic *localInterface) {
+func (pr *prober) restartOutages(nic *nicState) {
 	for _, p := range pr.peers.active {
 		for _, path := range p.paths {
 			if path.nic == nic.Name {

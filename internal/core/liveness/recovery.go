@@ -63,7 +63,7 @@ func (d *Detector) awaitRecovery(p *peer) {
 
 // pathRecoveryTime returns how long a recovering bond may lose the probes on a path. hasReferences means
 // that there are reference hosts on the local NIC, so misses count only while that NIC passes packets.
-func pathRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.Duration {
+func pathRecoveryTime(nic *nicState, path *path, hasReferences bool) time.Duration {
 	switch {
 	case path.remoteDown: // the peer knows that its bond has not recovered
 		return 0
@@ -75,7 +75,7 @@ func pathRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.
 
 // interfaceRecoveryTime returns how long a local NIC may go on getting no answers before it counts as silent. Without
 // reference hosts, the bond at the far end of the path may be the cause, too.
-func interfaceRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.Duration {
+func interfaceRecoveryTime(nic *nicState, path *path, hasReferences bool) time.Duration {
 	if hasReferences {
 		return nic.RecoveryTime
 	}

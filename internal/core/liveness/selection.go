@@ -85,7 +85,7 @@ func (s *selector) selectSegmentNeighbours(selected selection, demand Demand) {
 		found := 0
 		for node := range demand.Speakers.Around(demand.Self) {
 			record := s.topology.directory.Record(node)
-			if record.Known() && !record.OnSegment(&nic.Interface.Interface) {
+			if record.Known() && !record.OnSegment(&nic.NICRecord) {
 				continue
 			}
 			selected[node] = normalPriority

@@ -51,7 +51,7 @@ func (t *topology) pathsTo(node model.NodeName) (specs []pathSpec) {
 }
 
 // newPathSpec describes the path between two interfaces on the same segment.
-func newPathSpec(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) pathSpec {
+func newPathSpec(local *nicState, remote *replication.NICRecord, speakerAddr netip.Addr) pathSpec {
 	addr := probeAddr(local, remote, speakerAddr)
 	return pathSpec{
 		target:             target{nic: local.Name, addr: addr, mac: remote.MAC},
@@ -67,7 +67,7 @@ func newPathSpec(local *localInterface, remote *replication.Interface, speakerAd
 // probeAddr returns the IP for which to probe a remote interface: the speaker's if the interface has that one or none
 // at all (by default, Linux answers ARP for any of its IPs), else one in a subnet of the local interface, else its
 // first.
-func probeAddr(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) netip.Addr {
+func probeAddr(local *nicState, remote *replication.NICRecord, speakerAddr netip.Addr) netip.Addr {
 	isSpeakerAddr := func(p netip.Prefix) bool { return p.Addr() == speakerAddr }
 	if len(remote.Addrs) == 0 || slices.ContainsFunc(remote.Addrs, isSpeakerAddr) {
 		return speakerAddr

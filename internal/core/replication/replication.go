@@ -121,7 +121,7 @@ type NodeRecord struct {
 	Version uint64
 	Stage   Stage
 	// Interfaces are the NICs on which the node may answer ARP and NDP: at most MaxInterfaces.
-	Interfaces []Interface
+	Interfaces []NICRecord
 	// Extension is opaque data of an optional feature: at most MaxExtension bytes. The election never reads it.
 	Extension string
 }
@@ -151,8 +151,8 @@ func (r *NodeRecord) Subnets() iter.Seq[netip.Prefix] {
 }
 
 // OnSegment reports whether the node has an interface on the L2 segment of the given one.
-func (r *NodeRecord) OnSegment(nic *Interface) bool {
-	return slices.ContainsFunc(r.Interfaces, func(other Interface) bool { return nic.SameSegment(&other) })
+func (r *NodeRecord) OnSegment(nic *NICRecord) bool {
+	return slices.ContainsFunc(r.Interfaces, func(other NICRecord) bool { return nic.SameSegment(&other) })
 }
 
 // Equal reports whether two records have the same version and content.
@@ -164,8 +164,8 @@ func (r *NodeRecord) Equal(other *NodeRecord) bool {
 		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
 }
 
-// Interface is a NIC of a node.
-type Interface struct {
+// NICRecord describes one of a node's NICs to the other nodes.
+type NICRecord struct {
 	Name string
 	MAC  l2.MAC
 	// Up means that the interface has a carrier, and is not isolated.
@@ -183,18 +183,18 @@ type Interface struct {
 }
 
 // OnSubnet reports whether an IP lies in a subnet of the interface.
-func (nic *Interface) OnSubnet(ip netip.Addr) bool {
+func (nic *NICRecord) OnSubnet(ip netip.Addr) bool {
 	return slices.ContainsFunc(nic.Addrs, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(ip) })
 }
 
 // SameSegment reports whether this interface and one of another node are assumed to be on the same L2 segment. They are
 // if they share a subnet or, because an interface need not have an IP, their name.
-func (nic *Interface) SameSegment(other *Interface) bool {
+func (nic *NICRecord) SameSegment(other *NICRecord) bool {
 	inSharedSubnet := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && nic.OnSubnet(p.Addr()) }
 	return nic.Name == other.Name || slices.ContainsFunc(other.Addrs, inSharedSubnet)
 }
 
-func equalInterfaces(a, b Interface) bool {
+func equalInterfaces(a, b NICRecord) bool {
 	return a.Name == b.Name &&
 		a.MAC == b.MAC &&
 		a.Up == b.Up &&

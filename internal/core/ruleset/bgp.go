@@ -16,16 +16,16 @@ import (
 type Network struct {
 	Self       model.NodeName
 	Addr       netip.Addr
-	Interfaces []election.Interface
+	Interfaces []election.LocalNIC
 	Speakers   []handoffchain.Speaker
 	// PeerInterfaces has the NICs of each speaker.
-	PeerInterfaces map[model.NodeName][]replication.Interface
+	PeerInterfaces map[model.NodeName][]replication.NICRecord
 }
 
 // NewNetwork decodes what the other speakers have published.
 func NewNetwork(from *election.Network) *Network {
 	n := &Network{Self: from.Self, Addr: from.Addr, Interfaces: from.Interfaces}
-	n.PeerInterfaces = map[model.NodeName][]replication.Interface{}
+	n.PeerInterfaces = map[model.NodeName][]replication.NICRecord{}
 	for _, s := range from.Speakers {
 		speaker := handoffchain.Speaker{Node: s.Node, Alive: s.Alive, Membership: handoffchain.Decode(s.Extension)}
 		n.Speakers = append(n.Speakers, speaker)
@@ -127,7 +127,7 @@ func (n *Network) SharesSubnet(with handoffchain.Node, family model.Family) bool
 // member returns the way to another node on the subnet of both speakers. It reports false if there is none. No other
 // subnet counts, so that all nodes of a chain agree on whether they can reach each other.
 func (n *Network) member(to handoffchain.Node, family model.Family) (Member, bool) {
-	nics := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic election.Interface) bool {
+	nics := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic election.LocalNIC) bool {
 		return !nic.OnSubnet(n.Addr)
 	})
 	peer := election.Peer{SpeakerAddr: to.Addr, Interfaces: n.PeerInterfaces[to.Name]}

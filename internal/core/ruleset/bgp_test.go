@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-func nicWith(addrs ...string) (nic replication.Interface) {
+func nicWith(addrs ...string) (nic replication.NICRecord) {
 	for _, a := range addrs {
 		nic.Addrs = append(nic.Addrs, prefix(a))
 	}
@@ -29,11 +29,11 @@ func twoSubnets() *ruleset.Network {
 	return &ruleset.Network{
 		Self: "self",
 		Addr: addr("192.0.2.11"),
-		Interfaces: []election.Interface{
-			{Index: 1, Interface: nicWith("192.0.2.11/24", "fe80::1/64")},
-			{Index: 2, Interface: nicWith("192.0.3.9/24", "fe80::1/64")},
+		Interfaces: []election.LocalNIC{
+			{Index: 1, NICRecord: nicWith("192.0.2.11/24", "fe80::1/64")},
+			{Index: 2, NICRecord: nicWith("192.0.3.9/24", "fe80::1/64")},
 		},
-		PeerInterfaces: map[model.NodeName][]replication.Interface{
+		PeerInterfaces: map[model.NodeName][]replication.NICRecord{
 			"near":      {nicWith("192.0.2.12/24", "fe80::2/64")},
 			"dead":      {nicWith("192.0.2.13/24", "fe80::3/64")},
 			"ipv4-only": {nicWith("192.0.2.14/24")},
@@ -64,7 +64,7 @@ func TestBGPChains(t *testing.T) {
 	dead := handoffchain.Node{Name: "dead", Addr: addr("192.0.2.13")}
 	network := twoSubnets()
 	six := addr("2001:db8::80")
-	settled := func(vip netip.Addr, nodes ...chain.Node) handoffchain.Chain {
+	settled := func(vip netip.Addr, nodes ...handoffchain.Node) handoffchain.Chain {
 		return handoffchain.Chain{VIP: vip, Nodes: nodes, Settled: true}
 	}
 	direct := func(to string, vips ...netip.Addr) []ruleset.Forward {

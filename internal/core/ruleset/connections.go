@@ -31,7 +31,7 @@ func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 	return c
 }
 
-// Watch adds the VIPs of chain.Ready.Watched. Call it once, before Add.
+// Watch adds the VIPs of handoffchain.Ready.Watched. Call it once, before Add.
 func (c *Census) Watch(vips []netip.Addr) {
 	c.Watched = make(map[netip.Addr]int, len(vips))
 	for _, vip := range vips {

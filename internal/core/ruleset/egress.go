@@ -34,7 +34,7 @@ type Egress struct {
 }
 
 // addEgress adds the rules for the egress IPs of the Pods on this node, whichever node owns these IPs.
-func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
+func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []HostNIC) {
 	announcedOn := func(vip netip.Addr) []int {
 		if i := slices.IndexFunc(roles, func(role Role) bool { return role.VIP == vip }); i >= 0 {
 			return roles[i].Interfaces
@@ -56,7 +56,7 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 }
 
 // exitsFor returns Egress.Exits for the packets of one family, and a VIP that is announced on some NICs.
-func exitsFor(family model.Family, vip netip.Addr, announced []int, interfaces []Interface) []int {
+func exitsFor(family model.Family, vip netip.Addr, announced []int, interfaces []HostNIC) []int {
 	exits := slices.Clone(announced)
 	for i := range interfaces {
 		if iface := &interfaces[i]; iface.DefaultRoute[family] || iface.onSubnet(vip) {
@@ -86,7 +86,7 @@ type EgressService struct {
 }
 
 // EgressServices returns the Services for which these rules translate, in the order of Egress.
-func (d *Desired) EgressServices(interfaces []Interface) (out []EgressService) {
+func (d *Desired) EgressServices(interfaces []HostNIC) (out []EgressService) {
 	for _, e := range d.Egress {
 		waitsForVIP := func(other Egress) bool {
 			return other.Service == e.Service && other.VIP.IsValid() && len(other.Interfaces) == 0
@@ -106,7 +106,7 @@ func (d *Desired) EgressServices(interfaces []Interface) (out []EgressService) {
 
 // defaultRouteProblem says that the Pods cannot use the default route, because it leaves by a NIC on which their VIP
 // is not announced. With ECMP, one such NIC is enough. It returns "" if they can, or if a gateway takes its place.
-func (d *Desired) defaultRouteProblem(e *Egress, interfaces []Interface) string {
+func (d *Desired) defaultRouteProblem(e *Egress, interfaces []HostNIC) string {
 	if slices.ContainsFunc(d.Gateways, func(g Gateway) bool { return slices.Contains(g.VIPs, e.VIP) }) {
 		return ""
 	}

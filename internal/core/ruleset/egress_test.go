@@ -18,7 +18,7 @@ var (
 	mail    = model.ServiceKey{Name: "mail"}
 	request = ruleset.EgressRequest{Service: mail, VIP: first, Pods: list(pod)}
 	// withDefaultRoute has the default route on eth0, and the VIP's subnet on pub0.
-	withDefaultRoute = []ruleset.Interface{
+	withDefaultRoute = []ruleset.HostNIC{
 		{Name: "eth0", Index: 1, DefaultRoute: onlyIPv4}, interfaces[1], interfaces[2],
 	}
 	onlyIPv4 = [2]bool{model.IPv4: true}
@@ -89,7 +89,7 @@ func TestSeveralDefaultRoutes(t *testing.T) {
 		"IPv6 on the other NIC": {onlyIPv4, onlyIPv6, []int{1}, false},
 		"IPv4 on the other NIC": {onlyIPv6, onlyIPv4, []int{1, 2}, true},
 	} {
-		nics := []ruleset.Interface{{Index: 1, DefaultRoute: tc.announcing}, {Index: 2, DefaultRoute: tc.other}}
+		nics := []ruleset.HostNIC{{Index: 1, DefaultRoute: tc.announcing}, {Index: 2, DefaultRoute: tc.other}}
 		in := &ruleset.Inputs{Egress: []ruleset.EgressRequest{request}}
 		desired, _ := ruleset.Plan(in, []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{1}}}, nics)
 		problem := desired.EgressServices(nics)[0].Problem

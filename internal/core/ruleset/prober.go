@@ -100,7 +100,7 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 }
 
 // forgetOwnOutage discards all results when a local NIC comes back up, because it may have lost the probes.
-func (p *Prober) forgetOwnOutage(nics []election.Interface) {
+func (p *Prober) forgetOwnOutage(nics []election.LocalNIC) {
 	down := 0
 	for i := range nics {
 		if !nics[i].Up {
@@ -139,7 +139,7 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []handoffch
 // nextNeighbour returns the next node by name that echoes probes and shares a subnet with this one, or nil. Each node
 // tests a different one, so that a single firewalled node does not make all owners report a problem.
 func nextNeighbour(network *Network, vip netip.Addr) []Member {
-	isDown := func(nic replication.Interface) bool { return !nic.Up }
+	isDown := func(nic replication.NICRecord) bool { return !nic.Up }
 	next := max(0, slices.IndexFunc(network.Speakers, func(s handoffchain.Speaker) bool { return s.Node > network.Self }))
 	for _, speaker := range slices.Concat(network.Speakers[next:], network.Speakers[:next]) {
 		peer := election.Peer{

@@ -38,9 +38,9 @@ func (p *probing) setSpeaker(alive bool) {
 	local := nicWith("203.0.113.11/24")
 	local.Up = !p.linkDown
 	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &ruleset.Network{
-		Interfaces:     []election.Interface{{Index: 1, Interface: local}},
+		Interfaces:     []election.LocalNIC{{Index: 1, NICRecord: local}},
 		Speakers:       []handoffchain.Speaker{{Node: "peer", Alive: alive, Membership: handoffchain.Membership{Forwarding: true}}},
-		PeerInterfaces: map[model.NodeName][]replication.Interface{"peer": {nic}},
+		PeerInterfaces: map[model.NodeName][]replication.NICRecord{"peer": {nic}},
 	})
 }
 
@@ -131,8 +131,8 @@ func TestOwnersProbeDifferentNeighbours(t *testing.T) {
 	for self, want := range map[model.NodeName]model.NodeName{"a": "b", "c": "d", "e": "b"} {
 		network := &ruleset.Network{
 			Self:           self,
-			Interfaces:     []election.Interface{{Index: 1, Interface: nicWith("203.0.113.11/24")}},
-			PeerInterfaces: map[model.NodeName][]replication.Interface{"b": {nic}, "d": {nic}},
+			Interfaces:     []election.LocalNIC{{Index: 1, NICRecord: nicWith("203.0.113.11/24")}},
+			PeerInterfaces: map[model.NodeName][]replication.NICRecord{"b": {nic}, "d": {nic}},
 		}
 		for _, node := range []model.NodeName{"b", "d"} {
 			network.Speakers = append(network.Speakers, handoffchain.Speaker{Node: node, Alive: true, Membership: handoffchain.Membership{Forwarding: true}})

@@ -28,7 +28,7 @@ type Roles struct {
 // If no node knows the packet, it returns to the node at which it entered, and is handled there as without Herald.
 //
 // In L2 mode, the chain is the owner, followed by the previous owners, the most recent one first. Clients send to its
-// head, unless they have a stale ARP entry. With BGP, package chain makes it, and routers send to all its nodes.
+// head, unless they have a stale ARP entry. With BGP, package handoffchain makes it, and routers send to all its nodes.
 type Role struct {
 	VIP netip.Addr
 	// Owner means that this node has the claim.
@@ -41,7 +41,7 @@ type Role struct {
 	PreviousOwners []model.NodeName
 	// Before and After are the nodes that precede and follow this one in the chain. Roles may share these slices.
 	Before, After []Member
-	// Left applies to BGP: see chain.Chain.
+	// Left applies to BGP: see handoffchain.Chain.
 	Left bool
 	// Unsettled means that the members may disagree about the order of the handoff chain.
 	Unsettled bool
@@ -111,7 +111,7 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 
 // directMember returns the way to a peer for the packets of a VIP: on the VIP's subnet, or else on that of the
 // speakers. It reports false if none of the local NICs shares either with the peer.
-func directMember(nics []election.Interface, node model.NodeName, peer election.Peer, vip netip.Addr) (Member, bool) {
+func directMember(nics []election.LocalNIC, node model.NodeName, peer election.Peer, vip netip.Addr) (Member, bool) {
 	if member, ok := memberOnSubnet(nics, node, peer, vip, model.FamilyOf(vip)); ok {
 		return member, true
 	}
@@ -121,7 +121,7 @@ func directMember(nics []election.Interface, node model.NodeName, peer election.
 // memberOnSubnet returns the way to a peer in one IP family, by the NICs that both nodes have on the subnet of via. It
 // reports false if there is none.
 func memberOnSubnet(
-	nics []election.Interface, node model.NodeName, peer election.Peer, via netip.Addr, family model.Family,
+	nics []election.LocalNIC, node model.NodeName, peer election.Peer, via netip.Addr, family model.Family,
 ) (Member, bool) {
 	for i := range nics {
 		nic := &nics[i]
@@ -137,7 +137,7 @@ func memberOnSubnet(
 
 // peerAddrOn returns an IPv4 or IPv6 address of a peer that is on-link for a local NIC. Both that NIC and the peer's
 // must be on the subnet of via.
-func peerAddrOn(local *election.Interface, peer election.Peer, via netip.Addr, ipv4 bool) (netip.Addr, bool) {
+func peerAddrOn(local *election.LocalNIC, peer election.Peer, via netip.Addr, ipv4 bool) (netip.Addr, bool) {
 	if !local.OnSubnet(via) {
 		return netip.Addr{}, false
 	}

@@ -33,8 +33,8 @@ const (
 	MarkMask = 0x103f
 )
 
-// Interface is a network interface of this node that is up.
-type Interface struct {
+// HostNIC is a network interface of this node that is up.
+type HostNIC struct {
 	Name  string
 	Index int
 	// Addrs are the IPs of the node on it, with the lengths of their subnets.
@@ -44,7 +44,7 @@ type Interface struct {
 }
 
 // onSubnet reports whether an IP is a global one in a subnet of the interface.
-func (i *Interface) onSubnet(ip netip.Addr) bool {
+func (i *HostNIC) onSubnet(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
@@ -100,7 +100,7 @@ type Gateway struct {
 
 // Plan returns the rules of a node. problem describes, for people, a rule that the node cannot have; it is empty if
 // there is none.
-func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem string) {
+func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem string) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
@@ -186,7 +186,7 @@ func addForward(forwards []Forward, to Hop, vip netip.Addr) []Forward {
 }
 
 // addReturnPath adds a VIP and its egress Pods to their Gateway, which it creates if necessary.
-func (d *Desired) addReturnPath(path ReturnPath, pods []netip.Addr, interfaces []Interface) error {
+func (d *Desired) addReturnPath(path ReturnPath, pods []netip.Addr, interfaces []HostNIC) error {
 	to := path.gateway(interfaces)
 	if to.Interface == 0 {
 		return fmt.Errorf("no interface is in the subnet of the gateway %s: fix L2Advertisement %s, "+
@@ -208,13 +208,13 @@ func (d *Desired) addReturnPath(path ReturnPath, pods []netip.Addr, interfaces [
 }
 
 // gateway returns the gateway with the interface that leads to it. The interface is 0 if there is none.
-func (r ReturnPath) gateway(interfaces []Interface) Hop {
+func (r ReturnPath) gateway(interfaces []HostNIC) Hop {
 	gateway := r.Advertisement.Gateways[model.FamilyOf(r.VIP)]
-	byPreference := []func(Interface) bool{
-		func(i Interface) bool { return i.onSubnet(gateway) },
-		func(i Interface) bool { return slices.Contains(r.Advertisement.Interfaces, i.Name) },
+	byPreference := []func(HostNIC) bool{
+		func(i HostNIC) bool { return i.onSubnet(gateway) },
+		func(i HostNIC) bool { return slices.Contains(r.Advertisement.Interfaces, i.Name) },
 		// A link-local gateway is on the L2 segment of the VIP.
-		func(i Interface) bool { return gateway.IsLinkLocalUnicast() && i.onSubnet(r.VIP) },
+		func(i HostNIC) bool { return gateway.IsLinkLocalUnicast() && i.onSubnet(r.VIP) },
 	}
 	for _, matches := range byPreference {
 		if i := slices.IndexFunc(interfaces, matches); i >= 0 {

@@ -23,7 +23,7 @@ var (
 	}
 
 	first, second, pod = addr("203.0.113.128"), addr("203.0.113.129"), addr("10.244.1.5")
-	interfaces         = []ruleset.Interface{
+	interfaces         = []ruleset.HostNIC{
 		{Name: "eth0", Index: 1, Addrs: []netip.Prefix{prefix("192.0.2.11/24"), prefix("fe80::1/64")}},
 		{
 			Name:  "pub0",

@@ -26,9 +26,9 @@ func (u Unsupported) Problem() string {
 }
 
 // Matters reports whether a node with these interfaces uses the IP family at all.
-func (u Unsupported) Matters(interfaces []Interface) bool {
+func (u Unsupported) Matters(interfaces []HostNIC) bool {
 	ofFamily := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && model.FamilyOf(p.Addr()) == u.Family }
-	return slices.ContainsFunc(interfaces, func(i Interface) bool { return slices.ContainsFunc(i.Addrs, ofFamily) })
+	return slices.ContainsFunc(interfaces, func(i HostNIC) bool { return slices.ContainsFunc(i.Addrs, ofFamily) })
 }
 
 // supports reports whether the kernel and the data plane allow a feature for the family of an IP.
@@ -67,7 +67,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	pod := neighbour.Next()
 	owned := pod.Next()
 	moved := owned.Next()
-	nic := Interface{Index: 1, Addrs: []netip.Prefix{subnet}}
+	nic := HostNIC{Index: 1, Addrs: []netip.Prefix{subnet}}
 	near := []Member{{Hop: Hop{Interface: nic.Index, Addr: neighbour}}}
 	ad := &model.L2Advertisement{}
 	ad.Gateways[family] = neighbour
@@ -84,6 +84,6 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 		{VIP: moved, Before: near},
 		{VIP: moved.Next(), Before: near, Left: true, Unsettled: true},
 	}
-	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
+	desired, _ := Plan(in, roles, []HostNIC{nic}) // the gateway is in the subnet, so there is no problem
 	return desired
 }

@@ -173,8 +173,8 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 	return record
 }
 
-func (v *validator) networkInterface(w *wireInterface) replication.Interface {
-	iface := replication.Interface{Name: v.name(w.Name), Up: w.Up, Isolated: w.Isolated}
+func (v *validator) networkInterface(w *wireInterface) replication.NICRecord {
+	iface := replication.NICRecord{Name: v.name(w.Name), Up: w.Up, Isolated: w.Isolated}
 	iface.RecoveryTime = min(time.Duration(w.RecoveryTime)*time.Millisecond, bond.MaxRecoveryTime)
 	if v.require(len(w.MAC) == len(l2.MAC{}), "not a MAC address") {
 		iface.MAC = l2.MAC(w.MAC)

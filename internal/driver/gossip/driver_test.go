@@ -91,12 +91,12 @@ func describe(e gossip.Event) string {
 
 // largestRecords returns one record of more than 10,000 bytes.
 func largestRecords() []replication.NodeRecord {
-	iface := replication.Interface{
+	iface := replication.NICRecord{
 		Name:  "fifteen-letters",
 		Up:    true,
 		Addrs: slices.Repeat([]netip.Prefix{netip.MustParsePrefix("2001:db8::1/64")}, replication.MaxAddrs),
 	}
-	interfaces := slices.Repeat([]replication.Interface{iface}, replication.MaxInterfaces)
+	interfaces := slices.Repeat([]replication.NICRecord{iface}, replication.MaxInterfaces)
 	return []replication.NodeRecord{{Node: "b", Version: 1, Interfaces: interfaces}}
 }
 

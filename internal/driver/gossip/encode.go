@@ -137,7 +137,7 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 	return w
 }
 
-func interfaceToWire(iface *replication.Interface) wireInterface {
+func interfaceToWire(iface *replication.NICRecord) wireInterface {
 	w := wireInterface{Name: iface.Name, MAC: iface.MAC[:], Up: iface.Up, Isolated: iface.Isolated}
 	w.RecoveryTime = uint16(iface.RecoveryTime.Milliseconds())
 	for _, mac := range iface.MemberMACs {

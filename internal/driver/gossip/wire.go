@@ -61,7 +61,7 @@ type wireRecord struct {
 	Extension  []byte          `cbor:"12,keyasint,omitempty"`
 }
 
-// wireInterface is a replication.Interface.
+// wireInterface is a replication.NICRecord.
 type wireInterface struct {
 	Name     string `cbor:"1,keyasint,omitempty"`
 	MAC      []byte `cbor:"2,keyasint"`

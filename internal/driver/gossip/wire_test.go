@@ -35,7 +35,7 @@ var (
 
 // sampleMessage uses every field.
 func sampleMessage() *replication.Message {
-	interfaces := []replication.Interface{
+	interfaces := []replication.NICRecord{
 		{
 			Name:  "eth0",
 			MAC:   l2.MAC{2, 0, 0, 0, 0, 1},
@@ -229,7 +229,7 @@ func TestDecodeRejectsInvalid(t *testing.T) {
 		"no node":          with(func(m *message) { m.Records[0].Node = "" }),
 		"an unknown stage": with(func(m *message) { m.Records[0].Stage = replication.StageReady + 1 }),
 		"too many interfaces": with(func(m *message) {
-			m.Records[0].Interfaces = make([]replication.Interface, replication.MaxInterfaces+1)
+			m.Records[0].Interfaces = make([]replication.NICRecord, replication.MaxInterfaces+1)
 		}),
 		"an extension that is too large": with(func(m *message) {
 			m.Records[0].Extension = strings.Repeat("x", replication.MaxExtension+1)

@@ -10,8 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// Interface is a network interface of this node.
-type Interface struct {
+// Device is a network interface of this node.
+type Device struct {
 	Name string
 	// Index is the kernel's ifindex.
 	Index int
@@ -45,7 +45,7 @@ type Interface struct {
 	MemberMACs []l2.MAC
 }
 
-func equalInterfaces(a, b Interface) bool {
+func equalInterfaces(a, b Device) bool {
 	sameDevice := a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)

@@ -47,7 +47,7 @@ type Watcher struct {
 	changed latest.Signal
 	// subscribers are notified together with changed.
 	subscribers []latest.Signal
-	snapshot    atomic.Pointer[[]Interface]
+	snapshot    atomic.Pointer[[]Device]
 }
 
 // NewWatcher returns a Watcher that does nothing until Run.
@@ -61,7 +61,7 @@ func (w *Watcher) Subscribe() latest.Signal {
 }
 
 // Snapshot returns the interfaces sorted by name, or nil before the first listing. Callers must not change it.
-func (w *Watcher) Snapshot() []Interface {
+func (w *Watcher) Snapshot() []Device {
 	if s := w.snapshot.Load(); s != nil {
 		return *s
 	}
@@ -159,17 +159,17 @@ func (w *Watcher) refresh() error {
 }
 
 // toInterfaces joins the kernel's lists of links and addresses. The result is sorted by name.
-func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
+func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Device {
 	prefixes, deprecated := prefixesByIndex(addrs)
 	bonds := bondsByIndex(links)
 	bridges := map[int]bool{}
 	for _, link := range links {
 		bridges[link.Attrs().Index] = link.Type() == "bridge"
 	}
-	interfaces := make([]Interface, 0, len(links))
+	interfaces := make([]Device, 0, len(links))
 	for _, link := range links {
 		attrs := link.Attrs()
-		iface := Interface{
+		iface := Device{
 			Name:       attrs.Name,
 			Index:      attrs.Index,
 			Up:         isUp(attrs),
@@ -192,7 +192,7 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 		slices.SortFunc(iface.Addrs, netip.Prefix.Compare)
 		interfaces = append(interfaces, iface)
 	}
-	slices.SortFunc(interfaces, func(a, b Interface) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(interfaces, func(a, b Device) int { return strings.Compare(a.Name, b.Name) })
 	return interfaces
 }
 
@@ -220,7 +220,7 @@ func prefixesByIndex(addrs []rtnl.Addr) (all, deprecated map[int][]netip.Prefix)
 
 // GatewayOf returns the Interface.Gateway of the interface with that index.
 func GatewayOf(index int) netip.Addr {
-	interfaces := []Interface{{Index: index}}
+	interfaces := []Device{{Index: index}}
 	addGateways(interfaces)
 	return interfaces[0].Gateway
 }
@@ -228,11 +228,11 @@ func GatewayOf(index int) netip.Addr {
 // addGateways sets Interface.Gateway. For each family it looks up the route to an unused address, because listing
 // all routes would take long on a node with a full table. A change of the route is only noticed with the next change of
 // an interface.
-func addGateways(interfaces []Interface) {
+func addGateways(interfaces []Device) {
 	for _, unused := range []string{unusedIPv6, unusedIPv4} {
 		routes, _ := rtnl.RouteGet(net.ParseIP(unused)) // it fails if there is no route
 		for _, r := range routes {
-			i := slices.IndexFunc(interfaces, func(iface Interface) bool { return iface.Index == r.LinkIndex })
+			i := slices.IndexFunc(interfaces, func(iface Device) bool { return iface.Index == r.LinkIndex })
 			if ip, ok := netip.AddrFromSlice(r.Gw); ok && i >= 0 {
 				interfaces[i].Gateway = ip.Unmap()
 			}
@@ -241,7 +241,7 @@ func addGateways(interfaces []Interface) {
 }
 
 // addDefaultRoutes sets Interface.DefaultRoute, with the same limits as addGateways.
-func addDefaultRoutes(interfaces []Interface) {
+func addDefaultRoutes(interfaces []Device) {
 	wholeRoute := &rtnl.RouteGetOptions{FIBMatch: true} // with all paths, not only the one that this address takes
 	for family, unused := range [2]string{model.IPv4: unusedIPv4, model.IPv6: unusedIPv6} {
 		routes, _ := rtnl.RouteGetWithOptions(net.ParseIP(unused), wholeRoute) // it fails if there is no route

@@ -45,15 +45,15 @@ func running(t *testing.T) *Watcher {
 }
 
 // await waits, by Changed alone, until the interface passes the check. A nil check waits until it is gone.
-func await(t *testing.T, w *Watcher, name string, check func(Interface) bool) Interface {
+func await(t *testing.T, w *Watcher, name string, check func(Device) bool) Device {
 	t.Helper()
 	deadline := time.After(netns.Timeout)
 	for {
 		interfaces := w.Snapshot()
-		i := slices.IndexFunc(interfaces, func(l Interface) bool { return l.Name == name })
+		i := slices.IndexFunc(interfaces, func(l Device) bool { return l.Name == name })
 		switch {
 		case i < 0 && check == nil:
-			return Interface{}
+			return Device{}
 		case i >= 0 && check != nil && check(interfaces[i]):
 			return interfaces[i]
 		}
@@ -70,24 +70,24 @@ func TestWatch(t *testing.T) {
 	host := netns.Host(t)
 	far := netns.New(t)
 	w := running(t)
-	await(t, w, "lo", func(l Interface) bool { return l.Up })
+	await(t, w, "lo", func(l Device) bool { return l.Up })
 	netns.Veth(t, host, "watch0", far, "eth0")
 
-	l := await(t, w, "watch0", func(l Interface) bool { return l.Up })
+	l := await(t, w, "watch0", func(l Device) bool { return l.Up })
 	if l.Index == 0 || !l.MAC.IsUnicast() {
 		t.Errorf("new interface: %+v", l)
 	}
 	far.Down(t, "eth0")
-	await(t, w, "watch0", func(l Interface) bool { return !l.Up })
+	await(t, w, "watch0", func(l Device) bool { return !l.Up })
 	far.Up(t, "eth0")
-	await(t, w, "watch0", func(l Interface) bool { return l.Up })
+	await(t, w, "watch0", func(l Device) bool { return l.Up })
 	host.Down(t, "watch0")
-	await(t, w, "watch0", func(l Interface) bool { return !l.Up })
+	await(t, w, "watch0", func(l Device) bool { return !l.Up })
 	host.Up(t, "watch0")
 
 	mac := l2.MAC{2, 0, 0, 0, 0, 7}
 	host.SetMAC(t, "watch0", mac)
-	await(t, w, "watch0", func(l Interface) bool { return l.MAC == mac && l.Up })
+	await(t, w, "watch0", func(l Device) bool { return l.MAC == mac && l.Up })
 
 	v6 := netip.MustParsePrefix("2001:db8::1/64")
 	v4 := netip.MustParsePrefix("192.0.2.1/24")
@@ -97,7 +97,7 @@ func TestWatch(t *testing.T) {
 		t,
 		w,
 		"watch0",
-		func(l Interface) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) },
+		func(l Device) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) },
 	)
 	if !slices.IsSortedFunc(l.Addrs, netip.Prefix.Compare) {
 		t.Errorf("addresses are not sorted: %v", l.Addrs)
@@ -105,11 +105,11 @@ func TestWatch(t *testing.T) {
 
 	host.Bridge(t, "watchbr0", "watch0")
 	t.Cleanup(func() { host.Delete(t, "watchbr0") })
-	await(t, w, "watchbr0", func(l Interface) bool { return l.Up })
+	await(t, w, "watchbr0", func(l Device) bool { return l.Up })
 
 	host.Delete(t, "watch0")
 	await(t, w, "watch0", nil)
-	byName := func(a, b Interface) int { return strings.Compare(a.Name, b.Name) }
+	byName := func(a, b Device) int { return strings.Compare(a.Name, b.Name) }
 	if interfaces := w.Snapshot(); !slices.IsSortedFunc(interfaces, byName) {
 		t.Errorf("interfaces are not sorted: %+v", interfaces)
 	}
@@ -119,8 +119,8 @@ func TestLoopback(t *testing.T) {
 	t.Parallel()
 	netns.Host(t)
 	w := running(t)
-	got := await(t, w, "lo", func(l Interface) bool { return len(l.Addrs) == 2 })
-	want := Interface{
+	got := await(t, w, "lo", func(l Device) bool { return len(l.Addrs) == 2 })
+	want := Device{
 		Name: "lo", Index: 1, Up: true,
 		Addrs: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/8"), netip.MustParsePrefix("::1/128")},
 	}
@@ -142,7 +142,7 @@ func TestManyChanges(t *testing.T) {
 		last = netip.MustParsePrefix(fmt.Sprintf("198.51.100.%d/32", i+1))
 		host.AddAddr(t, "many0", last)
 	}
-	l := await(t, w, "many0", func(l Interface) bool { return slices.Contains(l.Addrs, last) })
+	l := await(t, w, "many0", func(l Device) bool { return slices.Contains(l.Addrs, last) })
 	v4 := slices.DeleteFunc(slices.Clone(l.Addrs), func(p netip.Prefix) bool { return p.Addr().Is6() })
 	if len(v4) != 200 {
 		t.Errorf("%d IPv4 addresses", len(v4))
@@ -167,12 +167,12 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 		host.IP(t, line)
 	}
 	w := running(t)
-	await(t, w, "port0", func(l Interface) bool { return l.NoARP && l.Veth })
+	await(t, w, "port0", func(l Device) bool { return l.NoARP && l.Veth })
 	await(
 		t,
 		w,
 		"bridge0",
-		func(l Interface) bool { return !l.NoARP && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") },
+		func(l Device) bool { return !l.NoARP && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") },
 	)
 }
 

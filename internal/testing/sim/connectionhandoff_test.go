@@ -20,7 +20,7 @@ var withConnectionHandoff = sim.Config{ConnectionHandoffTimeout: 20 * time.Secon
 // silentOwnerTime is how long a silent node stays in the chain.
 const silentOwnerTime = 5 * time.Second
 
-// moveWithHandoff hands a VIP over to a node, and checks that the packets of its clients reach the previous owners all
+// moveWithHandoff switches a VIP over to a node, and checks that the packets of its clients reach the previous owners all
 // the time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
 // dropped, and retransmitted.
 func (w *world) moveWithHandoff(vip netip.Addr, to model.NodeName, previousOwners ...model.NodeName) {

@@ -207,8 +207,8 @@ func (c *Cluster) AllAnswering() map[netip.Addr][]model.NodeName {
 }
 
 // interfaces returns the NICs of a node as its speaker sees them now.
-func (c *Cluster) interfaces(n *node) []election.Interface {
-	var nics []election.Interface
+func (c *Cluster) interfaces(n *node) []election.LocalNIC {
+	var nics []election.LocalNIC
 	for seg := range VLAN(c.cfg.VLANs) {
 		if seg == OffSubnet {
 			continue
@@ -216,8 +216,8 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		id := interfaceOn(seg, n.host)
 		ip := c.address(seg, n.host)
 		carrier := seg == mesh || n.ports[seg.physical()].hasCarrier()
-		nic := election.Interface{
-			Interface: replication.Interface{Name: id.Name, MAC: id.MAC, Up: carrier},
+		nic := election.LocalNIC{
+			NICRecord: replication.NICRecord{Name: id.Name, MAC: id.MAC, Up: carrier},
 			Index:     id.Index,
 		}
 		if seg != mesh {

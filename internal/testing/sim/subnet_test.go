@@ -106,7 +106,7 @@ func TestVIPStaysInItsRack(t *testing.T) {
 	}
 }
 
-// A node that knows of no node in the VIP's subnet takes the VIP. It hands it over when one starts.
+// A node that knows of no node in the VIP's subnet takes the VIP. It switches it over when one starts.
 func TestRackOfVIPStartsLater(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {

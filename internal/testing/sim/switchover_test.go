@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// The tests in this file are about where VIPs are placed, and about owners that hand them over.
+// The tests in this file are about where VIPs are placed, and about owners that switch them over.
 
 // Speakers that start too late for the first election take no VIP from those that were in time.
 func TestLateSpeakersGetNothing(t *testing.T) {
@@ -121,7 +121,7 @@ func TestBusyNodeLeaves(t *testing.T) {
 	}
 }
 
-// The node leaves just after it has finished probing a VIP. It hands that VIP over, too.
+// The node leaves just after it has finished probing a VIP. It switches that VIP over, too.
 func TestNodeLeavesJustAfterProbing(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, _ model.NodeName) nodeList {

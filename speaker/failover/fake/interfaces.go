@@ -13,20 +13,20 @@ import (
 // Interfaces is a failover.Interfaces with the interfaces that a test sets.
 type Interfaces struct {
 	mu         sync.Mutex // guards interfaces
-	interfaces []netlink.Interface
+	interfaces []netlink.Device
 	changed    chan struct{}
 }
 
 // NewInterfaces returns Interfaces with these interfaces.
-func NewInterfaces(ls ...netlink.Interface) *Interfaces {
+func NewInterfaces(ls ...netlink.Device) *Interfaces {
 	l := &Interfaces{changed: make(chan struct{}, 1)}
 	l.Set(ls...)
 	return l
 }
 
 // Ethernet returns an interface with one IP, which is given with the length of its prefix.
-func Ethernet(name string, up bool, addr string) netlink.Interface {
-	return netlink.Interface{
+func Ethernet(name string, up bool, addr string) netlink.Device {
+	return netlink.Device{
 		Name:  name,
 		Index: 2,
 		MAC:   l2.MAC{2, 0, 0, 0, 0, 1},
@@ -36,7 +36,7 @@ func Ethernet(name string, up bool, addr string) netlink.Interface {
 }
 
 // Set replaces all interfaces.
-func (l *Interfaces) Set(ls ...netlink.Interface) {
+func (l *Interfaces) Set(ls ...netlink.Device) {
 	l.mu.Lock()
 	l.interfaces = ls
 	l.mu.Unlock()
@@ -47,7 +47,7 @@ func (l *Interfaces) Set(ls ...netlink.Interface) {
 }
 
 // Snapshot implements failover.Interfaces.
-func (l *Interfaces) Snapshot() []netlink.Interface {
+func (l *Interfaces) Snapshot() []netlink.Device {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.interfaces
