@@ -117,7 +117,7 @@ func layers() []layer {
 			},
 			why: "the commands connect heraldctl's packages to the terminal, the cluster and the local network",
 		},
-		{dir: "internal/ctl/cluster", may: []string{"api", "internal/core", "internal/ctl/ctltest", "internal/kube"},
+		{dir: "internal/ctl/cluster", may: []string{"api", "internal/core", "internal/testing/ctltest", "internal/kube"},
 			why: "it reads objects, and leaves their interpretation to the View"},
 		{dir: "internal/program", may: []string{"internal/core", "internal/kube", "internal/telemetry"},
 			why: "all binaries link it, so it must not depend on any one of them"},
@@ -174,7 +174,7 @@ func libraries() []library {
 			"the rest of the code sees interfaces as values, and so can be tested without a kernel; " +
 				"BGP looks for TCP connections of others",
 		},
-		{"github.com/fxamacker/cbor", []string{"internal/driver/gossip", "speaker/failover/fake"},
+		{"github.com/fxamacker/cbor", []string{"internal/driver/gossip", "internal/testing/fake"},
 			"the rest of the tree sees typed messages; the fake imitates a peer of a later version"},
 		{"github.com/google/nftables", []string{"internal/driver/nft"}, "one driver writes all of Herald's tables"},
 		{"github.com/vishvananda/netns", []string{"internal/testing/netns"},

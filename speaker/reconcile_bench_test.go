@@ -29,8 +29,8 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/testing/fake"
 	"github.com/heraldlb/herald/speaker/failover"
-	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/report"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/speaker/failover/fake"
+	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
 // TestReports checks that after each event, the status objects of running speakers converge and writes stop. Cleaning

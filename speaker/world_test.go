@@ -38,8 +38,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/testing/fake"
 	"github.com/heraldlb/herald/speaker/failover"
-	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/routes"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 func TestSetDrained(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 // now is the time of the snapshot.

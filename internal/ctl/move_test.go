@@ -19,7 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 // moveServer is an API server whose speakers grant a request a little later.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 func TestAwaitHealthy(t *testing.T) {

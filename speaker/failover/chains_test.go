@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ring"
 	"github.com/heraldlb/herald/internal/latest"
-	"github.com/heraldlb/herald/speaker/failover/fake"
+	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
 // chainNode is a speaker with NET_ADMIN. It is the Rules of its own Engine.

@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/speaker/failover/fake"
+	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
 var vip = netip.MustParseAddr("192.0.2.1")

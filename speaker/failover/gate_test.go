@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/readiness"
-	"github.com/heraldlb/herald/speaker/failover/fake"
+	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
 // startGatedEngine starts the engine of a speaker whose readiness gate is closed.

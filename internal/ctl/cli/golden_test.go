@@ -23,8 +23,8 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/charts"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
 	"github.com/heraldlb/herald/internal/program"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata")

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 func TestNames(t *testing.T) {

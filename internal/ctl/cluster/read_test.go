@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/heraldlb/herald/internal/ctl/cluster"
-	"github.com/heraldlb/herald/internal/ctl/ctltest"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 // now is the time of the snapshot.
