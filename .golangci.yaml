@@ -1,5 +1,4 @@
 # golangci-lint v2. A linter is here because it finds what a reader would miss; each exception says why.
-# What no linter can say (who may import whom, by directory) is in internal/arch_test.go, which runs with the tests.
 version: "2"
 
 run:
@@ -31,6 +30,7 @@ linters:
     - forbidigo
     - gochecknoglobals
     - gochecknoinits
+    - goheader
     - loggercheck
     - sloglint
     # readability
@@ -53,19 +53,123 @@ linters:
   settings:
     depguard:
       rules:
-        # One importer each: there is one place to change when the library is replaced, and one to guard against it.
-        gobgp:
-          files: ["!**/internal/driver/bgp/**", "!**/e2etest/**"]
+        # Imports flow in one direction: see "Import rules" in docs/development/architecture.md.
+        # A file must satisfy every rule that matches it. In lax mode, "allow" lists the exceptions to "deny".
+        core:
+          list-mode: strict
+          files: ["${config-path}/internal/{core,latest,listener,sleep}/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/heraldlb/herald/internal/core/
+        api:
+          list-mode: lax
+          files: ["${config-path}/{api,charts}/**", "!$test"]
           deny:
-            - {pkg: github.com/osrg/gobgp, desc: "only internal/driver/bgp: a peer can crash it, it is kept on a leash there"}
-        memberlist:
-          files: ["!**/internal/driver/gossip/**", "!**/e2etest/**"]
+            - {pkg: github.com/heraldlb/herald/, desc: "other projects import these packages"}
+          allow:
+            - github.com/heraldlb/herald/api
+        drivers:
+          list-mode: lax
+          files: ["${config-path}/internal/{driver,telemetry}/**", "!$test"]
           deny:
-            - {pkg: github.com/hashicorp/memberlist, desc: "only internal/driver/gossip: its timers decide how fast a dead node is noticed"}
-        netlink:
-          files: ["!**/internal/driver/netlink/**", "!**/internal/driver/bgp/**", "!**/internal/testing/netns/**", "!**/e2etest/**"]
+            - {pkg: github.com/heraldlb/herald/, desc: "a driver wraps one technology; the speaker combines them"}
+          allow:
+            - github.com/heraldlb/herald/internal/core/
+            - github.com/heraldlb/herald/internal/latest
+            - github.com/heraldlb/herald/internal/listener
+            - github.com/heraldlb/herald/internal/sleep
+        drivers-without-kubernetes:
+          files: ["${config-path}/internal/driver/**"]
           deny:
-            - {pkg: github.com/vishvananda/netlink, desc: "only internal/driver/netlink, and bgp for TCP connections: the rest sees interfaces as values"}
+            - {pkg: k8s.io/, desc: "drivers take the types of internal/core"}
+            - {pkg: sigs.k8s.io/, desc: "drivers take the types of internal/core"}
+        kubernetes-without-drivers:
+          files:
+            - "${config-path}/{controller,internal/ctl,internal/kube,internal/program}/**"
+            - "!${config-path}/internal/ctl/cli/**"
+          deny:
+            - pkg: github.com/heraldlb/herald/internal/driver/
+              desc: only the speaker and heraldctl's commands use the host's network
+        controller:
+          files: ["!${config-path}/{controller,cmd/controller}/**"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/controller, desc: "move shared code to internal/"}
+        speaker:
+          files: ["!${config-path}/{speaker,cmd/speaker}/**"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/speaker, desc: "move shared code to internal/"}
+        heraldctl:
+          files: ["!${config-path}/{cmd/heraldctl,internal/ctl,internal/docgen,internal/testing,e2etest}/**"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "the daemons must not link heraldctl's libraries"}
+            - {pkg: k8s.io/cli-runtime, desc: "it would link Kustomize into the daemons"}
+        flags:
+          files: ["!${config-path}/{cmd,internal/ctl/cli,internal/docgen,internal/program,e2etest}/**"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/cmd/, desc: "take options, not flags"}
+            - {pkg: github.com/heraldlb/herald/internal/program, desc: "take options, not flags"}
+            - {pkg: github.com/spf13/cobra, desc: "take options, not flags"}
+        test-helpers:
+          files: ["!${config-path}/{internal/testing,e2etest}/**", "!$test"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/testing/, desc: "it is only for tests"}
+            - {pkg: github.com/vishvananda/netns, desc: "Herald stays in the network namespace that it starts in"}
+        e2etest:
+          list-mode: lax
+          files: ["${config-path}/e2etest/**"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/, desc: "end-to-end tests see only what a user sees"}
+          allow:
+            - github.com/heraldlb/herald/e2etest/
+
+        # Pure packages compute their results from their arguments alone. forbidigo keeps them from using the clock.
+        pure:
+          list-mode: lax
+          files: ["${config-path}/internal/{core,ctl/balance,kube/snapshot,kube/status}/**", "!$test"]
+          deny:
+            - {pkg: context, desc: "pure code does not block"}
+            - {pkg: log, desc: "return a reason, and let the caller log it"}
+            - {pkg: math/rand, desc: "pure code is deterministic"}
+            - {pkg: sync, desc: "pure code runs in one goroutine"}
+            - {pkg: unsafe, desc: "pure code is memory-safe"}
+            - {pkg: io/fs, desc: "pure code does no I/O"}
+            - {pkg: net, desc: "pure code does no I/O"}
+            - {pkg: os, desc: "pure code does no I/O"}
+            - {pkg: syscall, desc: "pure code does no I/O"}
+            - {pkg: k8s.io/client-go, desc: "pure code does no I/O"}
+            - {pkg: sigs.k8s.io/controller-runtime, desc: "pure code does no I/O"}
+            - {pkg: github.com/heraldlb/herald/internal/kube$, desc: "pure code does no I/O"}
+          allow:
+            - net/netip
+
+        # The noalpha build tag must leave these packages out of the speaker. The exempt files are not in that build.
+        alpha:
+          files:
+            - "${config-path}/{cmd/speaker,speaker,internal}/**"
+            - "!${config-path}/speaker/{alpha.go,datapath/*,dynamicpools/*}"
+            - "!${config-path}/internal/{core/ruleset,ctl,testing}/**"
+            - "!${config-path}/internal/driver/netlink/{conntrack,policy}.go"
+            - "!${config-path}/internal/driver/nft/{connectionhandoff,egress,pathprobe,speaker,written}.go"
+            - "!$test"
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/core/handoffchain, desc: "wire it in through speaker/alpha.go"}
+            - {pkg: github.com/heraldlb/herald/internal/core/ruleset, desc: "wire it in through speaker/alpha.go"}
+            - {pkg: github.com/heraldlb/herald/internal/driver/dhcp, desc: "wire it in through speaker/alpha.go"}
+            - {pkg: github.com/heraldlb/herald/speaker/datapath, desc: "wire it in through speaker/alpha.go"}
+            - {pkg: github.com/heraldlb/herald/speaker/dynamicpools, desc: "wire it in through speaker/alpha.go"}
+
+        # Drivers hide their libraries, so that replacing one does not affect the rest of the code.
+        driver-libraries:
+          files: ["!${config-path}/{internal/driver,internal/testing,e2etest}/**"]
+          deny:
+            - {pkg: github.com/fxamacker/cbor, desc: "use internal/driver/gossip"}
+            - {pkg: github.com/google/nftables, desc: "use internal/driver/nft"}
+            - {pkg: github.com/hashicorp/memberlist, desc: "use internal/driver/gossip"}
+            - {pkg: github.com/insomniacslk/dhcp, desc: "use internal/driver/dhcp"}
+            - {pkg: github.com/mdlayher/, desc: "use internal/driver/arpndp"}
+            - {pkg: github.com/osrg/gobgp, desc: "use internal/driver/bgp"}
+            - {pkg: github.com/vishvananda/netlink, desc: "use internal/driver/netlink"}
+
         everywhere:
           deny:
             - {pkg: math/rand$, desc: "math/rand/v2"}
@@ -86,12 +190,15 @@ linters:
       analyze-types: true
       forbid:
         - {pattern: ^fmt\.Print.*$, msg: "log with slog, or write to the io.Writer you were given"}
-        - {pattern: ^os\.Exit$, msg: "return the error; only main ends the program"}
+        - {pattern: ^(os|syscall)\.Exit$, msg: "return the error; only main ends the program"}
         - {pattern: ^log\.(Fatal|Panic).*$, msg: "return the error; only main ends the program"}
         - {pattern: ^context\.(Background|TODO)$, msg: "take a context, so that a shutdown reaches it"}
-
+        - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
+          msg: pure code takes the time as an argument
 
     gocognit: {min-complexity: 20}
+
+    goheader: {template: "SPDX-License-Identifier: Apache-2.0"}
 
     govet:
       enable-all: true
@@ -149,6 +256,10 @@ linters:
     generated: strict
     presets: [std-error-handling]
     rules:
+      # Only the pure packages must not use the clock.
+      - path-except: (^|/)internal/(core|ctl/balance|kube/snapshot|kube/status)/
+        text: pure code takes the time as an argument
+        linters: [forbidigo]
       # Main packages: they own the context, the exit code and standard output.
       - path: (^|/)cmd/
         linters: [forbidigo]

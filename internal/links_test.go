@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+// Package internal_test checks the documentation and the scripts, which belong to no Go package.
 package internal_test
 
 import (
