@@ -43,7 +43,7 @@ func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, 
 	if probe == l2.NoProbe {
 		return answer
 	}
-	answer.Held = r.gate.holds(g, vip)
+	answer.Held = r.gate.delaysAnnouncement(g, vip)
 	answer.PreviouslyAnnounced = g.Owner != ""
 	answer.ProxyWhileProbing = g.proxiedMAC(vip, nic)
 	if vip.Is6() && g.isInherited(vip) {
@@ -102,7 +102,7 @@ func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 	}
 	ownerMayBeUnknown := !r.cluster.hasRecord(g.Owner)
 	if g.Owner == "" {
-		ownerMayBeUnknown = r.cluster.missesSpeaker()
+		ownerMayBeUnknown = r.cluster.hasUnknownSpeaker()
 	}
 	if ownerMayBeUnknown {
 		return l2.ProbeAll

@@ -197,7 +197,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	}
 	at := downSince.Add(timeout)
 	// While this node was cut off or paused, it could not have heard from the owner, which may recover later.
-	if earliest := e.local.lastOutOfTouch().Add(resyncTimeout + e.grace()); earliest.After(at) {
+	if earliest := e.local.lastDisconnected().Add(resyncTimeout + e.grace()); earliest.After(at) {
 		at = earliest
 	}
 	return failover{cause: CauseSpeakerDown, at: at, probeFirst: true}

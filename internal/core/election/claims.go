@@ -64,7 +64,7 @@ func (w *claimWriter) affectedPeers(g *group, next replication.Claim) []model.No
 	if len(w.cluster.speakers) <= 1+maxBackups {
 		return nil // all are monitored
 	}
-	w.cluster.locateVIPs(g)
+	w.cluster.updateOnSubnet(g)
 	oldOwner := w.claim(g).Owner
 	nodes := []model.NodeName{oldOwner, next.Owner, next.OfferedTo}
 	nodes = append(nodes, w.ranker.backups(g, oldOwner)...)

@@ -33,9 +33,9 @@ type cluster struct {
 
 	subnets  subnetIndex
 	segments segmentIndex
-	// topology counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
+	// topologyVersion counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
 	// were computed for.
-	topology uint64
+	topologyVersion uint64
 }
 
 // Record implements liveness.Directory.
@@ -62,8 +62,8 @@ func (c *cluster) hasStopped(node model.NodeName) bool {
 	return record.Known() && record.Stage == replication.StageStopped
 }
 
-// missesSpeaker reports whether another node should run a speaker, and this one has never heard of it.
-func (c *cluster) missesSpeaker() bool {
+// hasUnknownSpeaker reports whether another node should run a speaker, and this one has never heard of it.
+func (c *cluster) hasUnknownSpeaker() bool {
 	return slices.ContainsFunc(c.speakers, func(p ring.Position) bool { return p != c.self && !c.hasRecord(p.Node) })
 }
 
@@ -79,7 +79,7 @@ func (c *cluster) setNodes(now time.Time, p Plan) (changed bool) {
 		c.lastDeparture = now
 	}
 	c.speakers = ring.New(append(slices.Collect(maps.Keys(p.Speakers)), c.self.Node)...)
-	c.topology++
+	c.topologyVersion++
 	return true
 }
 
@@ -89,7 +89,7 @@ func (c *cluster) onRecordChanged(change replication.RecordChange) {
 		return a.MAC == b.MAC && slices.Equal(a.MemberMACs, b.MemberMACs) && slices.Equal(a.Addrs, b.Addrs)
 	}
 	if !slices.EqualFunc(change.Before.Interfaces, change.After.Interfaces, sameAddresses) {
-		c.topology++
+		c.topologyVersion++
 	}
 	for subnet := range change.Before.Subnets() {
 		c.subnets.remove(subnet, change.Before.Node)
@@ -97,8 +97,8 @@ func (c *cluster) onRecordChanged(change replication.RecordChange) {
 	for subnet := range change.After.Subnets() {
 		c.subnets.add(subnet, change.After.Node)
 	}
-	c.segments.count(&change.Before, -1)
-	c.segments.count(&change.After, +1)
+	c.segments.update(&change.Before, -1)
+	c.segments.update(&change.After, +1)
 }
 
 type nodeSet map[model.NodeName]bool

@@ -30,9 +30,9 @@ type conflictHistory struct {
 	// rivalAnsweredAt is when the rival, with an unreachable speaker, last kept the group by answering a VIP probe.
 	rivalAnsweredAt time.Time
 
-	// announced means that this node has announced the group, and has not asked a later owner to announce it since.
+	// macMayBeCached means that this node has announced the group, and has not asked a later owner to announce it since.
 	// So some clients may still have this node's MAC address.
-	announced bool
+	macMayBeCached bool
 
 	// winner is the node that this one has yielded the group to. Until its speaker is known to be alive, this node
 	// does not take failed probes for a failure of the winner: they may be from before the conflict.
@@ -149,14 +149,14 @@ func (e *elector) yield(g *group, theirs replication.Claim) {
 // see Machine.onClaimReceived.
 func (e *elector) requestAnnouncement(g *group, theirs replication.Claim) {
 	e.claims.write(g, theirs, announcedUnchanged)
-	g.conflicts.announced = false
+	g.conflicts.macMayBeCached = false
 }
 
 // redirectClients handles a group that this node has lost without a conflict, because it was isolated and did not
 // answer. Clients that were cut off with it have missed the announcements of the new owner. So it asks for more, when
 // its interfaces work again: then its table is current, too.
 func (e *elector) redirectClients(g *group) {
-	if !g.conflicts.announced || (g.state != Observer && g.state != Backup) {
+	if !g.conflicts.macMayBeCached || (g.state != Observer && g.state != Backup) {
 		return
 	}
 	clientInterfaces := e.cluster.localClientInterfaces(g)

@@ -33,7 +33,7 @@ func afterTakeover() (m *Machine, g *group, others []model.NodeName) {
 	m.publishRecord()
 	g = m.plan.groups[0]
 	receiveClaim(m, g, others[0], 1)
-	m.cluster.locateVIPs(g)
+	m.cluster.updateOnSubnet(g)
 	m.elector.takeOver(g, m.claim(g), CauseNodeFailed, false)
 	return m, g, others
 }
@@ -119,7 +119,7 @@ func TestStaleRecordMovesNothing(t *testing.T) {
 	backup.SetMember(c.Owner, true)
 	backup.Receive(&replication.Message{Sender: others[2], Records: []replication.NodeRecord{stale}})
 	g = backup.plan.groups[0]
-	backup.cluster.locateVIPs(g)
+	backup.cluster.updateOnSubnet(g)
 	if f, _ := backup.elector.findFailover(g, c); f.cause != CauseInterfaceDown {
 		t.Fatalf("with the stale record, the cause is %q", f.cause)
 	}

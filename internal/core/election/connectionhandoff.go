@@ -59,9 +59,9 @@ type connectionHandoff struct {
 
 	// stale means that the involvement of some group has changed since the last Assignments.
 	stale bool
-	// version is that of the last Assignments, and topology is the cluster.topology that they were made for.
-	version  uint64
-	topology uint64
+	// version is that of the last Assignments, and topologyVersion is the cluster.topologyVersion that they were made for.
+	version         uint64
+	topologyVersion uint64
 	// applied is the version of the Assignments whose rules the kernel has.
 	applied uint64
 	// waiting are the groups to reconcile at the next SetRulesApplied.
@@ -120,7 +120,7 @@ func (h *connectionHandoff) prepare(g *group, old replication.Claim) (ready bool
 		*incoming = incomingTakeover{from: old.Owner, since: h.now, version: h.version + 1}
 		h.stale = true
 	}
-	if h.applied >= incoming.version || h.scheduler.elapsed(g, incoming.since, rulesTimeout) {
+	if h.applied >= incoming.version || h.scheduler.elapsedOrSchedule(g, incoming.since, rulesTimeout) {
 		return true
 	}
 	if !g.connectionHandoff.waiting {
@@ -156,7 +156,7 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 	if ownedSince.IsZero() { // an earlier speaker of this node took the group
 		ownedSince = h.sync.joinedAt
 	}
-	if h.scheduler.elapsed(g, ownedSince, h.cfg.ConnectionHandoffTimeout) {
+	if h.scheduler.elapsedOrSchedule(g, ownedSince, h.cfg.ConnectionHandoffTimeout) {
 		return replication.PreviousOwners{}
 	}
 	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
@@ -165,7 +165,7 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 		}
 		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
 		// A longer dead interval has already used up part of the timeout.
-		return failed && h.scheduler.elapsed(g, failedAt, PreviousOwnerTimeout-h.grace())
+		return failed && h.scheduler.elapsedOrSchedule(g, failedAt, PreviousOwnerTimeout-h.grace())
 	})
 	return replication.NewPreviousOwners(nodes...)
 }
@@ -195,7 +195,7 @@ func (h *connectionHandoff) updateAssignment(g *group) {
 	}
 	c := h.claim(g)
 	incoming := &g.connectionHandoff.incoming
-	if incoming.from != c.Owner || h.scheduler.elapsed(g, incoming.since, incomingTTL) {
+	if incoming.from != c.Owner || h.scheduler.elapsedOrSchedule(g, incoming.since, incomingTTL) {
 		*incoming = incomingTakeover{}
 	}
 	next := involvement{takeoverFrom: incoming.from}
@@ -221,12 +221,12 @@ func (h *connectionHandoff) emit(ready *Ready) {
 		return
 	}
 	answersChanged := ready.Responder != nil
-	if !h.stale && !answersChanged && h.topology == h.cluster.topology {
+	if !h.stale && !answersChanged && h.topologyVersion == h.cluster.topologyVersion {
 		return
 	}
 	h.stale = false
 	h.version++
-	h.topology = h.cluster.topology
+	h.topologyVersion = h.cluster.topologyVersion
 
 	a := &Assignments{Version: h.version, Self: h.cfg.Self, Peers: map[model.NodeName]Peer{}}
 	a.Interfaces = h.local.indexedInterfaces()

@@ -67,8 +67,8 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	if len(nics) > 0 {
 		return nics
 	}
-	connects := func(nic replication.NICRecord) bool { return c.segments.connects(&nic, vip) }
-	onSegment := slices.ContainsFunc(all, connects)
+	onVIPSegment := func(nic replication.NICRecord) bool { return c.segments.onVIPSegment(&nic, vip) }
+	onSegment := slices.ContainsFunc(all, onVIPSegment)
 	return selectInterfaces(all, func(*replication.NICRecord) bool { return onSegment })
 }
 
@@ -116,7 +116,7 @@ func (c *cluster) clientInterfaces(g *group, i int, node model.NodeName) []*repl
 		return nics
 	}
 	if g.onSubnet[i] {
-		return c.segments.narrow(nics, g.Addresses[i])
+		return c.segments.filterByVIPSegment(nics, g.Addresses[i])
 	}
 	speakerAddr := cmp.Or(c.SpeakerAddr(node), c.cfg.Addr)
 	for j, nic := range nics {
@@ -137,8 +137,8 @@ func (c *cluster) localClientInterfaces(g *group) (names []string) {
 	return names
 }
 
-// locateVIPs updates group.onSubnet, on which the other functions of this file depend.
-func (c *cluster) locateVIPs(g *group) {
+// updateOnSubnet updates group.onSubnet, on which the other functions of this file depend.
+func (c *cluster) updateOnSubnet(g *group) {
 	g.onSubnet = g.onSubnet[:0]
 	for _, vip := range g.Addresses {
 		onSubnet := false

@@ -46,8 +46,8 @@ func (ga *gate) admitsClaim(g *group) bool {
 	return ga.admits(g) || !slices.ContainsFunc(g.Addresses, mustWait)
 }
 
-// holds reports whether the owner of a group must not announce one of its VIPs yet.
-func (ga *gate) holds(g *group, vip netip.Addr) bool {
+// delaysAnnouncement reports whether the owner of a group must not announce one of its VIPs yet.
+func (ga *gate) delaysAnnouncement(g *group, vip netip.Addr) bool {
 	held := !ga.isOpen(vip) && ga.isNew(g, vip)
 	g.gated = g.gated || held
 	return held

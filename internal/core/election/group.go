@@ -20,7 +20,7 @@ type group struct {
 
 	// rings has the candidates: one ring for each score, the highest first. Groups with the same candidates share them.
 	rings []ring.Ring
-	// onSubnet tells for each of Addresses whether it lies in a subnet of some candidate; see cluster.locateVIPs.
+	// onSubnet tells for each of Addresses whether it lies in a subnet of some candidate; see cluster.updateOnSubnet.
 	onSubnet []bool
 
 	// recreatedAt is when a plan last replaced all Services of the group, or added the group. The first plan does not
@@ -34,8 +34,8 @@ type group struct {
 	fulfilledMove model.Move
 	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.
 	generation uint64
-	// unreported is a takeover that counts only when its probes have ended: the previous owner may still answer them.
-	unreported Takeover
+	// unreportedTakeover is a takeover that counts only when its probes have ended: the previous owner may still answer them.
+	unreportedTakeover Takeover
 	// gated means that this node would have taken or announced the group, but for its readiness gate.
 	gated bool
 

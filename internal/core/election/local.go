@@ -41,12 +41,12 @@ func (n *localNode) interfaceNamed(name string) *nicState {
 	return nil
 }
 
-// lastOutOfTouch returns when the NIC with the speaker's IP was last isolated, or the process paused. It is zero if
+// lastDisconnected returns when the NIC with the speaker's IP was last isolated, or the process paused. It is zero if
 // neither has happened.
-func (n *localNode) lastOutOfTouch() time.Time {
+func (n *localNode) lastDisconnected() time.Time {
 	for _, nic := range n.interfaces {
 		if slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) {
-			return nic.isolatedAt
+			return nic.lastIsolated
 		}
 	}
 	return time.Time{}
@@ -76,8 +76,8 @@ type nicState struct {
 	// isolated means that the NIC has lost its carrier or its reference hosts, and that the table has not been
 	// confirmed since they came back. The node answers nothing on it.
 	isolated bool
-	// isolatedAt is the last moment at which the NIC did not work. A pause of the process counts too.
-	isolatedAt time.Time
+	// lastIsolated is the last moment at which the NIC did not work. A pause of the process counts too.
+	lastIsolated time.Time
 	// lastOutage is the last moment at which this node could not be relied on to serve on the NIC: it was isolated, had
 	// never got an answer there, or was paused.
 	lastOutage time.Time
@@ -95,7 +95,7 @@ func (nic *nicState) assignedSubnetContains(ip netip.Addr) bool {
 // onPause records that the process was paused until now, which also restarts the NIC's wait for the table.
 func (nic *nicState) onPause(now time.Time) {
 	nic.lastOutage = now
-	nic.isolatedAt = now
+	nic.lastIsolated = now
 }
 
 // gateways returns the gateways of the interfaces that have one, by the index of the interface.
@@ -181,7 +181,7 @@ func (n *localNode) hasVIPOn(g *group, nic *nicState, segments segmentIndex, isD
 	for i, vip := range g.Addresses {
 		candidate, _ := g.CandidateFor(i, n.cfg.Self)
 		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
-		if segments.connects(&nic.NICRecord, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
+		if segments.onVIPSegment(&nic.NICRecord, vip) || slices.Contains(candidate.Interfaces, nic.Name) {
 			return true
 		}
 		if offSubnet && isDefault {

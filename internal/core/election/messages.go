@@ -31,7 +31,7 @@ func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
 	ip, mac := p.Claim()
 	if isAnnouncement := ip == p.TargetIP; isAnnouncement || p.IsUnicastReply() {
-		m.responder.onPeerClaim(ip, mac)
+		m.responder.onPeerAnnouncement(ip, mac)
 	}
 	if p.IsUnicastReply() {
 		m.responder.onVIPReply(ip, mac, m.now)

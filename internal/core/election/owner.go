@@ -28,9 +28,9 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	} else {
 		e.claims.write(g, c, announcedIfKnown)
 	}
-	g.unreported = Takeover{}
+	g.unreportedTakeover = Takeover{}
 	if old.Announced && old.Owner != "" {
-		g.unreported = Takeover{Key: g.Key, From: old.Owner, Cause: cause}
+		g.unreportedTakeover = Takeover{Key: g.Key, From: old.Owner, Cause: cause}
 	}
 	if !probeFirst {
 		e.reportTakeover(g)
@@ -78,9 +78,9 @@ func (e *elector) abandonTakeover(g *group, c replication.Claim) {
 func (e *elector) actAsOwner(g *group, current replication.Claim) {
 	eligible, _ := e.cluster.eligibility(g, e.cfg.Self)
 	canKeep := eligible && e.local.lifecycle == operating
-	h := e.planSwitchover(g, current, canKeep)
+	offer := e.planSwitchover(g, current, canKeep)
 
-	c := e.updatedClaim(g, current, h)
+	c := e.updatedClaim(g, current, offer)
 	claimedByOther := func(ip netip.Addr) bool { return e.table.Claim(ip).Owner != e.cfg.Self }
 	if c != current || slices.ContainsFunc(g.claimedIPs(), claimedByOther) {
 		e.claims.write(g, c, announcedIfKnown)
@@ -98,30 +98,30 @@ func (e *elector) actAsOwner(g *group, current replication.Claim) {
 		for i := range answers {
 			answers[i].AnswerOnly = true // the network must believe the announcement of the next owner
 		}
-		g.becomeOffering(h.since, written, answers)
+		g.becomeOffering(offer.since, written, answers)
 	case !canKeep || len(answers) == 0:
 		g.becomeHolding()
 	case slices.ContainsFunc(answers, isProbed):
 		g.becomeProbing(written, answers)
 	default:
 		g.becomeOwner(written, answers)
-		g.conflicts.announced = true
+		g.conflicts.macMayBeCached = true
 		e.reportTakeover(g)
 	}
 }
 
 // reportTakeover puts the last takeover of a group into Ready, once.
 func (e *elector) reportTakeover(g *group) {
-	if g.unreported != (Takeover{}) {
-		e.ready.Takeovers = append(e.ready.Takeovers, g.unreported)
-		g.unreported = Takeover{}
+	if g.unreportedTakeover != (Takeover{}) {
+		e.ready.Takeovers = append(e.ready.Takeovers, g.unreportedTakeover)
+		g.unreportedTakeover = Takeover{}
 	}
 }
 
 // updatedClaim returns this node's claim on a group as it should be now.
-func (e *elector) updatedClaim(g *group, current replication.Claim, h switchover) replication.Claim {
+func (e *elector) updatedClaim(g *group, current replication.Claim, offer switchover) replication.Claim {
 	c := current
-	c.OfferedTo = h.to
+	c.OfferedTo = offer.to
 	c.NoCandidates = len(g.Candidates) == 0
 	if !g.hasService(c.ServiceID) {
 		c.ServiceID = g.IDs[0]

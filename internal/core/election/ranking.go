@@ -243,5 +243,5 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 func (rk *ranker) mayPreempt(g *group, node model.NodeName) bool {
 	aliveSince, _ := rk.peers.AliveSince(node)
 	r := rk.rank(g, node)
-	return r.requested || r.incumbent || rk.scheduler.elapsed(g, aliveSince, preemptDelay)
+	return r.requested || r.incumbent || rk.scheduler.elapsedOrSchedule(g, aliveSince, preemptDelay)
 }

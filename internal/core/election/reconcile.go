@@ -56,7 +56,7 @@ func (e *elector) reconcile(g *group) {
 // observe updates the facts about a group that the rules read, whatever its state.
 func (e *elector) observe(g *group, c replication.Claim) {
 	g.scope.outOfScope = false
-	e.cluster.locateVIPs(g)
+	e.cluster.updateOnSubnet(g)
 	if g.allows(c) {
 		g.invalidClaim.clear()
 	} else if e.now.Sub(g.recreatedAt) < recreationWindow {
@@ -95,7 +95,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 		g.becomeUnowned()
 		return
 	}
-	if begin := e.sync.electionsBegin(); e.now.Before(begin) {
+	if begin := e.sync.earliestElection(); e.now.Before(begin) {
 		g.becomeUnowned()
 		e.scheduler.schedule(g, begin)
 		return
@@ -103,7 +103,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 	g.becomeElecting(e.now)
 	// The time of the nodes that go first counts from when their claims can have arrived. The best node does not wait.
 	turn := e.replicator.ConvergedBy(g.since)
-	siblings := e.locateSiblings(g)
+	siblings := e.predictSiblingCounts(g)
 	for other := range g.ringNodes {
 		// The cheapest test comes first: there may be a thousand candidates.
 		goesFirst := e.alive(other) &&

@@ -29,9 +29,9 @@ type responderLink struct {
 	// settings is the last l2.Desired without its VIPs.
 	settings l2.Desired
 
-	// peerMACs has the other nodes by their MAC addresses. It was last rebuilt for the cluster.topology in topology.
-	peerMACs map[l2.MAC]model.NodeName
-	topology uint64
+	// peerMACs has the other nodes by their MAC addresses. It was last rebuilt for the cluster.topologyVersion in topologyVersion.
+	peerMACs        map[l2.MAC]model.NodeName
+	topologyVersion uint64
 
 	// probing means that the last l2.Desired has VIPs to probe.
 	probing bool
@@ -64,7 +64,7 @@ func (r *responderLink) emit(ready *Ready) {
 func (r *responderLink) updateSettings(monitored []model.NodeName) {
 	old := r.settings
 	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored), IgnorePeerProbes: r.local.offClusterNetwork()}
-	next.ReceiveAll = next.IgnorePeerProbes // see onPeerClaim
+	next.ReceiveAll = next.IgnorePeerProbes // see onPeerAnnouncement
 	for _, nic := range r.local.interfaces {
 		next.ProbeInterfaces = append(next.ProbeInterfaces, nic.Index)
 		if nic.Up && r.peers.Isolated(nic.Name) {
@@ -85,9 +85,9 @@ func (r *responderLink) updateSettings(monitored []model.NodeName) {
 // there may be thousands.
 func (r *responderLink) updatePeerMACs(monitored []model.NodeName) []l2.MAC {
 	sorted := r.settings.PeerMACs
-	if r.topology != r.cluster.topology {
+	if r.topologyVersion != r.cluster.topologyVersion {
 		r.peerMACs = r.cluster.publishedMACs()
-		r.topology = r.cluster.topology
+		r.topologyVersion = r.cluster.topologyVersion
 		sorted = nil
 	}
 	r.addProbedMACs(r.peerMACs, monitored)
@@ -170,9 +170,9 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	r.cede(g, node)
 }
 
-// onPeerClaim handles an ARP or NDP packet in which a host claims an IP. A node that is off the cluster network gets no
+// onPeerAnnouncement handles an ARP or NDP packet in which a host claims an IP. A node that is off the cluster network gets no
 // messages, so this is how it learns that a backup has taken one of its groups.
-func (r *responderLink) onPeerClaim(ip netip.Addr, mac l2.MAC) {
+func (r *responderLink) onPeerAnnouncement(ip netip.Addr, mac l2.MAC) {
 	if !r.settings.IgnorePeerProbes {
 		return
 	}

@@ -91,8 +91,8 @@ func (s *scheduler) popDue(now time.Time) *group {
 	}
 }
 
-// elapsed reports whether a duration has passed since a time. If it has not, it schedules a group for when it has.
-func (s *scheduler) elapsed(g *group, since time.Time, d time.Duration) bool {
+// elapsedOrSchedule reports whether a duration has passed since a time. If it has not, it schedules a group for when it has.
+func (s *scheduler) elapsedOrSchedule(g *group, since time.Time, d time.Duration) bool {
 	deadline := since.Add(d)
 	if s.now.Before(deadline) {
 		s.schedule(g, deadline)

@@ -44,9 +44,9 @@ type groupScope struct {
 	outOfScope bool
 	// owner is the position of that owner.
 	owner ring.Position
-	// shared is the group's scope, or nil. It is valid while cluster.topology equals topology.
-	shared   *scope
-	topology uint64
+	// shared is the group's scope, or nil. It is valid while cluster.topologyVersion equals topologyVersion.
+	shared          *scope
+	topologyVersion uint64
 }
 
 // resetScopes drops all scopes, after a change of the plan.
@@ -62,7 +62,7 @@ func (rk *ranker) updateScope(g *group, c replication.Claim) (outOfScope bool) {
 	if g.scope.owner.Node != c.Owner {
 		g.scope.owner = ring.PositionOf(c.Owner)
 	}
-	involved := c.OfferedTo == rk.cfg.Self || g.conflicts.winner != "" || g.conflicts.announced
+	involved := c.OfferedTo == rk.cfg.Self || g.conflicts.winner != "" || g.conflicts.macMayBeCached
 	g.scope.outOfScope = !involved && rk.ownerOutOfScope(g)
 	return g.scope.outOfScope
 }
@@ -74,7 +74,7 @@ func (rk *ranker) ownerOutOfScope(g *group) bool {
 		return false
 	}
 	if s.pass != rk.scheduler.pass {
-		rk.cluster.locateVIPs(g)
+		rk.cluster.updateOnSubnet(g)
 		s.ahead = rk.scopeLength(g, +1)
 		s.behind = rk.scopeLength(g, -1)
 		s.pass = rk.scheduler.pass
@@ -86,7 +86,7 @@ func (rk *ranker) ownerOutOfScope(g *group) bool {
 
 // scopeOf returns the scope of a group, or nil if it has so few candidates that every owner is in scope.
 func (rk *ranker) scopeOf(g *group) *scope {
-	if g.scope.shared != nil && g.scope.topology == rk.cluster.topology {
+	if g.scope.shared != nil && g.scope.topologyVersion == rk.cluster.topologyVersion {
 		return g.scope.shared
 	}
 	if len(g.Candidates) <= 2*maxBackups || len(g.rings) == 0 {
@@ -97,7 +97,7 @@ func (rk *ranker) scopeOf(g *group) *scope {
 		rk.scopes[key] = &scope{}
 	}
 	g.scope.shared = rk.scopes[key]
-	g.scope.topology = rk.cluster.topology
+	g.scope.topologyVersion = rk.cluster.topologyVersion
 	return g.scope.shared
 }
 

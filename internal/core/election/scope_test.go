@@ -89,7 +89,7 @@ func TestScope(t *testing.T) {
 // checkScope tries each node as the owner of a group, and returns how many are out of scope.
 func checkScope(t *testing.T, m *Machine, g *group) (outOfScope int) {
 	t.Helper()
-	m.cluster.locateVIPs(g)
+	m.cluster.updateOnSubnet(g)
 	for _, owner := range m.cluster.nodes {
 		g.scope.owner = ring.PositionOf(owner)
 		if !m.ranker.ownerOutOfScope(g) {

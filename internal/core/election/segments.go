@@ -15,20 +15,20 @@ import (
 // Subnets of different families are unrelated: a node that has only IPv4 on a segment cannot reply to IPv6 clients.
 type segmentIndex map[netip.Prefix]map[netip.Prefix]int
 
-// count adds delta for each pair of subnets on an interface of a record: +1 for a new record, and -1 for an old one.
-func (x segmentIndex) count(record *replication.NodeRecord, delta int) {
+// update adds delta for each pair of subnets on an interface of a record: +1 for a new record, and -1 for an old one.
+func (x segmentIndex) update(record *replication.NodeRecord, delta int) {
 	for _, nic := range record.Interfaces {
 		for _, a := range nic.Addrs {
 			for _, b := range nic.Addrs {
 				if a != b && hasGlobalSubnet(a) && hasGlobalSubnet(b) && a.Addr().Is4() == b.Addr().Is4() {
-					x.countPair(a.Masked(), b.Masked(), delta)
+					x.updatePair(a.Masked(), b.Masked(), delta)
 				}
 			}
 		}
 	}
 }
 
-func (x segmentIndex) countPair(subnet, other netip.Prefix, delta int) {
+func (x segmentIndex) updatePair(subnet, other netip.Prefix, delta int) {
 	if x[subnet] == nil {
 		x[subnet] = map[netip.Prefix]int{}
 	}
@@ -44,9 +44,9 @@ func (x segmentIndex) countPair(subnet, other netip.Prefix, delta int) {
 // hasGlobalSubnet reports whether an interface's address is neither link-local nor a host address (/32, /128).
 func hasGlobalSubnet(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && !p.IsSingleIP() }
 
-// connects reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or shares
+// onVIPSegment reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or shares
 // another subnet with an interface that is.
-func (x segmentIndex) connects(nic *replication.NICRecord, vip netip.Addr) bool {
+func (x segmentIndex) onVIPSegment(nic *replication.NICRecord, vip netip.Addr) bool {
 	if nic.OnSubnet(vip) {
 		return true
 	}
@@ -60,11 +60,11 @@ func (x segmentIndex) connects(nic *replication.NICRecord, vip netip.Addr) bool 
 	return false
 }
 
-// narrow filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it keeps all.
-func (x segmentIndex) narrow(nics []*replication.NICRecord, vip netip.Addr) []*replication.NICRecord {
-	connects := func(nic *replication.NICRecord) bool { return x.connects(nic, vip) }
-	if !slices.ContainsFunc(nics, connects) {
+// filterByVIPSegment filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it keeps all.
+func (x segmentIndex) filterByVIPSegment(nics []*replication.NICRecord, vip netip.Addr) []*replication.NICRecord {
+	onVIPSegment := func(nic *replication.NICRecord) bool { return x.onVIPSegment(nic, vip) }
+	if !slices.ContainsFunc(nics, onVIPSegment) {
 		return nics
 	}
-	return slices.DeleteFunc(nics, func(nic *replication.NICRecord) bool { return !connects(nic) })
+	return slices.DeleteFunc(nics, func(nic *replication.NICRecord) bool { return !onVIPSegment(nic) })
 }

@@ -20,10 +20,10 @@ func (a siblingCount) compare(b siblingCount) int {
 	return cmp.Or(cmp.Compare(a.samePool, b.samePool), cmp.Compare(a.all, b.all))
 }
 
-// locateSiblings returns where the siblings of a group are, or are about to be. Siblings usually need an owner at the
+// predictSiblingCounts returns where the siblings of a group are, or are about to be. Siblings usually need an owner at the
 // same time, so the outcome is predicted for those with lower keys. All nodes that know the same claims and peers agree
 // on the result. It is nil for a group without siblings.
-func (e *elector) locateSiblings(g *group) siblingCounts {
+func (e *elector) predictSiblingCounts(g *group) siblingCounts {
 	if len(g.Siblings) == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func countSiblings(g *group, owners map[netip.Addr]model.NodeName) siblingCounts
 
 // predictOwner returns the node that will claim an unowned group first, or the empty name if none can.
 func (e *elector) predictOwner(g *group, siblings siblingCounts) (best model.NodeName) {
-	e.cluster.locateVIPs(g)
+	e.cluster.updateOnSubnet(g)
 	for node := range g.ringNodes {
 		if e.ranker.canOwnSoon(g, node) && (best == "" || e.ranker.compareNodes(g, node, best, siblings) < 0) {
 			best = node

@@ -50,12 +50,12 @@ func (p *offerPacing) resetBackoff() {
 // planSwitchover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
 // the node is no longer eligible, or is leaving the cluster.
 func (e *elector) planSwitchover(g *group, c replication.Claim, canKeep bool) switchover {
-	targets := e.ranker.switchoverTargets(g, canKeep, e.locateSiblings(g))
-	h := switchover{since: e.now}
+	targets := e.ranker.switchoverTargets(g, canKeep, e.predictSiblingCounts(g))
+	offer := switchover{since: e.now}
 	if g.state == Offering {
-		h.since = g.since
+		offer.since = g.since
 	}
-	elapsed := e.now.Sub(h.since)
+	elapsed := e.now.Sub(offer.since)
 	if elapsed >= e.switchoverTime() {
 		g.offers.backOff(e.now, canKeep)
 	}
@@ -64,16 +64,16 @@ func (e *elector) planSwitchover(g *group, c replication.Claim, canKeep bool) sw
 		g.offers.resetBackoff()
 	}
 	if len(targets) == 0 {
-		return h
+		return offer
 	}
 	if e.now.Before(g.offers.notBefore) {
 		e.scheduler.schedule(g, g.offers.notBefore)
-		return h
+		return offer
 	}
 	attempt := int(elapsed / e.offerTime())
-	h.to = targets[attempt%len(targets)]
-	e.retransmitOffer(g, c, h.to)
-	return h
+	offer.to = targets[attempt%len(targets)]
+	e.retransmitOffer(g, c, offer.to)
+	return offer
 }
 
 // retransmitOffer repeats an offer every offerRetransmitInterval. A target that has accepted already replies with

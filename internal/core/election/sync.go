@@ -81,13 +81,13 @@ func (m *Machine) Lease() time.Time { return m.sync.lease }
 
 func (s *synchronizer) renewLease() {
 	if s.state != resyncing {
-		s.lease = s.now.Add(s.longestGap())
+		s.lease = s.now.Add(s.maxStepGap())
 	}
 }
 
-// longestGap is the time between two steps after which a backup may have taken over. That depends on the backup's dead
+// maxStepGap is the time between two steps after which a backup may have taken over. That depends on the backup's dead
 // interval.
-func (s *synchronizer) longestGap() time.Duration {
+func (s *synchronizer) maxStepGap() time.Duration {
 	return pauseThreshold + s.peers.StrictestTiming().Grace()
 }
 
@@ -96,7 +96,7 @@ func (s *synchronizer) detectPause(previousTick time.Time) {
 	// The wall clock counts too: the monotonic clock stands still while a virtual machine is suspended.
 	monotonicGap := s.now.Sub(previousTick)
 	wallClockGap := s.now.Round(0).Sub(previousTick.Round(0))
-	paused := max(monotonicGap, wallClockGap) >= s.longestGap()
+	paused := max(monotonicGap, wallClockGap) >= s.maxStepGap()
 	if paused && s.state != joining && !s.peers.Alone() {
 		s.becomeResyncing()
 	}
@@ -114,7 +114,7 @@ func (s *synchronizer) onMatchingDigest(peer model.NodeName, sentAfter time.Time
 		s.becomeSynced()
 	}
 	for _, nic := range s.local.interfaces {
-		if nic.isolated && !sentAfter.Before(nic.isolatedAt) {
+		if nic.isolated && !sentAfter.Before(nic.lastIsolated) {
 			nic.isolated = false
 		}
 	}
@@ -161,9 +161,9 @@ func (s *synchronizer) isReady(node model.NodeName) bool {
 	return s.table.Record(node).Stage == replication.StageReady
 }
 
-// electionsBegin returns from when this speaker takes part in first elections (section 6.4). After its start, it waits
+// earliestElection returns from when this speaker takes part in first elections (section 6.4). After its start, it waits
 // for the other speakers while they keep appearing, because they would get none of the VIPs that it took now.
-func (s *synchronizer) electionsBegin() time.Time {
+func (s *synchronizer) earliestElection() time.Time {
 	latest := s.plan.firstAt.Add(maxElectionDelay)
 	if !s.now.Before(latest) || s.allPeersAlive() {
 		return time.Time{}
@@ -221,7 +221,7 @@ func (s *synchronizer) reprobe(affected func(clientInterfaces []string) bool) {
 		if c.Owner != s.cfg.Self {
 			continue
 		}
-		s.cluster.locateVIPs(g)
+		s.cluster.updateOnSubnet(g)
 		nics := s.cluster.localClientInterfaces(g)
 		if affected(nics) && s.peers.HeartbeatsBlocked(nics, "") {
 			s.claims.write(g, c, announcedNone)
@@ -246,9 +246,9 @@ func (s *synchronizer) updateIsolation(nic *nicState) {
 	hasPeers := len(s.cluster.speakerAddrs) > 0
 	if hasPeers && (s.peers.Isolated(nic.Name) || s.local.hasLostSpeakerIP(nic)) {
 		nic.isolated = true
-		nic.isolatedAt = s.now
+		nic.lastIsolated = s.now
 		nic.lastOutage = s.now
-	} else if nic.isolated && s.now.Sub(nic.isolatedAt) >= resyncTimeout {
+	} else if nic.isolated && s.now.Sub(nic.lastIsolated) >= resyncTimeout {
 		nic.isolated = false
 		s.reprobeInterface(nic.Name)
 	}

@@ -140,8 +140,8 @@ func TestDifferenceOfLargeTables(t *testing.T) {
 	}
 }
 
-// TestCounts: an entry that not all nodes have yet, or any more, makes no difference.
-func TestCounts(t *testing.T) {
+// TestDigestCoversOnlyTrackedClaims: an entry that not all nodes have yet, or any more, makes no difference.
+func TestDigestCoversOnlyTrackedClaims(t *testing.T) {
 	t.Parallel()
 	a := replication.NewTable()
 	b := replication.NewTable()
