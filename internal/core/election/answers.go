@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// This file derives what the responder answers for a group: as its owner (section 6.9), or as a proxy (section 6.5).
+// This file computes a group's answers. An answer (l2.VIP) tells the responder to reply to ARP or NDP requests for one
+// VIP on one interface, either as the owner (section 6.9) or as a proxy for the owner (section 6.5).
 
 // ownerAnswers returns what this node answers for a group that it owns.
 func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
@@ -19,7 +20,8 @@ func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
 		probe := l2.NoProbe
 		if !r.wasAnnounced(g, vip) {
 			if _, interfacesUp := r.cluster.eligibility(g, r.cfg.Self); !interfacesUp {
-				continue // a probe on the remaining interfaces would prove nothing
+				// A client interface is down, so a probe would miss any host that uses the VIP on that segment.
+				continue
 			}
 			probe = r.probeMode(g, vip)
 		}
@@ -52,9 +54,12 @@ func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, 
 	return answer
 }
 
-// answeringInterfaces returns the interfaces on which this node answers for the i-th VIP of a group: the allowed ones
-// that are up. If the L2Advertisement names none, and some are on the VIP's subnet and known to work, it is only the
-// oldest of those. Clients must not learn the MAC address of an interface that comes and goes, such as a macvlan.
+// answeringInterfaces returns the interfaces on which this node answers for the i-th VIP of a group. In general, these
+// are the allowed interfaces that are up.
+//
+// If the L2Advertisement does not list interfaces, and some are on the VIP's subnet and known to work, only the oldest
+// of them (the lowest index) is used. For example, if eth0 and a macvlan created later are both on the subnet, only
+// eth0 answers. Clients that cached the macvlan's MAC address would lose the VIP when the macvlan is deleted.
 func (r *responderLink) answeringInterfaces(g *group, i int) (nics []l2.Interface) {
 	var oldest *nicState
 	for _, allowed := range r.cluster.allowedInterfaces(g, i, r.cfg.Self) {
@@ -74,8 +79,9 @@ func (r *responderLink) answeringInterfaces(g *group, i int) (nics []l2.Interfac
 	return nics
 }
 
-// probedInterfaces returns those of some interfaces on which this node probes a VIP, in their memory. An owner that has
-// failed on the client interfaces may still answer on others, which must not keep this node from taking over.
+// probedInterfaces filters nics in place, keeping those on which this node probes a VIP. After a NodeFailed takeover of
+// a VIP that was in use, it keeps only the client interfaces. For example, an owner that has lost its link to the
+// client VLAN may still answer on the management network, and that reply must not block the takeover.
 func (r *responderLink) probedInterfaces(g *group, vip netip.Addr, nics []l2.Interface) []l2.Interface {
 	if g.conflicts.cause != CauseNodeFailed || slices.Contains(g.Tentative, vip) {
 		return nics
@@ -84,7 +90,8 @@ func (r *responderLink) probedInterfaces(g *group, vip netip.Addr, nics []l2.Int
 	return slices.DeleteFunc(nics, func(nic l2.Interface) bool { return !slices.Contains(clientInterfaces, nic.Name) })
 }
 
-// proxiedMAC returns the MAC address of the other node with which this one has answered for a VIP so far, or zero.
+// proxiedMAC returns the MAC address that this node currently gives out as a proxy for a VIP, or zero if it is not
+// proxying.
 func (g *group) proxiedMAC(vip netip.Addr, nic l2.Interface) l2.MAC {
 	for _, a := range g.answers {
 		if a.IP == vip && a.Interface == nic {
@@ -94,8 +101,11 @@ func (g *group) proxiedMAC(vip netip.Addr, nic l2.Interface) l2.MAC {
 	return l2.MAC{}
 }
 
-// probeMode decides whose reply keeps this node from announcing a VIP (section 6.9). Only a node of the cluster may
-// take a VIP that was announced for a Service before. But any host counts if that node's MAC address may be unknown.
+// probeMode decides whose reply to a probe prevents this node from announcing a VIP (section 6.9).
+//
+// For a new VIP, a reply from any host does, because it indicates an IP conflict. For a VIP that is already in use,
+// only a reply from another node does, so that a misconfigured host cannot block a failover. However, nodes are
+// recognized by the MAC addresses in their records. If the previous owner's record may be missing, any reply counts.
 func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 	if slices.Contains(g.Tentative, vip) {
 		return l2.ProbeAll

@@ -15,13 +15,14 @@ import (
 type ownerMonitor struct {
 	// owner is the monitored node. It is empty if this node does not monitor the owner for this group.
 	owner model.NodeName
-	// proxyOnly means that this node is no candidate. It proxies for an owner without backups, but never takes over.
+	// proxyOnly means that the owner has no backups, and this node is its fallbackProxy. It may proxy for the owner,
+	// but never takes over.
 	proxyOnly bool
 	// since is when this node began to monitor this owner for this group.
 	since time.Time
 
 	status ownerStatus
-	// statusSince is since when the owner has had this status. It is not set for ownerRunning.
+	// statusSince is when the status last changed. It is not used for ownerRunning.
 	statusSince time.Time
 }
 
@@ -34,7 +35,7 @@ const (
 	ownerSpeakerDown                      // its speaker is down, suspect, stopped or still joining
 )
 
-// setStatus records the owner's status. If that is unchanged, its time stays.
+// setStatus records the owner's status, and the time if the status has changed.
 func (o *ownerMonitor) setStatus(now time.Time, status ownerStatus) {
 	if o.status != status {
 		o.status = status
@@ -47,7 +48,8 @@ type failover struct {
 	cause Cause
 	// at is when the first backup takes over if the reason still holds. The others wait for their skewTime after it.
 	at time.Time
-	// probeFirst means that a speaker which this node cannot reach may be answering for the group (section 6.9).
+	// probeFirst means that the new owner must probe the VIPs before announcing them, because a speaker that it cannot
+	// reach may still be answering for them (section 6.9).
 	probeFirst bool
 }
 
@@ -67,8 +69,9 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	e.ranker.sortByRank(g, backups, nil)
 	index := max(0, slices.Index(backups, e.cfg.Self))
 	turn := f.at.Add(e.skewTime(index))
-	// Proxy only for a node that may be serving without its speaker. Without probeFirst, the owner has failed or its
-	// speaker is running. The speaker of a node that has just won a conflict is running too.
+	// Proxying directs clients to the owner, so it only helps if the owner's node may be forwarding traffic while its
+	// speaker is down. If probeFirst is false, the owner is known to have failed, or must give up the group anyway. An
+	// owner that has just won a conflict has a running speaker, even if its heartbeats have not arrived yet.
 	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown && g.conflicts.winner != c.Owner
 	if e.now.Before(turn) {
 		e.scheduler.schedule(g, turn)
@@ -83,11 +86,13 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if ownerMayServe {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	// If the owner does not serve, take over at the deadline even with a closed gate: its clients have nothing to lose.
+	// A backup normally waits for its readiness gate. But if the owner is not serving, clients already have an outage,
+	// so at the deadline the backup takes over even with a closed gate.
 	deadline := turn.Add(gateTimeout + e.grace())
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):
-		// The handoff rules must precede the first announcement. VIP probes leave enough time for that.
+		// The connection handoff rules must be in the kernel before the first announcement. With probeFirst there is no
+		// need to wait for them, because they are installed while the VIPs are being probed.
 		if f.probeFirst || e.connectionHandoff.prepare(g, c) {
 			e.takeOver(g, c, f.cause, f.probeFirst)
 		}
@@ -96,15 +101,16 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	}
 }
 
-// findFailover returns the first reason to take a group from its owner, and reports false if there is none. It updates
-// the status in the group's monitor. This is the table of section 6.6: a new reason for a failover is a new case here.
+// findFailover returns the first reason to take a group from its owner (section 6.6), and reports false if there is
+// none. It also updates g.monitor.status. To add a reason for a failover, add a case here.
 func (e *elector) findFailover(g *group, c replication.Claim) (f failover, found bool) {
 	record := e.table.Record(c.Owner)
 	speakerRuns := e.peers.Speaker(c.Owner) == liveness.Up && record.Stage == replication.StageReady
 	eligible, interfacesUp := e.cluster.eligibility(g, c.Owner)
 	failedAt, probesFail := e.peers.FailedSince(c.Owner, e.cluster.localClientInterfaces(g))
-	// If the owner's speaker says that its interfaces work, the fault may as well be at this end. And the winner of a
-	// conflict was alive a moment ago, whatever the probes from before that say.
+	// Failed probes are ignored in two cases. If the owner's speaker is running and reports working interfaces, the
+	// fault is just as likely to be on this node. If the owner has just won a conflict, it was alive a moment ago, and
+	// the probes may have failed during a partition that has since healed.
 	disputed := (speakerRuns && interfacesUp) || g.conflicts.winner == c.Owner
 
 	switch {
@@ -123,21 +129,24 @@ func (e *elector) findFailover(g *group, c replication.Claim) (f failover, found
 	return failover{}, false
 }
 
-// nodeFailed is the failover from an owner that does not answer probes on the segments of the group.
+// nodeFailed returns the failover for an owner that does not answer liveness probes on the group's segments.
 func (e *elector) nodeFailed(g *group, owner replication.NodeRecord, failedAt time.Time) failover {
 	at := failedAt
-	// When a partition heals, a claim may arrive before the heartbeats of its owner do.
+	// Give an owner that this node has only just started to monitor time to respond. When a partition heals, the
+	// owner's claim may arrive before its heartbeats do.
 	if earliest := g.monitor.since.Add(takeoverTimeout); earliest.After(at) {
 		at = earliest
 	}
+	// If this node is not receiving updates, another backup may already have taken over without its knowledge.
 	tableMayBeStale := !owner.Known() ||
 		e.peers.HeartbeatInterfaceIsolated() ||
 		e.peers.HeartbeatsBlocked(e.cluster.localClientInterfaces(g), owner.Node)
 	return failover{cause: CauseNodeFailed, at: at, probeFirst: tableMayBeStale}
 }
 
-// invalidClaim is the failover from an owner whose claim the plan no longer allows. A speaker with the same plan would
-// switch over by itself, so it gets the time for that, unless it is down or was never heard from.
+// invalidClaim returns the failover for an owner whose claim the plan no longer allows, for example because the
+// L2Advertisement no longer selects its node. An owner that sees the same change starts a switchover, so the backups
+// wait for switchoverTime first. They do not wait if its speaker is down or has never published a record.
 func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
 	f := failover{cause: CauseInvalidClaim, at: g.invalidClaim.since}
 	if e.cluster.hasStopped(c.Owner) && c.OfferedTo == "" {
@@ -150,33 +159,39 @@ func (e *elector) invalidClaim(g *group, c replication.Claim) failover {
 	return f
 }
 
-// interfaceDown is the failover from an owner that reports its client interface as down, although no probes
-// of this node have failed yet.
+// interfaceDown returns the failover for an owner that reports its client interface as down, although this node's
+// probes of it have not failed.
 func (e *elector) interfaceDown(g *group, owner replication.NodeRecord) failover {
 	if g.monitor.status != ownerInterfaceDown {
-		// The record may be stale while anti-entropy is behind. The owner then replies with its current one.
+		// This node may have missed the update in which the interface came back up. Send the record to the owner, which
+		// replies with a newer one if there is any.
 		e.replicator.SendRecord(owner.Node, owner)
 	}
 	g.monitor.setStatus(e.now, ownerInterfaceDown)
 	return failover{cause: CauseInterfaceDown, at: g.monitor.statusSince.Add(staleRecordTimeout + e.grace())}
 }
 
-// ownerHangs reports whether the user space of a group's owner hangs, and that is a reason to move the group. Without a
-// backup, the owner's kernel is still the best that clients can get.
+// ownerHangs reports whether a group should fail over because all processes on its owner are unresponsive. It is false
+// if the Services have opted out, or if there is no backup: the owner's kernel may still forward traffic, so proxying
+// for it is better than not answering at all.
 func (e *elector) ownerHangs(g *group, c replication.Claim) bool {
 	return !g.NoHealthChecks && !g.monitor.proxyOnly && e.peers.Hung(c.Owner)
 }
 
-// nodeHung is the failover from an owner whose kernel answers probes while none of its processes responds. If that is
-// only a firewall, the owner's speaker answers the probes for the VIPs, and keeps them.
+// nodeHung returns the failover for an owner whose kernel answers probes while none of its processes responds. A
+// firewall that rejects the heartbeats and checks looks the same, so the VIPs are probed first. If the owner's speaker
+// is in fact running, it answers that probe and keeps the group.
 func (e *elector) nodeHung(g *group) failover {
 	g.monitor.setStatus(e.now, ownerSpeakerDown)
 	return failover{cause: CauseNodeHung, at: e.peers.HungSince(g.monitor.owner), probeFirst: true}
 }
 
-// speakerDown is the failover from an owner whose node answers probes while its speaker does not run. The first backup
-// proxies until then. The kernel's replies do not show that the node serves its clients, so the owner gets more time
-// than MetalLB would give it only if there is other evidence.
+// speakerDown returns the failover for an owner whose node answers probes while its speaker is not running. The first
+// backup proxies until the failover is due.
+//
+// The owner keeps the group for up to Config.ProxyTimeout, so that a speaker restart breaks no connections. But a
+// kernel also answers probes while the node is booting, or after all its containers have stopped. The owner therefore
+// gets more time than MetalLB would give it only if there is other evidence that it serves clients (decision 0046).
 func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	g.monitor.setStatus(e.now, ownerSpeakerDown)
 	downSince := g.monitor.statusSince
@@ -185,7 +200,8 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 		timeout = min(timeout, e.evidenceExpiry(g, c).Sub(downSince))
 	}
 	if !e.cluster.hasSpeaker(c.Owner) {
-		// The time for a new Pod counts from when the old one left the plan, if that was later.
+		// The node has no speaker Pod. Give the DaemonSet podReplacementTimeout to create one, starting when the
+		// speaker went down or when a Pod last left the plan, whichever is later.
 		untilPodLeft := max(0, e.cluster.lastDeparture.Sub(downSince))
 		timeout = min(timeout, untilPodLeft+podReplacementTimeout)
 	}
@@ -196,37 +212,49 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 		timeout = max(timeout, e.peers.SuspectTime(c.Owner))
 	}
 	at := downSince.Add(timeout)
-	// While this node was cut off or paused, it could not have heard from the owner, which may recover later.
+	// The owner's silence means nothing while this node itself is isolated or paused. Afterwards, give the owner time
+	// to recover too: when a switch reboots, for example, its ports do not all come back at the same moment.
 	if earliest := e.local.lastDisconnected().Add(resyncTimeout + e.grace()); earliest.After(at) {
 		at = earliest
 	}
 	return failover{cause: CauseSpeakerDown, at: at, probeFirst: true}
 }
 
-// needsEvidence reports whether an owner whose speaker is down must keep showing that it serves a group.
+// needsEvidence reports whether an owner whose speaker is down loses a group at evidenceExpiry, instead of keeping it
+// for the whole Config.ProxyTimeout.
 func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
-	// A speaker that announces a restart shows only that its node worked at that moment. That is enough if no check
-	// has ever found the node's kube-proxy healthy, as when its port is closed.
-	// A speaker that has stopped before it wrote any claim never served the group, and could not switch it over.
+	// If no check has ever found the owner's kube-proxy healthy, for example because its port is closed, evidence is
+	// unobtainable. A graceful shutdown is then accepted instead, so that a rolling update moves no VIPs. This does not
+	// apply at epoch 0: that speaker stopped before it wrote a claim, so it never served the group and had no chance to
+	// switch it over.
 	trustRestart := e.cluster.hasStopped(c.Owner) && e.peers.LastServed(c.Owner).IsZero() && c.Epoch > 0
-	// If no host has ever answered on a client interface, this node may be the one that is cut off. A node that only
-	// proxies has no such interface, and nobody could take over from it.
+	// An early takeover only helps if this node can reach the clients. If no host has ever answered on its client
+	// interfaces, it may be the one that is cut off. A proxyOnly node normally has no client interfaces at all.
 	reachesClients := slices.ContainsFunc(e.cluster.localClientInterfaces(g), e.peers.Verified)
 	return e.cfg.NeedsEvidence && !trustRestart && reachesClients
 }
 
-// evidenceExpiry returns until when the owner of a group is believed to serve its clients although its speaker does
-// not run. That is silenceTimeout after its first missed heartbeat, part of which has passed when the silence is
-// detected. Each later heartbeat, and each check that finds its kube-proxy healthy, grants the remainder again.
+// evidenceExpiry returns the time at which this node stops assuming that an owner whose speaker is down still serves
+// its clients.
+//
+// Without evidence, that is silenceTimeout after the first missed heartbeat. Two things count as evidence: a check that
+// finds the owner's kube-proxy healthy, and a heartbeat, such as one from a new speaker that is still joining. Each
+// restarts the timeout, less the time that it takes to detect a silent speaker.
+//
+// For example, if the speaker is in a crash loop while kube-proxy stays healthy, every check postpones the expiry, and
+// the group stays until Config.ProxyTimeout. If kube-proxy stops too, the evidence expires about 3.5 s after the last
+// successful check, with the default timers.
 func (e *elector) evidenceExpiry(g *group, c replication.Claim) time.Time {
-	// A long dead interval, or a slow bond, delays the verdicts that name a cause. Mere silence must not overtake them.
+	// With a long dead interval or a slow bond, detecting a failed or hung node takes longer than silenceTimeout. Wait
+	// at least that long, or SpeakerDown would move the group during an outage that should be tolerated.
 	verdictTime := takeoverTimeout + max(liveness.UserSpaceTimeout, e.peers.SuspectTime(c.Owner))
 	timing := e.peers.Timing()
 	detectionTime := timing.SuspectAfter() - timing.HeartbeatInterval()
 	timeout := max(silenceTimeout-detectionTime, verdictTime)
 	expiry := g.monitor.statusSince.Add(timeout)
 	if onlyOnService := c.Epoch == 0; onlyOnService {
-		// Only the Service names this owner, as after a cold start. Wait just long enough for one check.
+		// No speaker has written a claim, so the owner comes from the Service's status and may be long gone, as after a
+		// restart of the whole cluster. Wait just long enough for one check.
 		expiry = e.peers.MonitoredSince(c.Owner).Add(takeoverTimeout)
 	}
 	for _, evidence := range []time.Time{e.peers.LastHeartbeat(c.Owner), e.peers.LastServed(c.Owner)} {

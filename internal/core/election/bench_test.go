@@ -16,8 +16,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// largeCluster is one machine among 1,000 nodes, with 10,000 VIPs. The other nodes only answer heartbeats and probes:
-// testing/sim has real ones, but needs 18 GB for them.
+// largeCluster is one Machine in a cluster of 1,000 nodes with 10,000 VIPs. The other nodes are stubs that only answer
+// heartbeats and probes, because simulating them with testing/sim needs 18 GB of memory.
 type largeCluster struct {
 	*Machine
 	plan     Plan
@@ -79,7 +79,8 @@ func newLargeCluster() *largeCluster {
 	return c
 }
 
-// step gives the machine an input, and takes its work. The answers of other nodes are the next step.
+// step passes an input to the machine and processes its output. The other nodes' replies are the input of the next
+// step.
 func (c *largeCluster) step(input func()) {
 	began := time.Now()
 	c.Tick(c.clock)
@@ -174,7 +175,7 @@ func (c *largeCluster) remove(nodes []replication.NodeRecord) {
 	c.step(func() { c.SetPlan(p) })
 }
 
-// fail lets nodes fail. memberlist reports them after ten seconds.
+// fail simulates the failure of some nodes. memberlist reports them ten seconds later.
 func (c *largeCluster) fail(nodes []replication.NodeRecord) {
 	for _, r := range nodes {
 		delete(c.speakers, r.Node)

@@ -31,7 +31,8 @@ const (
 	announcedNone
 )
 
-// write writes a claim on all IPs of a group, with an epoch above all of theirs, and sends it to all speakers.
+// write stores a claim for all of a group's claimedIPs, and sends it to all speakers. It sets the epoch to one more
+// than the highest among the existing claims, so that the new claim supersedes them all.
 func (w *claimWriter) write(g *group, c replication.Claim, flag announcedFlag) {
 	affected := w.affectedPeers(g, c)
 	ips := g.claimedIPs()
@@ -58,8 +59,9 @@ func (w *claimWriter) write(g *group, c replication.Claim, flag announcedFlag) {
 	}
 }
 
-// affectedPeers returns the live speakers that must act on a new claim, and so cannot wait for the fan-out: the old and
-// the new owner, their backups, and the target of an offer. It leaves out monitored peers, which get updates at once.
+// affectedPeers returns the live speakers that must act on a new claim, and so cannot wait for the rate-limited
+// fan-out: the old and new owners, their backups, and the target of an offer. It omits monitored peers, which receive
+// all updates immediately anyway.
 func (w *claimWriter) affectedPeers(g *group, next replication.Claim) []model.NodeName {
 	if len(w.cluster.speakers) <= 1+maxBackups {
 		return nil // all are monitored
@@ -83,6 +85,7 @@ func (w *claimWriter) send(g *group, to model.NodeName) {
 	}
 }
 
+// markAnnounced rewrites the claim on a single IP with Announced set.
 func (w *claimWriter) markAnnounced(c replication.Claim) {
 	c.Epoch++
 	c.Announced = true

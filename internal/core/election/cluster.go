@@ -26,15 +26,15 @@ type cluster struct {
 	// nodes and speakerAddrs are Plan.Nodes and Plan.Speakers.
 	nodes        []model.NodeName
 	speakerAddrs map[model.NodeName]netip.AddrPort
-	// speakers is the ring of the nodes that should run a speaker, with this one.
+	// speakers is the ring of the nodes that should run a speaker, including this one.
 	speakers ring.Ring
 	// lastDeparture is when a node last dropped out of the ring, as when its speaker Pod is deleted.
 	lastDeparture time.Time
 
 	subnets  subnetIndex
 	segments segmentIndex
-	// topologyVersion counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
-	// were computed for.
+	// topologyVersion is incremented when the ring, or a node's MAC addresses or IPs, change. Caches store the version
+	// that they were computed for.
 	topologyVersion uint64
 }
 
@@ -50,24 +50,24 @@ func (c *cluster) hasSpeaker(node model.NodeName) bool {
 	return planned || node == c.self.Node
 }
 
-// hasRecord reports whether the speaker of a node has ever published a record that this speaker got.
+// hasRecord reports whether the table contains a record for a node.
 func (c *cluster) hasRecord(node model.NodeName) bool {
 	record := c.table.Record(node)
 	return record.Known()
 }
 
-// hasStopped reports whether the last speaker of a node has said that it shuts down.
+// hasStopped reports whether a node's most recent speaker has announced a graceful shutdown.
 func (c *cluster) hasStopped(node model.NodeName) bool {
 	record := c.table.Record(node)
 	return record.Known() && record.Stage == replication.StageStopped
 }
 
-// hasUnknownSpeaker reports whether another node should run a speaker, and this one has never heard of it.
+// hasUnknownSpeaker reports whether another node should run a speaker, but has no record in the table.
 func (c *cluster) hasUnknownSpeaker() bool {
 	return slices.ContainsFunc(c.speakers, func(p ring.Position) bool { return p != c.self && !c.hasRecord(p.Node) })
 }
 
-// setNodes takes the nodes and speakers of a plan, and reports whether they have changed.
+// setNodes stores the nodes and speakers of a plan, and reports whether they have changed.
 func (c *cluster) setNodes(now time.Time, p Plan) (changed bool) {
 	first := c.speakers == nil
 	if !first && maps.Equal(p.Speakers, c.speakerAddrs) && slices.Equal(p.Nodes, c.nodes) {
@@ -141,8 +141,9 @@ func (x subnetIndex) containing(ip netip.Addr) iter.Seq2[netip.Prefix, nodeSet] 
 	}
 }
 
-// ringsOf returns a ring of the candidates for each score, the highest first. It leaves out the candidates that neither
-// should run a speaker nor have run one: speakers may run on a few nodes of a thousand.
+// ringsOf groups the candidates by score, and returns one ring per score, highest first. It omits nodes that have
+// neither a speaker Pod nor a record, which keeps the rings small if speakers run on only a few nodes of a large
+// cluster.
 func (c *cluster) ringsOf(candidates []announce.Candidate) (rings []ring.Ring) {
 	byScore := map[int][]model.NodeName{}
 	var scores []int

@@ -11,33 +11,39 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// conflictHistory is what this node remembers of its takeovers and conflicts for one group (section 6.8). A time is
-// zero, and so very long ago, until its event has happened.
+// conflictHistory records this node's takeovers and conflicts for one group (section 6.8). The time of an event that
+// has not happened is zero, which compares as long ago. Decision 0040 lists what goes wrong without each of the rules
+// in this file.
 type conflictHistory struct {
 	// takenAt is when this speaker last took the group.
 	takenAt time.Time
-	// cause is why it did.
+	// cause is the reason for that takeover.
 	cause Cause
-	// replacedAnnounced means that the claim which it replaced was announced.
+	// replacedAnnounced is the Announced flag of the claim that the takeover replaced.
 	replacedAnnounced bool
-	// defendedAt is when it last kept the group against the claim of another node.
+	// defendedAt is when this node last defended the group against another node's claim.
 	defendedAt time.Time
 
-	// rival is the node that this one last took the group from, or defended it against. It may not know that yet.
+	// rival is the node that this one last took the group from, or defended it against. The rival may still believe
+	// that it is the owner.
 	rival model.NodeName
-	// rivalInformedAt is the time up to which the rival has been sent the claims, if it was reachable.
+	// rivalInformedAt is when this node last tried to tell the rival of its claim. If the rival becomes reachable after
+	// this time, informRival sends the claim again.
 	rivalInformedAt time.Time
-	// rivalAnsweredAt is when the rival, with an unreachable speaker, last kept the group by answering a VIP probe.
+	// rivalAnsweredAt is when the rival last stopped a takeover by answering a VIP probe while its speaker was
+	// unreachable; see Status.ARPOnly.
 	rivalAnsweredAt time.Time
 
-	// macMayBeCached means that this node has announced the group, and has not asked a later owner to announce it since.
-	// So some clients may still have this node's MAC address.
+	// macMayBeCached means that clients may have this node's MAC address in their ARP or neighbour caches. It is set
+	// when this node announces the group, and cleared when it asks a later owner to announce it again.
 	macMayBeCached bool
 
-	// winner is the node that this one has yielded the group to. Until its speaker is known to be alive, this node
-	// does not take failed probes for a failure of the winner: they may be from before the conflict.
+	// winner is the node that this one has yielded the group to. It is set during the hold-down, which lasts until the
+	// winner's speaker is known to be alive. During the hold-down, failed probes of the winner cause no failover. They
+	// may predate the conflict, and acting on them would make the group bounce between the two nodes.
 	winner model.NodeName
-	// holdDownUntil is when memberlist alone can vouch for a winner that this node did not monitor.
+	// holdDownUntil is the earliest end of the hold-down if this node was not monitoring the winner. Before then, only
+	// memberlist may be reporting the winner as alive, and memberlist can be out of date.
 	holdDownUntil time.Time
 }
 
@@ -58,8 +64,9 @@ func (h *conflictHistory) recordDefence(now time.Time, against model.NodeName) {
 	h.rivalInformedAt = now
 }
 
-// resolveConflict handles a group that this node answers for, while the table has the winning claim of another node.
-// That is how a switchover ends, and how two owners meet after a partition or a false suspicion.
+// resolveConflict handles a group that this node is answering for although another node's claim has superseded its own.
+// This happens at the end of every switchover, after a partition heals, and after a backup has wrongly concluded that
+// this node failed.
 func (e *elector) resolveConflict(g *group, theirs replication.Claim) {
 	if e.shouldDefend(g, theirs) {
 		e.defend(g, theirs)
@@ -68,8 +75,13 @@ func (e *elector) resolveConflict(g *group, theirs replication.Claim) {
 	}
 }
 
-// shouldDefend reports whether this node has more to lose than the other owner: clients use this node's claim, and they
-// do not use the other one yet, or this node was on the larger side of a partition.
+// shouldDefend reports whether this node should keep a group although its claim has been superseded. The aim is to keep
+// the owner that has more connections. This node defends an announced claim if the other owner has not announced the
+// VIPs yet, or if this node was on the larger side of a partition.
+//
+// For example, a backup that is cut off from the other four nodes of its cluster takes over with a higher epoch, while
+// most clients keep using the original owner. When the partition heals, the higher epoch alone would move the VIP and
+// break their connections, so the original owner defends.
 func (e *elector) shouldDefend(g *group, theirs replication.Claim) bool {
 	inUse := g.serving.Announced && g.serving.OfferedTo == ""
 	if !inUse || !g.hasService(theirs.ServiceID) {
@@ -81,7 +93,7 @@ func (e *elector) shouldDefend(g *group, theirs replication.Claim) bool {
 	return e.wasPartitionedFrom(g, theirs) && e.partitionSize(g) > theirs.PartitionSize
 }
 
-// wasPartitionedFrom reports whether this node could not reach the other owner of a group lately.
+// wasPartitionedFrom reports whether a recent network partition is the likely reason why a group has two owners.
 func (e *elector) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
 	aliveSince, alive := e.peers.AliveSince(theirs.Owner)
 	if !alive {
@@ -94,22 +106,25 @@ func (e *elector) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
 	if justReturned {
 		return true
 	}
-	// A short partition from an unmonitored node goes unnoticed, so assume one. But not again and again, and not if
-	// this node may simply have taken over before the other one's claim could arrive.
+	// Without heartbeats from the other node, a short partition goes unnoticed, so an unexpected takeover is assumed to
+	// be the result of one. There are two exceptions. This node has just defended the group, and must not keep fighting
+	// over it. Or it has only just taken over itself, possibly while the other claim was still in flight.
 	defendedLately := e.now.Sub(g.conflicts.defendedAt) < liveness.PartitionMemory
 	tookOverLately := e.now.Before(e.replicator.ConvergedBy(g.conflicts.takenAt))
 	return e.takenByUnmonitoredNode(g, theirs) && !defendedLately && !tookOverLately
 }
 
-// takenByUnmonitoredNode reports whether a node that this one does not monitor, or has only just begun to, has taken a
-// group from it unasked. It is false if both have taken over at the same time, which gives their claims the same epoch.
+// takenByUnmonitoredNode reports whether a group was taken from this node without an offer, by a node that it has not
+// monitored for long enough to notice an outage. It is false if both nodes took over at the same time, which gives
+// their claims the same epoch.
 func (e *elector) takenByUnmonitoredNode(g *group, theirs replication.Claim) bool {
 	unmonitored := !e.peers.WouldNoticeOutage(theirs.Owner)
 	return unmonitored && g.serving.OfferedTo == "" && theirs.Epoch > g.serving.Epoch
 }
 
-// partitionSize returns the size of this node's side of the last partition. It is 0 if this node itself was paused, or
-// isolated from the group's clients, since it took the group: then its backup was right to take over.
+// partitionSize returns the number of speakers on this node's side of the last partition. It returns 0, which loses
+// every comparison, if this node was recently paused or cut off from the clients while it owned the group. In that
+// case, the backup was right to take over.
 func (e *elector) partitionSize(g *group) uint64 {
 	clientInterfaces := e.cluster.localClientInterfaces(g)
 	for _, nic := range e.local.interfaces {
@@ -121,8 +136,8 @@ func (e *elector) partitionSize(g *group) uint64 {
 	return uint64(e.peers.PartitionSize())
 }
 
-// defend writes this node's claim again, with a higher epoch and the size of its side. If the other owner was on a
-// still larger side, it defends in turn, and this node then yields.
+// defend rewrites this node's claim with a higher epoch and its partitionSize. If the other owner was on an even larger
+// side, it defends in turn, and this node then yields.
 func (e *elector) defend(g *group, theirs replication.Claim) {
 	ours := g.serving
 	ours.PartitionSize = e.partitionSize(g)
@@ -138,7 +153,7 @@ func (e *elector) yield(g *group, theirs replication.Claim) {
 	}
 	g.conflicts.winner = theirs.Owner
 	if e.takenByUnmonitoredNode(g, theirs) {
-		// No heartbeats have come from the winner yet. Do not take that for a failure.
+		// The winner has had no reason to send heartbeats to this node. Do not mistake their absence for a failure.
 		g.conflicts.holdDownUntil = e.now.Add(e.holdDownTime())
 	}
 	g.becomeObserver()
@@ -152,9 +167,12 @@ func (e *elector) requestAnnouncement(g *group, theirs replication.Claim) {
 	g.conflicts.macMayBeCached = false
 }
 
-// redirectClients handles a group that this node has lost without a conflict, because it was isolated and did not
-// answer. Clients that were cut off with it have missed the announcements of the new owner. So it asks for more, when
-// its interfaces work again: then its table is current, too.
+// redirectClients asks the new owner to announce a group again, if this node lost the group while it was isolated.
+//
+// For example, a rack switch loses its uplink, and a node in another rack takes over. Clients in the first rack miss
+// its gratuitous ARP, and keep this node's MAC address. Normally yield corrects that, but an isolated node has stopped
+// answering, and so sees no conflict. The request waits until the client interfaces are usable again, when the
+// announcement can reach those clients and this node's table is up to date.
 func (e *elector) redirectClients(g *group) {
 	if !g.conflicts.macMayBeCached || (g.state != Observer && g.state != Backup) {
 		return
@@ -179,9 +197,11 @@ func (e *elector) expireHoldDown(g *group) {
 	}
 }
 
-// informRival sends the claims of a group to the node that this one took it from, when that node comes back. It may
-// still be answering, and anti-entropy is slow in a large cluster. If the group has moved on since, only this node
-// knows of both owners.
+// informRival sends a group's current claims to the rival when it becomes reachable again. The rival may still be
+// answering, and anti-entropy is slow in a large cluster.
+//
+// This applies even if this node is no longer the owner. If B takes a group from A during a partition and then switches
+// it over to C, only B knows that A needs C's claim.
 func (e *elector) informRival(g *group) {
 	aliveSince, alive := e.peers.AliveSince(g.conflicts.rival)
 	if alive && aliveSince.After(g.conflicts.rivalInformedAt) {

@@ -38,7 +38,7 @@ func afterTakeover() (m *Machine, g *group, others []model.NodeName) {
 	return m, g, others
 }
 
-// receiveClaim lets a node send its own claim on a group to a machine.
+// receiveClaim delivers a node's claim on a group to a machine.
 func receiveClaim(m *Machine, g *group, owner model.NodeName, epoch uint64) {
 	c := replication.Claim{VIP: g.Key, Epoch: epoch, Owner: owner, ServiceID: g.IDs[0], Announced: true}
 	m.Receive(&replication.Message{Sender: owner, Claims: []replication.Claim{c}})
@@ -55,9 +55,9 @@ func flushTo(m *Machine, to model.NodeName) *replication.Message {
 	return msg
 }
 
-// An owner gets a later claim from a node that it does not monitor. If it has only just taken over, the other node was
-// first, and it must yield. Otherwise, in a partition that it has not noticed yet, it would count all nodes for its
-// side, and win against the larger one.
+// An owner receives a newer claim from a node that it does not monitor. If it has only just taken over, it must yield.
+// Otherwise, after a partition that it has not noticed, it would count all nodes as being on its side, and win against
+// the side that is really larger.
 func TestLateBackupYields(t *testing.T) {
 	t.Parallel()
 	for after, defends := range map[time.Duration]bool{time.Millisecond: false, time.Minute: true} {
@@ -72,8 +72,8 @@ func TestLateBackupYields(t *testing.T) {
 	}
 }
 
-// During a partition, a group moves on to a third node. Afterwards only the node in the middle knows both owners, and
-// it informs the first.
+// During a partition, a group moves from A to B, and then to C. Only B knows that A may still be answering, so B sends
+// it C's claim when the partition heals.
 func TestFirstOwnerIsInformed(t *testing.T) {
 	t.Parallel()
 	for name, meet := range map[string]func(m *Machine, g *group, first model.NodeName){

@@ -12,8 +12,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// The election has two tasks in connection handoff (section 6.10): it keeps the previous owners in the claim, and it
-// takes a group only when this node is ready to forward to the owner. Package ruleset decides who forwards to whom.
+// With connection handoff (section 6.10), a new owner forwards the packets of existing connections to the previous
+// owners. The election has two tasks in this: it lists the previous owners in the claim, and it delays a takeover until
+// the forwarding rules are in the kernel. Package ruleset computes those rules.
 
 // Assignments tells package ruleset which VIPs this node is involved in.
 type Assignments struct {
@@ -28,7 +29,7 @@ type Assignments struct {
 	Peers map[model.NodeName]Peer
 }
 
-// Assignment tells who owns a VIP, and who has owned it.
+// Assignment describes the current and previous owners of a VIP.
 type Assignment struct {
 	VIP netip.Addr
 	// Owner and PreviousOwners are those of the claim. They are set only if this node is one of them.
@@ -40,7 +41,7 @@ type Assignment struct {
 	AnnouncedOn []int
 }
 
-// Peer tells how to reach another node. Callers must not change its Interfaces.
+// Peer describes how to reach another node. Callers must not change its Interfaces.
 type Peer struct {
 	SpeakerAddr netip.Addr
 	Interfaces  []replication.NICRecord
@@ -54,15 +55,15 @@ type connectionHandoff struct {
 	scheduler  *scheduler
 	local      *localNode
 	plan       *groupPlan
-	ranker     *ranker
 	sync       *synchronizer
 
 	// stale means that the involvement of some group has changed since the last Assignments.
 	stale bool
-	// version is that of the last Assignments, and topologyVersion is the cluster.topologyVersion that they were made for.
+	// version is the Version of the last Assignments, and topologyVersion is the cluster.topologyVersion that they were
+	// computed for.
 	version         uint64
 	topologyVersion uint64
-	// applied is the version of the Assignments whose rules the kernel has.
+	// applied is the Version of the last Assignments whose rules were written to the kernel.
 	applied uint64
 	// waiting are the groups to reconcile at the next SetRulesApplied.
 	waiting []*group
@@ -92,7 +93,8 @@ type incomingTakeover struct {
 	version uint64
 }
 
-// SetRulesApplied tells that the kernel has the rules for the Assignments of a version, or that it never will.
+// SetRulesApplied records that the rules for the given Assignments.Version are in the kernel, or could not be written.
+// Either way, takeovers stop waiting for them.
 func (m *Machine) SetRulesApplied(version uint64) { m.connectionHandoff.setRulesApplied(version) }
 
 func (h *connectionHandoff) setRulesApplied(version uint64) {
@@ -109,8 +111,9 @@ func (h *connectionHandoff) appliesTo(g *group, old replication.Claim) bool {
 	return h.cfg.ConnectionHandoffTimeout > 0 && old.Announced && g.hasService(old.ServiceID)
 }
 
-// prepare asks for the rules that forward unknown connections to the owner of a group, and reports whether this node
-// may take over. Without these rules, it would reset the owner's connections.
+// prepare requests the rules that forward packets without a local conntrack entry to the current owner of a group.
+// Without them, this node would reset the owner's connections on taking over. It reports whether the takeover may
+// proceed, because the rules are in place, are not needed, or have timed out.
 func (h *connectionHandoff) prepare(g *group, old replication.Claim) (ready bool) {
 	if !h.appliesTo(g, old) {
 		return true
@@ -138,7 +141,8 @@ func (h *connectionHandoff) previousOwnersAfterTakeover(
 		return replication.PreviousOwners{}
 	}
 	nodes := old.PreviousOwners.List()
-	// An owner that seems to have failed may only be paused. One that reports its interface as down leaves no doubt.
+	// List the old owner even if it appears to have failed: it may be a paused VM that resumes with its connections
+	// intact. Omit it only if it has itself reported that its interface is down.
 	if cause != CauseInterfaceDown && old.Owner != "" {
 		nodes = slices.Insert(nodes, 0, old.Owner)
 	}
@@ -164,7 +168,8 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 			return true
 		}
 		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
-		// A longer dead interval has already used up part of the timeout.
+		// The timeout runs from when the node fell silent. A longer dead interval delays failedAt by grace, so subtract
+		// that.
 		return failed && h.scheduler.elapsedOrSchedule(g, failedAt, PreviousOwnerTimeout-h.grace())
 	})
 	return replication.NewPreviousOwners(nodes...)
@@ -213,8 +218,9 @@ func (h *connectionHandoff) updateAssignment(g *group) {
 	h.stale = true
 }
 
-// emit puts the Assignments into Ready if they may have changed. It emits none while the groups are Inactive
-// or only partly reconciled: the rules that the last speaker has left in the kernel are better than incomplete ones.
+// emit sets Ready.Assignments if they may have changed. It does nothing while the groups are Inactive or only partly
+// reconciled. After a restart, for example, incomplete Assignments would remove rules that the previous speaker left in
+// the kernel, and that connections still depend on.
 func (h *connectionHandoff) emit(ready *Ready) {
 	inactive := h.sync.state == joining || h.local.lifecycle == restarting
 	if !h.cfg.Rules || inactive || h.scheduler.exhausted() {

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package election decides which node answers ARP and NDP for each VIP. docs/development/protocol.md specifies the
-// protocol, and the section numbers in this package refer to it.
+// Package election decides which node answers ARP and NDP for each VIP. Read the overview in
+// docs/development/protocol.md first: it introduces the terms, the states, and the two ways in which a VIP moves.
+// Section numbers in this package refer to that page, and decision numbers to docs/development/decisions.
 //
-// Moving a VIP breaks its connections. So a VIP stays with its owner until that node cannot carry it (a failover), or
-// switches it over to a node that ranks higher (a switchover). There is no quorum and no vote, and the API server is not
-// needed. A Machine combines three inputs:
+// Moving a VIP breaks its connections, so a VIP stays with its owner until a backup finds that the owner cannot serve
+// it (a failover), or the owner offers it to a higher-ranked node (a switchover). There is no quorum or voting, and a
+// failover does not need the API server. A Machine combines three inputs:
 //
 //	announce.Plan            package liveness             package replication
 //	which nodes may own      which speakers run, and      the claims: the owner of
@@ -23,19 +24,19 @@
 // # Reading the code
 //
 //	machine.go     the parts of a Machine, and the order of a step
-//	state.go       the states of a group, and one method for each transition    section 6.1
-//	reconcile.go   which rule applies to a group; the first election            sections 6.2, 6.4
-//	backup.go      when to proxy, and the reasons for a failover                sections 6.5, 6.6
-//	owner.go       taking a group, and keeping its claim up to date             section 6.2
-//	answers.go     what an owner or a proxy answers                             sections 6.5, 6.9
-//	switchover.go    offers                                                       section 6.7
-//	conflict.go    two owners, as after a partition                             section 6.8
-//	gate.go        the groups that this node is not ready to take               section 6.12
-//	incumbent.go   switchovers to a node on which another load balancer answers   section 6.13
-//	ranking.go     the order of nodes, and so the reasons for a switchover        section 6.3
-//	extension.go   what optional features get of the table and of liveness      section 3.2
-//	sync.go        what a speaker may do after a start or a pause               section 5
-//	timers.go      all timers                                                   section 7
+//	state.go       the states of a group, and one method for each transition     section 6.1
+//	reconcile.go   which rule applies to a group; the first election             sections 6.2, 6.4
+//	backup.go      when to proxy, and the reasons for a failover                 sections 6.5, 6.6
+//	owner.go       taking a group, and keeping its claim up to date              section 6.2
+//	answers.go     what an owner or a proxy answers                              sections 6.5, 6.9
+//	switchover.go  offers                                                        section 6.7
+//	conflict.go    two owners, as after a partition                              section 6.8
+//	gate.go        the groups that this node is not ready to take                section 6.12
+//	incumbent.go   switchovers to a node on which another load balancer answers  section 6.13
+//	ranking.go     the order of nodes, and so the reasons for a switchover       section 6.3
+//	extension.go   access to the table and to liveness for optional features     section 3.2
+//	sync.go        what a speaker may do after a start or a pause                section 5
+//	timers.go      all timers                                                    section 7
 package election
 
 import (
@@ -60,8 +61,9 @@ type Config struct {
 	// ProxyTimeout is the longest that a VIP stays on a node whose speaker is down (section 6.6). With 0, the VIP fails
 	// over as soon as the speaker is down.
 	ProxyTimeout time.Duration
-	// NeedsEvidence means that the VIP stays that long only with evidence that the node serves. The control-plane VIP
-	// does without: its user space checks ask the API server itself, so a node that does not serve counts as hung.
+	// NeedsEvidence means that a VIP stays for the whole ProxyTimeout only while there is evidence that the node serves
+	// clients, such as a healthy kube-proxy. It is false for the control-plane VIP, whose user space checks query the
+	// API server itself, so that a node that is not serving is detected as hung.
 	NeedsEvidence bool
 	// Rules means that this speaker maintains nftables rules: it gets Ready.Assignments, and must confirm them with
 	// SetRulesApplied.
@@ -79,8 +81,8 @@ type Plan struct {
 	Groups []announce.Group
 	// Nodes are all nodes of the cluster, sorted.
 	Nodes []model.NodeName
-	// Speakers has the other nodes that should run a speaker, with its gossip address. That is not valid until the Pod
-	// has an IP.
+	// Speakers maps each other node that should run a speaker to its gossip address. The address is invalid until the
+	// Pod has an IP.
 	Speakers map[model.NodeName]netip.AddrPort
 }
 
@@ -92,12 +94,12 @@ type LocalNIC struct {
 	Index int
 	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
-	// BalancesLoad is that of liveness.MonitoredNIC.
+	// BalancesLoad means that the NIC is on a bond whose members all carry traffic.
 	BalancesLoad bool
 }
 
-// Ready is the output of one step of a Machine. Carry it out in the order of the fields: a new claim in Send tells the
-// previous owner that it may stop answering, so this node must answer by then.
+// Ready is the output of one step of a Machine. The caller must process the fields in order: a new claim in Send tells
+// the previous owner to stop answering, so this node's responder must already be answering by then.
 type Ready struct {
 	// Responder is everything that this node answers ARP and NDP for, or nil if that is unchanged. The caller fills in
 	// its LocalMACs and Shims.
@@ -136,7 +138,8 @@ const (
 	CauseUnowned Cause = "Unowned"
 	// CauseSwitchover means that the owner has offered the group to this node (section 6.7).
 	CauseSwitchover Cause = "Switchover"
-	// CauseNodeFailed means that the owner's node does not answer liveness probes (section 6.6, as the following).
+	// CauseNodeFailed means that the owner's node does not answer liveness probes. This and the following causes are
+	// failovers (section 6.6).
 	CauseNodeFailed Cause = "NodeFailed"
 	// CauseInvalidClaim means that the plan no longer allows the owner's claim, and that the owner has not reacted.
 	CauseInvalidClaim Cause = "InvalidClaim"
@@ -150,9 +153,10 @@ const (
 
 // Status is what a speaker reports to the API server about its peers and its interfaces.
 type Status struct {
-	// Synced means that this speaker has got the table, or has stopped waiting for it, since it started.
+	// Synced means that this speaker has finished joining: it has received the table, or has stopped waiting for it.
 	Synced bool
-	// Unreachable are those of the announce.ReportedPeers nearest speakers in the ring that are down, sorted.
+	// Unreachable are the speakers that are down, sorted. Only the nearest announce.ReportedPeers in the ring are
+	// considered.
 	Unreachable []model.NodeName
 	// ProxyingFor are the nodes on whose behalf this one answers ARP and NDP, sorted.
 	ProxyingFor []model.NodeName

@@ -13,11 +13,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// eligibility reports whether a node is a candidate with a client interface for each VIP of a group, and whether it
-// also has one that is up for each. Only an eligible node has interfacesUp.
+// eligibility reports whether a node is eligible for a group, which means that it is a candidate and has a client
+// interface for every VIP. interfacesUp means that, in addition, at least one client interface is up for every VIP.
 func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfacesUp bool) {
-	// Usually only candidates have allowed interfaces, so the loop below is test enough. But with Covers, different
-	// L2Advertisements select different nodes for each VIP, and only those selected for all are candidates.
+	// Usually only candidates have allowed interfaces, so the loop below also rejects all other nodes. But if different
+	// L2Advertisements select different nodes for each VIP (Covers), allowedInterfaces consults those per-VIP lists,
+	// and the group's own candidates must be checked here.
 	if g.Covers != nil {
 		if _, isCandidate := g.Candidate(node); !isCandidate {
 			return false, false
@@ -41,7 +42,8 @@ func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfac
 //  1. those that the L2Advertisement names, if it names any;
 //  2. else all, if no candidate is on the VIP's subnet;
 //  3. else those on that subnet, if the node has any;
-//  4. else all, if the node is on that subnet's L2 segment. Another node's IP thus takes nothing away from it;
+//  4. else all, if the node is on that subnet's L2 segment, so that adding an IP in the VIP's subnet to one node does
+//     not disqualify its neighbours;
 //  5. else none: the node is in another network, such as another rack.
 func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*replication.NICRecord {
 	candidate, isCandidate := g.CandidateFor(i, node)
@@ -57,8 +59,9 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	if len(nics) > 0 {
 		return nics
 	}
-	// During IPv6 renumbering, a Service has the same VIP in the old and the new prefix. The nodes do not gain and lose
-	// a prefix at the same moment, and that must not move the group. So an interface in either prefix will do.
+	// During IPv6 renumbering, a Service has two VIPs that differ only in their prefix, such as 2001:db8:1::80 and
+	// 2001:db8:2::80. Nodes do not all gain or lose a prefix at the same moment, and that must not move the group, so
+	// an interface in either prefix is allowed for both VIPs.
 	nics = selectInterfaces(all, func(nic *replication.NICRecord) bool {
 		return slices.ContainsFunc(g.Addresses, func(other netip.Addr) bool {
 			return sameInterfaceID(other, vip) && nic.OnSubnet(other)
@@ -72,8 +75,8 @@ func (c *cluster) allowedInterfaces(g *group, i int, node model.NodeName) []*rep
 	return selectInterfaces(all, func(*replication.NICRecord) bool { return onSegment })
 }
 
-// inSubnets reports whether a node is on the subnet of each VIP of a group, as far as any candidate is. Such nodes are
-// preferred as new owners.
+// inSubnets reports whether a node is on the subnet of every VIP of a group, ignoring VIPs that are outside the subnets
+// of all candidates. Such nodes are preferred as new owners.
 func (c *cluster) inSubnets(g *group, node model.NodeName) bool {
 	nics := c.table.Record(node).Interfaces
 	for i, vip := range g.Addresses {
@@ -104,9 +107,9 @@ func sameInterfaceID(a, b netip.Addr) bool {
 	return a.Is6() && b.Is6() && bytes.Equal(bytesA[8:], bytesB[8:])
 }
 
-// clientInterfaces returns those of a node's allowed interfaces on which the clients of the i-th VIP are expected, and
-// whose failure therefore moves the group. If neither an L2Advertisement nor a subnet tells, that is the interface with
-// the speaker's IP, if there is one.
+// clientInterfaces returns the allowed interfaces on which a node expects the clients of the i-th VIP. Only the failure
+// of these interfaces moves the group. They are the ones that the L2Advertisement lists, or else the ones on the VIP's
+// segment. For a VIP outside the subnets of all candidates, the interface with the speaker's IP is assumed.
 func (c *cluster) clientInterfaces(g *group, i int, node model.NodeName) []*replication.NICRecord {
 	nics := c.allowedInterfaces(g, i, node)
 	if len(nics) <= 1 {
@@ -137,7 +140,7 @@ func (c *cluster) localClientInterfaces(g *group) (names []string) {
 	return names
 }
 
-// updateOnSubnet updates group.onSubnet, on which the other functions of this file depend.
+// updateOnSubnet recomputes group.onSubnet. Call it before using the other functions in this file on a group.
 func (c *cluster) updateOnSubnet(g *group) {
 	g.onSubnet = g.onSubnet[:0]
 	for _, vip := range g.Addresses {

@@ -10,8 +10,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// An optional feature can use the table and the failure detection without the election knowing what for: it publishes
-// an Extension, and receives the Network.
+// This file lets an optional feature, such as connection handoff for BGP, use the replicated table and the failure
+// detector. The feature sets an Extension, whose data is opaque to the election, and receives the other nodes' data and
+// liveness as a Network.
 
 // Extension is what an optional feature asks of the election.
 type Extension struct {

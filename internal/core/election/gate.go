@@ -9,8 +9,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/readiness"
 )
 
-// gate holds back the groups that this node is not ready to announce (section 6.12). A group that it has held back is
-// reconciled again when the gate changes.
+// gate applies the readiness gate (section 6.12), which keeps this node from attracting traffic that it cannot forward
+// yet, for example before kube-proxy has written its rules. Its methods set group.gated on a group that has to wait, so
+// that SetGate reconciles it again.
 type gate struct {
 	*view
 
@@ -28,16 +29,16 @@ func (m *Machine) SetGate(state readiness.State) {
 	}
 }
 
-// admits reports whether this node is ready to begin announcing a group. One open VIP is enough: a VIP that has just
-// joined must not delay a failover.
+// admits reports whether this node is ready to start announcing a group. The gate only has to be open for one VIP, so
+// that adding a VIP to a group does not delay the failover of the others.
 func (ga *gate) admits(g *group) bool {
 	g.gated = !slices.ContainsFunc(g.Addresses, ga.isOpen)
 	return !g.gated
 }
 
-// admitsClaim reports whether this node may claim an unowned group. It may claim a new group while the gate is closed,
-// so that probing overlaps with the wait, unless the node has no Service rules at all. The method holds then delays the
-// announcement.
+// admitsClaim reports whether this node may claim an unowned group. If all its VIPs are new, the node may claim it
+// while the gate is still closed, so that the VIP probes run during the wait; delaysAnnouncement then holds back the
+// announcement. A node that has no Service rules at all must wait in any case.
 func (ga *gate) admitsClaim(g *group) bool {
 	mustWait := func(vip netip.Addr) bool {
 		condition, known := ga.state.Waiting[vip]

@@ -13,30 +13,36 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// group is a VIP group on this node: its part of the plan, its state, and the history that outlasts a state.
+// group is a set of VIPs that must have the same owner, such as the IPv4 and IPv6 addresses of a dual-stack Service. It
+// combines the group's entry in the plan, its State on this node, and data that persists across state transitions.
 type group struct {
 	*announce.Group
 	groupState
 
 	// rings has the candidates: one ring for each score, the highest first. Groups with the same candidates share them.
 	rings []ring.Ring
-	// onSubnet tells for each of Addresses whether it lies in a subnet of some candidate; see cluster.updateOnSubnet.
+	// onSubnet[i] is true if Addresses[i] is in a subnet of some candidate; see cluster.updateOnSubnet.
 	onSubnet []bool
 
-	// recreatedAt is when a plan last replaced all Services of the group, or added the group. The first plan does not
-	// count: a speaker that starts has seen no change.
+	// recreatedAt is when a plan last added the group or replaced all its Services, as when a Service is deleted and
+	// recreated with the same IP. The first plan after startup does not set it. See recreationWindow.
 	recreatedAt time.Time
-	// departedService is the ID of a Service that has left the group while others stayed. A claim for it stays valid.
+	// departedService is the ServiceID of the last valid claim before the plan changed. If two Services share a VIP and
+	// the one named in the claim is deleted, this keeps the claim valid, so the VIP does not move.
 	departedService uint64
-	// invalidClaim holds while the claim is invalid because of a change of the plan that this node has seen itself.
+	// invalidClaim holds if this node has seen a plan change invalidate the claim; see groupPlan.detectInvalidClaim.
 	invalidClaim condition
-	// fulfilledMove is the last request to move the group that has been carried out. It moves the group only once.
+	// fulfilledMove is the last move request that was carried out. Remembering it keeps the same request from moving
+	// the group back after a failover.
 	fulfilledMove model.Move
-	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.
+	// generation is incremented to make the responder announce the VIPs again; see l2.VIP.Generation. When two nodes
+	// have both answered for a VIP, clients may have cached the MAC address of the one that yields. That node therefore
+	// rewrites the winner's claim with a higher epoch, and the winner increments generation on receiving it.
 	generation uint64
-	// unreportedTakeover is a takeover that counts only when its probes have ended: the previous owner may still answer them.
+	// unreportedTakeover is a takeover that has not been added to Ready.Takeovers yet. It is held back while the VIPs
+	// are probed, because the previous owner may answer a probe and keep the group.
 	unreportedTakeover Takeover
-	// gated means that this node would have taken or announced the group, but for its readiness gate.
+	// gated means that the group is waiting for this node's readiness gate to open.
 	gated bool
 
 	offers            offerPacing
@@ -47,8 +53,8 @@ type group struct {
 	timer             groupTimer
 }
 
-// claimedIPs returns the IPs that carry a claim of the group: its VIPs and its key, which need not be a VIP because no
-// L2Advertisement may cover it. Callers must not change the result.
+// claimedIPs returns the IPs under which the group's claim is stored: its VIPs and its key. The key is usually one of
+// the VIPs, but can be a Service IP that no L2Advertisement covers. Callers must not change the result.
 func (g *group) claimedIPs() []netip.Addr {
 	if g.Has(g.Key) {
 		return g.Addresses
@@ -70,8 +76,9 @@ func (g *group) ringNodes(yield func(model.NodeName) bool) {
 	}
 }
 
-// allows reports whether a claim agrees with this node's plan: it is for one of the group's Services, and its owner is
-// a candidate, or rightly says that there is none.
+// allows reports whether a claim is consistent with this node's plan. The claim must be for one of the group's
+// Services, and either its owner is a candidate, or it sets NoCandidates and the plan has none. A claim without an
+// owner is always allowed.
 func (g *group) allows(c replication.Claim) bool {
 	if c.Owner == "" {
 		return true

@@ -12,26 +12,29 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// An incumbent is a node on which another program, such as kube-vip or MetalLB, answers ARP or NDP for a VIP. Clients
-// use that node, so it should own the VIP (section 6.13). A speaker gets no reply from its own node. So it is the owner
-// that finds an incumbent, by the replies to its VIP probes and conflict checks, and offers the group to it.
+// An incumbent is a node on which another program, such as kube-vip or MetalLB during a migration, answers ARP or NDP
+// for a VIP. That node has the clients' connections, so it should own the VIP (section 6.13, decision 0025).
+//
+// A speaker receives no replies from its own node, so it cannot tell that it is on the incumbent. Instead, an owner is
+// elected as usual, sees the incumbent reply to its VIP probes or conflict checks, and offers it the group.
 
 // incumbency is what the owner of a group knows about an incumbent.
 type incumbency struct {
-	// replies are those since the claim last changed, because the speaker of a former owner replies too.
+	// replies is reset when a peer changes the claim, because earlier replies may have come from the previous owner's
+	// speaker and not from another program.
 	replies nodeReplies
 	// switchedOverAt is when an incumbent last accepted the group from this node.
 	switchedOverAt time.Time
 }
 
-// nodeReplies is a series of replies of one node for the VIPs of a group. It has no node if there was none.
+// nodeReplies records when a node first and last replied for a group's VIPs. It is zero if no node has replied.
 type nodeReplies struct {
 	node        model.NodeName
 	first, last time.Time
 }
 
-// onVIPReply records that the host with a MAC address has answered for an IP, if that host is another node and the IP
-// is a VIP of this one. Of several nodes that answer, the first one counts.
+// onVIPReply records an ARP or NDP reply for ip from mac. It ignores the reply unless this node owns the IP and the MAC
+// address belongs to another node. If several nodes reply, only the first is tracked.
 func (r *responderLink) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
 	g := r.plan.byVIP[ip]
 	if g == nil || !g.state.owns() {
@@ -60,7 +63,7 @@ func (i *incumbency) onClaim(now time.Time, state State, c replication.Claim) {
 	i.replies = nodeReplies{}
 }
 
-// replyingNode returns the other node that has lately answered for a group of this node, or the empty string.
+// replyingNode returns the other node that has recently answered for a group that this node owns, or the empty string.
 func (g *group) replyingNode(now time.Time) model.NodeName {
 	if replies := &g.incumbency.replies; g.state.owns() && now.Sub(replies.last) < incumbentTTL {
 		return replies.node
@@ -68,8 +71,8 @@ func (g *group) replyingNode(now time.Time) model.NodeName {
 	return ""
 }
 
-// isIncumbent reports whether a node counts as the incumbent of a group. That is never so on a node that does not own
-// the group.
+// isIncumbent reports whether a node is the incumbent of a group. Only the owner tracks incumbents, so the result is
+// always false on other nodes.
 func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 	replies := g.incumbency.replies
 	if node == "" || node != g.replyingNode(rk.now) {
@@ -81,8 +84,9 @@ func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 	if g.Owner == "" && !rk.claim(g).Announced {
 		return true // no speaker has answered for the group yet
 	}
-	// The reply may be from the node's speaker, until that has got this node's claim. Only heartbeats show in time that
-	// it cannot get it, so this node monitors it.
+	// The replies may come from the node's own speaker, if it believes that it is the owner because it has not received
+	// this node's claim. To rule that out, require them to continue for incumbentConfirmTime while that speaker is
+	// reachable. This needs heartbeats, because memberlist takes too long to notice a partition.
 	since, alive := rk.peers.AliveSince(node)
 	if replies.first.After(since) {
 		since = replies.first
@@ -90,8 +94,8 @@ func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 	return alive && rk.peers.Monitors(node) && replies.last.Sub(since) >= incumbentConfirmTime
 }
 
-// isInherited reports whether a Service has got a VIP from another load balancer, and no speaker is known to have
-// announced it since.
+// isInherited reports whether a VIP was assigned by another load balancer, and no speaker is known to have announced it
+// since.
 func (g *group) isInherited(vip netip.Addr) bool {
 	return g.Owner == "" && !slices.Contains(g.Tentative, vip)
 }

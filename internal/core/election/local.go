@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// lifecycle tells whether, and why, the speaker is shutting down.
+// lifecycle indicates whether the speaker is shutting down, and why.
 type lifecycle uint8
 
 const (
@@ -31,7 +31,7 @@ type localNode struct {
 	scratch []replication.NICRecord
 }
 
-// interfaceNamed returns the interface of a name, or nil.
+// interfaceNamed returns the interface with the given name, or nil.
 func (n *localNode) interfaceNamed(name string) *nicState {
 	for _, nic := range n.interfaces {
 		if nic.Name == name {
@@ -62,8 +62,8 @@ func (n *localNode) offClusterNetwork() bool {
 
 func (n *localNode) isSpeakerIP(p netip.Prefix) bool { return p.Addr() == n.cfg.Addr }
 
-// hasLostSpeakerIP reports whether a NIC had the speaker's IP, and no NIC has it now, as when a DHCP lease has expired.
-// The node can then send no reply to a client, although its link still works.
+// hasLostSpeakerIP reports whether nic used to have the speaker's IP and no NIC has it now, as when a DHCP lease
+// expires. The node then cannot reply to clients, although its link still works.
 func (n *localNode) hasLostSpeakerIP(nic *nicState) bool {
 	hasSpeakerIP := func(other *nicState) bool { return slices.ContainsFunc(other.Assigned, n.isSpeakerIP) }
 	return slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
@@ -73,13 +73,14 @@ func (n *localNode) hasLostSpeakerIP(nic *nicState) bool {
 type nicState struct {
 	liveness.MonitoredNIC
 
-	// isolated means that the NIC has lost its carrier or its reference hosts, and that the table has not been
-	// confirmed since they came back. The node answers nothing on it.
+	// isolated means that the node must not answer on the NIC. It is set when the NIC loses its carrier or the
+	// speaker's IP, or all hosts stop answering probes on it. A backup may take over during such an outage, so it stays
+	// set afterwards until a peer confirms that the table is up to date, or for resyncTimeout.
 	isolated bool
-	// lastIsolated is the last moment at which the NIC did not work. A pause of the process counts too.
+	// lastIsolated is the most recent time at which the NIC was not working or the process was paused.
 	lastIsolated time.Time
-	// lastOutage is the last moment at which this node could not be relied on to serve on the NIC: it was isolated, had
-	// never got an answer there, or was paused.
+	// lastOutage is like lastIsolated, but also advances for as long as no host has ever answered on the NIC. A node
+	// with a recent outage loses conflicts; see elector.partitionSize.
 	lastOutage time.Time
 }
 
@@ -109,8 +110,8 @@ func (n *localNode) gateways() map[int]netip.Addr {
 	return gateways
 }
 
-// SetInterfaces sets the NICs on which this node may answer, also those without a carrier. It uses the first
-// replication.MaxInterfaces of them.
+// SetInterfaces sets the NICs on which this node may answer, including those without a carrier. Only the first
+// replication.MaxInterfaces are used.
 func (m *Machine) SetInterfaces(interfaces []LocalNIC) {
 	m.local.setInterfaces(interfaces)
 	m.extension.stale = true
@@ -143,8 +144,9 @@ func (n *localNode) setInterfaces(interfaces []LocalNIC) {
 	n.peers.SetInterfaces(specs)
 }
 
-// withRememberedAddrs returns the IPs of a NIC, followed by its earlier global IPs of each family of which it has none
-// now. A NIC that is down, or is being reconfigured, loses its IPs, but still belongs to their subnets.
+// withRememberedAddrs returns the IPs assigned to a NIC. If there is no global IP of one family, it appends the NIC's
+// earlier global IPs of that family. For example, Linux removes IPv6 addresses when a NIC goes down, but the NIC is
+// still attached to their subnet, and must remain a client interface for the VIPs in it.
 func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
 	addrs := slices.Clone(assigned)
 	for _, old := range earlier {

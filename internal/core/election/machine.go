@@ -30,8 +30,8 @@ type Machine struct {
 	ranker            *ranker            // which nodes suit a group
 	claims            *claimWriter       // writes and sends claims
 	sync              *synchronizer      // whether the table can be trusted
-	responder         *responderLink     // what to answer, and the results of VIP probes
 	gate              *gate              // which groups this node is ready to take
+	responder         *responderLink     // what to answer, and the results of VIP probes
 	connectionHandoff *connectionHandoff // previous owners
 	reporter          *statusReporter    // the Status
 	elector           *elector           // the rules
@@ -96,7 +96,6 @@ func (m *Machine) addOutputParts() {
 		scheduler:  m.scheduler,
 		local:      m.local,
 		plan:       m.plan,
-		ranker:     m.ranker,
 		sync:       m.sync,
 	}
 	m.reporter = &statusReporter{
@@ -150,8 +149,9 @@ func (m *Machine) Ready() Ready {
 	return ready
 }
 
-// converge runs the failure detector and reconciles groups until the set of monitored peers is stable. So a peer that
-// is monitored for the first time gets its first heartbeat and probe in this step. It returns the heartbeats to send.
+// converge runs the failure detector and reconciles groups, and returns the heartbeats to send. Reconciling can change
+// which peers are monitored, so it repeats until that set is stable. A newly monitored peer thus receives its first
+// heartbeat and probe in the same step.
 func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 	m.scheduler.work = 0
 	for {
@@ -176,7 +176,7 @@ func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 	}
 }
 
-// housekeeping does what depends on time alone and is not urgent.
+// housekeeping runs the periodic tasks, at most once per housekeepingInterval.
 func (m *Machine) housekeeping() {
 	if m.now.Sub(m.scheduler.lastHousekeeping) < housekeepingInterval {
 		return
@@ -188,7 +188,8 @@ func (m *Machine) housekeeping() {
 	m.replicator.Expire()
 }
 
-// selectPeers tells the failure detector which peers this node depends on, and updates what follows from its choice.
+// selectPeers tells the failure detector which peers this node needs monitored. It then updates the status and the
+// responder's settings, which depend on the monitored peers.
 func (m *Machine) selectPeers() {
 	monitored := m.peers.SelectPeers(liveness.Demand{
 		Self:          m.cfg.Self,
@@ -203,7 +204,8 @@ func (m *Machine) selectPeers() {
 	m.responder.updateSettings(monitored)
 }
 
-// idle reports whether this node has no duty for any group or peer, and does not wait for the table (section 4.2).
+// idle reports whether this node can do without heartbeats (section 4.2): it neither owns nor backs up any group,
+// monitors no node for the Extension, and is not waiting for the table.
 func (m *Machine) idle() bool {
 	isolated := func(nic *nicState) bool { return nic.Up && nic.isolated }
 	if m.sync.state != synced || slices.ContainsFunc(m.local.interfaces, isolated) {
@@ -213,8 +215,8 @@ func (m *Machine) idle() bool {
 	return len(m.extension.Monitor) == 0 && !slices.ContainsFunc(m.plan.groups, hasDuty)
 }
 
-// wantedPeers yields the owner of each group that this node is a backup of, each node that answers for a group of this
-// node, and the nodes of the Extension.
+// wantedPeers yields the nodes to monitor: the owners of the groups that this node backs up, possible incumbents of the
+// groups that it owns, and Extension.Monitor.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
 		if node := cmp.Or(g.monitor.owner, g.replyingNode(m.now)); node != "" && !yield(node) {
@@ -246,10 +248,11 @@ func (m *Machine) Next() time.Time {
 	return next
 }
 
-// SetMember tells whether memberlist considers the speaker of a node alive.
+// SetMember records whether memberlist considers the speaker of a node alive.
 func (m *Machine) SetMember(node model.NodeName, member bool) {
 	if member && !m.cluster.hasRecord(node) {
-		m.sync.lastArrival = m.now // it is still reading the cluster
+		// The speaker has started, but publishes no record until it has its first plan.
+		m.sync.lastArrival = m.now
 	}
 	m.peers.SetMember(node, member)
 }
@@ -273,7 +276,7 @@ func (m *Machine) Done() bool {
 	return !slices.ContainsFunc(m.plan.groups, func(g *group) bool { return g.state == Offering })
 }
 
-// ReceiveUserSpaceResult takes the result of one of Ready.UserSpaceChecks.
+// ReceiveUserSpaceResult records the result of a check requested in Ready.UserSpaceChecks.
 func (m *Machine) ReceiveUserSpaceResult(node model.NodeName, result liveness.UserSpaceResult) {
 	m.peers.ReceiveUserSpaceResult(node, result)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// Receive takes an authenticated message from another speaker (section 8).
+// Receive handles an authenticated message from another speaker (section 8).
 func (m *Machine) Receive(msg *replication.Message) {
 	if msg.Sender == m.cfg.Self || !m.running() {
 		return
@@ -26,7 +26,7 @@ func (m *Machine) Receive(msg *replication.Message) {
 	}
 }
 
-// ReceivePacket takes an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
+// ReceivePacket handles an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
 func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
 	ip, mac := p.Claim()
@@ -56,7 +56,9 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 	g := m.plan.byVIP[c.VIP]
 	g.incumbency.onClaim(m.now, g.state, c)
 	if c.Owner == m.cfg.Self {
-		g.generation++ // a node that has answered too has yielded: announce the VIPs again
+		// A peer rewrites this node's claim when it yields. Clients may have cached that peer's MAC address, so
+		// announce the VIPs again.
+		g.generation++
 	}
 	m.scheduler.schedule(g, m.now)
 }
@@ -86,7 +88,8 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 	}
 }
 
-// emitMessages puts the updates of this step into Ready, and after them the heartbeats, whose digest includes them.
+// emitMessages adds this step's updates and heartbeats to Ready. The updates go first: the digest in a heartbeat
+// already reflects them, so the opposite order would trigger needless sync requests.
 func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
 	m.ready.Send = m.replicator.Flush()
 	for _, h := range heartbeats {
@@ -97,7 +100,9 @@ func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
 			Monitoring:   h.Monitoring,
 			DeadInterval: h.DeadInterval,
 		}
-		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker
+		// A resyncing speaker sends no digest. Otherwise two speakers that were paused together would confirm each
+		// other's stale tables.
+		if m.sync.state != resyncing {
 			msg.Digest = m.table.Digest()
 			msg.Routine = h.Routine
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// takeOver replaces the claim on a group by one of this node, and begins to answer. With probeFirst, the node probes
-// even the VIPs that were announced before (section 6.9).
+// takeOver makes this node the owner of a group: it writes a new claim and starts answering. With probeFirst, it first
+// probes all VIPs, even those that were announced before (section 6.9).
 func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFirst bool) {
 	c := replication.Claim{
 		Owner:          e.cfg.Self,
@@ -21,7 +21,9 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		PreviousOwners: e.connectionHandoff.previousOwnersAfterTakeover(g, old, cause),
 	}
 	if g.invalidClaim.holds {
-		c.PartitionSize = math.MaxUint16 // an owner with a stale plan must not defend its claim, whatever its side
+		// The old owner may have a stale plan, and consider its claim valid. Report a partition size that it cannot
+		// exceed, so that it yields.
+		c.PartitionSize = math.MaxUint16
 	}
 	if probeFirst {
 		e.claims.write(g, c, announcedNone)
@@ -36,7 +38,9 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		e.reportTakeover(g)
 	}
 	if cause == CauseNodeFailed && !e.alive(old.Owner) {
-		e.claims.send(g, old.Owner) // it may only be unable to send, and then cannot ask for the table
+		// Updates are normally sent only to live speakers. But if the old owner's link has failed in one direction, it
+		// can still receive this claim and stop answering, although it cannot request it.
+		e.claims.send(g, old.Owner)
 	}
 	g.invalidClaim.clear()
 	g.conflicts.recordTakeover(e.now, old, cause)
@@ -44,8 +48,8 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	e.actAsOwner(g, e.claim(g))
 }
 
-// silentOwnerIsBack reports whether this node has taken a group because its owner's speaker was silent, and has heard
-// from that speaker before it has announced anything.
+// silentOwnerIsBack reports whether the previous owner's speaker has come back while this node is still probing after a
+// SpeakerDown or NodeHung takeover. Nothing has been announced yet, so the takeover can still be undone.
 func (e *elector) silentOwnerIsBack(g *group, c replication.Claim) bool {
 	wasSilent := g.conflicts.cause == CauseSpeakerDown || g.conflicts.cause == CauseNodeHung
 	if !wasSilent || c.Announced || g.state != Probing {
@@ -66,7 +70,8 @@ func (e *elector) abandonTakeover(g *group, c replication.Claim) {
 	}
 	flag := announcedAll
 	if len(g.Tentative) > 0 || !g.conflicts.replacedAnnounced {
-		flag = announcedNone // it may never have finished its own probes
+		// The previous owner may not have finished its own VIP probes, so have it probe again.
+		flag = announcedNone
 	}
 	e.claims.write(g, restored, flag)
 	g.becomeObserver()
@@ -96,7 +101,8 @@ func (e *elector) actAsOwner(g *group, current replication.Claim) {
 			answers = g.remainingAnswers()
 		}
 		for i := range answers {
-			answers[i].AnswerOnly = true // the network must believe the announcement of the next owner
+			// Clients follow the last announcement that they receive, which must be the new owner's.
+			answers[i].AnswerOnly = true
 		}
 		g.becomeOffering(offer.since, written, answers)
 	case !canKeep || len(answers) == 0:
@@ -127,7 +133,9 @@ func (e *elector) updatedClaim(g *group, current replication.Claim, offer switch
 		c.ServiceID = g.IDs[0]
 	}
 	if c.OfferedTo != "" {
-		return c // any other change would raise the epoch, and could win over the claim that accepts the offer
+		// Change nothing else during an offer. Each change raises the epoch, and could supersede the claim with which
+		// the target is accepting at the same moment.
+		return c
 	}
 	c.PreviousOwners = e.connectionHandoff.unexpiredPreviousOwners(g, current)
 	if e.local.lifecycle == leavingCluster {
@@ -136,8 +144,9 @@ func (e *elector) updatedClaim(g *group, current replication.Claim, offer switch
 	return c
 }
 
-// remainingAnswers returns what an owner that is no longer eligible answers until its offer is accepted: a copy of what
-// it has answered so far with its own MAC address, for the VIPs that are still in the group.
+// remainingAnswers returns a copy of the current answers, without proxied ones and without VIPs that have left the
+// group. An owner that is leaving or no longer eligible keeps these until its offer is accepted, so that clients see no
+// gap.
 func (g *group) remainingAnswers() (answers []l2.VIP) {
 	for _, a := range g.answers {
 		if g.Has(a.IP) && !isProxied(a) {

@@ -19,7 +19,7 @@ type groupPlan struct {
 	cluster    *cluster
 	scheduler  *scheduler
 
-	// received means that there has been a plan, and firstAt is when the first one came.
+	// received is set by the first SetPlan, and firstAt is the time of that call.
 	received bool
 	firstAt  time.Time
 
@@ -76,7 +76,7 @@ func (p *groupPlan) setGroups(specs []announce.Group, first bool) (removed bool)
 		if comparer.Differ(g.Group, spec) {
 			p.updateGroup(g, spec)
 		}
-		g.Group = spec // also if it is equal, so that the last plan can be freed
+		g.Group = spec // even if unchanged, so that the previous plan can be freed
 		p.groups[i] = g
 	}
 	for _, g := range old {
@@ -120,8 +120,11 @@ func (p *groupPlan) updateGroup(g *group, spec *announce.Group) {
 	p.registerVIPs(g)
 }
 
-// detectInvalidClaim is called when the plan of a group has changed. Only such a change makes a claim invalid: a node
-// that cannot reach the API server sees none, and so does not take a group for the sake of its own stale plan.
+// detectInvalidClaim marks a group's claim as invalid if the plan, which has just changed, does not allow it.
+//
+// A mismatch between claim and plan is not enough without such a change, because this node's plan may be the stale one.
+// For example, a node that cannot reach the API server does not learn that a Pod has moved, and must not take the VIP
+// back from the Pod's new node.
 func (p *groupPlan) detectInvalidClaim(g *group) {
 	if !g.allows(p.claim(g)) {
 		g.invalidClaim = condition{holds: true, since: p.now}
@@ -135,7 +138,7 @@ func (p *groupPlan) removeGroup(g *group) {
 	}
 }
 
-// registerVIPs indexes the IPs of a new or changed group, and makes it due.
+// registerVIPs indexes the IPs of a new or changed group, and schedules it to be reconciled.
 func (p *groupPlan) registerVIPs(g *group) {
 	for _, ip := range g.claimedIPs() {
 		p.byVIP[ip] = g
@@ -152,8 +155,11 @@ func (p *groupPlan) unregisterVIP(g *group, ip netip.Addr) {
 	}
 }
 
-// assignRings gives rings to the groups that have none, or to all if rebuild is set. Groups that share their slice of
-// candidates share the rings: 10,000 groups cannot each have a ring of 1,000 nodes.
+// assignRings sets group.rings where it is missing, or on all groups if rebuild is set.
+//
+// A ring of 1,000 nodes for each of 10,000 groups would be too expensive, so groups share rings. Package announce
+// reuses one Candidates slice for many groups, and the address of its first element identifies that slice. Groups with
+// equal but separate slices merely get separate rings.
 func (p *groupPlan) assignRings(rebuild bool) {
 	shared := map[*announce.Candidate][]ring.Ring{} // by the first element of the slice
 	for _, g := range p.groups {

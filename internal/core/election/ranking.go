@@ -29,8 +29,8 @@ type ranker struct {
 	scopes map[scopeKey]*scope
 }
 
-// rank is how well a node suits a group (section 6.3). The first field that differs decides. An owner hands a group
-// over to a node with a higher rank, so a new reason for a switchover is a new field here.
+// rank describes how well a node suits a group (section 6.3). Ranks are compared field by field, in order. An owner
+// offers its group to a higher-ranked node, so to add a reason for a switchover, add a field here.
 type rank struct {
 	eligible  bool // the node is a candidate with an interface for each VIP, and is not leaving
 	requested bool // a user has asked to move the group to the node
@@ -75,10 +75,10 @@ func (rk *ranker) movePending(g *group) bool {
 	return g.Move != g.fulfilledMove && rk.now.Sub(g.Move.At).Abs() <= moveRequestTTL
 }
 
-// compareNodes is negative if a comes before b as the owner of a group. The higher rank comes first, and then a node in
-// the VIPs' subnets. Next comes the node with fewer siblings, which a failover does not count.
-// Neither is part of the rank, because neither is a reason for a switchover. Ties are broken in the same order as in
-// MetalLB, so that a cluster which migrates keeps its owners.
+// compareNodes returns a negative number if a is a better new owner for a group than b. It prefers, in order, the
+// higher rank, a node in the VIPs' subnets, and the node that owns fewer siblings (failovers pass nil for these). The
+// last two are not part of the rank, because they do not justify moving a VIP that is in use. Ties are broken by the
+// same hash as in MetalLB, so that a migrated cluster keeps its owners.
 func (rk *ranker) compareNodes(g *group, a, b model.NodeName, siblings siblingCounts) int {
 	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
 		return order
@@ -109,9 +109,10 @@ func (rk *ranker) sortByRank(g *group, nodes []model.NodeName, siblings siblingC
 	slices.SortFunc(nodes, func(a, b model.NodeName) int { return rk.compareNodes(g, a, b, siblings) })
 }
 
-// backups returns the nodes that would get a group from an owner, unsorted: up to maxBackups that can own it, chosen by
-// score, then by whether they are in the VIPs' subnets, and then by their distance from the owner in the ring. Because
-// the ring is the same for all groups, a node has few owners to monitor, however many groups there are.
+// backups returns up to maxBackups nodes that could take a group from owner. They are chosen by score, then by whether
+// they are in the VIPs' subnets, and then by their distance from the owner in the ring. The ring order is the same for
+// all groups, so a node has few owners to monitor, however many groups there are (decision 0014). Use sortByRank to get
+// the order in which they take over.
 func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	backups := make([]model.NodeName, 0, maxBackups)
 	for _, r := range g.rings {
@@ -137,8 +138,9 @@ func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	return backups
 }
 
-// fallbackProxy returns the node that proxies for an owner without backups: the nearest ready speaker in the ring that
-// has a working interface on the owner's segment. It is empty if there is none.
+// fallbackProxy returns the node that proxies for an owner without backups, as with externalTrafficPolicy Local and a
+// single Pod. It is the nearest ready speaker in the ring that has a working interface on the owner's segment, or empty
+// if there is none.
 func (rk *ranker) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
 	if g.HasNodeIP {
 		return "" // the owner's kernel answers for its own IP
@@ -164,7 +166,7 @@ func (rk *ranker) canOwn(g *group, node model.NodeName) bool {
 	return rk.canOwnAtStage(g, node, replication.StageReady)
 }
 
-// canOwnSoon is canOwn, but also accepts a speaker that still waits for the table.
+// canOwnSoon is like canOwn, but also accepts a speaker that is still joining.
 func (rk *ranker) canOwnSoon(g *group, node model.NodeName) bool {
 	return rk.canOwnAtStage(g, node, replication.StageJoining)
 }
@@ -178,10 +180,10 @@ func (rk *ranker) canOwnAtStage(g *group, node model.NodeName, minStage replicat
 	return interfacesUp
 }
 
-// backupDuty reports whether this node must monitor the owner of a group: because it is one of the backups, which it
-// then returns, or because there are none and it is the owner's nearest neighbour.
+// backupDuty reports whether this node must monitor the owner of a group, either as a backup or as the fallbackProxy.
+// If this node is a backup, it also returns all backups.
 func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.NodeName, monitors bool) {
-	// The first two tests only save the search for the backups, which may be long.
+	// The first two checks are shortcuts that avoid the expensive search for the backups.
 	if rk.updateScope(g, c) {
 		return nil, false
 	}
@@ -195,8 +197,8 @@ func (rk *ranker) backupDuty(g *group, c replication.Claim) (backups []model.Nod
 	return backups, slices.Contains(backups, rk.cfg.Self)
 }
 
-// switchoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
-// best node only. The owner wins a tie, so no group moves for the sake of balance.
+// switchoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it only
+// to the best node. A target must rank strictly higher than the owner, so groups never move just to balance load.
 func (rk *ranker) switchoverTargets(g *group, canKeep bool, siblings siblingCounts) []model.NodeName {
 	targets := rk.backups(g, rk.cfg.Self)
 	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
@@ -219,8 +221,9 @@ func (rk *ranker) switchoverTargets(g *group, canKeep bool, siblings siblingCoun
 	return []model.NodeName{best}
 }
 
-// rankAsOwner returns the rank of this node for a group that it owns. An owner has the connections, so it does not lose
-// rank for what only speaks against getting a group.
+// rankAsOwner returns this node's rank for a group that it owns. Moving the group would break connections, so an owner
+// can rank higher than it would as a target: a move request that names it does not expire, and terminating endpoints do
+// not count against it while they accept connections.
 func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own := rk.rank(g, rk.cfg.Self)
 	own.eligible = canKeep
@@ -228,7 +231,8 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	if own.score >= 0 {
 		return own
 	}
-	// Its endpoints are terminating; see TerminatingEndpoints.
+	// A negative score means that all endpoints on this node are terminating. TerminatingPorts is cleared when they
+	// stop accepting connections; see TerminatingEndpoints.
 	if len(g.TerminatingPorts) > 0 {
 		own.score = math.MaxInt
 		return own
@@ -238,8 +242,8 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	return own
 }
 
-// mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for
-// that or clients use the node already, and otherwise when its speaker has been alive for preemptDelay.
+// mayPreempt reports whether an owner that could keep a group may offer it to node now. The target of a move request
+// and an incumbent qualify immediately. Any other node's speaker must have been alive for preemptDelay.
 func (rk *ranker) mayPreempt(g *group, node model.NodeName) bool {
 	aliveSince, _ := rk.peers.AliveSince(node)
 	r := rk.rank(g, node)

@@ -53,14 +53,16 @@ func (e *elector) reconcile(g *group) {
 	e.connectionHandoff.updateAssignment(g)
 }
 
-// observe updates the facts about a group that the rules read, whatever its state.
+// observe refreshes the derived fields of a group that the rules depend on in every state.
 func (e *elector) observe(g *group, c replication.Claim) {
 	g.scope.outOfScope = false
 	e.cluster.updateOnSubnet(g)
 	if g.allows(c) {
 		g.invalidClaim.clear()
 	} else if e.now.Sub(g.recreatedAt) < recreationWindow {
-		g.invalidClaim.set(e.now) // the claim for the old Service has arrived after the plan with the new one
+		// The Service was just recreated, and a claim for the old one has arrived after the new plan, too late for
+		// detectInvalidClaim.
+		g.invalidClaim.set(e.now)
 	}
 	if c.Owner == g.Move.To {
 		g.fulfilledMove = g.Move
@@ -88,8 +90,9 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 	}
 }
 
-// elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
-// has claimTimeout to claim it first.
+// elect claims an unowned group when it is this node's turn (section 6.4). All nodes compute the same order, and each
+// waits one claimTimeout per node ahead of it. The best node claims immediately, the second best after one claimTimeout
+// if it has seen no claim by then, and so on.
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admitsClaim(g) {
 		g.becomeUnowned()
@@ -101,7 +104,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 		return
 	}
 	g.becomeElecting(e.now)
-	// The time of the nodes that go first counts from when their claims can have arrived. The best node does not wait.
+	// In a large cluster, a better node's claim may still be in flight, so start counting when it should have arrived.
 	turn := e.replicator.ConvergedBy(g.since)
 	siblings := e.predictSiblingCounts(g)
 	for other := range g.ringNodes {
@@ -121,7 +124,7 @@ func (e *elector) elect(g *group, c replication.Claim) {
 	e.takeOver(g, c, CauseUnowned, false)
 }
 
-// reconcileDueGroups reconciles the groups that are due, as far as the limit of work allows.
+// reconcileDueGroups reconciles the groups that are due, until the step has used up maxWorkPerStep.
 func (e *elector) reconcileDueGroups() {
 	s := e.scheduler
 	s.pass++
@@ -140,8 +143,8 @@ func (e *elector) reconcileDueGroups() {
 	}
 }
 
-// sweep makes all groups due that may concern this node. Those that it owns or monitors come before everything else.
-// The others are spread over time.
+// sweep schedules every group that a change to a node may affect. Groups that this node owns or backs up go to the
+// front of the queue, because a failover may be due. The rest are scheduled in batches, sweepPause apart.
 func (e *elector) sweep() {
 	s := e.scheduler
 	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * sweepPause) }
@@ -153,7 +156,8 @@ func (e *elector) sweep() {
 		return
 	}
 	for i, g := range e.plan.groups {
-		// Skipping may use half of a step's work. The other half is for the groups that come first.
+		// Checking whether a group can be skipped also counts as work. Leave half of the step's budget for reconciling
+		// the urgent groups.
 		canSkip := g.scope.outOfScope && s.work < maxWorkPerStep/2
 		switch {
 		case canSkip && e.ranker.ownerOutOfScope(g):

@@ -14,7 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// responderLink is the machine's side of its exchange with the ARP and NDP responder (package l2).
+// responderLink connects the election to the ARP and NDP responder (package l2). It builds the responder's desired
+// state, and handles the results of its VIP probes.
 type responderLink struct {
 	*view
 	cluster   *cluster
@@ -29,7 +30,8 @@ type responderLink struct {
 	// settings is the last l2.Desired without its VIPs.
 	settings l2.Desired
 
-	// peerMACs has the other nodes by their MAC addresses. It was last rebuilt for the cluster.topologyVersion in topologyVersion.
+	// peerMACs maps MAC addresses to the other nodes. topologyVersion is the cluster.topologyVersion at its last
+	// rebuild.
 	peerMACs        map[l2.MAC]model.NodeName
 	topologyVersion uint64
 
@@ -51,7 +53,8 @@ func (r *responderLink) emit(ready *Ready) {
 	}
 	desired := r.settings
 	desired.Gateways = r.local.gateways()
-	desired.VIPs = slices.Grow(desired.VIPs, count) // or garbage collection would take most of the time
+	// Allocate once. With thousands of VIPs, repeated growth would make garbage collection dominate the step.
+	desired.VIPs = slices.Grow(desired.VIPs, count)
 	for _, g := range r.plan.groups {
 		desired.VIPs = append(desired.VIPs, g.answers...)
 	}
@@ -68,7 +71,8 @@ func (r *responderLink) updateSettings(monitored []model.NodeName) {
 	for _, nic := range r.local.interfaces {
 		next.ProbeInterfaces = append(next.ProbeInterfaces, nic.Index)
 		if nic.Up && r.peers.Isolated(nic.Name) {
-			next.ReceiveAll = true // any client that sends a request can become a reference host
+			// Listen to all requests to discover clients. Any of them can be probed to show that the NIC works again.
+			next.ReceiveAll = true
 		}
 	}
 	unchanged := next.ReceiveAll == old.ReceiveAll &&
@@ -104,7 +108,8 @@ func (m *Machine) NodesByMAC() map[l2.MAC]model.NodeName {
 	return nodes
 }
 
-// addProbedMACs adds the MAC addresses with which some nodes answer probes, unless the map has them.
+// addProbedMACs adds the MAC addresses from which the given nodes have answered liveness probes. It does not overwrite
+// existing entries.
 func (r *responderLink) addProbedMACs(byMAC map[l2.MAC]model.NodeName, nodes []model.NodeName) {
 	for _, node := range nodes {
 		for _, nic := range r.local.interfaces {
@@ -122,8 +127,9 @@ func (r *responderLink) needsState() bool {
 	return r.probing && (r.readNow || r.now.Sub(r.lastRead) >= probeResultInterval)
 }
 
-// awaitProbeResults postpones a group whose VIPs are being probed to the next step, unless this step has read the
-// responder's state. The probes may have ended since the last read, and the rules must know whether there are clients.
+// awaitProbeResults postpones a group whose VIPs are being probed to the next step, unless the responder's state was
+// read in this step. The responder announces a VIP by itself when the probes finish. Without a fresh read, the rules
+// could treat a VIP as unused although clients have just started connecting to it.
 func (r *responderLink) awaitProbeResults(g *group) (postponed bool) {
 	if !slices.ContainsFunc(g.answers, isProbed) || r.lastRead.Equal(r.now) {
 		return false
@@ -133,7 +139,7 @@ func (r *responderLink) awaitProbeResults(g *group) (postponed bool) {
 	return true
 }
 
-// SetResponderState takes the results of the responder's probes (section 6.9).
+// SetResponderState handles the results of the responder's VIP probes (section 6.9).
 func (m *Machine) SetResponderState(s l2.State) { m.responder.setState(s) }
 
 func (r *responderLink) setState(s l2.State) {
@@ -151,8 +157,9 @@ func (r *responderLink) setState(s l2.State) {
 	}
 }
 
-// onProbeAnswered handles a host that has a VIP of this node. If this node is still probing, and the host is a node
-// whose speaker cannot be reached, this node writes that node's claim for it.
+// onProbeAnswered handles another host's reply for a VIP that this node has claimed but not yet announced. If the host
+// is a node whose speaker is unreachable, this node cedes the group to it. For example, when a firewall blocks the
+// speakers' port, the owner appears to be down but is still answering for its VIPs.
 func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	g := r.plan.byVIP[conflict.Address]
 	c := r.table.Claim(conflict.Address)
@@ -170,8 +177,9 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	r.cede(g, node)
 }
 
-// onPeerAnnouncement handles an ARP or NDP packet in which a host claims an IP. A node that is off the cluster network gets no
-// messages, so this is how it learns that a backup has taken one of its groups.
+// onPeerAnnouncement handles a gratuitous or unicast ARP or NDP packet that maps ip to mac. It only acts while this
+// node is off the cluster network. The node then receives no claims, so such a packet is its only way to learn that a
+// backup has taken one of its groups.
 func (r *responderLink) onPeerAnnouncement(ip netip.Addr, mac l2.MAC) {
 	if !r.settings.IgnorePeerProbes {
 		return
@@ -183,7 +191,8 @@ func (r *responderLink) onPeerAnnouncement(ip netip.Addr, mac l2.MAC) {
 	}
 }
 
-// cede leaves a group to a node that answers for it, by writing the claim that its unreachable speaker cannot send.
+// cede gives up a group to a node that is answering for it. That node's speaker is unreachable, so this node writes the
+// claim on its behalf.
 func (r *responderLink) cede(g *group, to model.NodeName) {
 	r.claims.write(g, replication.Claim{Owner: to, ServiceID: r.claim(g).ServiceID}, announcedAll)
 	g.serving = replication.Claim{} // there is no conflict left to resolve
@@ -199,7 +208,9 @@ func (r *responderLink) onAnnounced(vip l2.VIPState) {
 	c := r.table.Claim(vip.IP)
 	if c.Owner != r.cfg.Self {
 		if g.isServing() {
-			g.serving.Announced = true // another claim has won meanwhile, and resolveConflict must know of the clients
+			// Another node's claim has arrived in the meantime. Let resolveConflict know that clients may already be
+			// using this node.
+			g.serving.Announced = true
 		}
 		return
 	}
@@ -209,7 +220,8 @@ func (r *responderLink) onAnnounced(vip l2.VIPState) {
 	g.incumbency.replies = nodeReplies{} // the last probes got no reply
 	r.claims.markAnnounced(c)
 	if key := r.table.Claim(g.Key); !g.Has(g.Key) && key.Owner == r.cfg.Self {
-		r.claims.markAnnounced(key) // the key is no VIP, but its claim is the one that counts
+		// The key is not a VIP, so the responder never announces it. But view.claim reads the key's claim.
+		r.claims.markAnnounced(key)
 	}
 	r.scheduler.schedule(g, r.now)
 }

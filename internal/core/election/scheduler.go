@@ -8,8 +8,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// The work in one step is limited, so that heartbeats go out on time however many groups there are. It is counted in
-// units of looking at one node for one group, not in time, so that simulations are repeatable.
+// The work per step is limited, so that heartbeats go out on time however many groups there are. One unit is the cost
+// of evaluating one node for one group. Counting units instead of measuring time keeps simulations deterministic.
 const (
 	// maxWorkPerStep takes about 10 ms.
 	maxWorkPerStep   = 15_000
@@ -25,12 +25,12 @@ const (
 type scheduler struct {
 	*view
 
-	// timers has the groups by when they are due, counted from origin. An entry is obsolete if the group's own timer
-	// says otherwise.
+	// timers orders the groups by due time, as an offset from origin. Rescheduling a group leaves its old entry in the
+	// heap, so popDue checks each entry against group.timer.
 	timers pace.TimerHeap[*group]
 	origin time.Time
 
-	// sweepNow asks for a sweep in this step. sweepLazily asks for one when the last is over, at sweepEnd.
+	// sweepNow requests a sweep in this step. sweepLazily requests one after the current sweep finishes, at sweepEnd.
 	sweepNow    bool
 	sweepLazily bool
 	sweepEnd    time.Time
@@ -52,17 +52,18 @@ type groupTimer struct {
 	due   time.Time
 }
 
-// requestSweep is for a change of this node, or of a node that it monitors.
+// requestSweep requests an immediate sweep. Call it when this node or a monitored peer changes.
 func (s *scheduler) requestSweep() { s.sweepNow = true }
 
-// requestLazySweep is for a change of any other node. In a large cluster, some node changes all the time.
+// requestLazySweep requests a sweep after the current one. Call it when an unmonitored node changes. Such changes are
+// frequent in a large cluster, and are coalesced this way.
 func (s *scheduler) requestLazySweep() { s.sweepLazily = true }
 
-// exhausted reports whether this step has done all the work that it may do, so that groups may still be due.
+// exhausted reports whether this step has used up maxWorkPerStep, in which case some groups may still be due.
 func (s *scheduler) exhausted() bool { return s.work >= maxWorkPerStep }
 
-// schedule makes a group due at a time, unless it is due earlier. Reconciling a group disarms its timer, so the rules
-// schedule it again each time for what they still wait for.
+// schedule arranges for a group to be reconciled no later than due. A group has a single timer, which is cleared when
+// it is reconciled, so a rule that is waiting for a deadline must call schedule on every reconcile.
 func (s *scheduler) schedule(g *group, due time.Time) {
 	if !g.timer.armed || due.Before(g.timer.due) {
 		g.timer = groupTimer{armed: true, due: due}
@@ -91,7 +92,8 @@ func (s *scheduler) popDue(now time.Time) *group {
 	}
 }
 
-// elapsedOrSchedule reports whether a duration has passed since a time. If it has not, it schedules a group for when it has.
+// elapsedOrSchedule reports whether d has passed since the given time. If not, it schedules the group for that
+// deadline.
 func (s *scheduler) elapsedOrSchedule(g *group, since time.Time, d time.Duration) bool {
 	deadline := since.Add(d)
 	if s.now.Before(deadline) {

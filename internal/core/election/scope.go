@@ -10,15 +10,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// This file is an optimisation, and decides nothing. It tells cheaply that this node is no backup of a group's owner.
-// In a large cluster that is so for nearly all groups, and a sweep can skip them.
+// This file is an optimisation that does not affect any decision. It provides a cheap test that this node cannot be one
+// of a group's backups. In a large cluster that is true of nearly all groups, and a sweep can skip them.
 
 // maxScopeSearch is the number of ring positions after which the search for the end of a scope gives up. The scope is
 // then the whole ring.
 const maxScopeSearch = 32
 
-// scope is the arc of a ring around this node in which it may be a backup of an owner. On each side, the arc ends at
-// the fourth node that could be a backup too: those four are nearer to any owner beyond them.
+// scope is the arc of the ring that contains all owners that this node may have to back up. On each side of this node,
+// it ends at the fourth node that could also be a backup. An owner beyond that point has four closer candidates.
 //
 //	 owner                       this node                    x: cannot own the group
 //	---o---o--[o---o---x---o---o---#---o---o---o---o]--o---
@@ -34,7 +34,8 @@ type scopeKey struct {
 	rings   *ring.Ring      // identifies the shared slice of rings
 	vips    int             // the number of VIPs
 	subnets [2]netip.Prefix // the most specific subnet of each VIP
-	// only is set instead of the above for a group whose eligibility depends on more than that.
+	// only is set, instead of the other fields, for a group that cannot share a scope because those fields do not
+	// determine which nodes are eligible.
 	only *group
 }
 
@@ -57,7 +58,7 @@ func (rk *ranker) resetScopes(groups []*group) {
 	}
 }
 
-// updateScope notes the owner of a group, and reports whether this node can ignore it.
+// updateScope caches the ring position of a group's owner, and reports whether this node can ignore the group.
 func (rk *ranker) updateScope(g *group, c replication.Claim) (outOfScope bool) {
 	if g.scope.owner.Node != c.Owner {
 		g.scope.owner = ring.PositionOf(c.Owner)
@@ -67,7 +68,8 @@ func (rk *ranker) updateScope(g *group, c replication.Claim) (outOfScope bool) {
 	return g.scope.outOfScope
 }
 
-// ownerOutOfScope reports whether the last noted owner of a group has maxBackups other backups than this node.
+// ownerOutOfScope reports whether the owner cached by updateScope is certain to have maxBackups better backups than
+// this node.
 func (rk *ranker) ownerOutOfScope(g *group) bool {
 	s := rk.scopeOf(g)
 	if s == nil {
@@ -128,7 +130,8 @@ func (rk *ranker) scopeLength(g *group, direction int) uint64 {
 		found := 0
 		for distance := 1; distance < min(len(r), maxScopeSearch); distance++ {
 			p := r.At(self + distance*direction)
-			comesAfterSelf := selfInSubnets && !rk.cluster.inSubnets(g, p.Node) // however near it is to the owner
+			// Nodes in the VIPs' subnets are chosen as backups first, regardless of their distance from the owner.
+			comesAfterSelf := selfInSubnets && !rk.cluster.inSubnets(g, p.Node)
 			if rk.canOwn(g, p.Node) && !comesAfterSelf {
 				found++
 			}

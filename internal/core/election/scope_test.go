@@ -103,7 +103,7 @@ func checkScope(t *testing.T, m *Machine, g *group) (outOfScope int) {
 	return outOfScope
 }
 
-// Services that come one by one must not have a ring of all nodes each.
+// Groups must share their rings even if the Services are created one at a time.
 func TestRingsAreShared(t *testing.T) {
 	t.Parallel()
 	m, p := newMachineWithPeers(rand.New(rand.NewPCG(1, 1)))

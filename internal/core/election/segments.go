@@ -9,8 +9,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// segmentIndex tells which subnets are on the same L2 segment (section 6.3). The evidence is an interface of some node
-// with an IP in each. It maps each pair of subnets of the same IP family to the number of such interfaces.
+// segmentIndex records which subnets share an L2 segment (section 6.3). Two subnets do if any node has an interface
+// with an IP in both. For example, if one node has 10.0.0.1/24 and 192.0.2.1/24 on eth0, a node with only 10.0.0.2/24
+// can also answer for the VIP 192.0.2.80. The index maps each pair of subnets to the number of such interfaces.
 //
 // Subnets of different families are unrelated: a node that has only IPv4 on a segment cannot reply to IPv6 clients.
 type segmentIndex map[netip.Prefix]map[netip.Prefix]int
@@ -44,8 +45,8 @@ func (x segmentIndex) updatePair(subnet, other netip.Prefix, delta int) {
 // hasGlobalSubnet reports whether an interface's address is neither link-local nor a host address (/32, /128).
 func hasGlobalSubnet(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && !p.IsSingleIP() }
 
-// onVIPSegment reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or shares
-// another subnet with an interface that is.
+// onVIPSegment reports whether an interface is known to be on the L2 segment of a VIP: it is on the VIP's subnet, or
+// shares another subnet with an interface that is.
 func (x segmentIndex) onVIPSegment(nic *replication.NICRecord, vip netip.Addr) bool {
 	if nic.OnSubnet(vip) {
 		return true
@@ -60,7 +61,8 @@ func (x segmentIndex) onVIPSegment(nic *replication.NICRecord, vip netip.Addr) b
 	return false
 }
 
-// filterByVIPSegment filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it keeps all.
+// filterByVIPSegment filters nics in place, keeping those on the L2 segment of a VIP. If none is known to be on it, it
+// keeps all.
 func (x segmentIndex) filterByVIPSegment(nics []*replication.NICRecord, vip netip.Addr) []*replication.NICRecord {
 	onVIPSegment := func(nic *replication.NICRecord) bool { return x.onVIPSegment(nic, vip) }
 	if !slices.ContainsFunc(nics, onVIPSegment) {

@@ -9,20 +9,24 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// siblingCounts says how many siblings of a group each node owns; see announce.Group.Siblings.
+// siblingCounts holds the number of a group's siblings that each node owns. Siblings are the other IPs of the same
+// family of a Service that has several (announce.Group.Siblings). They should be spread over different nodes.
 type siblingCounts map[model.NodeName]siblingCount
 
 type siblingCount struct{ samePool, all int }
 
-// compare is negative if the node with a is the better owner. IPs of one pool count most, because clients probably
-// choose among them. Those of another pool may be for another network.
+// compare returns a negative number if a is the count of the better owner. Siblings from the same pool matter most,
+// because the same clients probably use all of them. IPs from another pool may serve a different network.
 func (a siblingCount) compare(b siblingCount) int {
 	return cmp.Or(cmp.Compare(a.samePool, b.samePool), cmp.Compare(a.all, b.all))
 }
 
-// predictSiblingCounts returns where the siblings of a group are, or are about to be. Siblings usually need an owner at the
-// same time, so the outcome is predicted for those with lower keys. All nodes that know the same claims and peers agree
-// on the result. It is nil for a group without siblings.
+// predictSiblingCounts returns how many of a group's siblings each node owns or is about to own, or nil if the group
+// has no siblings.
+//
+// Counting existing claims is not enough. When a Service is created with three IPs, all three are elected at the same
+// time, and could end up on one node. So each node simulates the elections in key order: the second IP avoids the
+// predicted owner of the first, and the third avoids both. Nodes with the same claims and peers reach the same result.
 func (e *elector) predictSiblingCounts(g *group) siblingCounts {
 	if len(g.Siblings) == 0 {
 		return nil

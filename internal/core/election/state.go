@@ -50,7 +50,8 @@ const (
 	Probing
 	// Owner means that this node owns the group, and answers for its VIPs.
 	Owner
-	// Offering means that this node owns the group, and has asked another node to take it. It answers until that does.
+	// Offering means that this node owns the group, and has asked another node to take it. It keeps answering until
+	// that node accepts.
 	Offering
 	// Holding means that this node owns the group, but cannot answer for it and makes no offer.
 	Holding
@@ -85,39 +86,39 @@ func (m *Machine) State(vip netip.Addr) State {
 	return Inactive
 }
 
-// groupState is the State of a group with the data that belongs to it. Each transition replaces all of it, so nothing
-// is left over from an earlier state.
+// groupState is the State of a group, with the data that is specific to that state. Each transition replaces the whole
+// struct, so nothing is left over from an earlier state.
 type groupState struct {
 	state State
 	// since is when the state was entered. It is set in Electing and Offering only.
 	since time.Time
 	// answers is what this node answers for the group. It is never changed in place.
 	answers []l2.VIP
-	// serving is the claim under which this node answers with its own MAC address. It has no owner if the node does
-	// not. When the table's claim names another node while this is set, there are two owners (section 6.8).
+	// serving is this node's own claim, saved while it answers with its own MAC address, and zero otherwise. If it is
+	// set while the claim in the table names another node, the group has two owners (section 6.8).
 	serving replication.Claim
 	// monitor is set in Backup and Proxying, and in Accepting if the node is a backup too.
 	monitor ownerMonitor
 }
 
-// becomeInactive: the speaker has no table yet, or shuts down without a switchover.
+// becomeInactive is called while the speaker is joining, or is shutting down for a restart.
 func (s *groupState) becomeInactive() { *s = groupState{state: Inactive} }
 
-// becomeUnowned: the claim has no owner, and this node cannot take the group.
+// becomeUnowned is called when the group has no owner, and this node cannot take it.
 func (s *groupState) becomeUnowned() { *s = groupState{state: Unowned} }
 
-// becomeElecting: the claim has no owner, and this node can take the group.
+// becomeElecting is called when the group has no owner, and this node can take it.
 func (s *groupState) becomeElecting(now time.Time) {
 	if s.state != Electing {
 		*s = groupState{state: Electing, since: now}
 	}
 }
 
-// becomeObserver: another node has the claim, and this node is not among its backups, or has just yielded to it.
+// becomeObserver is called when another node owns the group, and this node is not a backup or has just yielded.
 func (s *groupState) becomeObserver() { *s = groupState{state: Observer} }
 
-// becomeBackup: another node has the claim, and this node must monitor it. The monitor goes on if the owner and this
-// node's duty are the same as before.
+// becomeBackup is called when this node must monitor the owner. It keeps the existing monitor, and so its timestamps,
+// if owner and proxyOnly are unchanged.
 func (s *groupState) becomeBackup(now time.Time, owner model.NodeName, proxyOnly bool) {
 	monitor := s.monitor
 	if monitor.owner != owner || monitor.proxyOnly != proxyOnly {
@@ -126,28 +127,29 @@ func (s *groupState) becomeBackup(now time.Time, owner model.NodeName, proxyOnly
 	*s = groupState{state: Backup, monitor: monitor}
 }
 
-// becomeProxying: this node is the first backup, and the owner's speaker is down while its node answers probes.
+// becomeProxying is called on a backup when the owner's speaker is down, but its node answers probes.
 func (s *groupState) becomeProxying(answers []l2.VIP) {
 	*s = groupState{state: Proxying, monitor: s.monitor, answers: answers}
 }
 
-// becomeAccepting: the group is offered to this node, whose connection handoff rules are not in place yet. If the node
-// was answering under a claim of its own until the offer came, the conflict is resolved when the offer ends.
+// becomeAccepting is called when the group is offered to this node, whose connection handoff rules are not in place
+// yet. If the node was answering as an owner when the offer arrived, serving preserves its claim, so that the conflict
+// is still resolved if the offer is withdrawn.
 func (s *groupState) becomeAccepting(serving replication.Claim) {
 	*s = groupState{state: Accepting, monitor: s.monitor, answers: s.answers, serving: serving}
 }
 
-// becomeProbing: this node has the claim, and has not announced all VIPs yet.
+// becomeProbing is called when this node owns the group, but has not announced all VIPs yet.
 func (s *groupState) becomeProbing(c replication.Claim, answers []l2.VIP) {
 	*s = groupState{state: Probing, serving: c, answers: answers}
 }
 
-// becomeOwner: this node has the claim, and all VIPs are announced.
+// becomeOwner is called when this node owns the group, and all VIPs are announced.
 func (s *groupState) becomeOwner(c replication.Claim, answers []l2.VIP) {
 	*s = groupState{state: Owner, serving: c, answers: answers}
 }
 
-// becomeOffering: this node has the claim, and has written an offer into it. The switchover began at since.
+// becomeOffering is called when this node has written an offer into its claim. since is the start of the switchover.
 func (s *groupState) becomeOffering(since time.Time, c replication.Claim, answers []l2.VIP) {
 	*s = groupState{state: Offering, since: since, answers: answers}
 	if len(answers) > 0 {
@@ -155,19 +157,20 @@ func (s *groupState) becomeOffering(since time.Time, c replication.Claim, answer
 	}
 }
 
-// becomeHolding: this node has the claim, makes no offer, and is not eligible or has no working interface.
+// becomeHolding is called when this node owns the group and is making no offer, but is ineligible or has no working
+// interface.
 func (s *groupState) becomeHolding() { *s = groupState{state: Holding} }
 
 // isServing reports whether this node has been answering for the group with its own MAC address.
 func (s *groupState) isServing() bool { return s.serving.Owner != "" }
 
-// condition is a fact that holds or does not, with the time since when it holds.
+// condition is a boolean that records when it became true.
 type condition struct {
 	holds bool
 	since time.Time
 }
 
-// set makes the condition hold. If it holds already, its time stays.
+// set makes the condition true. It keeps the timestamp if the condition is already true.
 func (c *condition) set(now time.Time) {
 	if !c.holds {
 		*c = condition{holds: true, since: now}

@@ -21,7 +21,8 @@ type statusReporter struct {
 	status Status
 	// failed are those of status.Unreachable that have not shut down in an orderly way.
 	failed []model.NodeName
-	// omitsLatePeer means that the status leaves out a speaker that is late, so time alone can change it.
+	// omitsLatePeer means that withoutLatePeers has removed a speaker from the status. No event occurs when that
+	// speaker stops counting as merely late, so housekeeping must recompute the status.
 	omitsLatePeer bool
 }
 
@@ -85,7 +86,8 @@ func (r *statusReporter) arpOnlyOwners() (owners []model.NodeName) {
 	for _, g := range r.plan.groups {
 		owner := g.conflicts.rival
 		answeredAt := g.conflicts.rivalAnsweredAt
-		// This node repeats the takeover every few seconds, and the owner keeps the group meanwhile.
+		// While the owner stays unreachable, this node retries the takeover every few seconds. Keep reporting the owner
+		// during those attempts, so that the status does not flap.
 		stillOwns := g.monitor.owner == owner || g.state == Probing
 		if answeredAt.IsZero() || !stillOwns {
 			continue

@@ -12,7 +12,7 @@ import (
 // offersPerSwitchover is the number of offers, each for offerTime, after which an owner backs off.
 const offersPerSwitchover = 3
 
-// switchover is what an owner has decided about giving a group away (section 6.7).
+// switchover is an owner's decision on whether to offer a group, and to which node (section 6.7).
 type switchover struct {
 	// to is the node that the group is offered to now. It is empty if the owner makes no offer.
 	to model.NodeName
@@ -27,11 +27,13 @@ type offerPacing struct {
 	// backoff is the current pause after a series of offers that nobody has accepted, and notBefore is when it ends.
 	backoff   time.Duration
 	notBefore time.Time
-	// couldKeep means that the node could keep the group when the pause began.
+	// couldKeep is the value of canKeep when the backoff began. If the node can no longer keep the group, for example
+	// because it is being drained, the switchover has become urgent and the backoff is cancelled.
 	couldKeep bool
 }
 
-// backOff begins a pause. It doubles each time for an owner that can keep the group: that switchover is not urgent.
+// backOff suspends offers after a series that no node accepted. If the owner can keep the group, the switchover is not
+// urgent, and the delay doubles each time.
 func (p *offerPacing) backOff(now time.Time, canKeep bool) {
 	if canKeep {
 		p.backoff = min(max(minOfferBackoff, 2*p.backoff), maxOfferBackoff)

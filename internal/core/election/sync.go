@@ -12,7 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// syncState tells whether a speaker can trust its table (section 5.1).
+// syncState indicates whether a speaker can trust its table (section 5.1). With a stale table, it could answer for VIPs
+// that have moved to another node.
 //
 //	          a peer has the same digest,                   the process was paused
 //	          or a timeout
@@ -45,10 +46,10 @@ type synchronizer struct {
 	state syncState
 	// lastArrival is when a new speaker last appeared, in memberlist or with its first record.
 	lastArrival time.Time
-	// joinedAt is when the speaker left the state joining.
+	// joinedAt is when the speaker finished joining.
 	joinedAt time.Time
-	// resumedAt is when the last pause ended, and pausedPeers are the monitored peers that have reported a pause of
-	// their own since then. Both are valid in the state resyncing only.
+	// resumedAt is when the last pause ended, and pausedPeers are the monitored peers that have since reported a pause
+	// of their own. Both are valid only while resyncing.
 	resumedAt   time.Time
 	pausedPeers nodeSet
 	// lease is the result of Machine.Lease.
@@ -75,8 +76,8 @@ func (s *synchronizer) becomeResyncing() {
 	}
 }
 
-// Lease returns until when the responder may answer if no further step happens. So a paused speaker falls silent before
-// its backup takes over, even if the responder itself keeps running. Call it after Ready.
+// Lease returns the time at which the responder must stop answering, unless another step extends it. If the election
+// stalls while the responder keeps running, the node thus falls silent before a backup takes over. Call it after Ready.
 func (m *Machine) Lease() time.Time { return m.sync.lease }
 
 func (s *synchronizer) renewLease() {
@@ -85,8 +86,8 @@ func (s *synchronizer) renewLease() {
 	}
 }
 
-// maxStepGap is the time between two steps after which a backup may have taken over. That depends on the backup's dead
-// interval.
+// maxStepGap returns the gap between two steps after which a backup may have taken over. Speakers can have different
+// dead intervals, so it uses the strictest one.
 func (s *synchronizer) maxStepGap() time.Duration {
 	return pauseThreshold + s.peers.StrictestTiming().Grace()
 }
@@ -102,7 +103,9 @@ func (s *synchronizer) detectPause(previousTick time.Time) {
 	}
 }
 
-// onMatchingDigest takes a heartbeat, sent after the given time, whose digest equals that of this node's table.
+// onMatchingDigest handles a heartbeat, sent no earlier than sentAfter, whose digest matches this node's table. The
+// match confirms that the table is up to date, unless the heartbeat predates the end of a pause or an isolation. For
+// example, a heartbeat that was queued in the socket during a pause says nothing about later takeovers.
 func (s *synchronizer) onMatchingDigest(peer model.NodeName, sentAfter time.Time) {
 	if !s.isReady(peer) {
 		return
@@ -120,8 +123,8 @@ func (s *synchronizer) onMatchingDigest(peer model.NodeName, sentAfter time.Time
 	}
 }
 
-// onPeerPaused records that a peer was paused too. If all monitored peers were, none of them can have taken over, so
-// this node's table is still valid.
+// onPeerPaused records that a peer was also paused. If all monitored peers were, as when the host of all their VMs is
+// suspended, none of them can have taken over, and this node's table is still valid.
 func (s *synchronizer) onPeerPaused(peer model.NodeName, sentAfter time.Time) {
 	if s.state != resyncing || sentAfter.Before(s.resumedAt) {
 		return
@@ -161,8 +164,9 @@ func (s *synchronizer) isReady(node model.NodeName) bool {
 	return s.table.Record(node).Stage == replication.StageReady
 }
 
-// earliestElection returns from when this speaker takes part in first elections (section 6.4). After its start, it waits
-// for the other speakers while they keep appearing, because they would get none of the VIPs that it took now.
+// earliestElection returns the time from which this speaker may claim unowned groups (section 6.4). After startup, it
+// waits for missing speakers as long as new ones keep appearing. VIPs are not rebalanced automatically, so the first
+// speaker to start would otherwise claim all of them and keep them.
 func (s *synchronizer) earliestElection() time.Time {
 	latest := s.plan.firstAt.Add(maxElectionDelay)
 	if !s.now.Before(latest) || s.allPeersAlive() {
@@ -203,18 +207,20 @@ func (s *synchronizer) expireResync() {
 	}
 }
 
-// reprobeAll is reprobe for the groups on all interfaces.
+// reprobeAll calls reprobe for all groups.
 func (s *synchronizer) reprobeAll() {
 	s.reprobe(func([]string) bool { return true })
 }
 
-// reprobeInterface is reprobe for the groups whose clients are on one interface.
+// reprobeInterface calls reprobe for the groups that have the named client interface.
 func (s *synchronizer) reprobeInterface(name string) {
 	s.reprobe(func(clientInterfaces []string) bool { return slices.Contains(clientInterfaces, name) })
 }
 
-// reprobe is called when a wait for the table has timed out. If a firewall seems to block the speakers' port, another
-// speaker may have taken over unnoticed. So this node probes its affected VIPs before it answers again (section 6.9).
+// reprobe is called when this node stops waiting for a peer to confirm its table. If other nodes answer probes but send
+// no heartbeats, a firewall may be blocking the speakers' port, and one of them may have taken over unnoticed. In that
+// case, reprobe clears Announced in this node's affected claims, so that it probes the VIPs before answering again
+// (section 6.9).
 func (s *synchronizer) reprobe(affected func(clientInterfaces []string) bool) {
 	for _, g := range s.plan.groups {
 		c := s.claim(g)

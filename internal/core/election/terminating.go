@@ -10,7 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 )
 
-// terminatingPenalty exceeds any score, which is a sum of weights up to 100. So it makes a score negative.
+// terminatingPenalty is subtracted from a score to make it negative. It exceeds any score, which is a sum of weights of
+// at most 100 each.
 const terminatingPenalty = 1 << 24
 
 // TerminatingEndpoints adjusts the candidates of groups with externalTrafficPolicy Local before a Machine gets them
@@ -20,9 +21,10 @@ const terminatingPenalty = 1 << 24
 // established connections, and the Pod serves them while it terminates. So that node stays a candidate, with a negative
 // score, which ranks it last. Only the Pod's termination grace period limits how long this lasts.
 //
-// An owner keeps the group nevertheless, but only while its Pods accept new connections: many servers close their ports
-// as soon as they start terminating. The caller probes PortsToProbe, and calls ProbeFailed. After a failure, Apply
-// removes the TerminatingPorts of the group, and an owner without any switches the group over (see ranker.rankAsOwner).
+// Despite that score, an owner keeps the group for as long as its Pods accept new connections. This has to be tested,
+// because many servers close their ports as soon as they start terminating. The caller connects to PortsToProbe, and
+// reports failures to ProbeFailed. The next Apply then clears the group's TerminatingPorts, which makes the owner start
+// a switchover (see ranker.rankAsOwner).
 //
 // The zero value is ready to use. It is not safe for concurrent use.
 type TerminatingEndpoints struct {
@@ -32,7 +34,7 @@ type TerminatingEndpoints struct {
 	failed map[netip.AddrPort]bool
 }
 
-// Apply returns the groups with the candidates that count now. It does not change its argument.
+// Apply returns the groups with their Terminating nodes added as candidates. It does not modify its argument.
 func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
 	failedEarlier := t.failed
 	t.failed = map[netip.AddrPort]bool{}
@@ -53,7 +55,8 @@ func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
 	return adjusted
 }
 
-// checkPorts clears the TerminatingPorts of a group if one of them has failed. A group that keeps them joins held.
+// checkPorts clears a group's TerminatingPorts if any of them has failed. Otherwise, a group with such ports is added
+// to t.held.
 func (t *TerminatingEndpoints) checkPorts(g *announce.Group, failed map[netip.AddrPort]bool) {
 	holds := len(g.TerminatingPorts) > 0
 	for _, port := range g.TerminatingPorts {

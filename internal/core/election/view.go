@@ -12,8 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// view has the facts that every part of a Machine reads: the configuration, the time, the table, and the liveness of
-// the peers. It refers to none of the parts.
+// view holds the state that every part of a Machine reads: the configuration, the current time, the replicated table,
+// and the liveness of the peers. It does not refer to any of the parts.
 type view struct {
 	cfg Config
 	now time.Time
@@ -25,7 +25,7 @@ type view struct {
 // alive reports whether a node is this one, or one whose speaker is alive.
 func (v *view) alive(node model.NodeName) bool { return v.peers.Alive(node) || node == v.cfg.Self }
 
-// claim returns the claim that counts for a group (section 3.1). It is the first of these that exists:
+// claim returns the effective claim for a group (section 3.1), which is the first of these that exists:
 //
 //  1. the claim on the group's key;
 //  2. a claim on another of its VIPs, as after two groups were merged;

@@ -4,7 +4,7 @@ package handoffchain
 
 import "time"
 
-// The timers of the chains. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of the handoff chains.
 const (
 	// JoinDelay is how long after it has published its membership a node may announce a VIP. The others should know of
 	// it before it has connections.
@@ -12,8 +12,10 @@ const (
 	// MinStay is how long a node stays a member after it has withdrawn a VIP, even without connections. Routers that
 	// are slow to converge still send it new ones.
 	MinStay = 10 * time.Second
-	// SettleTime is how long after a change of a chain its last node returns no packet.
+	// SettleTime is how long the last node of a handoff chain waits after a membership change before it sends packets
+	// back to the node at which they entered. It covers the propagation of a record, and a short outage of a node.
 	SettleTime = 5 * time.Second
-	// startSettleTime is how long after its own start a speaker waits for the others, before it returns any packet.
+	// startSettleTime is how long a new speaker waits for the records of the others before it sends any packet back,
+	// for example when all speakers restart at once.
 	startSettleTime = 30 * time.Second
 )

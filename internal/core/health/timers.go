@@ -4,7 +4,7 @@ package health
 
 import "time"
 
-// The timers of a Monitor. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of a Monitor.
 const (
 	// minRetransmitGap is the shortest time between a SYN and its retransmission. TCP waits a second (RFC 6298 section
 	// 2.1). A copy that arrives sooner is a duplicate, or comes from Windows, which retries a refused connection.

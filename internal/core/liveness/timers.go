@@ -4,7 +4,7 @@ package liveness
 
 import "time"
 
-// The timers of liveness. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
+// The fixed timers of liveness. Timing derives those that depend on the dead interval.
 const (
 	// DefaultDeadInterval is the Config.DeadInterval that users get by default. It outlasts the pause of a virtual
 	// machine during a snapshot or a live migration.
@@ -44,7 +44,8 @@ const (
 	// watchProbeInterval is the time between two probes of a node that answers them while its speaker is silent.
 	watchProbeInterval = 200 * time.Millisecond
 	// routineProbeInterval is the time between two probes on a path that the heartbeats do not take, and on one that
-	// has failed. The loss of such a segment is noticed up to this much later.
+	// has failed. The loss of such a segment is noticed up to this much later. It also paces kernel probes, because
+	// switches rate-limit ARP.
 	routineProbeInterval = time.Second
 	// slowProbeInterval is the time between two probes whose answers tell little: on the path of the heartbeats while
 	// they arrive, on a path that has never worked, and to a gateway that has never answered.

@@ -11,12 +11,13 @@ import (
 
 // antiEntropy decides when to send sync requests (docs/development/protocol.md, section 3.4).
 type antiEntropy struct {
-	// requests has the last sync request that the heartbeats of each peer have caused.
+	// requests holds the backoff state of the last sync request for each peer.
 	requests map[model.NodeName]syncRequest
-	// lastUpdate is when an update arrived last. Sync replies do not count.
+	// lastUpdate is when the last update arrived. Sync replies do not count.
 	lastUpdate time.Time
-	// duplicates loses a token for each received entry that the table had already. Digests also differ while updates
-	// are in flight, and a sync request then brings only duplicates. This bucket limits that waste.
+	// duplicates limits redundant sync traffic. Digests also differ while updates are merely in flight, and a sync
+	// request then fetches entries that would have arrived anyway. Each received entry that does not change the table
+	// consumes tokens, and canAffordSync holds back requests when too few are left.
 	duplicates pace.TokenBucket
 }
 
@@ -34,8 +35,8 @@ func newAntiEntropy() antiEntropy {
 	}
 }
 
-// RequestSync asks for the entries that differ, after the heartbeat of a peer has shown another digest than this
-// table's. It does nothing while it backs off, or has no budget.
+// RequestSync requests the entries that differ from a peer's. Call it when the digest in the peer's heartbeat does not
+// match this table's. It does nothing during the backoff, or if the send budget is exhausted.
 func (r *Replicator) RequestSync(peer model.NodeName, peerDigest uint64) {
 	if !r.canAffordSync() {
 		return
@@ -54,8 +55,8 @@ func (r *Replicator) RequestSync(peer model.NodeName, peerDigest uint64) {
 	r.messageTo(r.syncPartner(peer)).Checksums = new(r.table.Checksums())
 }
 
-// canAffordSync reports whether the budgets allow a sync request. While updates are arriving, they must allow one whose
-// reply has nothing but duplicates.
+// canAffordSync reports whether the budgets allow a sync request. While updates are arriving, the duplicates bucket
+// must also cover the worst case: a full-size reply that contains nothing new.
 func (r *Replicator) canAffordSync() bool {
 	updatesInFlight := r.now.Sub(r.antiEntropy.lastUpdate) < updateQuietTime
 	if updatesInFlight && !r.antiEntropy.duplicates.Holds(r.now, DifferenceLimit) {
@@ -64,8 +65,9 @@ func (r *Replicator) canAffordSync() bool {
 	return r.CanRetransmit()
 }
 
-// syncPartner returns the speaker to send a sync request to. In a large cluster, that is a random one half of the time:
-// between heartbeat peers alone, an entry would need minutes to get around the ring.
+// syncPartner returns the speaker to send a sync request to. This is normally the peer whose digest differed, but in a
+// large cluster, half of the requests go to a random speaker. Heartbeat peers are mostly ring neighbours, so an entry
+// that spread only between them would take minutes to travel around the ring.
 func (r *Replicator) syncPartner(peer model.NodeName) model.NodeName {
 	largeCluster := r.fanoutDelay() > 0
 	coinToss := r.now.UnixMilli()%2 == 0

@@ -34,8 +34,8 @@ type Message struct {
 	// Forward asks the receiver to pass the entries on to the other speakers of its arc of the ring (section 3.3).
 	Forward bool
 
-	// Checksums, unless nil, make the message a sync request: the sender asks for the entries of all buckets in which
-	// the receiver's table has another checksum.
+	// Checksums, if not nil, makes the message a sync request. The receiver replies with the entries of the buckets for
+	// which its own checksums differ.
 	Checksums *Checksums
 }
 
@@ -46,7 +46,7 @@ type Envelope struct {
 }
 
 const (
-	// RecordSize is the size of a usual NodeRecord on the wire, counted in claims.
+	// RecordSize is the encoded size of a typical NodeRecord, as a multiple of the size of a claim.
 	RecordSize = 3
 	// claimsPerDatagram is the number of claims that fit into a datagram if node names have a usual length.
 	claimsPerDatagram = 32

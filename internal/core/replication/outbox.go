@@ -13,15 +13,18 @@ import (
 )
 
 const (
-	// maxFanout is the number of speakers to which a speaker sends its updates itself. A larger ring is divided into
-	// that many arcs, and one speaker of each arc forwards the updates to the others in it.
+	// maxFanout limits the fan-out, which is the rate-limited delivery of an update to all speakers. A ring with more
+	// speakers is divided into at most this many arcs, and one speaker in each arc forwards the update to the rest.
+	// With 640 speakers, for example, the writer sends to one speaker in each arc of ten, which forwards to the other
+	// nine.
 	maxFanout = 64
 	// smallCluster is the number of other speakers that an update reaches without a noticeable delay.
 	smallCluster = 16
 )
 
-// outbox holds what is to be sent (docs/development/protocol.md, section 3.3), and the send budget (section 3.5). The
-// budget counts datagrams, and bounds what a speaker sends whatever goes wrong. Only heartbeats are outside of it.
+// outbox holds the outgoing messages (docs/development/protocol.md, section 3.3) and the send budget (section 3.5). The
+// budget consists of three token buckets that count datagrams. It limits everything except heartbeats, so that no
+// failure can make a speaker flood the network.
 type outbox struct {
 	// updates are the entries that this speaker has written since the last Flush.
 	updates Message
@@ -35,12 +38,12 @@ type outbox struct {
 	// fanout is the batch of updates that is being sent, with the speakers that do not have it yet.
 	fanout []Envelope
 
-	// unicastBudget pays for unicasts. While it is empty, anti-entropy and retransmissions pause.
+	// unicastBudget limits messages to individual speakers. While it is empty, anti-entropy and retransmissions pause.
 	unicastBudget pace.TokenBucket
-	// urgentBudget pays for the updates to the heartbeat peers, and for the unicasts that unicastBudget cannot pay for.
-	// What exceeds it is dropped, and left to anti-entropy.
+	// urgentBudget limits updates to the heartbeat peers, and is the reserve for unicasts when unicastBudget is empty.
+	// Messages that exceed it are dropped, and anti-entropy repairs the loss.
 	urgentBudget pace.TokenBucket
-	// fanoutBudget paces the fan-out. What exceeds it waits.
+	// fanoutBudget paces the fan-out. Messages that exceed it are delayed.
 	fanoutBudget pace.TokenBucket
 }
 
@@ -66,15 +69,17 @@ func (r *Replicator) messageTo(node model.NodeName) *Message {
 // CanRetransmit reports whether there is budget for a message that only repeats what was sent before.
 func (r *Replicator) CanRetransmit() bool { return r.outbox.unicastBudget.Has(r.now) }
 
-// ConvergedBy estimates when this speaker has received the updates that were in flight at a given time. In a small
-// cluster, that is the given time itself. It is later while updates keep arriving, because fan-outs then queue up.
+// ConvergedBy estimates the time by which this speaker will have received the updates that were in flight at
+// inFlightAt. In a small cluster, that is inFlightAt itself. In a large one, it is one fanoutDelay later, or up to four
+// if updates have kept arriving, which suggests that the senders have a backlog.
 func (r *Replicator) ConvergedBy(inFlightAt time.Time) time.Time {
 	delay := r.fanoutDelay()
 	backlog := max(0, r.antiEntropy.lastUpdate.Sub(inFlightAt))
 	return inFlightAt.Add(delay + min(backlog, 3*delay))
 }
 
-// fanoutDelay is the longest that an update usually needs to reach all speakers: the rest of one fan-out, and another.
+// fanoutDelay estimates how long an update can take to reach all speakers. It allows for two fan-outs, because the
+// update may have to wait for one that has just started.
 func (r *Replicator) fanoutDelay() time.Duration {
 	others := len(r.speakers) - 1
 	paced := min(maxFanout, max(0, others-smallCluster))
@@ -177,8 +182,9 @@ func (r *Replicator) continueFanout(out []Envelope) []Envelope {
 // arcSize returns the number of speakers in an arc of the ring. It is 1 with up to maxFanout speakers.
 func (r *Replicator) arcSize() int { return (len(r.speakers) + maxFanout - 1) / maxFanout }
 
-// arcHeads returns the first live speaker of each arc but this speaker's own, the nearest first. Arcs are
-// counted from this speaker. It leaves out heartbeat peers with nobody to forward to: they have the updates.
+// arcHeads returns one receiver for each arc except this speaker's own, nearest arc first. It picks the arc's first
+// live speaker, or else the first that may be starting. Arcs are counted from this speaker's position. If each arc is a
+// single speaker, heartbeat peers are omitted, because flushUpdates has already sent them the updates.
 func (r *Replicator) arcHeads() (heads []model.NodeName) {
 	size := r.arcSize()
 	heartbeatPeers := r.peers.HeartbeatPeers()

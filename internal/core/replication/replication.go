@@ -8,9 +8,9 @@
 // Each entry is a last-writer-wins register: the higher epoch or version wins. So speakers can merge entries in any
 // order and any number of times, and end up with the same Table.
 //
-// A Replicator sends each local change once, within a budget. Anti-entropy repairs what gets lost: each heartbeat
-// carries the digest of its sender's table, and a speaker with another digest asks for the entries that differ. A
-// speaker that starts gets the table in the same way.
+// A Replicator sends each local change once, subject to rate limits. Anti-entropy repairs any losses: each heartbeat
+// carries a digest of the sender's table, and a receiver whose own digest differs requests the differing entries. A new
+// speaker obtains the table in the same way.
 //
 // This package does not know why a claim was written; package election does. It has no I/O and reads no clock.
 // Package driver/gossip encodes and sends its messages.
@@ -44,9 +44,9 @@ type Claim struct {
 	Announced bool
 	// NoCandidates means that in the owner's plan no node may announce the VIP, as when the Service has no endpoints.
 	NoCandidates bool
-	// PartitionSize is the number of speakers on the owner's side of a partition, if the owner wrote this claim to
-	// defend the VIP after the partition healed; its later updates keep the value. A takeover sets it to 0, or to a
-	// value that no side can exceed if the old claim was invalid.
+	// PartitionSize decides which of two owners keeps the VIP after a partition heals (section 6.8). An owner that
+	// defends its claim sets it to the number of speakers that were on its side, and keeps that value in later updates.
+	// A takeover resets it to 0 or, if the old claim was invalid, sets it to a value that no side can exceed.
 	PartitionSize uint64
 	// PreviousOwners are the nodes that still serve connections which they accepted while they owned the VIP.
 	PreviousOwners PreviousOwners
@@ -102,7 +102,7 @@ func (c *Claim) flags() (bits byte) {
 	return bits
 }
 
-// Stage tells the other speakers how far a speaker has started. Stages are ordered.
+// Stage is the phase of its lifecycle that a speaker is in. A higher stage is closer to being able to own VIPs.
 type Stage uint8
 
 const (
@@ -177,8 +177,8 @@ type NICRecord struct {
 	// RecoveryTime is how long the interface may lose packets while a bond below it recovers from the failure of a
 	// member: at most bond.MaxRecoveryTime, and 0 on a plain NIC.
 	RecoveryTime time.Duration
-	// MemberMACs are the further MAC addresses from which the node's packets may come: those of the members of a
-	// balance-tlb or balance-alb bond, at most MaxMemberMACs. VIPs have only MAC.
+	// MemberMACs are additional source MAC addresses of the node's packets: those of the members of a balance-tlb or
+	// balance-alb bond, at most MaxMemberMACs. VIPs are always announced with the address in the MAC field.
 	MemberMACs []l2.MAC
 }
 
@@ -187,8 +187,8 @@ func (nic *NICRecord) OnSubnet(ip netip.Addr) bool {
 	return slices.ContainsFunc(nic.Addrs, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(ip) })
 }
 
-// SameSegment reports whether this interface and one of another node are assumed to be on the same L2 segment. They are
-// if they share a subnet or, because an interface need not have an IP, their name.
+// SameSegment reports whether this interface and another node's are assumed to be on the same L2 segment. They are if
+// they share a subnet or have the same name. The name covers interfaces without an IP.
 func (nic *NICRecord) SameSegment(other *NICRecord) bool {
 	inSharedSubnet := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && nic.OnSubnet(p.Addr()) }
 	return nic.Name == other.Name || slices.ContainsFunc(other.Addrs, inSharedSubnet)

@@ -18,7 +18,7 @@ func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
 var equal = cmp.Options{cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()}
 
-// randomClaims makes claims that often are on the same address, with the same epoch.
+// randomClaims returns claims that often collide on both VIP and epoch.
 func randomClaims(rng *rand.Rand, n int) []replication.Claim {
 	out := make([]replication.Claim, n)
 	names := []model.NodeName{"", "n1", "n2", "n3"}
@@ -75,8 +75,7 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-// TestDifference: each of two nodes gets what it lacks, and nothing else once they
-// are the same.
+// TestDifference checks that two tables exchange the entries that they lack, and nothing once they are equal.
 func TestDifference(t *testing.T) {
 	t.Parallel()
 	rounds := uint64(500)
@@ -140,7 +139,7 @@ func TestDifferenceOfLargeTables(t *testing.T) {
 	}
 }
 
-// TestDigestCoversOnlyTrackedClaims: an entry that not all nodes have yet, or any more, makes no difference.
+// A claim on a VIP that is not in the plan must not affect the digest, because other speakers may not have it.
 func TestDigestCoversOnlyTrackedClaims(t *testing.T) {
 	t.Parallel()
 	a := replication.NewTable()

@@ -37,12 +37,13 @@ type Replicator struct {
 	now   time.Time
 
 	nodes    []model.NodeName // all nodes of the cluster, sorted; records of other nodes are refused
-	speakers ring.Ring        // the nodes that should run a speaker, with this one
+	speakers ring.Ring        // the nodes that should run a speaker, including this one
 
-	// own is the record that this node has published last. Its version is above the one in the table after a peer has
-	// sent a newer record from an earlier run of this speaker.
+	// own is the record that this node last published. If a peer still holds a higher version from before this speaker
+	// restarted, receiveOwnRecord raises own.Version above it, which makes the next Publish supersede that record.
 	own NodeRecord
-	// untracked has the VIPs that are not in the plan, with when they left it or a peer last sent a claim on them.
+	// untracked maps each VIP that is not in the plan to the start of its claimRetention: when it left the plan, or
+	// when a peer last sent a claim on it.
 	untracked map[netip.Addr]time.Time
 
 	outbox      outbox
@@ -98,7 +99,7 @@ func (r *Replicator) Untrack(vip netip.Addr) {
 	r.untracked[vip] = r.now
 }
 
-// Expire removes the claims on VIPs that have been out of the plan for claimRetention. Call it now and then.
+// Expire removes the claims on VIPs that have been out of the plan for claimRetention. Call it periodically.
 func (r *Replicator) Expire() {
 	maps.DeleteFunc(r.untracked, func(vip netip.Addr, since time.Time) bool {
 		expired := r.now.Sub(since) >= claimRetention
@@ -167,8 +168,8 @@ type Changes struct {
 // Receive merges the entries of a message from another speaker, and answers a sync request. The heartbeat in a message
 // is left to the caller.
 //
-// resyncing means that this speaker was paused, and sends no digest. No peer then asks for its table, so it corrects
-// every superseded claim that it receives.
+// resyncing means that this speaker is recovering from a pause. Its heartbeats then carry no digest, so peers cannot
+// detect that it has newer entries. To compensate, it replies to every superseded claim with the winning one.
 func (r *Replicator) Receive(msg *Message, resyncing bool) (changes Changes) {
 	if !msg.Empty() && !msg.SyncReply {
 		r.antiEntropy.lastUpdate = r.now
@@ -225,7 +226,8 @@ func (r *Replicator) mergeClaim(c Claim) bool {
 		r.antiEntropy.duplicates.Take(r.now, 1)
 	}
 	if !r.table.Tracks(c.VIP) {
-		// An owner with a stale plan repeats its claim. Keep it meanwhile: a new Service with this IP must find it.
+		// Keep the claim for as long as peers send it. Its owner may have missed the deletion of the Service and still
+		// be answering. If the IP is then reused, the new owner must know the old claim in order to supersede it.
 		r.untracked[c.VIP] = r.now
 		return false
 	}

@@ -173,8 +173,8 @@ const DifferenceLimit = 2000
 
 // Difference returns the entries of the buckets whose checksums differ from those of another table.
 //
-// It stops at the bucket that exceeds DifferenceLimit, and leaves the others to the next sync request. The argument
-// random chooses the first bucket, so that buckets which stay different do not starve the others.
+// It stops after the bucket that reaches DifferenceLimit, and leaves the rest to the next sync request. random selects
+// the first bucket to examine, so that buckets that keep differing do not starve the others.
 func (t *Table) Difference(other *Checksums, random uint64) ([]NodeRecord, []Claim) {
 	var recordsIn [Buckets]int
 	for _, entry := range t.records {
@@ -264,7 +264,8 @@ func recordChecksum(r *NodeRecord) uint64 {
 	return hash(binary.BigEndian.AppendUint64([]byte(r.Node), r.Version))
 }
 
-// hash is 64-bit FNV-1a, followed by mix, because checksums are combined by exclusive or.
+// hash is 64-bit FNV-1a followed by mix. Checksums are combined with XOR, and without mix, the hashes of similar
+// entries would be more likely to cancel out.
 func hash(data []byte) uint64 {
 	const (
 		offsetBasis = 14695981039346656037

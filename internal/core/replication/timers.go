@@ -4,13 +4,13 @@ package replication
 
 import "time"
 
-// The timers of replication. docs/development/protocol.md, section 7, has all timers of the protocol in one table.
+// The timers of replication.
 const (
 	// minSyncBackoff and maxSyncBackoff bound the time between two sync requests to a peer while neither table changes.
 	// Tables stay different for as long as the two plans do, so the requests must become rare.
 	minSyncBackoff = 25 * time.Millisecond
 	maxSyncBackoff = 2 * time.Second
-	// updateQuietTime is how long no update must arrive before a speaker assumes that none is in flight.
+	// updateQuietTime is how long after the last received update a speaker assumes that no more are in flight.
 	updateQuietTime = time.Second
 	// maxFanoutTime is the longest that sending one batch of claims to the cluster may take. A larger batch would delay
 	// later updates, and is left to anti-entropy.
