@@ -11,7 +11,7 @@
 // have a port of their own (HelloSocket).
 //
 // Callers see only typed messages. This package alone knows their encoding, CBOR, which docs/development/protocol.md
-// specifies under "Wire format".
+// describes in section 8.
 package gossip
 
 import (

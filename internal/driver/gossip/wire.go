@@ -4,8 +4,8 @@ package gossip
 
 import "github.com/heraldlb/herald/internal/core/model"
 
-// This file is the schema of all messages. docs/development/protocol.md ("Wire format") has the same in CDDL, with the
-// rules for extending it. In short: add keys and message types, and never change or reuse one.
+// This file is the schema of all messages. docs/development/protocol.md, section 8.4, has the rules for extending it.
+// In short: add keys and message types, and never change or reuse one.
 
 // The message types. A receiver ignores those that it does not know. Types 2, 4 and 5 are retired.
 const (
