@@ -22,9 +22,9 @@ global:
 # -- Class of the Services to handle. Empty: those without a class.
 loadBalancerClass: ""
 
-# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. Those from earlier values are deleted unless still listed.
+# -- Ranges or CIDRs. Shorthand for a pool and an L2Advertisement named `default`. Pools and L2Advertisements from earlier values are deleted unless still listed.
 addresses: []
-# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. Those from earlier values are deleted unless still listed.
+# -- Shorthand for a pool that leases its IPs and an L2Advertisement, both named `dhcp`. Pools and L2Advertisements from earlier values are deleted unless still listed.
 dhcp: false
 
 # -- IPAddressPools, as a list of `{name, labels, spec}` (docs/how-to/helm-values.md).
@@ -68,9 +68,9 @@ prometheus:
   secure: false
   # -- ServiceAccount of Prometheus, to grant it access.
   serviceAccount: ""
-  # -- Its namespace. Empty: the release namespace.
+  # -- Namespace of the Prometheus ServiceAccount. Empty: the release namespace.
   namespace: ""
-  # -- Allow it to discover Herald's Pods.
+  # -- Allow the Prometheus ServiceAccount to discover Herald's Pods.
   rbacPrometheus: true
   podMonitor:
     # -- Create PodMonitors.
@@ -225,22 +225,22 @@ prometheus:
 networkpolicies:
   # -- Create a NetworkPolicy for the controller.
   enabled: false
-  # -- Deny all other Pod traffic in the namespace.
+  # -- Deny all other Pod traffic in the namespace. Requires `networkpolicies.enabled`.
   defaultDeny: false
   # -- Port of the API server's endpoints.
   apiPort: 6443
 
 tls:
-  # -- TLS Secret for `prometheus.secure`. Empty: self-signed.
+  # -- The controller's TLS Secret for `prometheus.secure`. Empty: self-signed.
   controllerMetricsTLSSecret: ""
-  # -- The same for the speakers.
+  # -- The speakers' TLS Secret for `prometheus.secure`. Empty: self-signed.
   speakerMetricsTLSSecret: ""
 
 # The controller allocates LoadBalancer IPs to Services.
 controller:
   # -- Number of replicas.
   replicas: 2
-  # -- all, debug, info, warn, error or none.
+  # -- Log level: all, debug, info, warn, error or none.
   logLevel: info
   # -- How long a Service can get its old IPs back after a deletion or a pool edit. `0s` disables this.
   rememberAddresses: 10m
@@ -268,7 +268,7 @@ controller:
     minAvailable: null
     # -- `IfHealthyBudget` or `AlwaysAllow`. Empty: the Kubernetes default.
     unhealthyPodEvictionPolicy: ""
-  # -- The name is generated if empty.
+  # -- ServiceAccount settings. The name is generated if empty.
   serviceAccount:
     create: true
     name: ""
@@ -280,7 +280,7 @@ controller:
     runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
-  # -- The memory limit fits 10,000 Services.
+  # -- Resource requests and limits. For large clusters, see docs/reference/scale.md.
   resources:
     requests:
       cpu: 50m
@@ -296,7 +296,7 @@ controller:
   priorityClassName: system-cluster-critical
   # -- Runtime class.
   runtimeClassName: ""
-  # -- Empty: prefer separate nodes.
+  # -- Affinity. Empty: prefer separate nodes.
   affinity: {}
   # -- `labelSelector` defaults to the controller Pods.
   topologySpreadConstraints: []
@@ -341,7 +341,7 @@ controller:
 speaker:
   # -- Set to false to only assign IPs, while the CNI advertises them.
   enabled: true
-  # -- all, debug, info, warn, error or none.
+  # -- Log level: all, debug, info, warn, error or none.
   logLevel: info
   # -- `tag` defaults to the chart's appVersion. `digest` pins the image.
   image:
@@ -370,7 +370,7 @@ speaker:
   l2Probe: ""
   # -- Maximum probe interval for a conflicting VIP. Empty: 20s.
   l2ProbeMaxBackoff: ""
-  # -- Interval between gratuitous ARP and NDP announcements. `0s` disables them. Empty: 1m.
+  # -- Interval between periodic gratuitous ARP and NDP announcements, at least 5s. With `0s`, VIPs are still announced when they move. Empty: 1m.
   l2Refresh: ""
   # -- Move VIPs off hung nodes, and report TCP clients that get no answer.
   healthChecks: true
@@ -378,9 +378,9 @@ speaker:
   l2ProxyTimeout: ""
   # -- Grant `NET_ADMIN` and read access to Pods, for connection handoff, policy routing and egress IPs.
   netAdmin: false
-  # -- How long connections are served after their VIP moves. `0s` disables handoff. Empty: 1h.
+  # -- With `speaker.netAdmin`, how long a node keeps serving connections after their VIP moves. `0s` disables handoff. Empty: 1h.
   connectionHandoffTimeout: ""
-  # -- Maximum packets per second that a node forwards for handoff. Null: 100000.
+  # -- Maximum packets per second that a node forwards for connection handoff, per IP family. Null: 100000.
   connectionHandoffRate: null
   # -- Pod CIDRs to exempt from egress SNAT, if they differ from the Nodes' `podCIDRs`.
   clusterNetworks: []
@@ -392,18 +392,18 @@ speaker:
   announceDelay: ""
   # -- Time between signaling graceful shutdown and withdrawing routes. Empty: 2s.
   bgpShutdownDelay: ""
-  # -- How long to wait after another BGP daemon on the node last used a session. Empty: 3m.
+  # -- How long to wait after another BGP daemon on the node last used a session. `0s` connects as soon as the session is free. Empty: 3m.
   bgpConflictHoldDown: ""
-  # -- Stop writing ServiceBGPStatuses above this count. Null: 2000.
+  # -- Stop writing ServiceBGPStatus objects when nodes times BGP Services exceeds this number. Null: 2000.
   bgpStatusLimit: null
   # -- Disable BFD, leaving its ports to another daemon.
   noBFD: false
   # -- How long saved state stays usable if the API server is unreachable. Empty: 24h.
   savedPlanMaxAge: ""
   excludeInterfaces:
-    # -- Do not announce on container interfaces.
+    # -- Do not announce on interfaces that match `patterns`.
     enabled: true
-    # -- Regular expressions for their names.
+    # -- Regular expressions for the names of the excluded interfaces.
     patterns:
       - ^docker.*
       - ^cbr.*
@@ -425,12 +425,12 @@ speaker:
     type: RollingUpdate
   # -- How long a new Pod must be ready before a rollout continues.
   minReadySeconds: 0
-  # -- The name is generated if empty.
+  # -- ServiceAccount settings. The name is generated if empty.
   serviceAccount:
     create: true
     name: ""
     annotations: {}
-  # -- Keep the CPU request: a starved speaker misses heartbeats.
+  # -- Resource requests and limits. Keep the CPU request: a starved speaker misses heartbeats.
   resources:
     requests:
       cpu: 100m
@@ -485,7 +485,7 @@ speaker:
   # -- Additional volume mounts for the main container.
   extraVolumeMounts: []
 
-# -- Used if the `image` values refer to MetalLB.
+# -- Images to use if the `image` values name MetalLB's.
 fallbackImages:
   controller:
     repository: ghcr.io/heraldlb/controller
