@@ -82,7 +82,7 @@ type Reconciler struct {
 type View struct {
 	Desired ruleset.Desired
 	// Chains are those of BGP.
-	Chains []handoffchain.Chain
+	HandoffChains []handoffchain.Chain
 }
 
 // New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a

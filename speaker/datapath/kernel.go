@@ -122,22 +122,22 @@ func (k *kernel) restore() {
 		k.lastThrottled = time.Now()
 		return
 	}
-	if !k.inFight() {
+	if !k.contended() {
 		k.cfg.Logger.Info("restoring rules that another program has removed")
 	}
 	k.rewrite = true
 }
 
-// inFight reports whether another program has removed the rules faster than they are restored, within the last lease.
-func (k *kernel) inFight() bool { return time.Since(k.lastThrottled) < k.cfg.Lease }
+// contended reports whether another program has removed the rules faster than they are restored, within the last lease.
+func (k *kernel) contended() bool { return time.Since(k.lastThrottled) < k.cfg.Lease }
 
 // addStatus adds what keeps written rules from working.
 func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
 	status.Firewall = k.firewall.Problems()
-	for _, met := range k.limits.Met(time.Now()) {
-		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(met.Limit), Problem: met.Problem})
+	for _, reached := range k.limits.Reached(time.Now()) {
+		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(reached.Limit), Problem: reached.Problem})
 	}
-	if k.inFight() {
+	if k.contended() {
 		status.Problem = "another program keeps removing Herald's rules: configure it to preserve the herald-speaker " +
 			"nftables table and the routing rules with priorities 32000 and 32001"
 		status.Firewall = append(status.Firewall, status.Problem)

@@ -33,7 +33,7 @@ type loop struct {
 
 	support     *support
 	kernel      *kernel
-	chains      *chains
+	handoff     *handoff
 	connections *connectionCounter
 	egress      *egressCleaner
 }
@@ -43,7 +43,7 @@ func newLoop(r *Reconciler) *loop {
 		Reconciler:  r,
 		support:     newSupport(&r.cfg),
 		kernel:      newKernel(&r.cfg),
-		chains:      newChains(&r.cfg),
+		handoff:     newHandoff(&r.cfg),
 		connections: newConnectionCounter(),
 		egress:      newEgressCleaner(),
 	}
@@ -74,10 +74,10 @@ func (l *loop) handleEvent(ctx context.Context, checks <-chan time.Time) bool {
 	case l.dataPlane = <-l.newDataPlane:
 	case l.roles = <-l.newRoles:
 	case network := <-l.newNetwork:
-		l.chains.setNetwork(ruleset.NewNetwork(network))
-	case <-l.chains.timer.C:
-	case <-l.chains.probeTimer.C:
-		return l.chains.probePaths(l.kernel.tables)
+		l.handoff.setNetwork(ruleset.NewNetwork(network))
+	case <-l.handoff.timer.C:
+	case <-l.handoff.probeTimer.C:
+		return l.handoff.probePaths(l.kernel.tables)
 	case <-l.support.retry:
 		l.support.probe()
 	case <-l.cfg.InterfacesChanged:
@@ -115,8 +115,8 @@ func (l *loop) reconcile() {
 		return
 	}
 	in := l.completeInputs()
-	roles, known := l.chains.step(in, l.roles.List)
-	l.kernel.limits.ObserveChains(time.Now(), &l.chains.ready)
+	roles, known := l.handoff.step(in, l.roles.List)
+	l.kernel.limits.ObserveHandoffChains(time.Now(), &l.handoff.ready)
 	if !known {
 		l.countConnections() // the chains may wait for that
 		return
@@ -131,8 +131,8 @@ func (l *loop) reconcile() {
 	l.egress.observe(&l.kernel.desired, &desired, l.kernel.lacksRules())
 	l.kernel.set(desired)
 	l.applied.Put(l.roles.Version)
-	l.extension.Put(l.chains.publish(in, roles, l.kernel.tablesErr == nil))
-	if !slices.Equal(in.Unreachable, l.chains.prober.Unreachable()) {
+	l.extension.Put(l.handoff.publish(in, roles, l.kernel.tablesErr == nil))
+	if !slices.Equal(in.Unreachable, l.handoff.prober.Unreachable()) {
 		l.reconcile() // the rules still skip a node that has just returned
 	}
 }
@@ -143,19 +143,19 @@ func (l *loop) completeInputs() *ruleset.Inputs {
 	in.DataPlane = cmp.Or(l.dataPlane, model.DataPlaneUnknown)
 	in.Unsupported = l.support.missing
 	in.ConnectionHandoff = l.cfg.ConnectionHandoffTimeout > 0
-	in.Unreachable = l.chains.prober.Unreachable()
+	in.Unreachable = l.handoff.prober.Unreachable()
 	return &in
 }
 
 // serves reports whether the node owns a VIP, or is in a chain of BGP.
 func (l *loop) serves() bool {
 	isOwner := func(role ruleset.Role) bool { return role.Owner }
-	return l.chains.ready.Active || slices.ContainsFunc(l.roles.List, isOwner)
+	return l.handoff.ready.Active || slices.ContainsFunc(l.roles.List, isOwner)
 }
 
 // countConnections starts a count of the connections, if one is due.
 func (l *loop) countConnections() {
-	watched := l.chains.ready.Watched
+	watched := l.handoff.ready.Watched
 	tooEarly := l.kernel.written.IsZero() && len(watched) == 0
 	if tooEarly || !l.connections.scanner.due() {
 		return
@@ -174,7 +174,7 @@ func (l *loop) finishCount(result scanResult) bool {
 	if len(census.Watched) == 0 || !usable {
 		return false
 	}
-	l.chains.tracker.SetConnections(result.began, census.Watched)
+	l.handoff.tracker.SetConnections(result.began, census.Watched)
 	return true
 }
 
@@ -202,7 +202,7 @@ func (l *loop) publish() {
 		Unsupported: l.support.reported,
 	}
 	l.kernel.addStatus(&status)
-	l.chains.addStatus(&status)
+	l.handoff.addStatus(&status)
 	scanErr := cmp.Or(l.connections.scanner.err, l.egress.scanner.err)
 	if err := errors.Join(l.kernel.writeErr, scanErr); err != nil {
 		status.Problem = err.Error()
@@ -210,7 +210,7 @@ func (l *loop) publish() {
 	l.mu.Lock()
 	before := l.status
 	l.status = status
-	l.view = View{Desired: l.kernel.desired, Chains: l.chains.ready.Chains}
+	l.view = View{Desired: l.kernel.desired, HandoffChains: l.handoff.ready.Chains}
 	l.mu.Unlock()
 	l.logProblems(&status, &before)
 	if !reflect.DeepEqual(status, before) {

@@ -48,7 +48,7 @@ func (s *support) report(interfaces []ruleset.HostNIC) {
 	before := s.reported
 	s.reported = nil
 	for _, u := range s.missing {
-		if !u.Matters(interfaces) {
+		if !u.AffectsNode(interfaces) {
 			continue
 		}
 		report := v1beta1.UnsupportedFeature{Feature: string(u.Feature), Problem: u.Problem()}

@@ -90,8 +90,8 @@ type Chain struct {
 	// Nodes are the members, including unreachable ones, and this node, in the order of the ring. Chains may share this
 	// slice: do not change it.
 	Nodes []Node
-	// Left means that this node is no longer a member, and only passes on what outdated rules still send to it.
-	Left bool
+	// RelayOnly means that this node is no longer a member, and only passes on what outdated rules still send to it.
+	RelayOnly bool
 	// Settled means that all members are likely to see the same chain, so that a packet which has reached its end is
 	// unknown to all of them. Otherwise the packet is dropped instead of returned, and its sender retransmits it.
 	Settled bool

@@ -142,7 +142,7 @@ func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 		return
 	}
 	settled := v.member && !m.inDoubt && t.passed(v.unsettledUntil)
-	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: m.all, Left: !v.member, Settled: settled})
+	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: m.all, RelayOnly: !v.member, Settled: settled})
 	if v.mayHaveConnections() {
 		ready.Longest = max(ready.Longest, len(nodes))
 	}

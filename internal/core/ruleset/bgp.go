@@ -34,9 +34,9 @@ func NewNetwork(from *election.Network) *Network {
 	return n
 }
 
-// ChainVIPs returns the VIPs for handoffchain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
+// HandoffVIPs returns the VIPs for handoffchain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
 // has one chain, so its owner counts as announcing it. A node that cannot forward the packets of a VIP is no member.
-func ChainVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
+func HandoffVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range l2 {
 		owned[role.VIP] = role.Owner || role.Accepting
@@ -49,19 +49,19 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 	return vips
 }
 
-// WithChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
+// WithHandoffChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
 // both, the chain of BGP replaces the other one.
-func WithChains(l2 []Role, chains []handoffchain.Chain, network *Network) []Role {
+func WithHandoffChains(l2 []Role, bgp []handoffchain.Chain, network *Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
 		indexOf[role.VIP] = i
 		roles[i].Unsettled = network.followsSilentPreviousOwner(&role)
 	}
-	var hops chainHops
-	for _, c := range chains {
+	var hops handoffHops
+	for _, c := range bgp {
 		if !hops.isFor(c) {
-			hops = newChainHops(c, network)
+			hops = newHandoffHops(c, network)
 		}
 		i, hasRole := indexOf[c.VIP]
 		if !hasRole {
@@ -69,7 +69,7 @@ func WithChains(l2 []Role, chains []handoffchain.Chain, network *Network) []Role
 			roles = append(roles, Role{VIP: c.VIP})
 		}
 		role := &roles[i]
-		role.Left = c.Left
+		role.RelayOnly = c.RelayOnly
 		role.Unsettled = !c.Settled
 		role.Before = hops.before
 		role.After = hops.after
@@ -90,8 +90,8 @@ func (n *Network) followsSilentPreviousOwner(role *Role) bool {
 	})
 }
 
-// chainHops is how this node reaches the other nodes of a chain, in one IP family. Thousands of VIPs may share them.
-type chainHops struct {
+// handoffHops is how this node reaches the other nodes of a chain, in one IP family. Thousands of VIPs may share them.
+type handoffHops struct {
 	nodes  []handoffchain.Node
 	family model.Family
 
@@ -99,12 +99,12 @@ type chainHops struct {
 }
 
 // isFor reports whether the hops are those of a chain.
-func (h *chainHops) isFor(c handoffchain.Chain) bool {
+func (h *handoffHops) isFor(c handoffchain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-func newChainHops(c handoffchain.Chain, network *Network) chainHops {
-	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
+func newHandoffHops(c handoffchain.Chain, network *Network) handoffHops {
+	h := handoffHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
 	side := &h.before
 	for _, node := range c.Nodes {
 		if node.Name == network.Self {

@@ -57,7 +57,7 @@ func TestSharesSubnet(t *testing.T) {
 	}
 }
 
-func TestBGPChains(t *testing.T) {
+func TestBGPHandoffChains(t *testing.T) {
 	t.Parallel()
 	self := handoffchain.Node{Name: "self"}
 	near := handoffchain.Node{Name: "near", Addr: addr("192.0.2.12")}
@@ -70,57 +70,57 @@ func TestBGPChains(t *testing.T) {
 	direct := func(to string, vips ...netip.Addr) []ruleset.Forward {
 		return []ruleset.Forward{{To: ruleset.Hop{Interface: 1, Addr: addr(to)}, VIPs: vips}}
 	}
-	toNear := []ruleset.Return{{To: []ruleset.Hop{{Interface: 1, Addr: near.Addr}}, VIPs: list(first)}}
+	toNear := []ruleset.FanOut{{To: []ruleset.Hop{{Interface: 1, Addr: near.Addr}}, VIPs: list(first)}}
 	for name, tc := range map[string]struct {
 		l2          []ruleset.Role
-		chains      []handoffchain.Chain
+		bgp         []handoffchain.Chain
 		unreachable []model.NodeName
 		want        ruleset.Desired
 	}{
-		"a node that is alone has no rules": {chains: []handoffchain.Chain{settled(first, self)}},
+		"a node that is alone has no rules": {bgp: []handoffchain.Chain{settled(first, self)}},
 		"the first node": {
-			chains: []handoffchain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
-			want:   ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
+			bgp:  []handoffchain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
+			want: ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
 		},
 		"the last node returns packets": {
-			chains: []handoffchain.Chain{settled(first, near, self)},
-			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
+			bgp:  []handoffchain.Chain{settled(first, near, self)},
+			want: ruleset.Desired{ToHead: direct("192.0.2.12", first), ToEntryNode: toNear},
 		},
-		"but not while the chain is unsettled": {
-			chains: []handoffchain.Chain{{VIP: first, Nodes: []handoffchain.Node{near, self}}},
-			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Drop: list(first)},
+		"but not while the handoff chain is unsettled": {
+			bgp:  []handoffchain.Chain{{VIP: first, Nodes: []handoffchain.Node{near, self}}},
+			want: ruleset.Desired{ToHead: direct("192.0.2.12", first), DropUnsettled: list(first)},
 		},
 		"an unreachable node is skipped": {
-			chains:      []handoffchain.Chain{settled(six, self, dead, near)},
+			bgp:         []handoffchain.Chain{settled(six, self, dead, near)},
 			unreachable: []model.NodeName{"dead"},
 			want:        ruleset.Desired{ToNext: direct("fe80::2", six)},
 		},
 		"a node that reaches no other has no rules": {
-			chains:      []handoffchain.Chain{settled(first, near, self)},
+			bgp:         []handoffchain.Chain{settled(first, near, self)},
 			unreachable: []model.NodeName{"near"},
 		},
-		"a VIP of both protocols has one chain": {
-			l2:     []ruleset.Role{{VIP: first, Owner: true, After: members(ruleset.Hop{Interface: 1})}},
-			chains: []handoffchain.Chain{settled(first, near, self)},
-			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Returns: toNear},
+		"a VIP of both protocols has one handoff chain": {
+			l2:   []ruleset.Role{{VIP: first, Owner: true, After: members(ruleset.Hop{Interface: 1})}},
+			bgp:  []handoffchain.Chain{settled(first, near, self)},
+			want: ruleset.Desired{ToHead: direct("192.0.2.12", first), ToEntryNode: toNear},
 		},
 	} {
 		in := &ruleset.Inputs{Unreachable: tc.unreachable}
-		got, _ := ruleset.Plan(in, ruleset.WithChains(tc.l2, tc.chains, network), nil)
+		got, _ := ruleset.Plan(in, ruleset.WithHandoffChains(tc.l2, tc.bgp, network), nil)
 		if diff := cmp.Diff(tc.want, got, equal); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 }
 
-func TestChainVIPs(t *testing.T) {
+func TestHandoffVIPs(t *testing.T) {
 	t.Parallel()
 	six := addr("2001:db8::80")
 	in := &ruleset.Inputs{
 		BGP:         []handoffchain.VIP{{Addr: first}, {Addr: second}, {Addr: six, Announced: true}},
 		Unsupported: []ruleset.Unsupported{{Feature: model.ConnectionHandoff, Family: model.IPv6}},
 	}
-	got := ruleset.ChainVIPs(in, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}})
+	got := ruleset.HandoffVIPs(in, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}})
 	want := []handoffchain.VIP{{Addr: first, Announced: true}, {Addr: second}, {Addr: six}}
 	if diff := cmp.Diff(want, got, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -148,7 +148,7 @@ func TestLimits(t *testing.T) {
 	expect := func(after time.Duration, want ...string) {
 		t.Helper()
 		now = now.Add(after)
-		met := limits.Met(now)
+		met := limits.Reached(now)
 		if len(met) != len(want) {
 			t.Fatalf("got %v, want %v", met, want)
 		}
@@ -160,12 +160,12 @@ func TestLimits(t *testing.T) {
 	}
 	limits.ObserveDrops(now, 0)
 	expect(0)
-	limits.ObserveChains(now, &handoffchain.Ready{AcrossSubnets: list(first)})
+	limits.ObserveHandoffChains(now, &handoffchain.Ready{AcrossSubnets: list(first)})
 	expect(0, "select nodes of one subnet")
-	limits.ObserveChains(now, &handoffchain.Ready{TooLong: list(first, second), TimedOut: list(second)})
+	limits.ObserveHandoffChains(now, &handoffchain.Ready{TooLong: list(first, second), TimedOut: list(second)})
 	limits.ObserveDrops(now, 1)
 	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were dropped", "connectionHandoffRate")
-	limits.ObserveChains(now, &handoffchain.Ready{})
+	limits.ObserveHandoffChains(now, &handoffchain.Ready{})
 	expect(9*time.Minute, "connectionHandoffTimeout", "connectionHandoffRate")
 	expect(time.Minute)
 }
@@ -182,7 +182,7 @@ func TestSilentPreviousOwnerUnsettlesL2Handoff(t *testing.T) {
 		for _, node := range []model.NodeName{"other", "owner", "previous"} {
 			network.Speakers = append(network.Speakers, handoffchain.Speaker{Node: node, Alive: node != silent})
 		}
-		if got := ruleset.WithChains([]ruleset.Role{last}, nil, network)[0].Unsettled; got != want {
+		if got := ruleset.WithHandoffChains([]ruleset.Role{last}, nil, network)[0].Unsettled; got != want {
 			t.Errorf("%s is silent: Unsettled is %t, want %t", silent, got, want)
 		}
 	}

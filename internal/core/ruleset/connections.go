@@ -54,7 +54,7 @@ func (c *Census) IsHandedOff(conn model.Connection) bool {
 // they do not depend on the owner.
 func (c *Census) Add(conn model.Connection) {
 	vip := conn.Server.Addr()
-	if !c.handedOffVIPs[vip] || c.inputs.IsInside(conn.Client.Addr()) {
+	if !c.handedOffVIPs[vip] || c.inputs.InCluster(conn.Client.Addr()) {
 		return
 	}
 	c.HandedOff++

@@ -22,7 +22,7 @@ func connections(server, client netip.Addr, n uint16) (out []model.Connection) {
 
 func TestCensus(t *testing.T) {
 	t.Parallel()
-	in := &ruleset.Inputs{Inside: []netip.Prefix{prefix("10.244.0.0/16")}}
+	in := &ruleset.Inputs{ClusterPrefixes: []netip.Prefix{prefix("10.244.0.0/16")}}
 	c := ruleset.NewCensus("n1", in, []ruleset.Role{
 		{VIP: first, Owner: true},
 		{VIP: second, PreviousOwners: []model.NodeName{"n2", "n1"}},

@@ -51,7 +51,7 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []HostNIC) {
 	}
 	if len(d.Egress) > 0 {
 		d.Nodes = in.Nodes
-		d.Inside = in.Inside
+		d.ClusterPrefixes = in.ClusterPrefixes
 	}
 }
 
@@ -169,5 +169,5 @@ func (s *StaleFlows) Has(f Flow) bool {
 	if f.TranslatedSource != f.Source && s.vips[f.TranslatedSource] {
 		return true
 	}
-	return mustUseVIP && !s.inputs.IsInside(f.Destination)
+	return mustUseVIP && !s.inputs.InCluster(f.Destination)
 }

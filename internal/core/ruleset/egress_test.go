@@ -141,7 +141,7 @@ func TestStaleFlows(t *testing.T) {
 	blocked := addr("10.244.1.6")
 	other := addr("10.244.1.7")
 	former := addr("203.0.113.130")
-	in := &ruleset.Inputs{Inside: []netip.Prefix{prefix("10.244.0.0/16")}}
+	in := &ruleset.Inputs{ClusterPrefixes: []netip.Prefix{prefix("10.244.0.0/16")}}
 	stale := ruleset.NewStaleFlows(in, []ruleset.Egress{
 		{EgressRequest: request, Interfaces: []int{2}},
 		{EgressRequest: ruleset.EgressRequest{VIP: second, Pods: list(blocked)}},

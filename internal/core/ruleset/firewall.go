@@ -30,7 +30,7 @@ type Path struct {
 }
 
 // Count is how many packets have entered the firewall on a Path, and how many have left the node as they should.
-type Count struct{ Entered, Left uint64 }
+type Count struct{ BeforeFirewall, AfterFirewall uint64 }
 
 // Firewall finds the Paths on which all packets are lost. An accept in Herald's table cannot override a drop in another
 // one, and Herald cannot read every kind of firewall. So it counts the packets before and after. The zero value has
@@ -44,8 +44,8 @@ type Firewall struct {
 func (f *Firewall) Observe(counts map[Path]Count) {
 	lost := map[Path]uint64{}
 	for path, count := range counts { // each by itself
-		if count.Left == 0 {
-			lost[path] = f.lost[path] + count.Entered
+		if count.AfterFirewall == 0 {
+			lost[path] = f.lost[path] + count.BeforeFirewall
 		}
 	}
 	f.lost = lost

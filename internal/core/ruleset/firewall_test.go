@@ -19,12 +19,12 @@ func TestFirewall(t *testing.T) {
 		counts map[ruleset.Path]ruleset.Count
 		blamed bool
 	}{
-		{"some packets pass", map[ruleset.Path]ruleset.Count{path: {Entered: 100, Left: 1}}, false},
-		{"two are lost", map[ruleset.Path]ruleset.Count{path: {Entered: 2}}, false},
-		{"a third is lost", map[ruleset.Path]ruleset.Count{path: {Entered: 1}}, true},
+		{"some packets pass", map[ruleset.Path]ruleset.Count{path: {BeforeFirewall: 100, AfterFirewall: 1}}, false},
+		{"two are lost", map[ruleset.Path]ruleset.Count{path: {BeforeFirewall: 2}}, false},
+		{"a third is lost", map[ruleset.Path]ruleset.Count{path: {BeforeFirewall: 1}}, true},
 		{"the clients have given up", map[ruleset.Path]ruleset.Count{path: {}}, true},
-		{"one passes", map[ruleset.Path]ruleset.Count{path: {Entered: 9, Left: 1}}, false},
-		{"all are lost", map[ruleset.Path]ruleset.Count{path: {Entered: 9}}, true},
+		{"one passes", map[ruleset.Path]ruleset.Count{path: {BeforeFirewall: 9, AfterFirewall: 1}}, false},
+		{"all are lost", map[ruleset.Path]ruleset.Count{path: {BeforeFirewall: 9}}, true},
 		{"the rule has ended", nil, false},
 	} {
 		firewall.Observe(step.counts)

@@ -21,8 +21,8 @@ type Inputs struct {
 	BGP []handoffchain.VIP
 	// Nodes are the IPs of all nodes, sorted.
 	Nodes []netip.Addr
-	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
-	Inside []netip.Prefix
+	// ClusterPrefixes covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
+	ClusterPrefixes []netip.Prefix
 
 	// The remaining fields describe the node itself. NewInputs leaves them empty.
 
@@ -61,7 +61,7 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 	for _, ip := range in.Nodes {
 		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
 	}
-	in.Inside = model.Outermost(inside)
+	in.ClusterPrefixes = model.Outermost(inside)
 
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -108,7 +108,7 @@ func (in *Inputs) addEgress(svc *model.Service) {
 	}
 }
 
-// IsInside reports whether an IP is that of a node or a Pod.
-func (in *Inputs) IsInside(ip netip.Addr) bool {
-	return model.AnyContains(in.Inside, ip)
+// InCluster reports whether an IP is that of a node or a Pod.
+func (in *Inputs) InCluster(ip netip.Addr) bool {
+	return model.AnyContains(in.ClusterPrefixes, ip)
 }

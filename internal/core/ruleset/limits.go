@@ -24,8 +24,8 @@ const (
 	LimitRate        Limit = "Rate"
 )
 
-// MetLimit is a limit that a node has met.
-type MetLimit struct {
+// ReachedLimit is a limit that a node has met.
+type ReachedLimit struct {
 	Limit Limit
 	// Problem says, for people, what happens to the connections, and how to fix that.
 	Problem string
@@ -41,8 +41,8 @@ type Limits struct {
 	lastDrop    time.Time
 }
 
-// ObserveChains takes the output of a step of the chains.
-func (l *Limits) ObserveChains(now time.Time, ready *handoffchain.Ready) {
+// ObserveHandoffChains takes the output of a step of the chains.
+func (l *Limits) ObserveHandoffChains(now time.Time, ready *handoffchain.Ready) {
 	l.tooLong = ready.TooLong
 	l.acrossSubnets = ready.AcrossSubnets
 	if len(ready.TimedOut) > 0 {
@@ -58,31 +58,31 @@ func (l *Limits) ObserveDrops(now time.Time, packets uint64) {
 	}
 }
 
-// Met returns the limits that are met now, or were met lately.
-func (l *Limits) Met(now time.Time) (met []MetLimit) {
+// Reached returns the limits that are met now, or were met lately.
+func (l *Limits) Reached(now time.Time) (reached []ReachedLimit) {
 	if len(l.tooLong) > 0 {
 		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes advertise "+
 			"it or still serve its connections: select fewer nodes in the BGPAdvertisement",
 			someOf(l.tooLong), handoffchain.MaxLength)
-		met = append(met, MetLimit{Limit: LimitChainLength, Problem: problem})
+		reached = append(reached, ReachedLimit{Limit: LimitChainLength, Problem: problem})
 	}
 	if len(l.acrossSubnets) > 0 {
 		problem := fmt.Sprintf("connections to %s break when a route changes, because connection handoff does not "+
 			"work between subnets: select nodes of one subnet in the BGPAdvertisement, or turn on resilient hashing "+
 			"on the router", someOf(l.acrossSubnets))
-		met = append(met, MetLimit{Limit: LimitSubnets, Problem: problem})
+		reached = append(reached, ReachedLimit{Limit: LimitSubnets, Problem: problem})
 	}
 	if now.Sub(l.lastTimeout) < limitReportTime {
 		problem := fmt.Sprintf("connections to %s were dropped because the handoff timed out: "+
 			"raise speaker.connectionHandoffTimeout", someOf(l.timedOut))
-		met = append(met, MetLimit{Limit: LimitTimeout, Problem: problem})
+		reached = append(reached, ReachedLimit{Limit: LimitTimeout, Problem: problem})
 	}
 	if now.Sub(l.lastDrop) < limitReportTime {
 		const problem = "connection handoff dropped packets at its rate limit: " +
 			"look for a flood of stray TCP packets, or raise speaker.connectionHandoffRate"
-		met = append(met, MetLimit{Limit: LimitRate, Problem: problem})
+		reached = append(reached, ReachedLimit{Limit: LimitRate, Problem: problem})
 	}
-	return met
+	return reached
 }
 
 // someOf names the first VIP, and says if there are more. It gives no number: each change of the text is a write to the

@@ -77,7 +77,7 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	paths := map[model.NodeName][]Probe{}
 	var sampled [2]bool // by model.Family
 	for _, role := range roles {
-		if role.Left || !in.supports(model.ConnectionHandoff, role.VIP) {
+		if role.RelayOnly || !in.supports(model.ConnectionHandoff, role.VIP) {
 			continue
 		}
 		members := role.members()

@@ -41,8 +41,8 @@ type Role struct {
 	PreviousOwners []model.NodeName
 	// Before and After are the nodes that precede and follow this one in the chain. Roles may share these slices.
 	Before, After []Member
-	// Left applies to BGP: see handoffchain.Chain.
-	Left bool
+	// RelayOnly applies to BGP: see handoffchain.Chain.
+	RelayOnly bool
 	// Unsettled means that the members may disagree about the order of the handoff chain.
 	Unsettled bool
 }

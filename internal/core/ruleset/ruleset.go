@@ -53,23 +53,23 @@ type Desired struct {
 	// ToNext forwards the packets of unknown connections to the next node of their chain.
 	ToNext []Forward
 	// ToHead forwards such packets to the first node instead, if they come straight from a client. It takes precedence
-	// over ToNext, Returns and Drop.
+	// over ToNext, ToEntryNode and DropUnsettled.
 	ToHead []Forward
-	// Returns are the chains that end at this node.
-	Returns []Return
-	// Drop are the VIPs whose chains end at this node, but are unsettled. Another node may know a packet after all, so
+	// ToEntryNode are the chains that end at this node.
+	ToEntryNode []FanOut
+	// DropUnsettled are the VIPs whose chains end at this node, but are unsettled. Another node may know a packet after all, so
 	// it is dropped, and its sender retransmits it.
-	Drop []netip.Addr
-	// Left are the VIPs whose chains this node has left. No packet returns to it, so it forwards only those that other
+	DropUnsettled []netip.Addr
+	// RelayOnly are the VIPs whose chains this node has left. No packet returns to it, so it forwards only those that other
 	// nodes still send to it.
-	Left []netip.Addr
-	// Echo says for each model.Family whether the node sends and echoes each Probe.
-	Echo     [2]bool
-	Gateways []Gateway
-	Egress   []Egress
-	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
-	Nodes  []netip.Addr
-	Inside []netip.Prefix
+	RelayOnly []netip.Addr
+	// PathProbes says for each model.Family whether the node sends and echoes each Probe.
+	PathProbes [2]bool
+	Gateways   []Gateway
+	Egress     []Egress
+	// Nodes and ClusterPrefixes are those of Inputs. They are empty unless there is any Egress.
+	Nodes           []netip.Addr
+	ClusterPrefixes []netip.Prefix
 }
 
 // Forward passes packets for some VIPs to another node.
@@ -78,9 +78,9 @@ type Forward struct {
 	VIPs []netip.Addr
 }
 
-// Return sends a packet that no node knows back to the node at which it entered the cluster. Only that node knows that
+// FanOut sends a packet that no node knows back to the node at which it entered the cluster. Only that node knows that
 // it did, so all nodes of the chain get a copy.
-type Return struct {
+type FanOut struct {
 	To   []Hop
 	VIPs []netip.Addr
 }
@@ -104,10 +104,10 @@ func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem st
 	owned := map[netip.Addr]bool{}
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
-		d.addChain(in, role)
+		d.addHandoff(in, role)
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		d.Echo[family] = in.ConnectionHandoff && in.supportsFamily(model.ConnectionHandoff, family)
+		d.PathProbes[family] = in.ConnectionHandoff && in.supportsFamily(model.ConnectionHandoff, family)
 	}
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
@@ -137,16 +137,16 @@ func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(sources, func(vip netip.Addr) bool { return slices.Contains(in.Nodes, vip) })
 }
 
-// addChain adds the rules that hand off the connections of one VIP. A node that reaches no other member has none.
-func (d *Desired) addChain(in *Inputs, role Role) {
+// addHandoff adds the rules that hand off the connections of one VIP. A node that reaches no other member has none.
+func (d *Desired) addHandoff(in *Inputs, role Role) {
 	if !in.supports(model.ConnectionHandoff, role.VIP) {
 		return
 	}
 	unreachable := func(m Member) bool { return slices.Contains(in.Unreachable, m.Node) }
 	role.Before = slices.DeleteFunc(slices.Clone(role.Before), unreachable)
 	role.After = slices.DeleteFunc(slices.Clone(role.After), unreachable)
-	if role.Left {
-		d.Left = append(d.Left, role.VIP)
+	if role.RelayOnly {
+		d.RelayOnly = append(d.RelayOnly, role.VIP)
 	}
 	if len(role.Before) > 0 {
 		d.ToHead = addForward(d.ToHead, role.Head(), role.VIP)
@@ -155,24 +155,24 @@ func (d *Desired) addChain(in *Inputs, role Role) {
 	case len(role.After) > 0:
 		d.ToNext = addForward(d.ToNext, role.Next(), role.VIP)
 	case role.Unsettled:
-		d.Drop = append(d.Drop, role.VIP)
+		d.DropUnsettled = append(d.DropUnsettled, role.VIP)
 	case len(role.Before) > 0:
-		d.addReturn(role.Before, role.VIP)
+		d.addToEntryNode(role.Before, role.VIP)
 	}
 }
 
-// addReturn adds a VIP to the Return for some nodes, which it creates if necessary.
-func (d *Desired) addReturn(members []Member, vip netip.Addr) {
+// addToEntryNode adds a VIP to the FanOut for some nodes, which it creates if necessary.
+func (d *Desired) addToEntryNode(members []Member, vip netip.Addr) {
 	var hops []Hop
 	for _, member := range members {
 		hops = append(hops, member.Hop)
 	}
-	i := slices.IndexFunc(d.Returns, func(r Return) bool { return slices.Equal(r.To, hops) })
+	i := slices.IndexFunc(d.ToEntryNode, func(f FanOut) bool { return slices.Equal(f.To, hops) })
 	if i < 0 {
-		i = len(d.Returns)
-		d.Returns = append(d.Returns, Return{To: hops})
+		i = len(d.ToEntryNode)
+		d.ToEntryNode = append(d.ToEntryNode, FanOut{To: hops})
 	}
-	d.Returns[i].VIPs = append(d.Returns[i].VIPs, vip)
+	d.ToEntryNode[i].VIPs = append(d.ToEntryNode[i].VIPs, vip)
 }
 
 // addForward adds a VIP to the Forward for a hop, which it creates if necessary.

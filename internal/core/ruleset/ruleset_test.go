@@ -87,7 +87,7 @@ func TestNewInputs(t *testing.T) {
 			{VIP: second, Advertisement: public},
 		},
 		Nodes: list(addr("192.0.2.11"), addr("192.0.2.12")),
-		Inside: []netip.Prefix{
+		ClusterPrefixes: []netip.Prefix{
 			prefix("10.244.0.0/16"),
 			prefix("10.245.2.0/24"),
 			prefix("192.0.2.11/32"),
@@ -105,7 +105,7 @@ func TestNewInputs(t *testing.T) {
 		"192.0.2.13": false,
 		"::1":        false,
 	} {
-		if got.IsInside(addr(ip)) != want {
+		if got.InCluster(addr(ip)) != want {
 			t.Errorf("%s is inside: want %v", ip, want)
 		}
 	}
@@ -143,8 +143,8 @@ func TestPlan(t *testing.T) {
 		"a previous owner also passes packets to the owner": {
 			roles: []ruleset.Role{{VIP: first, Before: members(previous)}},
 			want: ruleset.Desired{
-				ToHead:  []ruleset.Forward{{To: previous, VIPs: list(first)}},
-				Returns: []ruleset.Return{{To: []ruleset.Hop{previous}, VIPs: list(first)}},
+				ToHead:      []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				ToEntryNode: []ruleset.FanOut{{To: []ruleset.Hop{previous}, VIPs: list(first)}},
 			},
 		},
 		"no egress with a VIP that is not announced": {

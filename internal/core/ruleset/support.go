@@ -25,8 +25,8 @@ func (u Unsupported) Problem() string {
 		u.Feature, u.Family, u.Cause)
 }
 
-// Matters reports whether a node with these interfaces uses the IP family at all.
-func (u Unsupported) Matters(interfaces []HostNIC) bool {
+// AffectsNode reports whether a node with these interfaces uses the IP family at all.
+func (u Unsupported) AffectsNode(interfaces []HostNIC) bool {
 	ofFamily := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && model.FamilyOf(p.Addr()) == u.Family }
 	return slices.ContainsFunc(interfaces, func(i HostNIC) bool { return slices.ContainsFunc(i.Addrs, ofFamily) })
 }
@@ -72,17 +72,17 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	ad := &model.L2Advertisement{}
 	ad.Gateways[family] = neighbour
 	in := &Inputs{
-		Egress:      []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
-		ReturnPaths: []ReturnPath{{VIP: owned, Advertisement: ad}},
-		Nodes:       []netip.Addr{neighbour},
-		Inside:      nic.Addrs,
-		Unsupported: unsupported,
+		Egress:          []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
+		ReturnPaths:     []ReturnPath{{VIP: owned, Advertisement: ad}},
+		Nodes:           []netip.Addr{neighbour},
+		ClusterPrefixes: nic.Addrs,
+		Unsupported:     unsupported,
 	}
 	in.ConnectionHandoff = in.supportsFamily(model.ConnectionHandoff, family)
 	roles := []Role{
 		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, After: near},
 		{VIP: moved, Before: near},
-		{VIP: moved.Next(), Before: near, Left: true, Unsettled: true},
+		{VIP: moved.Next(), Before: near, RelayOnly: true, Unsettled: true},
 	}
 	desired, _ := Plan(in, roles, []HostNIC{nic}) // the gateway is in the subnet, so there is no problem
 	return desired

@@ -26,9 +26,9 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionHandoff: {"ToNext", "ToHead", "Returns", "Drop", "Left", "Echo"},
+		model.ConnectionHandoff: {"ToNext", "ToHead", "ToEntryNode", "DropUnsettled", "RelayOnly", "PathProbes"},
 		model.PolicyRouting:     {"Gateways"},
-		model.Egress:            {"Egress", "Nodes", "Inside"},
+		model.Egress:            {"Egress", "Nodes", "ClusterPrefixes"},
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		probed := 0

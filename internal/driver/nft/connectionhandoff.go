@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
-	corechain "github.com/heraldlb/herald/internal/core/handoffchain"
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -30,7 +30,7 @@ const (
 	// returnTTL is what the last node gives the copies that it returns.
 	returnTTL = noReturnTTL - stageTTLs
 	// maxHops ends a loop, which only nodes that disagree about a chain of L2 mode can cause.
-	maxHops = corechain.MaxLength
+	maxHops = handoffchain.MaxLength
 	// stageTTLs is the number of values for a stage. The spare ones keep a packet in its stage if it passes a router.
 	stageTTLs = maxHops + 5
 )
@@ -54,51 +54,51 @@ type handoffRules struct {
 
 // addConnectionHandoff adds the rules that forward the packets of connections that the kernel does not know. It returns
 // the match for the VIPs that have such rules, or nil if there are none.
-func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toChains exprs) {
+func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toHandoffVIPs exprs) {
 	toHead := t.filterForwards(desired.ToHead)
 	toNext := t.filterForwards(desired.ToNext)
-	vips := vipsOf(slices.Concat(toHead, toNext, []ruleset.Forward{{VIPs: t.filter(desired.Drop)}}))
+	vips := vipsOf(slices.Concat(toHead, toNext, []ruleset.Forward{{VIPs: t.filter(desired.DropUnsettled)}}))
 	if len(vips) == 0 {
 		return nil
 	}
-	toChains = t.destinationIn(t.addLeasedSet("chained", vips))
+	toHandoffVIPs = t.destinationIn(t.addLeasedSet("chained", vips))
 	flowKey := nftables.MustConcatSetType(t.addrType, nftables.TypeInetService, t.addrType)
 	h := handoffRules{
 		speakerTable: t,
 		unknown:      t.addChain("unknown", "", nil, 0),
 		flows:        t.addDynamicSet("flows", flowKey, maxFlows),
 	}
-	h.addDetection(toChains)
-	if left := t.filter(desired.Left); len(left) > 0 {
-		h.unknown.addRule(t.destinationIn(t.addLeasedSet("left", left)), t.fromClient(), accept())
+	h.addDetection(toHandoffVIPs)
+	if relayed := t.filter(desired.RelayOnly); len(relayed) > 0 {
+		h.unknown.addRule(t.destinationIn(t.addLeasedSet("left", relayed)), t.fromClient(), accept())
 	}
-	h.addTakeBack()
+	h.addReturned()
 	h.addLimits()
 	h.addForwards(toHead, toNext)
-	h.addReturns(desired.Returns)
+	h.addToEntryNode(desired.ToEntryNode)
 	h.unknown.addRule(drop())
-	return toChains
+	return toHandoffVIPs
 }
 
 // addDetection adds the chain that sends the packets of unknown connections to h.unknown. It comes before the mangle
 // table, in which firewalls like to drop just these packets.
-func (h *handoffRules) addDetection(toChains exprs) {
+func (h *handoffRules) addDetection(toHandoffVIPs exprs) {
 	handoff := h.addFilter("handoff", nftables.ChainHookPrerouting, beforeMangle)
 	handoff.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
 	notTracked := hasState(expr.CtStateBitNEW | expr.CtStateBitINVALID)
-	handoff.addRule(notTracked, matchTCP(), noFlag(syn), toChains, goTo(h.unknown))
-	handoff.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(h.icmp), toChains, goTo(h.unknown))
+	handoff.addRule(notTracked, matchTCP(), noFlag(syn), toHandoffVIPs, goTo(h.unknown))
+	handoff.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(h.icmp), toHandoffVIPs, goTo(h.unknown))
 }
 
-// addTakeBack adds the rules for returned packets. The node at which one entered lets it pass, as it would have without
+// addReturned adds the rules for returned packets. The node at which one entered lets it pass, as it would have without
 // Herald: after a flush of conntrack, kube-proxy may well pick the same Pod again. The other nodes drop their copies.
-func (h *handoffRules) addTakeBack() {
-	h.unknown.addRule(h.isReturned(), h.takeBack())
+func (h *handoffRules) addReturned() {
+	h.unknown.addRule(h.isReturned(), h.acceptAtEntryNode())
 	h.unknown.addRule(h.isReturned(), drop())
 }
 
-// takeBack accepts a packet whose flow has entered at this node, and forgets the flow.
-func (h *handoffRules) takeBack() exprs {
+// acceptAtEntryNode accepts a packet whose flow has entered at this node, and forgets the flow.
+func (h *handoffRules) acceptAtEntryNode() exprs {
 	return slices.Concat(h.loadFlow(), inSet(h.flows), h.loadFlow(), changeSet(h.flows, dynsetDelete), accept())
 }
 
@@ -136,19 +136,19 @@ func (h *handoffRules) addForwards(toHead, toNext []ruleset.Forward) {
 	}
 }
 
-// addReturns adds the rules of the last node of a chain.
-func (h *handoffRules) addReturns(returns []ruleset.Return) {
-	for i, r := range returns {
-		if !h.has(r.VIPs[0]) {
+// addToEntryNode adds the rules of the last node of a chain.
+func (h *handoffRules) addToEntryNode(fanOuts []ruleset.FanOut) {
+	for i, fanOut := range fanOuts {
+		if !h.has(fanOut.VIPs[0]) {
 			continue
 		}
-		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("returned", i), r.VIPs))
+		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("returned", i), fanOut.VIPs))
 		unknownToAll := slices.Concat(toVIPs, h.inStage(searchTTL))
-		h.unknown.addRule(unknownToAll, h.takeBack())
-		h.dropOver(h.settings.ForwardRate/uint32(len(r.To)), unknownToAll)
+		h.unknown.addRule(unknownToAll, h.acceptAtEntryNode())
+		h.dropOver(h.settings.ForwardRate/uint32(len(fanOut.To)), unknownToAll)
 		copies := h.addChain(fmt.Sprint("copies", i), "", nil, 0)
 		h.unknown.addRule(unknownToAll, matchTCP(), h.setTTL(returnTTL), goTo(copies))
-		for _, hop := range r.To {
+		for _, hop := range fanOut.To {
 			copies.addRule(toVIPs, duplicateTo(hop))
 		}
 		copies.addRule(drop())
@@ -180,9 +180,9 @@ func (f ipFamily) isReturned() exprs { return f.matchTTL(expr.CmpOpEq, returnTTL
 
 // addLoopGuard adds the rule that drops a packet which has been through its chain, and which kube-proxy does not take.
 // The node would route it back to the VIP, where it could begin the search again with a new TTL.
-func (t *speakerTable) addLoopGuard(toChains exprs) {
-	if toChains != nil {
-		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(t.wasForwarded(), toChains, drop())
+func (t *speakerTable) addLoopGuard(toHandoffVIPs exprs) {
+	if toHandoffVIPs != nil {
+		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(t.wasForwarded(), toHandoffVIPs, drop())
 	}
 }
 

@@ -34,7 +34,7 @@ func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs)
 	if len(all) == 0 {
 		return nil
 	}
-	inside := t.addPrefixSet("inside", desired.Inside)
+	inside := t.addPrefixSet("inside", desired.ClusterPrefixes)
 	leavesCluster = slices.Concat(lacksStatus(statusDNAT), t.loadDestination(), notInSet(inside))
 	// A packet that is routed to another node is for a Pod there, whatever its destination is.
 	loadNexthop := exprs{&expr.Rt{Key: t.nexthopKey, Register: unix.NFT_REG_1}}
@@ -89,12 +89,12 @@ func (t *speakerTable) acceptTranslated(guard chain, all []egressRules) {
 // dropped, so that a retransmission gets through when the VIP has come. A TCP connection that can never get it is
 // reset: one that has another source IP already, or one whose Service has an IP of the other family only.
 func refuseUntranslated(guard chain, e egressRules) {
-	hopeless := matchTCP()
+	neverTranslated := matchTCP()
 	if e.VIP.IsValid() || e.AwaitsIP {
-		hopeless = slices.Concat(matchTCP(), hasStatus(statusConfirmed))
+		neverTranslated = slices.Concat(matchTCP(), hasStatus(statusConfirmed))
 	}
 	for _, iface := range e.Exits {
-		guard.addRule(e.fromPods, leavesBy(iface), hopeless, rejectWithReset())
+		guard.addRule(e.fromPods, leavesBy(iface), neverTranslated, rejectWithReset())
 		guard.addRule(e.fromPods, leavesBy(iface), drop())
 	}
 }

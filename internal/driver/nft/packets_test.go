@@ -90,7 +90,7 @@ func (n *network) egress(owner bool) *ruleset.Desired {
 	if owner {
 		e.Interfaces = e.Exits
 	}
-	return &ruleset.Desired{Egress: []ruleset.Egress{e}, Inside: []netip.Prefix{n.podCIDR}}
+	return &ruleset.Desired{Egress: []ruleset.Egress{e}, ClusterPrefixes: []netip.Prefix{n.podCIDR}}
 }
 
 // dial connects from an IP of the Pods to a port of the server.
@@ -245,7 +245,7 @@ func (n *network) expectCount(written nft.Written, traffic ruleset.Traffic, leav
 			count = written.Counts()[ruleset.Path{Traffic: traffic, Family: model.FamilyOf(n.vip)}]
 			return nil
 		})
-		if count.Entered == 0 || (count.Left > 0) != leave {
+		if count.BeforeFirewall == 0 || (count.AfterFirewall > 0) != leave {
 			return fmt.Errorf("%s from %s: %+v", traffic, n.pod, count)
 		}
 		return nil

@@ -41,9 +41,9 @@ func probeSource(is4 bool) netip.Addr {
 	return netip.MustParseAddr("100::1")
 }
 
-// addEcho adds the rules that echo the probes of other nodes, and record the echoes of this node's probes. They are at
+// addPathProbes adds the rules that echo the probes of other nodes, and record the echoes of this node's probes. They are at
 // the same place as the rules that forward packets, so the same firewalls apply.
-func (t *speakerTable) addEcho() {
+func (t *speakerTable) addPathProbes() {
 	isProbe := slices.Concat(
 		t.sourceIn(t.addLeasedSet("prober", []netip.Addr{probeSource(t.is4)})),
 		matchTCP(),

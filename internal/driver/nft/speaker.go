@@ -150,11 +150,11 @@ func (t *speakerTable) written() writtenTable {
 // build adds all rules of this IP family.
 func (t *speakerTable) build(desired *ruleset.Desired) {
 	t.deadline = deadlineAfter(t.settings.Lease)
-	if desired.Echo[t.family()] {
-		t.addEcho()
+	if desired.PathProbes[t.family()] {
+		t.addPathProbes()
 	}
-	toChains := t.addConnectionHandoff(desired)
-	t.addLoopGuard(toChains)
+	toHandoffVIPs := t.addConnectionHandoff(desired)
+	t.addLoopGuard(toHandoffVIPs)
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
 }

@@ -28,18 +28,18 @@ func everything(n int) *ruleset.Desired {
 		}
 		to := ruleset.Hop{Interface: 1, Addr: all[0]}
 		w.ToNext = append(w.ToNext, ruleset.Forward{To: to, VIPs: all})
-		w.Returns = append(w.Returns, ruleset.Return{To: slices.Repeat([]ruleset.Hop{to}, 31), VIPs: all})
+		w.ToEntryNode = append(w.ToEntryNode, ruleset.FanOut{To: slices.Repeat([]ruleset.Hop{to}, 31), VIPs: all})
 		w.Gateways = append(
 			w.Gateways,
 			ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), VIPs: all, Pods: all[:1]},
 		)
 		request := ruleset.EgressRequest{VIP: all[0], Pods: all[:1]}
 		w.Egress = append(w.Egress, ruleset.Egress{EgressRequest: request, Interfaces: []int{1}, Exits: []int{1}})
-		w.Drop = append(w.Drop, all...)
+		w.DropUnsettled = append(w.DropUnsettled, all...)
 		w.Nodes = append(w.Nodes, all[0])
-		w.Inside = append(w.Inside, subnet)
+		w.ClusterPrefixes = append(w.ClusterPrefixes, subnet)
 	}
-	w.Echo = [2]bool{true, true}
+	w.PathProbes = [2]bool{true, true}
 	w.ToHead = w.ToNext
 	return w
 }

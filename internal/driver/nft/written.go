@@ -69,9 +69,9 @@ func (w Written) Counts() map[ruleset.Path]ruleset.Count {
 			path := ruleset.Path{Traffic: c.traffic, Family: t.family}
 			count := counts[path]
 			if c.afterFirewall {
-				count.Left += packetsOf(rule)
+				count.AfterFirewall += packetsOf(rule)
 			} else {
-				count.Entered += packetsOf(rule)
+				count.BeforeFirewall += packetsOf(rule)
 			}
 			counts[path] = count
 		}

@@ -56,9 +56,9 @@ func (c *Cluster) HandoffChain(vip netip.Addr) (chain []model.NodeName) {
 	return chain
 }
 
-// NextInChain returns the node to which a node forwards the unknown connections of a VIP, even if that one is down. It
+// NextInHandoffChain returns the node to which a node forwards the unknown connections of a VIP, even if that one is down. It
 // returns the empty string at the end of the chain.
-func (c *Cluster) NextInChain(name model.NodeName, vip netip.Addr) model.NodeName {
+func (c *Cluster) NextInHandoffChain(name model.NodeName, vip netip.Addr) model.NodeName {
 	if next := c.nodeAt(c.byName[name].role(vip).Next()); next != nil {
 		return next.name
 	}

@@ -46,7 +46,7 @@ func isLoop(chain nodeList) bool {
 	return last > 0 && slices.Contains(chain[:last], chain[last])
 }
 
-func (w *world) wantChain(vip netip.Addr, want ...model.NodeName) {
+func (w *world) wantHandoffChain(vip netip.Addr, want ...model.NodeName) {
 	if got := w.HandoffChain(vip); !slices.Equal(got, want) {
 		w.fail("at %v, packets for %v visit %v, want %v", w.Now(), vip, got, want)
 	}
@@ -64,11 +64,11 @@ func TestConnectionHandoff(t *testing.T) {
 				to := nodes[i%len(nodes)]
 				w.moveWithHandoff(vip, to, owners...)
 				owners = slices.Insert(without(owners, to), 0, to)
-				w.wantChain(vip, owners...)
+				w.wantHandoffChain(vip, owners...)
 			}
 		}
 		w.Run(withConnectionHandoff.ConnectionHandoffTimeout)
-		w.wantChain(w.vip, w.Owner(w.vip))
+		w.wantHandoffChain(w.vip, w.Owner(w.vip))
 		return anyMoves
 	})
 }
@@ -86,7 +86,7 @@ func TestConnectionHandoffWithStaleClient(t *testing.T) {
 		w.requestMove(w.vip, b)
 		w.Run(300 * ms)
 		w.wantOwner(w.vip, c)
-		w.wantChain(w.vip, b, c, a)
+		w.wantHandoffChain(w.vip, b, c, a)
 		w.DropPacket = nil
 		return anyMoves
 	})
@@ -107,20 +107,20 @@ func TestConnectionHandoffSurvivesFailures(t *testing.T) {
 			w.Start(node)
 			for range 100 {
 				w.Run(20 * ms)
-				w.wantChain(w.vip, c, b, a)
+				w.wantHandoffChain(w.vip, c, b, a)
 			}
 		}
 
 		w.PowerOff(b)
 		w.Run(silentOwnerTime + failoverTime)
-		w.wantChain(w.vip, c, a)
+		w.wantHandoffChain(w.vip, c, a)
 
 		w.keepCandidates(w.vip, c, d)
 		w.Run(100 * ms)
 		w.PowerOff(c)
 		w.wantServedWithin(failoverTime, w.vip)
 		w.Run(silentOwnerTime + 100*ms)
-		w.wantChain(w.vip, d, a)
+		w.wantHandoffChain(w.vip, d, a)
 		return anyMoves
 	})
 }
@@ -129,7 +129,7 @@ func TestConnectionHandoffSurvivesFailures(t *testing.T) {
 func (w *world) wantForwardingFor(d time.Duration, vip netip.Addr, owner model.NodeName) {
 	for end := w.Now() + d; w.Now() < end; w.Run(ms) {
 		entry := w.Owner(vip)
-		if entry != "" && entry != owner && w.NextInChain(entry, vip) != owner {
+		if entry != "" && entry != owner && w.NextInHandoffChain(entry, vip) != owner {
 			w.fail("at %v, %s receives the packets for %v, and does not forward to %s", w.Now(), entry, vip, owner)
 		}
 	}
@@ -159,7 +159,7 @@ func TestDeadOwnerLeavesChain(t *testing.T) {
 		w.PowerOff(owner)
 		w.wantForwardingFor(silentOwnerTime, w.vip, owner)
 		w.Run(failoverTime)
-		if next := w.NextInChain(w.Owner(w.vip), w.vip); next != "" {
+		if next := w.NextInHandoffChain(w.Owner(w.vip), w.vip); next != "" {
 			w.fail("the new owner still forwards to %s", next)
 		}
 		return nodeList{owner}
@@ -195,7 +195,7 @@ func TestLeavingNodeKeepsConnections(t *testing.T) {
 	runScenario(t, withConnectionHandoff, usualSizes, func(w *world, owner model.NodeName) nodeList {
 		w.Stop(owner, true)
 		w.wantServedFor(300*ms, w.vip)
-		w.wantChain(w.vip, w.Owner(w.vip), owner)
+		w.wantHandoffChain(w.vip, w.Owner(w.vip), owner)
 		return anyMoves
 	})
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // chains is the part of the loop that drives the chains of BGP, and probes the paths of all chains.
-type chains struct {
+type handoff struct {
 	cfg     *Config
 	tracker *handoffchain.Tracker
 	network *ruleset.Network // nil until SetNetwork
@@ -36,17 +36,17 @@ type chains struct {
 	probeTimer *time.Timer
 }
 
-func newChains(cfg *Config) *chains {
-	c := &chains{cfg: cfg, timer: stoppedTimer(), prober: &ruleset.Prober{}, probeTimer: stoppedTimer()}
-	c.tracker = handoffchain.NewTracker(handoffchain.Config{
+func newHandoff(cfg *Config) *handoff {
+	h := &handoff{cfg: cfg, timer: stoppedTimer(), prober: &ruleset.Prober{}, probeTimer: stoppedTimer()}
+	h.tracker = handoffchain.NewTracker(handoffchain.Config{
 		Self:         cfg.Node,
 		Addr:         cfg.Addr,
-		Unreachable:  c.prober.IsUnreachable,
-		SharesSubnet: func(node handoffchain.Node, family model.Family) bool { return c.network.SharesSubnet(node, family) },
+		Unreachable:  h.prober.IsUnreachable,
+		SharesSubnet: func(node handoffchain.Node, family model.Family) bool { return h.network.SharesSubnet(node, family) },
 		Timeout:      cfg.ConnectionHandoffTimeout,
 		Lease:        cfg.Lease,
 	})
-	return c
+	return h
 }
 
 func stoppedTimer() *time.Timer {
@@ -56,74 +56,74 @@ func stoppedTimer() *time.Timer {
 }
 
 // setNetwork takes what the engine knows of the other nodes.
-func (c *chains) setNetwork(network *ruleset.Network) {
-	c.network = network
-	c.tracker.SetSpeakers(network.Speakers)
+func (h *handoff) setNetwork(network *ruleset.Network) {
+	h.network = network
+	h.tracker.SetSpeakers(network.Speakers)
 }
 
 // step returns the roles of L2 mode together with those of BGP. It reports false if the chains are not known yet: the
 // rules of the last speaker are better than incomplete ones.
-func (c *chains) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
+func (h *handoff) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
 	if !in.ConnectionHandoff {
 		return l2, true
 	}
-	if c.network == nil {
+	if h.network == nil {
 		return nil, false
 	}
 	now := time.Now()
-	c.tracker.SetVIPs(now, ruleset.ChainVIPs(in, l2))
-	c.ready = c.tracker.Step(now)
-	c.resetTimers()
-	return ruleset.WithChains(l2, c.ready.Chains, c.network), c.ready.Known
+	h.tracker.SetVIPs(now, ruleset.HandoffVIPs(in, l2))
+	h.ready = h.tracker.Step(now)
+	h.resetTimers()
+	return ruleset.WithHandoffChains(l2, h.ready.Chains, h.network), h.ready.Known
 }
 
 // publish tells BGP what it may announce, and returns what to tell the other speakers. Call it after each attempt to
 // write the rules: a node without them is no member, but its routes do not wait.
-func (c *chains) publish(in *ruleset.Inputs, roles []ruleset.Role, hasRules bool) (extension election.Extension) {
+func (h *handoff) publish(in *ruleset.Inputs, roles []ruleset.Role, hasRules bool) (extension election.Extension) {
 	if !in.ConnectionHandoff {
 		return extension
 	}
-	extension.Monitor = c.ready.Monitor
+	extension.Monitor = h.ready.Monitor
 	if hasRules {
-		extension.Data = c.ready.Membership.Encode()
+		extension.Data = h.ready.Membership.Encode()
 	}
-	c.tracker.SetPublished(time.Now())
-	c.prober.SetRoles(in, roles, c.network)
-	c.resetTimers()
-	if !maps.Equal(c.announceable, c.ready.Announceable) {
-		c.announceable = c.ready.Announceable
-		c.cfg.Announceable(c.announceable)
+	h.tracker.SetPublished(time.Now())
+	h.prober.SetRoles(in, roles, h.network)
+	h.resetTimers()
+	if !maps.Equal(h.announceable, h.ready.Announceable) {
+		h.announceable = h.ready.Announceable
+		h.cfg.Announceable(h.announceable)
 	}
 	return extension
 }
 
-func (c *chains) resetTimers() {
-	if next := c.tracker.Next(); !next.IsZero() {
-		c.timer.Reset(time.Until(next))
+func (h *handoff) resetTimers() {
+	if next := h.tracker.Next(); !next.IsZero() {
+		h.timer.Reset(time.Until(next))
 	}
-	if next := c.prober.Next(); !next.IsZero() {
-		c.probeTimer.Reset(time.Until(next))
+	if next := h.prober.Next(); !next.IsZero() {
+		h.probeTimer.Reset(time.Until(next))
 	}
 }
 
 // probePaths evaluates and sends the probes that are due, and reports whether a path has failed or recovered.
-func (c *chains) probePaths(tables nft.Written) (changed bool) {
-	before := c.prober.Unreachable()
-	for _, probe := range c.prober.Step(time.Now(), tables.Echoes()) {
+func (h *handoff) probePaths(tables nft.Written) (changed bool) {
+	before := h.prober.Unreachable()
+	for _, probe := range h.prober.Step(time.Now(), tables.Echoes()) {
 		if err := tables.SendProbe(probe); err != nil { // it counts as lost, as it is if the firewall refuses it
-			c.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
+			h.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
 		}
 	}
-	c.resetTimers()
-	return !slices.Equal(before, c.prober.Unreachable())
+	h.resetTimers()
+	return !slices.Equal(before, h.prober.Unreachable())
 }
 
-func (c *chains) addStatus(status *v1beta1.RulesStatus) {
-	status.LongestChain = int32(c.ready.Longest)
-	for _, node := range c.ready.InOtherSubnets {
+func (h *handoff) addStatus(status *v1beta1.RulesStatus) {
+	status.LongestChain = int32(h.ready.Longest)
+	for _, node := range h.ready.InOtherSubnets {
 		status.NodesInOtherSubnets = append(status.NodesInOtherSubnets, string(node))
 	}
-	if problem := c.prober.Problem(); problem != "" {
+	if problem := h.prober.Problem(); problem != "" {
 		status.Firewall = append(status.Firewall, problem)
 		status.HandoffBlocked = true
 	}
