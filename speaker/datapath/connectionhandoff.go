@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -20,7 +19,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// chains is the part of the loop that drives the chains of BGP, and probes the paths of all chains.
+// handoff is the part of the loop that deals with connection handoff. It tracks the BGP handoff chains, and probes the
+// paths to the members of both L2 and BGP handoff chains.
 type handoff struct {
 	cfg     *Config
 	tracker *handoffchain.Tracker
@@ -28,7 +28,7 @@ type handoff struct {
 	// ready is the output of the tracker's last step, and timer fires when the next one is due.
 	ready handoffchain.Ready
 	timer *time.Timer
-	// announceable is what Config.Announceable has got last.
+	// announceable is the value last passed to Config.Announceable.
 	announceable map[netip.Addr]bool
 
 	// probeTimer fires when the next step of the prober is due.
@@ -39,12 +39,14 @@ type handoff struct {
 func newHandoff(cfg *Config) *handoff {
 	h := &handoff{cfg: cfg, timer: stoppedTimer(), prober: &ruleset.Prober{}, probeTimer: stoppedTimer()}
 	h.tracker = handoffchain.NewTracker(handoffchain.Config{
-		Self:         cfg.Node,
-		Addr:         cfg.Addr,
-		Unreachable:  h.prober.IsUnreachable,
-		SharesSubnet: func(node handoffchain.Node, family model.Family) bool { return h.network.SharesSubnet(node, family) },
-		Timeout:      cfg.ConnectionHandoffTimeout,
-		Lease:        cfg.Lease,
+		Self:        cfg.Node,
+		Addr:        cfg.Addr,
+		Unreachable: h.prober.IsUnreachable,
+		SharesSubnet: func(node handoffchain.Node, family model.Family) bool {
+			return h.network.SharesSubnet(node, family)
+		},
+		Timeout: cfg.ConnectionHandoffTimeout,
+		Lease:   cfg.Lease,
 	})
 	return h
 }
@@ -55,14 +57,15 @@ func stoppedTimer() *time.Timer {
 	return timer
 }
 
-// setNetwork takes what the engine knows of the other nodes.
+// setNetwork records the failover engine's view of the other nodes.
 func (h *handoff) setNetwork(network *ruleset.Network) {
 	h.network = network
 	h.tracker.SetSpeakers(network.Speakers)
 }
 
-// step returns the roles of L2 mode together with those of BGP. It reports false if the chains are not known yet: the
-// rules of the last speaker are better than incomplete ones.
+// step returns the L2 roles merged with the BGP handoff chains. known is false until the handoff chains have been
+// determined after a start. The caller must then keep the previous speaker's rules, because incomplete ones would break
+// connections.
 func (h *handoff) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
 	if !in.ConnectionHandoff {
 		return l2, true
@@ -77,8 +80,9 @@ func (h *handoff) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.R
 	return ruleset.WithHandoffChains(l2, h.ready.Chains, h.network), h.ready.Known
 }
 
-// publish tells BGP what it may announce, and returns what to tell the other speakers. Call it after each attempt to
-// write the rules: a node without them is no member, but its routes do not wait.
+// publish tells BGP which VIPs it may advertise, and returns the data to gossip to the other speakers. Call it after
+// each attempt to write the rules. If that failed (hasRules is false), the node publishes no membership, but still
+// advertises its routes.
 func (h *handoff) publish(in *ruleset.Inputs, roles []ruleset.Role, hasRules bool) (extension election.Extension) {
 	if !in.ConnectionHandoff {
 		return extension
@@ -110,7 +114,7 @@ func (h *handoff) resetTimers() {
 func (h *handoff) probePaths(tables nft.Written) (changed bool) {
 	before := h.prober.Unreachable()
 	for _, probe := range h.prober.Step(time.Now(), tables.Echoes()) {
-		if err := tables.SendProbe(probe); err != nil { // it counts as lost, as it is if the firewall refuses it
+		if err := tables.SendProbe(probe); err != nil { // the probe then counts as lost
 			h.cfg.Logger.Debug("cannot send a path probe", telemetry.KeyNode, probe.To.Node, telemetry.KeyError, err)
 		}
 	}

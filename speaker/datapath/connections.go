@@ -18,7 +18,7 @@ const countInterval = 10 * time.Second
 // connectionCounter counts the connections that the node still serves for VIPs that have left it.
 type connectionCounter struct {
 	scanner scanner
-	// census is that of the running or last scan, and rolesVersion that of the roles for which it was made.
+	// census belongs to the current or latest scan. rolesVersion is the version of the roles when that scan began.
 	census       *ruleset.Census
 	rolesVersion uint64
 
@@ -34,7 +34,7 @@ func newConnectionCounter() *connectionCounter {
 	return &connectionCounter{scanner: newScanner(pauseFactor)}
 }
 
-// start begins to give all connections to a census.
+// start begins a conntrack scan that adds each connection to the census.
 func (c *connectionCounter) start(census *ruleset.Census, rolesVersion uint64) {
 	c.census = census
 	c.rolesVersion = rolesVersion
@@ -46,7 +46,7 @@ func (c *connectionCounter) start(census *ruleset.Census, rolesVersion uint64) {
 	})
 }
 
-// finish takes the result. serves and rolesVersion describe the node's present roles.
+// finish records the result of a scan. serves and rolesVersion describe the node's current roles.
 func (c *connectionCounter) finish(result scanResult, serves bool, rolesVersion uint64) {
 	c.scanner.finish(result)
 	hasNone := c.census.HandedOff == 0
@@ -55,7 +55,8 @@ func (c *connectionCounter) finish(result scanResult, serves bool, rolesVersion 
 		c.handedOff = int32(c.census.HandedOff)
 		c.updated = time.Now()
 	}
-	// A scan for outdated roles can end the idle state, but not begin it.
+	// If the roles changed during the scan, it may have ignored the connections of a VIP that has just moved away. It
+	// can then show that the node is busy, but not that it is idle.
 	if result.err != nil || !hasNone || serves {
 		c.idle = false
 	} else if c.rolesVersion == rolesVersion {

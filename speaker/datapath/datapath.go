@@ -2,7 +2,8 @@
 
 //go:build linux
 
-// Package datapath keeps the packet rules of a speaker that has NET_ADMIN. core/ruleset and core/handoffchain decide.
+// Package datapath maintains the packet rules of a speaker that has NET_ADMIN. The decisions are made in core/ruleset
+// and core/handoffchain.
 //
 //	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing
 //	engine -----assignments, network--->  | Reconciler | <--- conntrack
@@ -28,8 +29,8 @@ import (
 // renewInterval is the time after which the same rules are written again, to renew their lease.
 const renewInterval = 15 * time.Second
 
-// LeaseFor returns the lease for the rules of a node that keeps its VIPs for some time after its speaker has ended.
-// The rules then outlast the VIPs, also if the speaker ends just before a late renewal.
+// LeaseFor returns the lease for the rules of a node that keeps its VIPs for vipsStay after its speaker exits. The
+// rules last at least that long, even if the speaker exits just before an overdue renewal.
 //
 // A longer lease would do harm: once another node has a VIP, the replies to this node's egress connections go there.
 func LeaseFor(vipsStay time.Duration) time.Duration { return vipsStay + 2*renewInterval }
@@ -81,7 +82,7 @@ type Reconciler struct {
 // View is the state of a Reconciler that /debug/plan shows.
 type View struct {
 	Desired ruleset.Desired
-	// Chains are those of BGP.
+	// HandoffChains are the handoff chains of the VIPs that are advertised over BGP.
 	HandoffChains []handoffchain.Chain
 }
 
@@ -100,10 +101,10 @@ func New(cfg Config) *Reconciler {
 	}
 }
 
-// SetInputs gives what the newest plan asks of this node.
+// SetInputs sets the inputs from the latest plan.
 func (r *Reconciler) SetInputs(inputs *ruleset.Inputs) { r.newInputs.Put(inputs) }
 
-// SetDataPlane tells what forwards the node's Service traffic.
+// SetDataPlane sets the data plane that was detected on this node.
 func (r *Reconciler) SetDataPlane(dataPlane model.DataPlane) { r.newDataPlane.Put(dataPlane) }
 
 // SetAssignments implements failover.Rules.

@@ -222,7 +222,8 @@ func TestModuleIsLoadedLater(t *testing.T) {
 	})
 }
 
-// TestInconclusiveProbe: it turns no feature off, and none on: a rule that the kernel refuses makes all others fail.
+// TestInconclusiveProbe: an inconclusive probe neither disables nor enables a feature. Enabling an unsupported one
+// would make the kernel reject all rules.
 func TestInconclusiveProbe(t *testing.T) {
 	t.Parallel()
 	inconclusive := func(model.Feature, model.Family) error { return nft.ErrInconclusive }

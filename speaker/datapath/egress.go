@@ -17,11 +17,11 @@ import (
 // egressCleaner deletes the flows whose source IP contradicts the egress rules.
 type egressCleaner struct {
 	scanner scanner
-	// needed means that conntrack may have such flows, and that no scan has begun since.
+	// needed means that stale flows may exist that no running scan will delete.
 	needed bool
 	// formerVIPs are those that may have lost their egress rule since all stale flows were last deleted.
 	formerVIPs []netip.Addr
-	// verified are the Services whose rules the kernel had when that was done.
+	// verified lists the Services whose egress rules were in effect at the last complete scan.
 	verified []v1beta1.EgressStatus
 
 	// scanned are the Services of the running or last scan, and complete means that it has deleted all stale flows.
@@ -34,7 +34,8 @@ func newEgressCleaner() *egressCleaner {
 	return &egressCleaner{scanner: newScanner(pauseFactor)}
 }
 
-// observe takes a change of the rules. While the kernel lacked them, flows may have begun with any source IP.
+// observe requests a scan if the egress rules or their gateways have changed, or if the rules were missing from the
+// kernel. Flows that started in the meantime may have the wrong source IP.
 func (e *egressCleaner) observe(before, after *ruleset.Desired, rulesWereMissing bool) {
 	disturbed := rulesWereMissing || !reflect.DeepEqual(before.Gateways, after.Gateways)
 	mayHaveLeaked := disturbed && len(after.Egress) > 0

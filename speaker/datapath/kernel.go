@@ -104,8 +104,8 @@ func (k *kernel) interfacesChanged() {
 	}
 }
 
-// inspect asks for a rewrite if another program has removed rules. Those of the previous process are not its concern,
-// and tick takes care of known damage.
+// inspect requests a rewrite if another program has removed rules. It does nothing before this process has written any,
+// or if tick is already going to retry.
 func (k *kernel) inspect() {
 	if k.written.IsZero() || k.writeErr != nil || k.damaged {
 		return
@@ -128,10 +128,10 @@ func (k *kernel) restore() {
 	k.rewrite = true
 }
 
-// contended reports whether another program has removed the rules faster than they are restored, within the last lease.
+// contended reports whether another program keeps removing the rules: a restore was throttled within the last lease.
 func (k *kernel) contended() bool { return time.Since(k.lastThrottled) < k.cfg.Lease }
 
-// addStatus adds what keeps written rules from working.
+// addStatus reports what keeps installed rules from working: firewalls, handoff limits, and programs that remove them.
 func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
 	status.Firewall = k.firewall.Problems()
 	for _, reached := range k.limits.Reached(time.Now()) {

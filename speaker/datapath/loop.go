@@ -118,7 +118,7 @@ func (l *loop) reconcile() {
 	roles, known := l.handoff.step(in, l.roles.List)
 	l.kernel.limits.ObserveHandoffChains(time.Now(), &l.handoff.ready)
 	if !known {
-		l.countConnections() // the chains may wait for that
+		l.countConnections() // the handoff chains may be waiting for the first count
 		return
 	}
 	if l.serves() {
@@ -147,7 +147,7 @@ func (l *loop) completeInputs() *ruleset.Inputs {
 	return &in
 }
 
-// serves reports whether the node owns a VIP, or is in a chain of BGP.
+// serves reports whether the node owns a VIP in L2 mode, or may have connections to one that is advertised over BGP.
 func (l *loop) serves() bool {
 	isOwner := func(role ruleset.Role) bool { return role.Owner }
 	return l.handoff.ready.Active || slices.ContainsFunc(l.roles.List, isOwner)
@@ -165,11 +165,11 @@ func (l *loop) countConnections() {
 	l.connections.start(census, l.roles.Version)
 }
 
-// finishCount passes a count on, and reports whether the chains may have changed.
+// finishCount processes a finished conntrack scan, and reports whether the handoff chains may have changed.
 func (l *loop) finishCount(result scanResult) bool {
 	census := l.connections.census
 	l.connections.finish(result, l.serves(), l.roles.Version)
-	// If conntrack cannot be listed, the first count must still end the wait for it.
+	// No rules are written until the first count is in, so use that count even if the scan failed.
 	usable := result.err == nil || l.kernel.written.IsZero()
 	if len(census.Watched) == 0 || !usable {
 		return false

@@ -25,8 +25,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// rack is a router with a client in one subnet, and three nodes on a bridge in another. The nodes form a chain in this
-// order. Each has the VIP, and a server on it that counts the bytes of a connection.
+// rack is a router with a client in one subnet, and three nodes on a bridge in another. The nodes form a handoff
+// chain in index order. Each has the VIP, and a server on it that counts the bytes of a connection.
 type rack struct {
 	t              *testing.T
 	router, client *netns.NS
@@ -251,8 +251,8 @@ func (r *rack) expect(what string, counter func() int, want int) {
 	})
 }
 
-// TestConnectionsSurviveRehash: full-size packets reach the node that knows them from any other one, with strict
-// reverse path filtering.
+// TestConnectionsSurviveRehash: full-size packets reach the node with their conntrack entry from any other node, with
+// strict reverse path filtering.
 func TestConnectionsSurviveRehash(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *rack) {
@@ -268,7 +268,8 @@ func TestConnectionsSurviveRehash(t *testing.T) {
 	})
 }
 
-// TestStrayIsResetOnce: it passes the chain once, and returns to its entry node only if the chain is settled.
+// TestStrayIsResetOnce: a packet for which no node has a conntrack entry visits each member once. It returns to its
+// entry node only if the handoff chain is settled.
 func TestStrayIsResetOnce(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *rack) {
@@ -329,7 +330,7 @@ func TestConntrackFlush(t *testing.T) {
 	})
 }
 
-// TestReusedPort: a connection passes a node that still track an earlier one with the same ports.
+// TestReusedPort: a connection passes a node that still tracks an earlier one with the same ports.
 func TestReusedPort(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *rack) {
@@ -350,7 +351,7 @@ func TestReusedPort(t *testing.T) {
 	})
 }
 
-// TestLateDuplicateIsNotReturned: at its entry node, it would get a working connection reset.
+// TestLateDuplicateIsNotReturned: the entry node would answer it with a RST, and break a working connection.
 func TestLateDuplicateIsNotReturned(t *testing.T) {
 	t.Parallel()
 	inAllFamilies(t, func(r *rack) {
@@ -421,7 +422,8 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// TestRewriteIsAtomic: a single unknown packet that gets past the rules is reset, and with it its connection.
+// TestRewriteIsAtomic: there must be no gap between the old and new rules, because a single packet that is not
+// forwarded resets its connection.
 func TestRewriteIsAtomic(t *testing.T) {
 	t.Parallel()
 	if runtime.NumCPU() < 2 {

@@ -6,10 +6,10 @@ package datapath
 
 import "time"
 
-// scanner runs one pass over conntrack at a time, in a goroutine of its own: that takes long on a busy node, and a
-// switchover must not wait for it.
+// scanner runs one conntrack scan at a time, in a separate goroutine. A scan is slow on a busy node, and must not delay
+// a switchover.
 type scanner struct {
-	// pauseFactor bounds the CPU time: the pause after a scan is so many times its duration.
+	// pauseFactor limits CPU usage: the pause after a scan is pauseFactor times the scan's duration.
 	pauseFactor int64
 	// results receives the result of the running scan. Pass it to finish.
 	results chan scanResult
@@ -31,7 +31,8 @@ func newScanner(pauseFactor int64) scanner {
 // due reports whether a scan may begin.
 func (s *scanner) due() bool { return !s.running && !time.Now().Before(s.next) }
 
-// start begins a scan. What that writes belongs to it until its result has been received.
+// start runs scan in the background. The caller must not access anything that scan writes until it has received the
+// result.
 func (s *scanner) start(scan func() error) {
 	s.running = true
 	began := time.Now()

@@ -17,14 +17,14 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// support knows which features the kernel lacks. It keeps trying these: where containers cannot make the kernel load
-// modules, another program may load them later.
+// support tracks which features the kernel lacks. It keeps retrying them, because on hosts where a container cannot
+// trigger the loading of modules, another program may load them later.
 type support struct {
 	cfg     *Config
 	missing []ruleset.Unsupported
 	// reported is the part of missing that matters on this node.
 	reported []v1beta1.UnsupportedFeature
-	// retry receives when to call probe again, after a pause that doubles each time.
+	// retry fires when probe should be called again. The pause doubles each time.
 	retry <-chan time.Time
 	pause time.Duration
 }
@@ -59,8 +59,8 @@ func (s *support) report(interfaces []ruleset.HostNIC) {
 	}
 }
 
-// ProbeKernel tries each feature in each IP family, and returns those that the kernel does not support. before is its
-// last result, which an inconclusive probe leaves as it is.
+// ProbeKernel tests each feature in each IP family, and returns those that the kernel does not support. If a test is
+// inconclusive, the feature keeps its state from before, which is the previous result.
 func ProbeKernel(before []ruleset.Unsupported) []ruleset.Unsupported { return probeAll(before, probe) }
 
 func probeAll(

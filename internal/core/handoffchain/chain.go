@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package handoffchain decides which nodes take part in the connection handoff of the VIPs that BGP announces
+// Package handoffchain decides which nodes take part in connection handoff for the VIPs that are advertised over BGP
 // (docs/development/protocol.md, section 6.14).
 //
-// A router picks the node for a packet by a hash over the nodes that announce its VIP (ECMP). When that group changes,
-// established connections arrive at nodes without a conntrack entry for them. So the nodes that may have connections
-// to a VIP form a chain, and an unknown packet passes along it until a node knows it:
+// A router hashes each flow to one of the nodes that advertise the VIP (ECMP). When that set of nodes changes, packets
+// of established connections arrive at nodes that have no conntrack entry for them. The nodes that may have connections
+// to a VIP therefore form a handoff chain, and such a packet travels along it until it reaches the node with the entry:
 //
 //	router --> any node --> first node --> second node --> ... --> last node --> back to where it entered
 //
-// Each node decides alone of which chains it is a member, and publishes that in its record. All nodes sort the members
-// in the order of package ring. A packet goes to the first node once, which its TTL records, and then only forwards in
-// that order. So it cannot loop, even while the nodes disagree about the members.
+// Each node decides for itself which chains it belongs to, and gossips that in its node record. All nodes sort the
+// members in ring order (package ring). A packet is sent to the first node only once, which its TTL records, and from
+// there only moves forward. It therefore cannot loop, even while the nodes disagree about the members.
 //
-//	plan, conntrack ----> local.go: of which chains this node is a member ----> Membership, to the other speakers
+//	plan, conntrack ----> local.go: which chains this node belongs to --------> Membership, to the other speakers
 //	                                        |
 //	other speakers' Memberships,            v
 //	heartbeats, path probes ----> peers.go: which other nodes count ----------> Chains, to package ruleset
@@ -28,8 +28,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// MaxLength is the most members that a chain can have. A packet passes half of them on average, so a VIP with more has
-// no connection handoff.
+// MaxLength is the maximum number of members in a chain. A packet visits half of them on average, so connection handoff
+// is disabled for a VIP with more.
 const MaxLength = 32
 
 // Config configures a Tracker. All fields are required.
@@ -51,18 +51,20 @@ type Config struct {
 // VIP is an IP that a BGPAdvertisement covers.
 type VIP struct {
 	Addr netip.Addr
-	// Announced means that this node may get its traffic: by a route of the plan, or as the owner in L2 mode.
+	// Announced means that this node may receive the VIP's traffic, because it advertises a route to the VIP or owns it
+	// in L2 mode.
 	Announced bool
 }
 
-// Membership is what a speaker publishes about connection handoff with BGP. The zero value says nothing: the speaker
-// has just started, or cannot write its rules.
+// Membership tells the other speakers which chains a node belongs to. The zero value means unknown: the speaker has
+// just started, or cannot write its rules.
 type Membership struct {
-	// Forwarding means that the node's kernel has the rules for VIPs.
+	// Forwarding means that the node's handoff rules are installed in its kernel.
 	Forwarding bool
-	// VIPs are those in whose chains the node is a member.
+	// VIPs identifies the chains that the node belongs to.
 	VIPs VIPSet
-	// Addr is the IP of the speaker. The other nodes need it also while the node has no speaker Pod.
+	// Addr is the IP of the speaker. It is included because the other nodes keep forwarding to the node while it has no
+	// speaker Pod from which they could learn the IP.
 	Addr netip.Addr
 }
 
@@ -80,41 +82,44 @@ func (s *Speaker) Current() bool { return s.Alive && s.Membership.Forwarding }
 // Node is a node in a chain.
 type Node struct {
 	Name model.NodeName
-	// Addr is the IP of its speaker. It is not valid for this node.
+	// Addr is the IP of the node's speaker. It is zero for the local node.
 	Addr netip.Addr
 }
 
-// Chain is the way of the unknown packets of one VIP, as this node sees it.
+// Chain is this node's view of one VIP's handoff chain.
 type Chain struct {
 	VIP netip.Addr
-	// Nodes are the members, including unreachable ones, and this node, in the order of the ring. Chains may share this
-	// slice: do not change it.
+	// Nodes lists the members in ring order. It includes unreachable members, and always the local node. Several chains
+	// may share the slice, so it must not be modified.
 	Nodes []Node
-	// RelayOnly means that this node is no longer a member, and only passes on what outdated rules still send to it.
+	// RelayOnly means that this node has left the chain, but still relays the packets that other nodes forward to it.
+	// For example, a node whose speaker is down keeps its old next hop until its rules expire.
 	RelayOnly bool
-	// Settled means that all members are likely to see the same chain, so that a packet which has reached its end is
-	// unknown to all of them. Otherwise the packet is dropped instead of returned, and its sender retransmits it.
+	// Settled means that the members can be assumed to agree on the chain, so a packet that reaches the end has visited
+	// all of them. In an unsettled chain it may have skipped the node with its conntrack entry. The last node then
+	// drops the packet instead of returning it, and the client retransmits.
 	Settled bool
 }
 
 // Ready is the output of one step of a Tracker.
 type Ready struct {
-	// Known is false until the connections from before the start of this speaker have been counted. Until then only
-	// Watched is set, and the rules must stay as they are.
+	// Known is false after a start, until conntrack has been checked for connections that predate this speaker. Until
+	// then only Watched is set, and the caller must leave the previous speaker's rules in place.
 	Known bool
 	// Chains are those for which this node needs rules, sorted by VIP.
 	Chains []Chain
-	// Membership is to be published when the kernel has these rules.
+	// Membership must be published only after the rules for Chains have been installed.
 	Membership Membership
-	// Announceable has the VIPs whose routes this node may announce.
+	// Announceable contains the VIPs that this node may advertise, because the others have had time to learn that it
+	// has joined their chains.
 	Announceable map[netip.Addr]bool
-	// Monitor are the speakers whose failure this node must notice at once, sorted.
+	// Monitor lists the speakers that this node must monitor with heartbeats, sorted.
 	Monitor []model.NodeName
 	// Watched are the VIPs whose connections this node must count, for SetConnections.
 	Watched []netip.Addr
 	// Active means that this node announces at least one VIP, or still serves the connections of one.
 	Active bool
-	// Longest is the highest number of members among the Chains of which this node is one.
+	// Longest is the number of reachable members in the longest chain whose VIP may have connections on this node.
 	Longest int
 	// TooLong are the VIPs of this node whose chains would have more than MaxLength members, sorted.
 	TooLong []netip.Addr

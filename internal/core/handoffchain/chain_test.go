@@ -227,7 +227,7 @@ func TestStaysUntilLastConnection(t *testing.T) {
 	c := newCluster(t, 3)
 	leaving := c.nodes[2]
 	leaving.announces = none
-	c.expect(handoffchain.MinStay-time.Second, 0, "[0 1 2] settled") // it has no connection yet, but routers may send some
+	c.expect(handoffchain.MinStay-time.Second, 0, "[0 1 2] settled") // routers may still send it connections
 	leaving.connections = 1
 	c.expect(timeout/2, 0, "[0 1 2] settled")
 	leaving.connections = 0

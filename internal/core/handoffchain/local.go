@@ -32,22 +32,22 @@ const (
 type localVIP struct {
 	addr  netip.Addr
 	phase phase
-	// goneSince is since when the plan lacks the VIP. It is zero while the plan has it.
+	// goneSince is when the VIP was removed from the plan. It is zero while the VIP is in the plan.
 	goneSince time.Time
-	// withdrawnAt is when the withdrawn phase began, and connections is their last count. They are valid in it only.
+	// withdrawnAt is when the route was withdrawn, and connections is the latest count of the remaining connections.
+	// Both are valid only in the withdrawn phase.
 	withdrawnAt time.Time
 	connections int
 
-	// member means that the Membership has the VIP. That is so while the node may have connections to it, and also if
-	// the VIPSet is full.
+	// member means that this node's Membership contains the VIP, either because the node may have connections to it, or
+	// because the VIPSet has overflowed (see VIPSet.extend).
 	member bool
-	// publishedAt is when the other speakers were told that. It is zero until then, and while member is false.
+	// publishedAt is when the membership was published. It is zero until then, and while member is false.
 	publishedAt time.Time
-	// forwardUntil is how long a node that is no member keeps its rules. The rules of a node without a speaker may
-	// still lead here.
+	// forwardUntil is when this node removes its rules after leaving the chain; see Chain.RelayOnly.
 	forwardUntil time.Time
 
-	// nodes are those of the chain at the last step, and inDoubt means that they were uncertain then.
+	// nodes and inDoubt are members.reachable and members.inDoubt as of the last step.
 	nodes   []Node
 	inDoubt bool
 	// acrossSubnets means that a member was in another subnet at the last step.
@@ -56,7 +56,7 @@ type localVIP struct {
 	unsettledUntil time.Time
 }
 
-// setAnnounced makes the transitions that the plan causes.
+// setAnnounced updates the phase when the plan adds or removes this node's route.
 func (v *localVIP) setAnnounced(now time.Time, announced bool) {
 	switch {
 	case announced:
@@ -72,7 +72,8 @@ func (v *localVIP) withdraw(now time.Time) {
 	v.connections = 0
 }
 
-// setConnections makes the transitions that a count of the connections causes. The count began at a time.
+// setConnections updates the phase from a conntrack scan. It uses the time at which the scan began, because a scan can
+// miss connections that are opened while it runs.
 func (v *localVIP) setConnections(began time.Time, count int) {
 	if v.phase == unchecked {
 		v.phase = idle
@@ -92,7 +93,7 @@ func (v *localVIP) setConnections(began time.Time, count int) {
 // mayHaveConnections reports whether the node must be a member of the VIP's chain.
 func (v *localVIP) mayHaveConnections() bool { return v.phase == announcing || v.phase == withdrawn }
 
-// SetVIPs sets all VIPs that BGP announces from any node. They must be sorted, and have no duplicates.
+// SetVIPs sets all VIPs that any node advertises over BGP. They must be sorted and unique.
 func (t *Tracker) SetVIPs(now time.Time, vips []VIP) {
 	isFirstPlan := t.byAddr == nil
 	if isFirstPlan {
@@ -118,10 +119,11 @@ func (t *Tracker) SetVIPs(now time.Time, vips []VIP) {
 	t.forgetGoneVIPs(now)
 }
 
-// forgetGoneVIPs keeps only the phase of the VIPs that the plan lacks, and only for a while: a BGPAdvertisement may be
-// deleted and created again, and the connections are still there then.
+// forgetGoneVIPs ends the membership for the VIPs that are no longer in the plan, but remembers their phase for one
+// Lease. If a BGPAdvertisement is deleted and recreated, this node still has its connections, and must rejoin the chain
+// even if it no longer advertises the VIP.
 func (t *Tracker) forgetGoneVIPs(now time.Time) {
-	for addr, v := range t.byAddr { // each by itself
+	for addr, v := range t.byAddr { // the order does not matter
 		switch {
 		case v.goneSince.IsZero():
 		case now.Sub(v.goneSince) >= t.cfg.Lease:
@@ -134,18 +136,18 @@ func (t *Tracker) forgetGoneVIPs(now time.Time) {
 	}
 }
 
-// SetConnections gives the number of this node's connections to each of Ready.Watched, from a listing of conntrack that
-// began at a time.
+// SetConnections records the number of this node's connections to each VIP in Ready.Watched. began is the start time of
+// the conntrack scan.
 func (t *Tracker) SetConnections(began time.Time, counts map[netip.Addr]int) {
-	for addr, count := range counts { // each by itself
+	for addr, count := range counts { // the order does not matter
 		if v := t.byAddr[addr]; v != nil {
 			v.setConnections(began, count)
 		}
 	}
 }
 
-// SetPublished tells that the Membership of the last step has been published. Call it also if the rules cannot be
-// written: routes must not wait for them.
+// SetPublished records that the last step's Membership has been published, which starts the JoinDelay. Call it even if
+// writing the rules has failed, so that the failure does not hold back the routes.
 func (t *Tracker) SetPublished(now time.Time) {
 	for _, v := range t.vips {
 		if v.member && v.publishedAt.IsZero() {
@@ -191,7 +193,7 @@ func (t *Tracker) leaveAcrossSubnets() {
 	}
 }
 
-// updateMembership returns the VIPs of whose chains this node is a member, and records that in each of them.
+// updateMembership returns the set of VIPs whose chains this node belongs to, and updates localVIP.member to match.
 func (t *Tracker) updateMembership() (set VIPSet) {
 	for _, v := range t.vips {
 		set = set.extend(v.addr, v.mayHaveConnections())
@@ -211,7 +213,7 @@ func (t *Tracker) setMember(v *localVIP, member bool) {
 	v.member = member
 }
 
-// announceable returns the VIPs of whose chains this node has been a published member for JoinDelay.
+// announceable returns the VIPs for which this node published its membership at least JoinDelay ago.
 func (t *Tracker) announceable() map[netip.Addr]bool {
 	vips := map[netip.Addr]bool{}
 	for _, v := range t.vips {

@@ -10,16 +10,17 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// peer is another node. Its connections and its rules outlive its speaker, so it stays a member without one.
+// peer is another node. It remains a member while its speaker is down, because its conntrack entries and rules are
+// still in the kernel.
 type peer struct {
 	position ring.Position
-	// membership is the last one that was Forwarding. It is zero if this speaker has seen none.
+	// membership is the latest Membership with Forwarding set, or zero if this speaker has not seen one.
 	membership Membership
 	// current means that the speaker is running and forwarding, so that the node's rules are up to date.
 	current bool
 }
 
-// SetSpeakers sets all other speakers. A node that is missing among them has left the cluster.
+// SetSpeakers replaces the list of other speakers. A node that is not listed is assumed to have left the cluster.
 func (t *Tracker) SetSpeakers(speakers []Speaker) {
 	before := t.byName
 	t.peers = make([]*peer, len(speakers))

@@ -4,18 +4,17 @@ package handoffchain
 
 import "time"
 
-// The timers of the handoff chains.
+// Timers for joining and leaving a chain.
 const (
-	// JoinDelay is how long after it has published its membership a node may announce a VIP. The others should know of
-	// it before it has connections.
+	// JoinDelay is how long a node waits between publishing its membership and advertising a VIP, so that the other
+	// nodes add it to the chain before it accepts its first connection.
 	JoinDelay = 250 * time.Millisecond
 	// MinStay is how long a node stays a member after it has withdrawn a VIP, even without connections. Routers that
 	// are slow to converge still send it new ones.
 	MinStay = 10 * time.Second
-	// SettleTime is how long the last node of a handoff chain waits after a membership change before it sends packets
-	// back to the node at which they entered. It covers the propagation of a record, and a short outage of a node.
+	// SettleTime is how long a chain remains unsettled after a change; see Chain.Settled.
 	SettleTime = 5 * time.Second
-	// startSettleTime is how long a new speaker waits for the records of the others before it sends any packet back,
-	// for example when all speakers restart at once.
+	// startSettleTime is the longest that a new speaker waits to learn the memberships of all others. Its chains are
+	// unsettled while it waits.
 	startSettleTime = 30 * time.Second
 )

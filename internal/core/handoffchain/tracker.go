@@ -23,7 +23,7 @@ type Tracker struct {
 	next    time.Time // see Next
 
 	vips   []*localVIP              // sorted
-	byAddr map[netip.Addr]*localVIP // also has those that were in the plan lately
+	byAddr map[netip.Addr]*localVIP // also contains recently removed VIPs
 	peers  []*peer                  // in the order of the ring
 	byName map[model.NodeName]*peer
 	// monitored is Ready.Monitor of the last step.
@@ -58,7 +58,7 @@ func (t *Tracker) Step(now time.Time) Ready {
 // Next returns when a step is due without any input. It is zero if none is.
 func (t *Tracker) Next() time.Time { return t.next }
 
-// passed reports whether a deadline has passed. If not, a step is due then.
+// passed reports whether a deadline has passed. If it has not, passed schedules a step for the deadline.
 func (t *Tracker) passed(deadline time.Time) bool {
 	if t.now.Before(deadline) {
 		t.wakeAt(deadline)
@@ -70,14 +70,15 @@ func (t *Tracker) passed(deadline time.Time) bool {
 // wakeAt makes Next return this time at the latest.
 func (t *Tracker) wakeAt(at time.Time) { t.next = pace.Earlier(t.next, at) }
 
-// members is the chain of all VIPs of one IP family between two bounds of the peers' VIPSets.
+// members describes the nodes of a chain. Consecutive VIPs of one IP family share it, up to the next of peerBounds.
 type members struct {
 	family model.Family
 	// inOtherSubnet is a member that this node cannot forward to, or empty. The lists below leave out such members.
 	inOtherSubnet model.NodeName
-	// all has them with this node, and reachable leaves out those that packets skip.
+	// all lists the members, including this node. reachable omits those for which Config.Unreachable is true.
 	all, reachable []Node
-	// inDoubt means that the nodes may disagree about them: a speaker is down, or has not been seen yet.
+	// inDoubt means that the nodes may disagree about the members: the speaker of a reachable member is not updating
+	// its rules, or this speaker has just started and has not heard from all others.
 	inDoubt bool
 }
 
@@ -107,8 +108,9 @@ func (t *Tracker) stepChains(ready *Ready) {
 	ready.Monitor = t.monitored
 }
 
-// failedMonitored returns the monitored nodes that have failed. They stay monitored: the speaker of any other node is
-// alive for as long as memberlist says so, which takes many seconds in a large cluster to notice a failure.
+// failedMonitored returns the monitored nodes that are unreachable. They must stay monitored, or they would appear to
+// be alive again: an unmonitored speaker counts as alive until memberlist notices its failure, which takes many seconds
+// in a large cluster.
 func (t *Tracker) failedMonitored() map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for _, name := range t.monitored {
@@ -122,7 +124,7 @@ func (t *Tracker) failedMonitored() map[model.NodeName]bool {
 // addChain adds the chain of a VIP to Ready, unless it is too long or spans subnets.
 func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	nodes := m.reachable
-	// The SettleTime also begins again at the first step after the doubt has ended.
+	// v.inDoubt is from the previous step, so SettleTime counts from the first step at which there is no doubt.
 	if v.inDoubt || !slices.Equal(v.nodes, nodes) {
 		v.unsettledUntil = t.now.Add(SettleTime)
 	}
@@ -156,8 +158,9 @@ func (r *Ready) addAcrossSubnets(vip netip.Addr, member model.NodeName) {
 	}
 }
 
-// awaitsSpeakers reports whether this speaker has just started, and has not seen all others yet. If all of them restart
-// at once, the first one must not give up the connections of the others.
+// awaitsSpeakers reports whether this speaker has just started, and has not seen all other memberships yet. If all
+// speakers restart together, the first one back sees a chain with only itself in it. If it trusted that chain, it would
+// reset connections that belong to the other nodes.
 func (t *Tracker) awaitsSpeakers() bool {
 	anyUnseen := slices.ContainsFunc(t.peers, func(p *peer) bool { return !p.membership.Forwarding })
 	return anyUnseen && !t.passed(t.started.Add(startSettleTime))
@@ -183,7 +186,7 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 		}
 		node := Node{Name: p.position.Node, Addr: p.membership.Addr}
 		if !t.cfg.SharesSubnet(node, m.family) {
-			if p.current { // it is not probed, so a dead node would prevent the chain for ever
+			if p.current { // other subnets are not probed, so a dead node there would block the chain forever
 				m.inOtherSubnet = node.Name
 			}
 			continue
@@ -197,15 +200,16 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 		}
 	}
 	m.all = slices.Insert(m.all, before, Node{Name: t.cfg.Self})
-	if len(m.all) > MaxLength { // such a chain is not probed, so dead nodes would keep it too long for ever
+	if len(m.all) > MaxLength { // overlong chains are not probed, so dead nodes would count forever
 		m.all = slices.DeleteFunc(m.all, func(n Node) bool { return n.Name != t.cfg.Self && !t.byName[n.Name].current })
 	}
 	m.reachable = slices.DeleteFunc(slices.Clone(m.all), func(n Node) bool { return t.cfg.Unreachable(n.Name) })
 	return m
 }
 
-// addMonitored adds the nodes of a chain that this node forwards to: the first and the next one. The last node monitors
-// all of them, so that it notices a failure, and stops returning packets, before another node skips the node.
+// addMonitored adds the nodes that this node forwards to: the first and the next one. The last node monitors all
+// members. When one of them goes silent, it must stop returning packets before another node starts to skip that member,
+// or the member's connections would be reset.
 func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, m *members) {
 	nodes := m.reachable
 	if len(nodes) > MaxLength || m.spansSubnets() {

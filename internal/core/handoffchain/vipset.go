@@ -28,7 +28,7 @@ func (s VIPSet) Contains(vip netip.Addr) bool {
 	return passed%2 == 1
 }
 
-// Valid reports whether the bounds ascend, and are not too many.
+// Valid reports whether the bounds are strictly ascending, and there are at most MaxBounds.
 func (s VIPSet) Valid() bool {
 	for i := 1; i < len(s); i++ {
 		if !s[i-1].Less(s[i]) {
@@ -38,8 +38,9 @@ func (s VIPSet) Valid() bool {
 	return len(s) <= MaxBounds
 }
 
-// extend returns the set with a VIP that is higher than all earlier ones, or without it. A set that is full has all
-// further VIPs: a needless member makes a chain longer, but a missing one breaks connections.
+// extend includes or excludes a VIP. It must be called in ascending order of VIPs. Once the set has MaxBounds elements,
+// it contains all higher VIPs. That is the safe side: an unnecessary member only adds a hop, whereas a missing one
+// breaks connections.
 func (s VIPSet) extend(vip netip.Addr, included bool) VIPSet {
 	inRange := len(s)%2 == 1
 	if included == inRange || len(s) == MaxBounds {

@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// Network is an election.Network whose extensions are decoded.
+// Network is an election.Network in which each speaker's extension has been decoded into its handoff chain membership.
 type Network struct {
 	Self       model.NodeName
 	Addr       netip.Addr
@@ -34,8 +34,10 @@ func NewNetwork(from *election.Network) *Network {
 	return n
 }
 
-// HandoffVIPs returns the VIPs for handoffchain.Tracker.SetVIPs. l2 are the roles of L2 mode: a VIP that both protocols announce
-// has one chain, so its owner counts as announcing it. A node that cannot forward the packets of a VIP is no member.
+// HandoffVIPs returns the VIPs for handoffchain.Tracker.SetVIPs, given this node's roles in L2 mode.
+//
+// A VIP that uses both L2 and BGP has a single handoff chain, so its L2 owner joins even if it advertises no route. A
+// node that does not support connection handoff for the VIP's IP family does not join.
 func HandoffVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range l2 {
@@ -49,8 +51,8 @@ func HandoffVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 	return vips
 }
 
-// WithHandoffChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
-// both, the chain of BGP replaces the other one.
+// WithHandoffChains merges the BGP handoff chains into a copy of the L2 roles. For a VIP that uses both protocols, the
+// BGP handoff chain replaces the one formed by the owner and the previous owners.
 func WithHandoffChains(l2 []Role, bgp []handoffchain.Chain, network *Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
@@ -90,7 +92,8 @@ func (n *Network) followsSilentPreviousOwner(role *Role) bool {
 	})
 }
 
-// handoffHops is how this node reaches the other nodes of a chain, in one IP family. Thousands of VIPs may share them.
+// handoffHops caches the next hops to the other members of a handoff chain, in one IP family. Thousands of consecutive
+// VIPs may have the same members.
 type handoffHops struct {
 	nodes  []handoffchain.Node
 	family model.Family
@@ -98,7 +101,7 @@ type handoffHops struct {
 	before, after []Member
 }
 
-// isFor reports whether the hops are those of a chain.
+// isFor reports whether the cached hops apply to a handoff chain.
 func (h *handoffHops) isFor(c handoffchain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
@@ -124,8 +127,9 @@ func (n *Network) SharesSubnet(with handoffchain.Node, family model.Family) bool
 	return ok
 }
 
-// member returns the way to another node on the subnet of both speakers. It reports false if there is none. No other
-// subnet counts, so that all nodes of a chain agree on whether they can reach each other.
+// member returns the next hop to another node on the subnet that contains both speakers' IPs, or false if there is no
+// such subnet. It ignores other shared subnets, so that all members of a handoff chain agree on whether they can reach
+// each other.
 func (n *Network) member(to handoffchain.Node, family model.Family) (Member, bool) {
 	nics := slices.DeleteFunc(slices.Clone(n.Interfaces), func(nic election.LocalNIC) bool {
 		return !nic.OnSubnet(n.Addr)

@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Census evaluates one listing of the connections that pass a node. Give it each of them with Add.
+// Census counts the connections that a node still serves for VIPs that have moved away. Use a new one for each
+// conntrack scan, and call Add for each entry.
 type Census struct {
 	// HandedOff counts the connections to VIPs of which the node is a previous owner, and to the watched ones.
 	HandedOff int
@@ -40,12 +41,12 @@ func (c *Census) Watch(vips []netip.Addr) {
 	}
 }
 
-// Needed reports whether any connection could count. If not, the listing can be skipped.
+// Needed reports whether there are any VIPs to count connections for. If not, the scan can be skipped.
 func (c *Census) Needed() bool { return len(c.handedOffVIPs) > 0 }
 
-// IsHandedOff reports whether a connection is to a VIP that has left the node. The kernel must forget such a connection
-// when it has ended, because its client may reuse the port with another node. If those packets came here, conntrack
-// would find them invalid, and they would be neither forwarded nor reset.
+// IsHandedOff reports whether a connection is to a VIP that has moved away from this node. Its conntrack entry must be
+// deleted once it has closed, because the client may reuse the source port for a connection through another node. If
+// packets of that connection came here, the old entry would make conntrack classify them as invalid.
 func (c *Census) IsHandedOff(conn model.Connection) bool {
 	return c.handedOffVIPs[conn.Server.Addr()]
 }

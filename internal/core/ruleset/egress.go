@@ -21,15 +21,16 @@ type EgressRequest struct {
 	Pods []netip.Addr
 }
 
-// Egress makes a VIP the source IP of the connections that some Pods open to the outside of the cluster. The Pods use
-// it or nothing: the node drops what it cannot translate.
+// Egress makes a VIP the source IP of the connections that a Service's Pods open to destinations outside the cluster.
+// It fails closed: packets that the node cannot translate are dropped rather than sent with another source IP.
 type Egress struct {
 	EgressRequest
 	// Interfaces are the indexes of the NICs on which this node announces the VIP. New connections that leave by one of
 	// them are translated. There are none unless this node is the owner.
 	Interfaces []int
-	// Exits are the indexes of the NICs by which the Pods may send with no other source IP: Interfaces, those of the
-	// family's default route, and those in the VIP's subnet. Any other NIC may belong to the CNI, and is left alone.
+	// Exits are the indexes of the NICs on which untranslated packets from the Pods are blocked: Interfaces, the NICs
+	// of the family's default route, and those in the VIP's subnet. Other NICs may belong to the CNI, and are left
+	// alone.
 	Exits []int
 }
 
@@ -80,12 +81,13 @@ func (d *Desired) translatedPods(vip netip.Addr) (pods []netip.Addr) {
 // EgressService is a Service whose Pods on this node get its VIPs as their source IPs.
 type EgressService struct {
 	Service model.ServiceKey
-	// Problem says, for people, which connections of the Pods are dropped all the same, and how to fix that. It is
-	// empty if none are.
+	// Problem is a human-readable description of which of the Pods' connections are still dropped, and how to fix that.
+	// It is empty if none are.
 	Problem string
 }
 
-// EgressServices returns the Services for which these rules translate, in the order of Egress.
+// EgressServices returns the Services whose egress IPs are in effect on this node, in the order of d.Egress. A
+// dual-stack Service is omitted while the rules are still waiting for one of its VIPs.
 func (d *Desired) EgressServices(interfaces []HostNIC) (out []EgressService) {
 	for _, e := range d.Egress {
 		waitsForVIP := func(other Egress) bool {
@@ -104,8 +106,9 @@ func (d *Desired) EgressServices(interfaces []HostNIC) (out []EgressService) {
 	return out
 }
 
-// defaultRouteProblem says that the Pods cannot use the default route, because it leaves by a NIC on which their VIP
-// is not announced. With ECMP, one such NIC is enough. It returns "" if they can, or if a gateway takes its place.
+// defaultRouteProblem returns a message if the Pods cannot use the default route, because it goes through a NIC on
+// which their VIP is not announced. With ECMP, one such NIC is enough. The default route is irrelevant if the VIP has
+// its own gateway.
 func (d *Desired) defaultRouteProblem(e *Egress, interfaces []HostNIC) string {
 	if slices.ContainsFunc(d.Gateways, func(g Gateway) bool { return slices.Contains(g.VIPs, e.VIP) }) {
 		return ""
@@ -120,7 +123,7 @@ func (d *Desired) defaultRouteProblem(e *Egress, interfaces []HostNIC) string {
 	return ""
 }
 
-// Flow is a conntrack entry, as the host that began it sees it.
+// Flow is a conntrack entry. Source and Destination are those of the original direction, before NAT.
 type Flow struct {
 	Source, Destination netip.Addr
 	// TranslatedSource is the source IP after SNAT. Without SNAT it equals Source.
@@ -136,11 +139,12 @@ type StaleFlows struct {
 	inputs *Inputs
 	// vips are the present and the former egress IPs.
 	vips map[netip.Addr]bool
-	// allowed has an entry for the IP of each Pod that must use an egress IP: those that it may use now.
+	// allowed maps the IP of each egress Pod to the VIPs that it may currently use. The list is empty while this node
+	// announces none of them.
 	allowed map[netip.Addr][]netip.Addr
 }
 
-// NewStaleFlows returns the StaleFlows for some rules. formerVIPs are those that earlier rules have translated to.
+// NewStaleFlows returns the StaleFlows for the given egress rules. formerVIPs are the egress IPs of earlier rules.
 func NewStaleFlows(in *Inputs, egress []Egress, formerVIPs []netip.Addr) *StaleFlows {
 	s := &StaleFlows{inputs: in, vips: map[netip.Addr]bool{}, allowed: map[netip.Addr][]netip.Addr{}}
 	for _, vip := range formerVIPs {
@@ -159,8 +163,9 @@ func NewStaleFlows(in *Inputs, egress []Egress, formerVIPs []netip.Addr) *StaleF
 	return s
 }
 
-// Has reports whether a flow is stale. A TCP connection never is: it cannot change its source IP, so a rule resets it.
-// conntrack does not record the NIC of a flow, so one that leaves by none of Egress.Exits counts as stale, too.
+// Has reports whether a flow's conntrack entry must be deleted. TCP connections are excluded: they cannot change their
+// source IP, so an nftables rule resets them instead. Conntrack does not record the outgoing NIC, so Has also matches
+// flows through NICs other than Egress.Exits, although the rules allow them.
 func (s *StaleFlows) Has(f Flow) bool {
 	allowed, mustUseVIP := s.allowed[f.Source]
 	if f.TCP || f.DNAT || slices.Contains(allowed, f.TranslatedSource) {

@@ -12,38 +12,38 @@ import (
 // minLostPackets is how many packets in a row must be lost before a firewall is blamed.
 const minLostPackets = 3
 
-// Traffic is a kind of packets that Herald's rules steer, and that the node's firewall sees afterwards.
+// Traffic is a class of packets that Herald's rules act on, and that must also pass the node's firewall.
 type Traffic string
 
 // The kinds of Traffic.
 const (
-	// TrafficEgress are the packets of Pods with an egress IP. They pass the hook forward.
+	// TrafficEgress is the packets from Pods with an egress IP. They traverse the forward hook.
 	TrafficEgress Traffic = "egress"
-	// TrafficGateway are the replies that are marked for a gateway. They pass the hook forward.
+	// TrafficGateway is the replies that are marked for a gateway. They traverse the forward hook.
 	TrafficGateway Traffic = "gateway"
 )
 
-// Path is the way of one kind of Traffic through the firewall of one IP family.
+// Path identifies one class of Traffic in one IP family.
 type Path struct {
 	Traffic Traffic
 	Family  model.Family
 }
 
-// Count is how many packets have entered the firewall on a Path, and how many have left the node as they should.
+// Count is the number of packets on a Path that were seen before and after the node's firewall.
 type Count struct{ BeforeFirewall, AfterFirewall uint64 }
 
-// Firewall finds the Paths on which all packets are lost. An accept in Herald's table cannot override a drop in another
-// one, and Herald cannot read every kind of firewall. So it counts the packets before and after. The zero value has
-// found nothing.
+// Firewall detects the Paths on which the node's firewall drops every packet. An accept verdict in Herald's table
+// cannot override a drop in another table, and Herald cannot parse every kind of firewall, so it compares packet
+// counters instead. The zero value is ready for use.
 type Firewall struct {
-	// lost has, for each Path, how many packets have entered it since one last left it.
+	// lost is the number of packets on each Path that have entered the firewall since one last got through.
 	lost map[Path]uint64
 }
 
-// Observe takes the counts since the last call. They have an entry for each Path that the rules use.
+// Observe records the packets counted since the last call. Paths that are missing from counts are forgotten.
 func (f *Firewall) Observe(counts map[Path]Count) {
 	lost := map[Path]uint64{}
-	for path, count := range counts { // each by itself
+	for path, count := range counts { // the order does not matter
 		if count.AfterFirewall == 0 {
 			lost[path] = f.lost[path] + count.BeforeFirewall
 		}
@@ -51,7 +51,7 @@ func (f *Firewall) Observe(counts map[Path]Count) {
 	f.lost = lost
 }
 
-// Problems describes, for people, each Path on which all packets are lost, and how to fix that. They are sorted.
+// Problems returns a human-readable message, with a fix, for each blocked Path. The messages are sorted.
 func (f *Firewall) Problems() (problems []string) {
 	for path, lost := range f.lost {
 		if lost >= minLostPackets {

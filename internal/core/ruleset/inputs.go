@@ -11,17 +11,17 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Inputs is what the objects of the cluster ask of one node, whichever VIPs it owns.
+// Inputs is the configuration from which a node's rules are derived. Unlike Roles, it does not depend on the election.
 type Inputs struct {
 	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
 	Egress []EgressRequest
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
 	ReturnPaths []ReturnPath
-	// BGP has the VIPs that BGP announces from any node, sorted. Announced is true for those of this node.
+	// BGP lists the VIPs that any node advertises over BGP, sorted. Announced is set if this node does.
 	BGP []handoffchain.VIP
 	// Nodes are the IPs of all nodes, sorted.
 	Nodes []netip.Addr
-	// ClusterPrefixes covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
+	// ClusterPrefixes covers the IPs of all nodes and Pods. The prefixes are sorted and do not overlap.
 	ClusterPrefixes []netip.Prefix
 
 	// The remaining fields describe the node itself. NewInputs leaves them empty.
@@ -32,7 +32,7 @@ type Inputs struct {
 	Unreachable []model.NodeName
 	// Unsupported is what the node's kernel cannot do.
 	Unsupported []Unsupported
-	// DataPlane may prevent further features. NewInputs leaves it empty.
+	// DataPlane is what forwards Service traffic on the node. One that bypasses netfilter rules out some features.
 	DataPlane model.DataPlane
 }
 
@@ -42,8 +42,8 @@ type ReturnPath struct {
 	Advertisement *model.L2Advertisement
 }
 
-// NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
-// objects do not name.
+// NewInputs collects the Inputs for the node plan.Self. clusterCIDRs are additional subnets inside the cluster, such as
+// a Pod network that the CNI does not record in the Node objects.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
 	in := &Inputs{BGP: bgpVIPs(plan)}
 	inside := slices.Clone(clusterCIDRs)
@@ -89,7 +89,7 @@ func bgpVIPs(plan *announce.Result) (vips []handoffchain.VIP) {
 	return vips
 }
 
-// addEgress adds what a Service with egress asks for its Pods on this node.
+// addEgress adds an EgressRequest for each IP family in which the Service has Pods on this node.
 func (in *Inputs) addEgress(svc *model.Service) {
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		request := EgressRequest{Service: svc.Key, AwaitsIP: len(svc.Assigned) == 0}

@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/handoffchain"
 )
 
-// limitReportTime is how long a limit is reported after it was last met.
+// limitReportTime is how long a timeout or a rate-limited packet remains in the status.
 const limitReportTime = 10 * time.Minute
 
 // Limit is a limit of connection handoff.
@@ -24,14 +24,14 @@ const (
 	LimitRate        Limit = "Rate"
 )
 
-// ReachedLimit is a limit that a node has met.
+// ReachedLimit is a limit that a node has reached.
 type ReachedLimit struct {
 	Limit Limit
-	// Problem says, for people, what happens to the connections, and how to fix that.
+	// Problem is a human-readable description of the effect on connections, and of the fix.
 	Problem string
 }
 
-// Limits remembers which limits a node has met. The zero value has met none.
+// Limits tracks which limits a node has reached. The zero value is ready for use.
 type Limits struct {
 	tooLong       []netip.Addr
 	acrossSubnets []netip.Addr
@@ -41,7 +41,7 @@ type Limits struct {
 	lastDrop    time.Time
 }
 
-// ObserveHandoffChains takes the output of a step of the chains.
+// ObserveHandoffChains records the limits that a handoffchain.Tracker has reported in one step.
 func (l *Limits) ObserveHandoffChains(now time.Time, ready *handoffchain.Ready) {
 	l.tooLong = ready.TooLong
 	l.acrossSubnets = ready.AcrossSubnets
@@ -51,14 +51,14 @@ func (l *Limits) ObserveHandoffChains(now time.Time, ready *handoffchain.Ready) 
 	}
 }
 
-// ObserveDrops takes the number of packets that have exceeded the rate since the last call.
+// ObserveDrops records how many packets the rate limit has dropped since the last call.
 func (l *Limits) ObserveDrops(now time.Time, packets uint64) {
 	if packets > 0 {
 		l.lastDrop = now
 	}
 }
 
-// Reached returns the limits that are met now, or were met lately.
+// Reached returns the limits that are currently exceeded, or that dropped traffic within limitReportTime.
 func (l *Limits) Reached(now time.Time) (reached []ReachedLimit) {
 	if len(l.tooLong) > 0 {
 		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes advertise "+
@@ -85,8 +85,8 @@ func (l *Limits) Reached(now time.Time) (reached []ReachedLimit) {
 	return reached
 }
 
-// someOf names the first VIP, and says if there are more. It gives no number: each change of the text is a write to the
-// API server.
+// someOf names the first VIP, and mentions whether there are others. It omits their number, because each change to the
+// message causes a write to the API server.
 func someOf(vips []netip.Addr) string {
 	if len(vips) == 1 {
 		return vips[0].String()

@@ -24,11 +24,12 @@ const ProbeInterval = 500 * time.Millisecond
 const (
 	// threshold is how many consecutive probes must fail to make a node unreachable, or pass to make it reachable.
 	threshold = 3
-	// blockedThreshold replaces it for failures while the node's speaker is up. TCP outlasts a short outage, such as a
-	// firewall reload, but skipping the node resets its connections.
+	// blockedThreshold is the failure threshold while the node's speaker is up. It is higher because TCP survives a
+	// short outage, such as a firewall reload, whereas skipping the node resets its connections.
 	blockedThreshold = 10
-	// previousOwnerThreshold replaces both for failures of a previous owner, which may only be paused. It outlasts the
-	// election's timeout, and the second that the kernel may then need to resolve the node's MAC address.
+	// previousOwnerThreshold is the failure threshold for a previous owner, which may be a paused VM. It covers the
+	// time for which the election keeps a silent previous owner, plus a second for the kernel to resolve the node's MAC
+	// address again.
 	previousOwnerThreshold = int((election.PreviousOwnerTimeout+time.Second)/ProbeInterval) + 1
 	// restIntervals is the average number of ProbeIntervals between two probes of a path that is not in doubt.
 	restIntervals = 20
@@ -45,8 +46,10 @@ type Probe struct {
 // Prober finds the nodes that forwarded packets must skip, whatever the cause: a node has died, its rules have expired,
 // or a firewall or a hypervisor drops the packets. Connections through such a node would hang instead of being reset.
 //
-// A path is in use while its first probes are under way: a lost packet is retransmitted, but one that skips its node
-// gets the connection reset. The zero value is ready for use. It is not safe for concurrent use.
+// A new path is assumed to work until probes show otherwise. If that is wrong, clients retransmit, whereas wrongly
+// skipping a node would reset its connections.
+//
+// The zero value is ready for use. A Prober is not safe for concurrent use.
 type Prober struct {
 	lastID uint16
 	nodes  map[model.NodeName]*probedNode
@@ -60,19 +63,20 @@ type probedNode struct {
 	speakerUp bool
 	// previousOwner means that the node is a previous owner of a VIP in L2 mode.
 	previousOwner bool
-	// paths has a probe without an ID for each NIC and IP family. pending are those whose echoes are awaited.
+	// paths contains a template Probe, without an ID, for each next hop to the node. pending contains the probes that
+	// have been sent and not yet evaluated.
 	paths, pending []Probe
 	sent           time.Time
 
 	unreachable bool
-	// streak is the number of consecutive results that contradict unreachable.
+	// streak counts consecutive failures while the node is reachable, and consecutive successes while it is not.
 	streak int
 	// blocked is the last probe if it was lost although the speaker is up. Otherwise it is nil.
 	blocked *Probe
 }
 
-// SetRoles sets the paths to test: those to the other members of this node's chains. An owner in L2 mode also tests
-// the path to one other node, so that a problem is reported before the first VIP moves.
+// SetRoles selects the paths to test: those to the other members of this node's handoff chains. An owner in L2 mode
+// also tests the path to one other node, so that a problem is reported before the first VIP moves.
 func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	paths := map[model.NodeName][]Probe{}
 	var sampled [2]bool // by model.Family
@@ -99,7 +103,8 @@ func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	}
 }
 
-// forgetOwnOutage discards all results when a local NIC comes back up, because it may have lost the probes.
+// forgetOwnOutage discards all results when a local NIC comes back up. Probes that were lost while it was down say
+// nothing about the other nodes.
 func (p *Prober) forgetOwnOutage(nics []election.LocalNIC) {
 	down := 0
 	for i := range nics {
@@ -123,8 +128,8 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []handoffch
 		}
 		n := cmp.Or(before[speaker.Node], &probedNode{})
 		if speaker.Current() && !n.speakerUp {
-			// Probes that were lost along with the heartbeats say nothing about a firewall. The outage may even have
-			// been this node's own.
+			// The speaker is back, so start over. Probes that were lost along with its heartbeats do not indicate a
+			// firewall, and the outage may even have been this node's own.
 			n = &probedNode{}
 		}
 		n.paths = paths[speaker.Node]
@@ -140,7 +145,8 @@ func (p *Prober) setPaths(paths map[model.NodeName][]Probe, speakers []handoffch
 // tests a different one, so that a single firewalled node does not make all owners report a problem.
 func nextNeighbour(network *Network, vip netip.Addr) []Member {
 	isDown := func(nic replication.NICRecord) bool { return !nic.Up }
-	next := max(0, slices.IndexFunc(network.Speakers, func(s handoffchain.Speaker) bool { return s.Node > network.Self }))
+	followsSelf := func(s handoffchain.Speaker) bool { return s.Node > network.Self }
+	next := max(0, slices.IndexFunc(network.Speakers, followsSelf))
 	for _, speaker := range slices.Concat(network.Speakers[next:], network.Speakers[:next]) {
 		peer := election.Peer{
 			SpeakerAddr: speaker.Membership.Addr,
@@ -175,7 +181,7 @@ func (p *Prober) Step(now time.Time, echoed map[uint16]bool) (send []Probe) {
 	return send
 }
 
-// evaluate takes the result of the pending probes. All of them must have come back.
+// evaluate updates the node's reachability from the pending probes. The round fails if any of them was lost.
 func (n *probedNode) evaluate(echoed map[uint16]bool) {
 	i := slices.IndexFunc(n.pending, func(probe Probe) bool { return !echoed[probe.ID] })
 	lost := i >= 0
@@ -196,7 +202,8 @@ func (n *probedNode) evaluate(echoed map[uint16]bool) {
 	}
 }
 
-// due returns when the node needs the next step. It reports false for a dead node: probes would cause ARP broadcasts.
+// due returns when the node's probes must next be sent or evaluated. It returns false for a dead node, which is not
+// probed until its speaker is back, because the kernel would keep broadcasting ARP requests for it.
 func (n *probedNode) due(name model.NodeName) (time.Time, bool) {
 	dead := n.unreachable && !n.speakerUp
 	inDoubt := !n.speakerUp || n.streak > 0 || len(n.pending) > 0
@@ -230,8 +237,8 @@ func (p *Prober) Unreachable() []model.NodeName {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.nodes)), isReachable)
 }
 
-// Problem describes, for people, the first path that fails although the other node is running. It is empty if there is
-// none.
+// Problem returns a human-readable description of the first path that fails although the other node's speaker is
+// running, or "" if there is none.
 func (p *Prober) Problem() string {
 	for _, name := range p.Unreachable() {
 		n := p.nodes[name]

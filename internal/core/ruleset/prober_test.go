@@ -38,8 +38,10 @@ func (p *probing) setSpeaker(alive bool) {
 	local := nicWith("203.0.113.11/24")
 	local.Up = !p.linkDown
 	p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{p.role}, &ruleset.Network{
-		Interfaces:     []election.LocalNIC{{Index: 1, NICRecord: local}},
-		Speakers:       []handoffchain.Speaker{{Node: "peer", Alive: alive, Membership: handoffchain.Membership{Forwarding: true}}},
+		Interfaces: []election.LocalNIC{{Index: 1, NICRecord: local}},
+		Speakers: []handoffchain.Speaker{
+			{Node: "peer", Alive: alive, Membership: handoffchain.Membership{Forwarding: true}},
+		},
 		PeerInterfaces: map[model.NodeName][]replication.NICRecord{"peer": {nic}},
 	})
 }
@@ -135,7 +137,9 @@ func TestOwnersProbeDifferentNeighbours(t *testing.T) {
 			PeerInterfaces: map[model.NodeName][]replication.NICRecord{"b": {nic}, "d": {nic}},
 		}
 		for _, node := range []model.NodeName{"b", "d"} {
-			network.Speakers = append(network.Speakers, handoffchain.Speaker{Node: node, Alive: true, Membership: handoffchain.Membership{Forwarding: true}})
+			speaker := handoffchain.Speaker{Node: node, Alive: true}
+			speaker.Membership.Forwarding = true
+			network.Speakers = append(network.Speakers, speaker)
 		}
 		var p ruleset.Prober
 		p.SetRoles(&ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}}, network)

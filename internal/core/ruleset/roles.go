@@ -20,45 +20,49 @@ type Roles struct {
 
 // Role is what this node does for one VIP.
 //
-// For connection handoff, the nodes that may have connections to a VIP form a chain. Each node serves the connections
-// that it knows. A packet of any other one goes to the head of the chain, and from there from node to node:
+// The nodes that may have connections to a VIP form its handoff chain. A node handles a packet itself if it has a
+// conntrack entry for it, or if the packet opens a new connection. Other TCP packets are forwarded to the head of the
+// handoff chain, and from there from node to node until one has the entry:
 //
 //	client --> any node --> head --> next --> ... --> last node
 //
-// If no node knows the packet, it returns to the node at which it entered, and is handled there as without Herald.
+// If none does, the packet goes back to its entry node, which is the node that received it from the client. There it is
+// handled as it would be without Herald, which usually resets the connection.
 //
-// In L2 mode, the chain is the owner, followed by the previous owners, the most recent one first. Clients send to its
-// head, unless they have a stale ARP entry. With BGP, package handoffchain makes it, and routers send to all its nodes.
+// In L2 mode, the handoff chain consists of the owner followed by the previous owners, most recent first. Clients send
+// to the head unless their ARP entry is stale. With BGP, package handoffchain determines the members, and a router may
+// send to any of them.
 type Role struct {
 	VIP netip.Addr
-	// Owner means that this node has the claim.
+	// Owner means that this node owns the VIP in L2 mode.
 	Owner bool
-	// Accepting means that it is about to take the VIP from its owner.
+	// Accepting means that this node is about to take over the VIP.
 	Accepting bool
 	// Interfaces has the indexes of the NICs on which this node has announced the VIP as its owner.
 	Interfaces []int
-	// PreviousOwners are the nodes that owned the VIP before its owner, and still serve their connections.
+	// PreviousOwners are the nodes that used to own the VIP, and may still have connections to it.
 	PreviousOwners []model.NodeName
-	// Before and After are the nodes that precede and follow this one in the chain. Roles may share these slices.
+	// Before and After are the members that precede and follow this node in the handoff chain. Roles may share these
+	// slices.
 	Before, After []Member
-	// RelayOnly applies to BGP: see handoffchain.Chain.
+	// RelayOnly means that this node has left the VIP's BGP handoff chain; see Desired.RelayOnly.
 	RelayOnly bool
 	// Unsettled means that the members may disagree about the order of the handoff chain.
 	Unsettled bool
 }
 
-// Member is another node in a chain.
+// Member is another node in a handoff chain.
 type Member struct {
 	Node model.NodeName
-	// Hop leads to it, and ReplyTo is the next hop that leads from there back to this node.
+	// Hop is the next hop to the member. ReplyTo is this node's IP on the same link, to which the member echoes probes.
 	Hop     Hop
 	ReplyTo netip.Addr
 }
 
-// Head returns the hop to the first node of the chain. It is zero if that is this node.
+// Head returns the hop to the first node of the handoff chain. It is zero if this node is the first.
 func (r *Role) Head() Hop { return firstHop(r.Before) }
 
-// Next returns the hop to the node after this one. It is zero at the end of the chain.
+// Next returns the hop to the next node of the handoff chain. It is zero if this node is the last.
 func (r *Role) Next() Hop { return firstHop(r.After) }
 
 func firstHop(members []Member) Hop {
@@ -68,7 +72,7 @@ func firstHop(members []Member) Hop {
 	return members[0].Hop
 }
 
-// members returns the other nodes of the chain.
+// members returns the other nodes of the handoff chain.
 func (r *Role) members() []Member { return slices.Concat(r.Before, r.After) }
 
 // Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it.
@@ -95,7 +99,7 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 		PreviousOwners: a.PreviousOwners,
 	}
 	nodes := append([]model.NodeName{a.Owner}, a.PreviousOwners...)
-	if role.Accepting { // it already forwards as it will when it is the owner
+	if role.Accepting { // the rules must be in place before the first packet arrives
 		nodes = []model.NodeName{all.Self, a.TakeoverFrom}
 	}
 	side := &role.Before
@@ -109,8 +113,8 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 	return role
 }
 
-// directMember returns the way to a peer for the packets of a VIP: on the VIP's subnet, or else on that of the
-// speakers. It reports false if none of the local NICs shares either with the peer.
+// directMember returns the next hop for forwarding a VIP's packets to a peer. It prefers the VIP's subnet, and falls
+// back to that of the peer's speaker. It returns false if the two nodes share neither.
 func directMember(nics []election.LocalNIC, node model.NodeName, peer election.Peer, vip netip.Addr) (Member, bool) {
 	if member, ok := memberOnSubnet(nics, node, peer, vip, model.FamilyOf(vip)); ok {
 		return member, true
@@ -118,8 +122,9 @@ func directMember(nics []election.LocalNIC, node model.NodeName, peer election.P
 	return memberOnSubnet(nics, node, peer, peer.SpeakerAddr, model.FamilyOf(vip))
 }
 
-// memberOnSubnet returns the way to a peer in one IP family, by the NICs that both nodes have on the subnet of via. It
-// reports false if there is none.
+// memberOnSubnet returns a next hop to a peer in the given IP family, or false if there is none. via selects the link:
+// both nodes need a NIC in its subnet. It may be of the other family. For example, the peer's IPv4 speaker address can
+// select eth0, on which the next hop is the peer's IPv6 link-local address.
 func memberOnSubnet(
 	nics []election.LocalNIC, node model.NodeName, peer election.Peer, via netip.Addr, family model.Family,
 ) (Member, bool) {

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ruleset decides which packet rules a node needs beside those of kube-proxy. All of them need NET_ADMIN.
+// Package ruleset decides which packet rules a node needs in addition to kube-proxy's. All of them require NET_ADMIN.
 //
-//	announce.Plan --NewInputs--> Inputs --+
-//	core/election, core/handoffchain -> Roles ---+--Plan--> Desired --> nftables, policy routing
-//	the node's interfaces ----------------+
+//	announce.Plan --NewInputs--> Inputs --------+
+//	core/election, core/handoffchain --> Roles -+--Plan--> Desired --> nftables, policy routing
+//	the node's interfaces ----------------------+
 //
 // The rules serve three features:
 //
-//   - Connection handoff: a node forwards the packets of connections that it does not know to the other nodes that
-//     may have them: see Role.
+//   - Connection handoff: a node forwards packets for which it has no conntrack entry to the other nodes that may
+//     have one: see Role.
 //   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
 //   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT). Other nodes
 //     drop them.
@@ -39,7 +39,7 @@ type HostNIC struct {
 	Index int
 	// Addrs are the IPs of the node on it, with the lengths of their subnets.
 	Addrs []netip.Prefix
-	// DefaultRoute says, for each model.Family, whether the default route leaves by it.
+	// DefaultRoute records, for each model.Family, whether the default route goes through this NIC.
 	DefaultRoute [2]bool
 }
 
@@ -48,26 +48,38 @@ func (i *HostNIC) onSubnet(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// Desired is all that the kernel of a node should do.
+// Desired is the complete set of rules that a node's kernel should have.
+//
+// The fields from ToNext to RelayOnly implement connection handoff (see Role). They apply only to packets that do not
+// open a connection, and for which this node has no matching conntrack entry.
 type Desired struct {
-	// ToNext forwards the packets of unknown connections to the next node of their chain.
+	// ToNext forwards packets to the next node of their VIP's handoff chain.
 	ToNext []Forward
-	// ToHead forwards such packets to the first node instead, if they come straight from a client. It takes precedence
-	// over ToNext, ToEntryNode and DropUnsettled.
+	// ToHead forwards packets that come directly from a client to the first node of the handoff chain, so that they
+	// miss no member. It takes precedence over ToNext, ToEntryNode and DropUnsettled.
 	ToHead []Forward
-	// ToEntryNode are the chains that end at this node.
+	// ToEntryNode applies to the settled handoff chains that end at this node. No member has a conntrack entry for a
+	// packet that gets this far, so it goes back to the node that received it from the client. The packet does not
+	// identify that node, so all other members get a copy. The entry node recognizes the flow, and the rest drop
+	// theirs.
 	ToEntryNode []FanOut
-	// DropUnsettled are the VIPs whose chains end at this node, but are unsettled. Another node may know a packet after all, so
-	// it is dropped, and its sender retransmits it.
+	// DropUnsettled lists the VIPs whose handoff chains end at this node, but whose members may disagree about the
+	// path. Their packets are dropped instead of being sent back to the entry node.
+	//
+	// For example, B has just joined between A and C, but A still forwards directly to C. A packet whose conntrack
+	// entry is on B then reaches C without visiting B. Sending it back would reset a working connection, whereas
+	// dropping it only causes a retransmission.
 	DropUnsettled []netip.Addr
-	// RelayOnly are the VIPs whose chains this node has left. No packet returns to it, so it forwards only those that other
-	// nodes still send to it.
+	// RelayOnly lists the VIPs whose handoff chains this node has recently left. It still relays packets from nodes
+	// with outdated rules. It does not forward packets that come directly from a client, because the last node would no
+	// longer send them back here.
 	RelayOnly []netip.Addr
-	// PathProbes says for each model.Family whether the node sends and echoes each Probe.
+	// PathProbes enables the rules for sending and echoing a Probe, for each model.Family.
 	PathProbes [2]bool
 	Gateways   []Gateway
 	Egress     []Egress
-	// Nodes and ClusterPrefixes are those of Inputs. They are empty unless there is any Egress.
+	// Nodes and ClusterPrefixes are copied from Inputs, to exempt traffic within the cluster from the egress rules.
+	// They are empty if Egress is.
 	Nodes           []netip.Addr
 	ClusterPrefixes []netip.Prefix
 }
@@ -78,8 +90,7 @@ type Forward struct {
 	VIPs []netip.Addr
 }
 
-// FanOut sends a packet that no node knows back to the node at which it entered the cluster. Only that node knows that
-// it did, so all nodes of the chain get a copy.
+// FanOut sends a copy of each packet for the VIPs to several nodes.
 type FanOut struct {
 	To   []Hop
 	VIPs []netip.Addr
@@ -92,14 +103,15 @@ type Gateway struct {
 	Mark uint32
 	// VIPs are those whose connections use the gateway.
 	VIPs []netip.Addr
-	// Sources are those of the VIPs whose replies are also routed by their source, because they may get no mark.
+	// Sources is the subset of VIPs that also get a routing rule by source IP. A data plane that bypasses netfilter
+	// needs one, because its replies are never marked.
 	Sources []netip.Addr
 	// Pods are the IPs of the Pods whose new egress connections use the gateway.
 	Pods []netip.Addr
 }
 
-// Plan returns the rules of a node. problem describes, for people, a rule that the node cannot have; it is empty if
-// there is none.
+// Plan returns a node's rules. If a gateway cannot be used for a VIP that the node owns, problem is a human-readable
+// explanation.
 func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem string) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range roles {
@@ -126,8 +138,9 @@ func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem st
 	return d, problem
 }
 
-// routedBySource returns Gateway.Sources. Routing rules have no lease, so there are none where marks are known to work,
-// and none for the IP of a node.
+// routedBySource returns Gateway.Sources. Unlike Herald's nftables rules, routing rules do not expire, so they can
+// outlive an uninstallation. They are therefore used only where packet marks may not work, and never for a VIP that is
+// also a node's IP.
 func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
 	if !in.DataPlane.BypassesNetfilter() && in.DataPlane != model.DataPlaneUnknown {
 		return nil
@@ -137,7 +150,7 @@ func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(sources, func(vip netip.Addr) bool { return slices.Contains(in.Nodes, vip) })
 }
 
-// addHandoff adds the rules that hand off the connections of one VIP. A node that reaches no other member has none.
+// addHandoff adds the connection handoff rules for one VIP, skipping unreachable members.
 func (d *Desired) addHandoff(in *Inputs, role Role) {
 	if !in.supports(model.ConnectionHandoff, role.VIP) {
 		return
@@ -161,7 +174,7 @@ func (d *Desired) addHandoff(in *Inputs, role Role) {
 	}
 }
 
-// addToEntryNode adds a VIP to the FanOut for some nodes, which it creates if necessary.
+// addToEntryNode adds a VIP to the FanOut for the given members, which it creates if necessary.
 func (d *Desired) addToEntryNode(members []Member, vip netip.Addr) {
 	var hops []Hop
 	for _, member := range members {

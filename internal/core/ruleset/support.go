@@ -10,16 +10,16 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Unsupported is a feature that the kernel of this node lacks for one IP family. Plan leaves its rules out: the kernel
-// takes all rules in one transaction, so it would refuse those of the other features with them.
+// Unsupported is a feature that this node's kernel lacks for one IP family. Plan omits its rules: all rules are written
+// in one transaction, so a single rejected rule would disable the other features too.
 type Unsupported struct {
 	Feature model.Feature
 	Family  model.Family
-	// Cause says, for people, what has failed and what the kernel needs.
+	// Cause is a human-readable description of what failed and what the kernel needs.
 	Cause string
 }
 
-// Problem says, for people, what does not work and how to fix that.
+// Problem returns a message that tells the user what is disabled and how to fix it.
 func (u Unsupported) Problem() string {
 	return fmt.Sprintf("%s is disabled for %s: %s. Restart the speaker after updating the kernel",
 		u.Feature, u.Family, u.Cause)
@@ -57,7 +57,7 @@ func Example(feature model.Feature, family model.Family) Desired {
 	return planExample(family, others)
 }
 
-// planExample returns the rules of a node that is asked for all features, with the documentation addresses of a family.
+// planExample plans a fictitious node that uses every feature, with addresses from the family's documentation range.
 func planExample(family model.Family, unsupported []Unsupported) Desired {
 	subnet := netip.MustParsePrefix("192.0.2.0/24")
 	if family == model.IPv6 {

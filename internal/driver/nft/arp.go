@@ -53,7 +53,8 @@ func NewARPTable(vip, own netip.Addr) *ARPTable {
 	fromVIP := slices.Concat(loadIPHeader(arpSenderIP, ipv4().addrSize), inSet(t.lease))
 	isReply := slices.Concat(loadIPHeader(arpOperation, 2), equal(binaryutil.BigEndian.PutUint16(arpReply)))
 	out.addRule(fromVIP, isReply, drop())
-	// A request has the source IP of the packet that waits for it, and hosts update their caches from requests, too.
+	// The kernel also uses the VIP as the sender of an ARP request, when it resolves the next hop for a packet from the
+	// VIP. Hosts update their caches from requests too, so replace the sender with the node's own IP.
 	setSender := &expr.Payload{
 		OperationType:  expr.PayloadWrite,
 		Base:           expr.PayloadBaseNetworkHeader,

@@ -9,51 +9,55 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/handoffchain"
-
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// The TTL, or the hop limit of IPv6, tells at which stage of its chain a packet is. Clients start with 64, 128 or 255,
-// and are fewer than 50 hops away, so none of their packets has one of these values. Each "dup" takes one off.
+// The TTL, or IPv6 hop limit, records a packet's stage in its handoff chain. Clients start at 64, 128 or 255 and are
+// assumed to be fewer than 50 hops away, so their packets never arrive with these values. Each "dup" decrements the
+// TTL.
 const (
-	// searchTTL is what a packet gets when it is first forwarded.
+	// searchTTL is set by the entry node, when the packet starts its search for the node with its conntrack entry.
 	searchTTL = 205
-	// noReturnTTL is what it gets from a node that tracks its ports, but finds it outside the TCP window. The entry may
-	// be that of an earlier connection, so the search goes on. But the packet may also be a late duplicate. Back at its
-	// entry node, that would get a working connection reset.
+	// noReturnTTL marks a packet that continues along the handoff chain, but is dropped at the end instead of being
+	// returned. A node sets it if it has a conntrack entry for the flow, but the packet is outside the TCP window.
+	//
+	// There are two possible causes. The entry may be left over from an earlier connection with the same ports, so the
+	// search must continue. Or the packet is a late duplicate on a working connection, which the entry node would reset
+	// if it got the packet back.
 	noReturnTTL = searchTTL - stageTTLs
-	// returnTTL is what the last node gives the copies that it returns.
+	// returnTTL is set by the last node on the copies that it sends back towards the entry node.
 	returnTTL = noReturnTTL - stageTTLs
-	// maxHops ends a loop, which only nodes that disagree about a chain of L2 mode can cause.
+	// maxHops breaks forwarding loops, which can occur only while nodes disagree about the order of an L2 handoff
+	// chain.
 	maxHops = handoffchain.MaxLength
 	// stageTTLs is the number of values for a stage. The spare ones keep a packet in its stage if it passes a router.
 	stageTTLs = maxHops + 5
 )
 
 const (
-	// maxFlows is the size of the set of flows that a node has sent into a chain. A large set slows down
-	// every run of nft on the node.
+	// maxFlows is the capacity of handoffRules.flows. A large set slows down every run of nft on the node.
 	maxFlows = 1 << 16
-	// newFlowShare is the divisor of Settings.ForwardRate for the packets of flows that are not in that set.
+	// newFlowShare limits the flows that are not yet in that set to 1/newFlowShare of Settings.ForwardRate.
 	newFlowShare = 10
 )
 
-// handoffRules builds the rules for the packets of unknown connections.
+// handoffRules builds the connection handoff rules. ruleset.Role describes the path that a packet takes.
 type handoffRules struct {
 	*speakerTable
-	// unknown is the chain that gets these packets.
+	// unknown is the nftables chain for packets that have no matching conntrack entry on this node.
 	unknown chain
-	// flows has the flows that entered the cluster at this node, were forwarded, and have not come back.
+	// flows contains the flows for which this node is the entry node: it has forwarded a packet that came directly from
+	// the client, and the packet has not been returned.
 	flows *nftables.Set
 }
 
-// addConnectionHandoff adds the rules that forward the packets of connections that the kernel does not know. It returns
-// the match for the VIPs that have such rules, or nil if there are none.
+// addConnectionHandoff adds the rules that forward packets without a conntrack entry along their handoff chain. It
+// returns a match for the VIPs that have such rules, or nil if there are none.
 func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toHandoffVIPs exprs) {
 	toHead := t.filterForwards(desired.ToHead)
 	toNext := t.filterForwards(desired.ToNext)
@@ -80,8 +84,9 @@ func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toHandoff
 	return toHandoffVIPs
 }
 
-// addDetection adds the chain that sends the packets of unknown connections to h.unknown. It comes before the mangle
-// table, in which firewalls like to drop just these packets.
+// addDetection adds the base chain that sends packets to h.unknown: TCP packets other than SYNs that conntrack
+// classifies as new or invalid, and invalid ICMP packets. It runs before the mangle table, where firewalls commonly
+// drop exactly these packets.
 func (h *handoffRules) addDetection(toHandoffVIPs exprs) {
 	handoff := h.addFilter("handoff", nftables.ChainHookPrerouting, beforeMangle)
 	handoff.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
@@ -90,29 +95,31 @@ func (h *handoffRules) addDetection(toHandoffVIPs exprs) {
 	handoff.addRule(hasState(expr.CtStateBitINVALID), matchProtocol(h.icmp), toHandoffVIPs, goTo(h.unknown))
 }
 
-// addReturned adds the rules for returned packets. The node at which one entered lets it pass, as it would have without
-// Herald: after a flush of conntrack, kube-proxy may well pick the same Pod again. The other nodes drop their copies.
+// addReturned adds the rules for packets that the last node has sent back. The entry node accepts its copy, as it would
+// have without Herald. That can save the connection: after a conntrack flush, kube-proxy may pick the same Pod again.
+// The other nodes drop their copies.
 func (h *handoffRules) addReturned() {
 	h.unknown.addRule(h.isReturned(), h.acceptAtEntryNode())
 	h.unknown.addRule(h.isReturned(), drop())
 }
 
-// acceptAtEntryNode accepts a packet whose flow has entered at this node, and forgets the flow.
+// acceptAtEntryNode accepts a packet if its flow is in h.flows, and removes the flow from the set.
 func (h *handoffRules) acceptAtEntryNode() exprs {
 	return slices.Concat(h.loadFlow(), inSet(h.flows), h.loadFlow(), changeSet(h.flows, dynsetDelete), accept())
 }
 
-// addLimits adds the rate limits. A stray packet comes back, so its flow does not stay in h.flows. A flood therefore
-// competes only for the share of new flows, and not with the connections that are being forwarded.
+// addLimits adds the rate limits, and records the flows that pass them in h.flows. The flow of a real connection stays
+// in the set, whereas that of a stray packet is removed when the packet is returned. A flood of stray packets therefore
+// hits the lower limit for new flows, and leaves the rest of the rate to handed-off connections.
 func (h *handoffRules) addLimits() {
 	rate := h.settings.ForwardRate
 	h.dropOver(rate/newFlowShare, h.fromClient(), h.loadFlow(), notInSet(h.flows))
-	h.dropOver(rate) // whatever the TTL says: a client can forge that
+	h.dropOver(rate) // regardless of the TTL, which a client can forge
 	h.unknown.addRule(h.fromClient(), h.loadFlow(), changeSet(h.flows, unix.NFT_DYNSET_OP_UPDATE))
 	h.limitChain = h.unknown.chain
 }
 
-// dropOver adds a rule that counts and drops the matching packets beyond so many per second.
+// dropOver adds a rule that counts and drops the matching packets in excess of rate per second.
 func (h *handoffRules) dropOver(rate uint32, match ...exprs) {
 	h.unknown.addRule(slices.Concat(match...), overRate(max(rate, 1)), exprs{&expr.Counter{}}, drop())
 }
@@ -124,7 +131,8 @@ func (h *handoffRules) addForwards(toHead, toNext []ruleset.Forward) {
 		toVIPs := h.destinationIn(h.addLeasedSet(fmt.Sprint("head", i), forward.VIPs))
 		h.unknown.addRule(toVIPs, beginSearch, duplicateTo(forward.To), drop())
 	}
-	// Without a conntrack entry, a FIN or RST is invalid too. It resets nothing when it returns.
+	// Conntrack also classifies a FIN or RST as invalid if it has no entry at all, so the state says nothing about the
+	// TCP window for these packets. They can safely be returned.
 	outsideWindow := slices.Concat(hasState(expr.CtStateBitINVALID), matchTCP(), noFlag(fin|rst))
 	h.unknown.addRule(h.inStage(searchTTL), outsideWindow, h.loadFlow(), notInSet(h.flows), h.setTTL(noReturnTTL))
 	h.unknown.addRule(beginSearch)
@@ -136,7 +144,7 @@ func (h *handoffRules) addForwards(toHead, toNext []ruleset.Forward) {
 	}
 }
 
-// addToEntryNode adds the rules of the last node of a chain.
+// addToEntryNode adds the rules for the last node of a handoff chain; see ruleset.Desired.ToEntryNode.
 func (h *handoffRules) addToEntryNode(fanOuts []ruleset.FanOut) {
 	for i, fanOut := range fanOuts {
 		if !h.has(fanOut.VIPs[0]) {
@@ -169,17 +177,18 @@ func (h *handoffRules) loadFlow() exprs {
 // fromClient matches the packets that no node has forwarded.
 func (f ipFamily) fromClient() exprs { return f.matchTTLRange(expr.CmpOpNeq, returnTTL-2, searchTTL) }
 
-// wasForwarded matches all other packets, also after routing has taken one more off their TTL.
+// wasForwarded is the inverse of fromClient. Its range extends to returnTTL-2, because a returned packet is decremented
+// once by "dup", and once more by routing before the forward hook.
 func (f ipFamily) wasForwarded() exprs { return f.matchTTLRange(expr.CmpOpEq, returnTTL-2, searchTTL) }
 
-// inStage matches the packets that have got a TTL at most maxHops nodes ago.
+// inStage matches the packets whose TTL was set to ttl at most maxHops hops ago.
 func (f ipFamily) inStage(ttl byte) exprs { return f.matchTTLRange(expr.CmpOpEq, ttl-maxHops, ttl) }
 
-// isReturned matches the packets that the last node of a chain has returned.
+// isReturned matches the packets that the last node of a handoff chain has sent back.
 func (f ipFamily) isReturned() exprs { return f.matchTTL(expr.CmpOpEq, returnTTL-1) }
 
-// addLoopGuard adds the rule that drops a packet which has been through its chain, and which kube-proxy does not take.
-// The node would route it back to the VIP, where it could begin the search again with a new TTL.
+// addLoopGuard drops packets that have been through their handoff chain, and that kube-proxy has not translated. They
+// are still addressed to the VIP, so the node would route them back out, and they could start another search.
 func (t *speakerTable) addLoopGuard(toHandoffVIPs exprs) {
 	if toHandoffVIPs != nil {
 		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(t.wasForwarded(), toHandoffVIPs, drop())
@@ -204,8 +213,8 @@ func vipsOf(forwards []ruleset.Forward) (vips []netip.Addr) {
 func duplicateTo(to ruleset.Hop) exprs {
 	return slices.Concat(
 		loadValue(to.Addr.AsSlice()),
-		// This is a constant. But "nft list" would print a plain one as the interface's name, and a saved ruleset would
-		// then fail to load at boot, before the interface exists.
+		// A random number modulo 1, plus an offset, is a constant. "nft list" would print a plain constant as the
+		// interface's name, and a saved ruleset would then fail to load at boot, before the interface exists.
 		exprs{&expr.Numgen{
 			Register: unix.NFT_REG_2,
 			Type:     unix.NFT_NG_RANDOM,

@@ -23,8 +23,8 @@ import (
 const (
 	// controlPlaneNeeds is the version of Linux, with the modules, that the translation needs.
 	controlPlaneNeeds = "Linux 5.4 with the modules nft_nat and nft_ct, and CONFIG_NF_TABLES_INET"
-	// ControlPlaneLease is how long the tables work after a write. It is longer than other nodes proxy ARP and NDP for
-	// this one.
+	// ControlPlaneLease is how long the tables remain in effect after a write. It exceeds the time for which other
+	// nodes proxy ARP and NDP for this node while its speaker is down.
 	ControlPlaneLease = 3 * time.Minute
 	// clientTimeout is how long a connection is remembered after its last packet. Go's keep-alives come more often.
 	clientTimeout = 2 * time.Minute
@@ -76,7 +76,7 @@ func newControlPlaneTable(desired []controlplane.Translation) *ControlPlaneTable
 	return t
 }
 
-// addTranslation adds the rules that lead the API port and the NodePorts of a VIP to the node's own IP.
+// addTranslation adds the rules that translate a VIP's API port and NodePorts to the node's own IP.
 func (t *ControlPlaneTable) addTranslation(v *controlPlaneVIP) {
 	translateIn := t.addChain("translate-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, beforeKubeProxy)
 	translateOut := t.addChain("translate-out", nftables.ChainTypeNAT, nftables.ChainHookOutput, beforeKubeProxy)
@@ -99,7 +99,7 @@ func (t *ControlPlaneTable) addTranslation(v *controlPlaneVIP) {
 	}
 }
 
-// addLocalReset adds the rule that resets the connections of the node's own processes when a VIP has come or gone.
+// addLocalReset adds the rule that resets connections from local processes after the VIP moves to or from this node.
 func (t *ControlPlaneTable) addLocalReset(v *controlPlaneVIP) {
 	switch v.Local {
 	case controlplane.ToOwner:
@@ -205,8 +205,9 @@ func (v *controlPlaneVIP) translateNodePorts(before, after chain) {
 	after.addRule(wasToVIP, isToNode, v.family.nat(expr.NATTypeDestNAT, v.To))
 }
 
-// recordClients adds the rules that maintain the set of clients. A connection enters it when the client sends data,
-// and stays until the client closes it. The last ACK does not bring it back.
+// recordClients adds the rules that maintain the set of clients. A connection is added when the client sends data, and
+// removed when it sends a FIN or RST. Other packets only refresh an existing element, so that the final ACK of a closed
+// connection does not add it again.
 func (v *controlPlaneVIP) recordClients(c chain) {
 	toAPI := v.matchAPI()
 	sendsData := slices.Concat(matchFlags(fin|rst|psh, expr.CmpOpEq, psh), hasState(expr.CtStateBitESTABLISHED))
@@ -255,7 +256,7 @@ func (t *ControlPlaneTable) Write() error {
 	return explain(errors.Join(errs...), controlPlaneNeeds)
 }
 
-// queueLease adds to the batch of a connection that a set has only the VIP, for ControlPlaneLease.
+// queueLease queues the operations that make the VIP the only element of a set, with a timeout of ControlPlaneLease.
 func queueLease(conn *nftables.Conn, lease *nftables.Set, vip netip.Addr) error {
 	if err := conn.AddSet(lease, nil); err != nil {
 		return err

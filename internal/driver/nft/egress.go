@@ -22,8 +22,8 @@ type egressRules struct {
 	fromPods exprs
 }
 
-// addEgress adds the rules with which Pods use their egress IP or nothing. It returns the match for the packets that
-// leave the cluster, or nil if this IP family has no such rules.
+// addEgress adds the rules that translate the Pods' source IPs to their egress IP, and block the packets that cannot be
+// translated. It returns a match for the packets that leave the cluster, or nil if this IP family has no egress rules.
 func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs) {
 	var all []egressRules
 	for i := range desired.Egress {
@@ -50,8 +50,8 @@ func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs)
 
 	guard := t.addFilter("egress-only", nftables.ChainHookForward, beforeTracking)
 	guard.addRule(hasDirection(directionReply), accept())
-	// A packet without a conntrack entry may be a reply, too. It is never masqueraded, and only a SYN can open a
-	// connection. UDP has no such flag.
+	// A packet without a conntrack entry has no direction, so it may be a reply too. TCP packets other than a SYN are
+	// safe to accept: they are never masqueraded, and cannot open a connection. UDP offers no such distinction.
 	noEntry := hasState(expr.CtStateBitUNTRACKED | expr.CtStateBitINVALID)
 	guard.addRule(noEntry, matchTCP(), matchFlags(syn|ack, expr.CmpOpNeq, syn), accept())
 	guard.addRule(hasStatus(statusDNAT), accept())
@@ -85,9 +85,9 @@ func (t *speakerTable) acceptTranslated(guard chain, all []egressRules) {
 	}
 }
 
-// refuseUntranslated adds the rules that stop the other packets of some Pods. The first packet of a connection is
-// dropped, so that a retransmission gets through when the VIP has come. A TCP connection that can never get it is
-// reset: one that has another source IP already, or one whose Service has an IP of the other family only.
+// refuseUntranslated blocks the packets that acceptTranslated has not accepted. The first packet of a connection is
+// dropped, so that a retransmission succeeds once this node owns the VIP. A TCP connection that can never be translated
+// is reset: it was established with another source IP, or its Service only has an IP of the other family.
 func refuseUntranslated(guard chain, e egressRules) {
 	neverTranslated := matchTCP()
 	if e.VIP.IsValid() || e.AwaitsIP {

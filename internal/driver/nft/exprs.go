@@ -295,9 +295,11 @@ func leavesNode() exprs {
 	return slices.Concat(loadMeta(expr.MetaKeyOIFTYPE), compare(expr.CmpOpNeq, loopback))
 }
 
-// passesBridge matches the frames for other hosts that arrive on a bridge with a MAC address. "meta pkttype" would not:
-// br_netfilter shows all frames as if they were for this host. Other kinds of interfaces may have several MAC
-// addresses, as a balance-alb bond does. They show no such frames, except a VLAN with bridge-nf-pass-vlan-input-dev.
+// passesBridge matches the frames that arrive on a bridge and are not addressed to mac, so they are only passing
+// through. "meta pkttype" cannot tell, because br_netfilter presents all frames as addressed to this host.
+//
+// The match is limited to bridges because other interfaces, such as a balance-alb bond, may receive on several MAC
+// addresses. They do not see bridged frames, except for a VLAN with bridge-nf-pass-vlan-input-dev.
 func passesBridge(mac l2.MAC) exprs {
 	kind := make([]byte, unix.IFNAMSIZ)
 	copy(kind, "bridge")
@@ -311,7 +313,7 @@ func passesBridge(mac l2.MAC) exprs {
 	)
 }
 
-// overRate matches the packets beyond so many per second. A tenth of them may come at once.
+// overRate matches the packets in excess of a rate. It allows a burst of a tenth of a second's worth.
 func overRate(perSecond uint32) exprs {
 	return exprs{&expr.Limit{
 		Type:  expr.LimitTypePkts,

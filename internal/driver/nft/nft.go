@@ -3,8 +3,8 @@
 //go:build linux
 
 // Package nft writes Herald's nftables tables: two named "herald" for the control-plane VIP (ControlPlaneTable and
-// ARPTable), and "herald-speaker" for the VIPs of Services (Write). It touches no other table, but for a moment
-// one named "herald-probe", in which it tries what the kernel supports.
+// ARPTable), and "herald-speaker" for the VIPs of Services (Write). It also briefly creates "herald-probe" to test what
+// the kernel supports. It never touches other tables.
 //
 // A table outlives its process, so that a restart breaks no connection. Its rules match only IPs in sets whose
 // elements expire (a lease), so they stop working by themselves after an uninstallation. The package needs
@@ -20,8 +20,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// Priorities of chains. Connection tracking has -200, and the table mangle of iptables -150. kube-proxy does its DNAT
-// at -100, and kube-proxy and CNIs masquerade at 100.
+// Base chain priorities. Conntrack runs at -200, and the iptables mangle table at -150. kube-proxy does its DNAT at
+// -100, and kube-proxy and CNIs masquerade at 100.
 const (
 	beforeTracking   = -300
 	beforeFirewalls  = -290
@@ -43,14 +43,14 @@ type transaction struct {
 	deadline   deadline
 }
 
-// chain is a chain in a transaction.
+// chain is an nftables chain in a transaction.
 type chain struct {
 	tx    *transaction
 	chain *nftables.Chain
 }
 
-// addChain adds a chain, unless there is one of that name. Without a hook it is a regular chain, which only other rules
-// lead to.
+// addChain returns the nftables chain with the given name, adding it if necessary. With a nil hook it is a regular
+// chain, which packets reach only through a goto.
 func (t *transaction) addChain(
 	name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority,
 ) chain {

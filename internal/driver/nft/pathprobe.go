@@ -23,7 +23,8 @@ import (
 // is Settings.ProbeToken, and its data is the next hop for the echo.
 const (
 	discardPort = 9
-	// probeTTL keeps a node without the rules from routing a probe. echoTTL is what an echo arrives with.
+	// probeTTL is the TTL of a probe. It is 1, so that a node without the echo rule discards the probe instead of
+	// routing it. echoTTL is the TTL with which an echo arrives.
 	probeTTL = 1
 	echoTTL  = 2
 	// maxEchoes is the size of the set with the IDs of echoed probes.
@@ -41,8 +42,8 @@ func probeSource(is4 bool) netip.Addr {
 	return netip.MustParseAddr("100::1")
 }
 
-// addPathProbes adds the rules that echo the probes of other nodes, and record the echoes of this node's probes. They are at
-// the same place as the rules that forward packets, so the same firewalls apply.
+// addPathProbes adds the rules that echo other nodes' probes, and record the echoes of this node's probes. They use the
+// same hook and priority as connection handoff, so the same firewall rules apply.
 func (t *speakerTable) addPathProbes() {
 	isProbe := slices.Concat(
 		t.sourceIn(t.addLeasedSet("prober", []netip.Addr{probeSource(t.is4)})),

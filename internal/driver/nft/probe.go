@@ -22,7 +22,7 @@ import (
 // backport features, and leave modules out.
 const probeTableName = "herald-probe"
 
-// ErrInconclusive means that a probe has failed for a reason that may pass, or that is no fault of the kernel.
+// ErrInconclusive means that a probe failed for a reason other than missing kernel support, such as a transient error.
 var ErrInconclusive = errors.New("the probe is inconclusive")
 
 // modules names some kernel modules, and the options that build them.
@@ -31,7 +31,8 @@ func modules(names ...string) string {
 	return fmt.Sprintf("the modules %s (%s)", strings.Join(names, ", "), options)
 }
 
-// ProbeControlPlane tries the rules that the control-plane VIP can do without, with no effect on traffic.
+// ProbeControlPlane tests whether the kernel supports the control-plane VIP's optional rules. It does not affect
+// traffic.
 func ProbeControlPlane(vips []netip.Addr) controlplane.Unsupported {
 	var translations []controlplane.Translation
 	for _, vip := range vips {
@@ -68,8 +69,9 @@ func onlyRefusal(err error) error {
 	return err
 }
 
-// probe commits the transaction to a table of its own, and deletes that. Both cannot be one batch: the kernel checks
-// only at the commit whether a hook allows its rules. Meanwhile each rule matches only packets of length 0: none.
+// probe commits the transaction to a temporary table, and then deletes the table. That takes two batches, because the
+// kernel only validates rules against their hook at commit time. To keep the rules from affecting traffic in between,
+// each is restricted to packets of length 0.
 //
 // Its errors are those of Probe.
 func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {

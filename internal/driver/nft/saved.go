@@ -92,7 +92,7 @@ func (t *transaction) withDeadline(rule *nftables.Rule) *nftables.Rule {
 	return &limited
 }
 
-// fingerprint tells the rules of one write from those of any other, and from a saved copy.
+// fingerprint distinguishes the rules of one write from those of any other, including a saved copy that was reloaded.
 type fingerprint struct {
 	deadline deadline
 	// rules counts all rules of a table, and leasedRules those that contain the deadline.

@@ -25,11 +25,11 @@ import (
 // duplicate packets.
 const speakerTableName = "herald-speaker"
 
-// Settings are what the speaker's rules need beside a ruleset.Desired.
+// Settings are the parameters of the speaker's rules that are not part of ruleset.Desired.
 type Settings struct {
 	// Lease is how long the rules work after they were written.
 	Lease time.Duration
-	// ForwardRate is the most packets per second that connection handoff forwards in each IP family: not 0.
+	// ForwardRate limits connection handoff, in packets per second for each IP family. It must not be 0.
 	ForwardRate uint32
 	// ProbeToken is the same on all nodes, and unknown to clients. Only probes that have it are echoed.
 	ProbeToken uint32
@@ -41,7 +41,7 @@ type speakerTable struct {
 	ipFamily
 	sets     []setWithElements
 	settings Settings
-	// These become those of the writtenTable.
+	// See writtenTable for the remaining fields.
 	counters       map[string]counter
 	countingChains []*nftables.Chain
 	limitChain     *nftables.Chain
@@ -69,7 +69,8 @@ func Write(desired *ruleset.Desired, settings Settings) (Written, error) {
 	return Written{}.replace(desired, settings)
 }
 
-// Update is Write for tables that may still be as they were written. If so, their dynamic sets keep their elements.
+// Update is like Write, but preserves the elements of dynamic sets, such as the forwarded flows, if the tables are
+// intact.
 func (w Written) Update(desired *ruleset.Desired, settings Settings) (Written, error) {
 	if w.Intact() {
 		if written, err := w.replace(desired, settings); err == nil {
@@ -88,7 +89,7 @@ func (w Written) replace(desired *ruleset.Desired, settings Settings) (written W
 		t.settings = settings
 		t.build(desired)
 		if len(t.rules) == 0 && isAbsent(t.table) {
-			continue // a kernel without this family would refuse the other one's table, too
+			continue // if the kernel lacks this family, even a deletion would fail the whole batch
 		}
 		w.queueRemoval(&conn, t)
 		if len(t.rules) == 0 {
@@ -105,7 +106,8 @@ func (w Written) replace(desired *ruleset.Desired, settings Settings) (written W
 	return written, explain(errors.Join(errs...), "Linux 5.4 with nf_tables")
 }
 
-// queueRemoval adds to the batch of a connection that everything goes which a new table replaces.
+// queueRemoval queues the deletion of the rules, nftables chains and sets that next replaces. It keeps the dynamic sets
+// of w that next still uses.
 func (w Written) queueRemoval(conn *nftables.Conn, next *speakerTable) {
 	i := slices.IndexFunc(w.tables, func(t writtenTable) bool { return t.family == next.family() })
 	if i < 0 || len(next.rules) == 0 {
@@ -215,7 +217,7 @@ func elementsOf(ips []netip.Addr) (elements []nftables.SetElement) {
 	return elements
 }
 
-// addPrefixSet adds an interval set with those of some disjoint prefixes that are of this IP family.
+// addPrefixSet adds an interval set with the prefixes of this IP family. They must not overlap.
 func (t *speakerTable) addPrefixSet(name string, prefixes []netip.Prefix) *nftables.Set {
 	var elements []nftables.SetElement
 	for _, p := range prefixes {

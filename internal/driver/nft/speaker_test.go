@@ -77,7 +77,7 @@ func TestRulesExpire(t *testing.T) {
 	ns := netns.New(t)
 	write(t, ns, everything(1), 2)
 	all := ns.NFT(t, "list ruleset")
-	// Only a goto leads to a chain without a hook, so that counts in place of its rules.
+	// Regular nftables chains are only reachable through a goto, so it is enough that the goto expires.
 	all = regexp.MustCompile(`(?s)chain herald-(unknown|copies\d) \{.*?\n\t}`).ReplaceAllString(all, "")
 	acts := regexp.MustCompile(`.*\b(goto|drop|dup|reject|snat|mark set .* \|)\b.*`).FindAllString(all, -1)
 	for _, rule := range acts {

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// Written is what Write has given the kernel. The zero value has no table.
+// Written describes the tables that Write has installed. The zero value has no tables.
 type Written struct {
 	tables   []writtenTable
 	settings Settings

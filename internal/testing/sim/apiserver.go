@@ -21,8 +21,8 @@ const (
 	gossipPort = 7946
 )
 
-// NewGroup returns the VIP group of a new Service, for SetGroups. Its VIP has that host number in the subnet of a
-// segment. All nodes are candidates, in a slice that all groups share: clone it before changing it.
+// NewGroup returns the VIP group of a new Service, for SetGroups. The VIP is the given host number in the segment's
+// subnet. All nodes are candidates. Groups share the Candidates slice, so clone it before modifying it.
 func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 	vip := c.address(seg, host)
 	service := model.ServiceKey{Namespace: "default", Name: vip.String()}

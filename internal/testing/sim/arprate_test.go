@@ -189,7 +189,8 @@ func TestNoARPWithoutVIPs(t *testing.T) {
 	meter.wantAtMost(t, 0, "without VIPs")
 }
 
-// The first VIP allows ARP. The gateway is a reference host from then on, so the owner knows when it is cut off.
+// Speakers send no ARP until the first VIP exists. They must then resolve the gateway, so that the owner can use it as
+// a reference host and detect its own isolation.
 func TestGatewayIsKnownAfterFirstVIP(t *testing.T) {
 	t.Parallel()
 	w := newQuietWorld(t, sim.Config{Nodes: 2})

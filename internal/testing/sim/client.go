@@ -14,14 +14,16 @@ import (
 // clientInterval is how often the clients send an ARP request or a neighbour solicitation for each VIP.
 const clientInterval = 700 * time.Millisecond
 
-// Move is a change of a VIP's entry in the cache of its client. It breaks connections, unless they are handed off.
+// Move is a change to a VIP's entry in the client's ARP or neighbour cache. It breaks connections, unless they are
+// handed off.
 type Move struct {
 	// At is the value of Cluster.Now at the change.
 	At       time.Duration
 	VIP      netip.Addr
 	From, To model.NodeName
-	// Forgotten means that, at some time before, the last speaker that knew the VIP's owner had ended, while the status
-	// of the Service or the table of another speaker named a different one.
+	// Forgotten means that the cluster lost track of the VIP's owner at some point before this move. For example, B
+	// takes over from A, and its speaker restarts before anyone else has learned of that. The Service's status and the
+	// other speakers still name A, so the VIP may move back.
 	Forgotten bool
 }
 
@@ -30,8 +32,8 @@ func (c *Cluster) Owner(vip netip.Addr) model.NodeName {
 	return c.nodeWithMAC(c.segments[c.clientSegment(vip)].clientCache[vip])
 }
 
-// Served reports whether a new client could use a VIP: its request is answered with the MAC address of a node that it
-// can reach. It lets the time of one round trip pass.
+// Served reports whether a new client could use a VIP: its ARP or NDP request is answered with the MAC address of a
+// reachable node. It advances simulated time by one round trip.
 func (c *Cluster) Served(vip netip.Addr) bool {
 	seg := c.clientSegment(vip)
 	delete(c.segments[seg].replies, vip)
@@ -52,7 +54,7 @@ func (c *Cluster) clientSegment(vip netip.Addr) Segment {
 	return LAN
 }
 
-// resolveAll lets the clients send a request for each VIP.
+// resolveAll sends an ARP or NDP request for each VIP from its client.
 func (c *Cluster) resolveAll() {
 	for i := range c.groups {
 		for _, vip := range c.groups[i].Addresses {
@@ -61,13 +63,13 @@ func (c *Cluster) resolveAll() {
 	}
 }
 
-// resolve lets the client of a VIP send an ARP request or a neighbour solicitation for it, to all hosts.
+// resolve broadcasts an ARP request, or multicasts a neighbour solicitation, for a VIP from its client.
 func (c *Cluster) resolve(vip netip.Addr) {
 	seg := c.clientSegment(vip)
 	c.transmit(nil, l2.NewRequest(interfaceOn(seg, clientHost), c.address(seg, clientHost), vip, l2.MAC{}))
 }
 
-// updateClientCache lets the client of a segment learn from a packet, and records the move if an entry changes.
+// updateClientCache applies a packet to the cache of a segment's client, and records a Move if an entry changes.
 func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
 	s := &c.segments[seg]
 	ip, mac := p.Claim()
@@ -110,7 +112,8 @@ func updatesCache(p *l2.Packet, cached bool) bool {
 	return true
 }
 
-// recordMove adds a move to Moves. Changes count as one move while packets of the previous owner may be in flight.
+// recordMove appends to Moves. Changes within a few packet latencies are merged: a late reply from A can make the cache
+// go from A to B, back to A, and to B again, which counts as one move from A to B.
 func (c *Cluster) recordMove(move Move) {
 	i := slices.IndexFunc(c.Moves, func(earlier Move) bool {
 		return earlier.VIP == move.VIP && move.At-earlier.At <= 3*maxLatency

@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// Noticeable is how much later than the model of MetalLB Herald may act. The real MetalLB varies by as much.
-	// So an outage may be this much longer, and a connection that Herald lets through in that time may break.
+	// Noticeable is the tolerance of a comparison, and matches the variation of the real MetalLB. An outage may last
+	// this much longer with Herald than with the model, and Herald is not charged for resetting a connection that is
+	// younger than this.
 	Noticeable = 2 * time.Second
 	// sampleInterval is how often the clients of a Comparison try their VIP.
 	sampleInterval = 200 * time.Millisecond
 )
 
-// Cost is what a history has cost the clients of a VIP.
+// Cost is the disruption that a VIP's clients have experienced.
 type Cost struct {
-	// NewClients is for how long a client that first has to resolve the VIP could not connect.
+	// NewClients is the total downtime for clients that first have to resolve the VIP.
 	NewClients time.Duration
-	// KnownClients is the same for a client with the VIP in its ARP cache, such as a router.
+	// KnownClients is the total downtime for a client that has the VIP in its ARP cache, such as a router.
 	KnownClients time.Duration
 	// Resets is how often the connections of the known client broke.
 	Resets int
@@ -50,14 +51,15 @@ type clients struct {
 	connectedAt time.Duration
 }
 
-// connection is what a TCP connection depends on: the conntrack entry on a node and, with Local, the Pod there.
+// connection identifies the state that a TCP connection depends on: a node's conntrack entry and, with
+// externalTrafficPolicy Local, the Pod on that node. If any field changes, the connection is reset.
 type connection struct {
 	through               *node
 	kernelStops, podStops int
 }
 
-// sample lets the clients try their VIP, and returns what this sample has added to the cost. The new client gets the
-// MAC address of any of the answering nodes, and the known one sends to the cached node.
+// sample tests the VIP from both kinds of client, and returns the cost that this adds. A new client may pick any of the
+// answering nodes, so all of them must work. The known client sends to the cached node.
 func (cl *clients) sample(c *Cluster, answering []*node, cached *node) (added Cost) {
 	fails := func(n *node) bool { return !c.serves(n, cl.local) }
 	if len(answering) == 0 || slices.ContainsFunc(answering, fails) {
@@ -74,8 +76,8 @@ func (cl *clients) sample(c *Cluster, answering []*node, cached *node) (added Co
 	return added
 }
 
-// sendThrough lets the known client use its connection through a node. It reports whether that gets a reset, after
-// which the client connects again.
+// sendThrough sends a packet of the known client's connection through a node, and reconnects if the connection is
+// reset. It reports whether there was a reset that counts (see minAge).
 func (cl *clients) sendThrough(n *node, now time.Duration) (reset bool) {
 	current := connection{through: n, kernelStops: n.components[Kernel].stops}
 	if cl.local {
@@ -103,8 +105,8 @@ type Comparison struct {
 	unluckiest Cost
 }
 
-// CompareWithMetalLB starts the model of MetalLB, and a Comparison for each of the VIPs. They must be served. The
-// model tries all orders of the nodes, so there must be few.
+// CompareWithMetalLB starts the MetalLB model, and a Comparison for each VIP. The VIPs must already be served. The
+// model runs every permutation of the nodes, so the cluster must be small.
 func (c *Cluster) CompareWithMetalLB(vips ...netip.Addr) (comparisons []*Comparison) {
 	reference := newMetalLB(c)
 	for _, vip := range vips {
@@ -151,8 +153,8 @@ func (co *Comparison) sampleMetalLB(reference *metalLB) {
 // Herald returns the cost with Herald so far.
 func (co *Comparison) Herald() Cost { return co.herald.cost }
 
-// MetalLB returns the cost with MetalLB so far, if the VIP began on the same node as with Herald. Its hash decides
-// where it goes from there, so each field is the highest of these placements.
+// MetalLB returns the cost with MetalLB so far, assuming that the VIP started on the same node as with Herald. Where it
+// fails over to depends on MetalLB's hash, so each field is the maximum over all placements that start with that node.
 func (co *Comparison) MetalLB() (worst Cost) {
 	for i := range co.metalLB {
 		v := &co.metalLB[i]
@@ -163,8 +165,9 @@ func (co *Comparison) MetalLB() (worst Cost) {
 	return worst
 }
 
-// UnluckyMetalLB returns the cost with MetalLB so far, if the VIP had the worst placement at each moment. When faults
-// follow each other, it is luck whether the first one has moved the VIP to the node that the next one hits.
+// UnluckyMetalLB returns the cost with MetalLB so far, assuming the worst placement at each moment. It is the baseline
+// for histories with several faults. If n1 and then n2 fail, a VIP that happened to move from n1 to n2 has two outages,
+// and one that moved to n3 has only one. Herald should not fail the comparison because of such luck.
 func (co *Comparison) UnluckyMetalLB() Cost {
 	worst := co.unluckiest
 	for i := range co.metalLB {

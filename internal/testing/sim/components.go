@@ -49,7 +49,7 @@ const (
 	Deleted
 )
 
-// The times of Kubernetes.
+// Timing of the simulated Kubernetes components.
 const (
 	// kubeletInterval is how often the model starts components and updates the endpoints.
 	kubeletInterval = 100 * time.Millisecond
@@ -89,13 +89,13 @@ func (n *node) runs(components ...Component) bool {
 	return true
 }
 
-// responds reports whether a process on a node runs, and is scheduled.
+// responds reports whether a component is running, and its node is neither hung nor down.
 func (n *node) responds(component Component) bool {
 	return n.runs(component) && !n.hung && !n.kernelDown
 }
 
-// RunKubernetes lets stopped components start again from now on, and makes the candidates of the local VIPs follow the
-// readiness of the Pods, as with externalTrafficPolicy Local.
+// RunKubernetes starts the model of Kubernetes. From then on, stopped components are restarted, and only nodes with a
+// ready Pod are candidates for the LocalVIPs.
 func (c *Cluster) RunKubernetes() {
 	c.every(kubeletInterval, func() {
 		changed := false
@@ -144,7 +144,8 @@ func (c *Cluster) stopComponent(n *node, component Component, how Ending) {
 	}
 }
 
-// stopSpeaker ends a speaker. As in package speaker, one that gets SIGTERM restarts only if its Pod was deleted.
+// stopSpeaker stops a speaker. As in package speaker, SIGTERM is treated as a restart only if the API server confirms
+// that the Pod was deleted. Otherwise the speaker assumes that its node is going down, and gives up its VIPs.
 func (c *Cluster) stopSpeaker(n *node, how Ending) {
 	n.leftGracefully = how != Killed && !n.paused
 	if !n.leftGracefully {
@@ -155,7 +156,7 @@ func (c *Cluster) stopSpeaker(n *node, how Ending) {
 	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
 }
 
-// startComponents starts the stopped components of a node, each a random time after it could.
+// startComponents starts each stopped component of a node, with a random delay after its prerequisites are met.
 func (c *Cluster) startComponents(n *node) {
 	for component := range componentCount {
 		state := &n.components[component]
@@ -171,7 +172,7 @@ func (c *Cluster) startComponents(n *node) {
 	}
 }
 
-// canStart reports whether all that a component needs to start is there.
+// canStart reports whether a component's prerequisites are met.
 func (c *Cluster) canStart(n *node, component Component) bool {
 	switch component {
 	case Kernel:
@@ -250,8 +251,8 @@ func (c *Cluster) updateLocalCandidates() {
 	c.SetGroups(groups...)
 }
 
-// serves reports whether a connection that enters through a node reaches a Pod. local is for externalTrafficPolicy
-// Local. The Pods of other Services never fail: they would do so whichever node has the VIP.
+// serves reports whether a connection that enters through a node reaches a Pod. local means externalTrafficPolicy
+// Local. Pod failures are not modelled for other Services, because their effect does not depend on the VIP's owner.
 func (c *Cluster) serves(n *node, local bool) bool {
 	if n == nil || !c.isOnline(n) || !n.runs(Rules) {
 		return false

@@ -33,9 +33,9 @@ func (c *Cluster) applyRules(n *node, roles *ruleset.Roles) {
 	})
 }
 
-// HandoffChain returns the nodes that a client's packet for a VIP visits if none of them has its connection. If the
-// packet loops, the last node appears twice. A previous owner that forwards the packet to the owner, and gets it back,
-// appears only once.
+// HandoffChain returns the nodes that a client's packet for a VIP visits if none of them has a conntrack entry for it.
+// If the packet loops, the last node appears twice. A previous owner that receives the packet from the client, and
+// sends it to the head, is listed only at its position in the handoff chain.
 func (c *Cluster) HandoffChain(vip netip.Addr) (chain []model.NodeName) {
 	entry := c.byName[c.Owner(vip)]
 	if entry == nil || entry.kernelDown {
@@ -56,8 +56,8 @@ func (c *Cluster) HandoffChain(vip netip.Addr) (chain []model.NodeName) {
 	return chain
 }
 
-// NextInHandoffChain returns the node to which a node forwards the unknown connections of a VIP, even if that one is down. It
-// returns the empty string at the end of the chain.
+// NextInHandoffChain returns the node to which a node forwards a VIP's packets if it has no conntrack entry for them,
+// even if that next node is down. It returns "" at the end of the handoff chain.
 func (c *Cluster) NextInHandoffChain(name model.NodeName, vip netip.Addr) model.NodeName {
 	if next := c.nodeAt(c.byName[name].role(vip).Next()); next != nil {
 		return next.name

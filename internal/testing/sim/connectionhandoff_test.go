@@ -17,12 +17,12 @@ import (
 
 var withConnectionHandoff = sim.Config{ConnectionHandoffTimeout: 20 * time.Second}
 
-// silentOwnerTime is how long a silent node stays in the chain.
+// silentOwnerTime is how long a silent node stays in the handoff chain.
 const silentOwnerTime = 5 * time.Second
 
-// moveWithHandoff switches a VIP over to a node, and checks that the packets of its clients reach the previous owners all
-// the time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
-// dropped, and retransmitted.
+// moveWithHandoff switches a VIP over to a node, and checks that client packets reach the previous owners throughout.
+// When the VIP returns to a previous owner, packets of older connections may loop briefly. They are then dropped and
+// retransmitted.
 func (w *world) moveWithHandoff(vip netip.Addr, to model.NodeName, previousOwners ...model.NodeName) {
 	w.requestMove(vip, to)
 	returns := slices.Contains(previousOwners, to)
@@ -92,7 +92,7 @@ func TestConnectionHandoffWithStaleClient(t *testing.T) {
 	})
 }
 
-// The chain outlasts a restart of each of its speakers, and closes over nodes that fail.
+// The handoff chain survives a restart of each member's speaker, and skips nodes that fail.
 func TestConnectionHandoffSurvivesFailures(t *testing.T) {
 	t.Parallel()
 	runScenario(t, withConnectionHandoff, []int{4}, func(w *world, a model.NodeName) nodeList {

@@ -36,8 +36,8 @@ func portOutage(seg sim.Segment, state sim.Port) outage {
 	}
 }
 
-// interrupt causes an outage for a time, and lets the cluster recover. The recovery is no multiple of any timer, so
-// successive outages begin at different points between two heartbeats.
+// interrupt causes an outage for the given duration, and waits for the cluster to recover. The wait is not a multiple
+// of any timer, so successive outages begin at different points between two heartbeats.
 func (w *world) interrupt(node model.NodeName, set outage, duration time.Duration) {
 	set(w, node, true)
 	w.Run(duration)
@@ -118,7 +118,7 @@ func TestDefaultWithBonds(t *testing.T) {
 	}
 }
 
-// So does the wait for the processes of a node.
+// The wait for a hung node's processes runs concurrently with the dead interval.
 func TestDefaultWithHungNode(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
@@ -132,7 +132,8 @@ func TestDefaultWithHungNode(t *testing.T) {
 	})
 }
 
-// In a private VLAN only heartbeats show that a node is alive, so any that come too rarely would move its VIPs.
+// Speakers with different dead intervals must send heartbeats often enough for each other. The test uses a private
+// VLAN, where probes go unanswered, so that late heartbeats would move a VIP.
 func TestMixedDeadIntervals(t *testing.T) {
 	t.Parallel()
 	cfg := defaults

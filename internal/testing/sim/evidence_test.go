@@ -25,7 +25,8 @@ func TestHungNodeBehindARPCache(t *testing.T) {
 	})
 }
 
-// A speaker behind a firewall confirms the reply of the cache, and remains the only owner.
+// The switch answers VIP probes from its ARP cache, but so does the firewalled speaker itself. It remains the only
+// owner.
 func TestFirewallBehindARPCache(t *testing.T) {
 	t.Parallel()
 	runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {

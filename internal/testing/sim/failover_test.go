@@ -88,7 +88,8 @@ func TestLastBackupTakesOver(t *testing.T) {
 	}
 }
 
-// A backup that loses all its neighbours at once does not take that for a firewall, so it need not probe the VIP first.
+// A backup that loses all its neighbours simultaneously does not mistake that for a firewall, so it takes over without
+// probing the VIP first.
 func TestOnlyNodeLeft(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{5}, func(w *world, owner model.NodeName) nodeList {
@@ -122,7 +123,8 @@ func TestNodePaused(t *testing.T) {
 	})
 }
 
-// Two virtual machines on one host are paused. They resume with the same stale table, which proves nothing.
+// Two VMs on one host are paused, and resume with the same stale table. They must not treat their agreement as proof
+// that the table is current.
 func TestTwoNodesPaused(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{3}, func(w *world, owner model.NodeName) nodeList {

@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// checkLatency is how long a user space check takes that is answered or rejected.
+// checkLatency is the duration of a user space check that does not time out.
 const checkLatency = time.Millisecond
 
 // HangNode hangs or resumes all processes of a node, as a dead disk does. Its kernel keeps running.
@@ -37,7 +37,7 @@ func (c *Cluster) sendUserSpaceChecks(n *node, ready *election.Ready) {
 	}
 }
 
-// inputAfter gives an input to the speaker that runs on a node now, unless that has ended by then.
+// inputAfter delivers an input to a node's current speaker after a delay. It is discarded if that speaker has exited.
 func (c *Cluster) inputAfter(d time.Duration, n *node, in input) {
 	s := n.speaker
 	c.After(d, func() {
@@ -70,7 +70,7 @@ func (c *Cluster) checkUserSpace(from, to *node) (liveness.UserSpaceResult, time
 	return result, took
 }
 
-// askDaemon returns what one daemon of a node shows to another node, and how long that takes.
+// askDaemon returns the result and duration of a health check from one node to a daemon on another.
 func (c *Cluster) askDaemon(from, to *node, daemon Component) (liveness.UserSpaceResult, time.Duration) {
 	haveIPs := from.runs(IP) && to.runs(IP)
 	switch {

@@ -33,10 +33,10 @@ const (
 	toleratedFlap = 120 * ms
 	// toleratedSilence is the longest time for which a node may be off the LAN and keep the VIPs of other segments.
 	toleratedSilence = 4 * time.Second
-	// claimSpreadTime is for how long after a takeover the previous owner, if it is back, may not know of it.
+	// claimSpreadTime is how long a previous owner that has recovered may remain unaware of a takeover.
 	claimSpreadTime = 200 * ms
-	// settleTime is for how long after the end of a fault a VIP may still move because of it: the responder waits for
-	// 2 s after a conflict, and then probes the VIP for a second.
+	// settleTime is how long a fault can still cause moves after it has ended: the responder waits 2 s after a
+	// conflict, and then probes the VIP for a second.
 	settleTime = 3500 * ms
 	// maxFailedHistories is the number of failures after which runHistories gives up.
 	maxFailedHistories = 20
@@ -115,7 +115,7 @@ type historyRun struct {
 	taken     atomic.Uint64 // how many seeds the workers have asked for
 	failed    atomic.Uint64
 
-	mu      sync.Mutex              // guards excused
+	mu      sync.Mutex              // guards limited
 	limited map[limitation][]uint64 // the seeds that have met each limitation
 }
 
@@ -231,8 +231,8 @@ func (h *history) upTo(limit time.Duration) time.Duration {
 	return time.Duration(h.rng.Int64N(int64(limit)))
 }
 
-// injectFault begins one of the faults on a random node, for less than one of the limits. It does nothing if that node
-// has a fault.
+// injectFault starts a random fault on a random node, unless that node already has one. The duration is random, up to a
+// randomly chosen limit.
 func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 	node := pick(h.rng, h.Nodes()...)
 	f := pick(h.rng, faults...)
@@ -288,9 +288,9 @@ func (e effects) has(other effects) bool { return e&other != 0 }
 // fault is something that can go wrong on a node.
 type fault struct {
 	effects effects
-	// tolerated is for how long the fault must last before a VIP may leave the node.
+	// tolerated is the minimum duration at which the fault justifies moving a VIP away from the node.
 	tolerated time.Duration
-	// leftWithin is the time in which the health checks must take the VIPs from the node, or 0.
+	// leftWithin is the deadline for the node's VIPs to fail over, measured from the start of the fault. 0 means none.
 	leftWithin time.Duration
 	// set begins the fault if active is true, and ends it otherwise.
 	set func(h *history, node model.NodeName, active bool)
@@ -388,8 +388,9 @@ func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
 	})
 }
 
-// noticedBy returns when the consequences of a fault can reach the client: at its end, or else at the end of the faults
-// that have kept messages from passing since then.
+// noticedBy returns the latest time at which the client may first see the effects of a fault. That is the end of the
+// fault, extended by any overlapping faults that block messages. For example, a client cannot see a failover while the
+// switch is down.
 func (h *history) noticedBy(fault incident) time.Duration {
 	end := fault.end
 	for _, i := range h.incidents { // in the order of their beginnings

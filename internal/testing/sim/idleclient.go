@@ -10,8 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// idleClient is a client that has resolved each VIP once, and sends no more requests. So does a real one for as long as
-// its connections work. Only announcements change its cache.
+// idleClient resolves each VIP once and never again, like a real client whose connections keep working. Only gratuitous
+// announcements update its cache.
 type idleClient struct {
 	// side is the side of a partition that the client is on: Forwarding or Partitioned.
 	side  Port

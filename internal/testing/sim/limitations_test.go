@@ -14,7 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// A limitation is a known way in which the speakers cannot know better. Its value is the sentence that documents it.
+// A limitation is a known case in which the speakers lack the information to do the right thing. Its value is the
+// sentence that documents it for users.
 type limitation string
 
 const (
@@ -165,9 +166,9 @@ func followsOtherBackup(move sim.Move, earlierMoves []sim.Move) bool {
 	})
 }
 
-// followsSuccessiveFlaps reports whether a VIP has moved during a flap of its owner's port that began as one of the new
-// owner's port ended. Then one of the six probes is lost at the backup, while a reference host that is probed a moment
-// later answers. The other five probes take 100 ms.
+// followsSuccessiveFlaps reports whether a VIP moved because its owner's port went down just as the backup's port came
+// back. The backup's own outage loses the first of its six probes, but it does not notice, because the reference host
+// that it probes a moment later answers. A flap of 100 ms on the owner is then enough to lose the other five.
 func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
 	for _, flap := range h.incidents {
 		ownerFlapped := flap.node == move.From && flap.effects.has(portFault) && flap.end-flap.begin >= 100*ms

@@ -84,7 +84,8 @@ func longFaults() []fault {
 	}
 }
 
-// injectPartition cuts some nodes without a fault off from the others and the client, unless there is a partition.
+// injectPartition cuts a random set of healthy nodes off from the others and the client. It does nothing during another
+// partition.
 func (h *history) injectPartition(duration time.Duration) {
 	ongoing := func(i incident) bool { return i.effects.has(partitioned) && h.faulty[i.node] }
 	if slices.ContainsFunc(h.incidents, ongoing) {
@@ -110,7 +111,7 @@ func (h *history) faultCount() int {
 	return len(slices.CompactFunc(slices.Clone(h.incidents), samePartition))
 }
 
-// undisturbed reports whether the fault that began at a time is the only one since the health checks could last pass.
+// undisturbed reports whether the fault that started at begin is the only one since verificationTime before it.
 func (h *history) undisturbed(begin time.Duration) bool {
 	return !slices.ContainsFunc(h.incidents, func(i incident) bool {
 		return i.begin != begin && i.end > begin-verificationTime
@@ -156,8 +157,8 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	})
 }
 
-// wantVIPsLeft checks that a node whose fault goes on has none of the VIPs that it cannot carry. That is promised for
-// one fault at a time, on a node on which the health checks have passed.
+// wantVIPsLeft checks that a faulty node has lost all VIPs that it cannot serve. That is guaranteed only for a single
+// fault, on a node that has previously passed its health checks.
 func (h *history) wantVIPsLeft(i incident) {
 	if i.begin < verificationTime || !h.undisturbed(i.begin) {
 		return

@@ -37,8 +37,8 @@ func (c *Cluster) runMemberlist() {
 	}
 }
 
-// updateMembers returns the nodes that have joined (true) or failed (false) in the view of one speaker. A reachable
-// speaker joins at once. An unreachable one fails after once to twice minSuspicionTime.
+// updateMembers returns the nodes that have joined (true) or failed (false) in one speaker's view. A reachable speaker
+// joins immediately. An unreachable one is marked as failed after one to two times minSuspicionTime.
 func (c *Cluster) updateMembers(n *node) map[model.NodeName]bool {
 	suspicion := c.minSuspicionTime()
 	changes := map[model.NodeName]bool{}

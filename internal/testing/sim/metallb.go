@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The times of MetalLB 0.16, as measured in the lab.
+// Timing of MetalLB 0.16, as measured in the lab.
 const (
 	// metalLBSilence is how long its memberlist lists a speaker that has fallen silent.
 	metalLBSilence = 5 * time.Second
@@ -32,7 +32,7 @@ type metalLBSpeaker struct {
 	stops int
 	// startedAt is when the speaker has read the cluster. It is 0 until the speaker has reached the API server.
 	startedAt time.Duration
-	// listedUntil is until when its memberlist lists each other node.
+	// listedUntil is the time at which its memberlist drops each node, unless it hears from the node again.
 	listedUntil []time.Duration
 	// hasEndpoint is its view of the ready Pods.
 	hasEndpoint []bool
@@ -76,7 +76,7 @@ func (m *metalLB) step() {
 		}
 	}
 	for _, n := range c.nodes {
-		n.leftGracefully = false // a speaker says so only once
+		n.leftGracefully = false // the leave message is sent only once
 	}
 }
 

@@ -70,7 +70,7 @@ const (
 
 func (p Port) hasCarrier() bool { return p != Unplugged && p != Impersonated }
 
-// A host has the same number on all segments. That is the last hostBits of its IPs and of its MAC addresses.
+// Each host has a number, which forms the last hostBits of its IP and MAC addresses on every segment.
 const (
 	hostBits = 16
 
@@ -90,7 +90,7 @@ const (
 type segment struct {
 	switchStopped bool
 	clientCache   map[netip.Addr]l2.MAC  // the client's ARP or neighbour cache
-	replies       map[netip.Addr][]*node // the nodes named in replies to the client; a reader first deletes its VIP
+	replies       map[netip.Addr][]*node // the nodes named in replies to the client; cleared before a test request
 	idleClients   [2]idleClient
 }
 
@@ -131,7 +131,7 @@ func (c *Cluster) SetPort(name model.NodeName, seg Segment, state Port) {
 	c.distributePlans()
 }
 
-// SetSubnets replaces the IPs of a node's NIC on a segment with one in the subnet of each of some segments.
+// SetSubnets replaces the IPs of a node's NIC on seg. The NIC gets one IP in each of the given subnets.
 func (c *Cluster) SetSubnets(name model.NodeName, seg Segment, subnets ...Segment) {
 	c.trace("subnets of %s on segment %d: %v", name, seg, subnets)
 	n := c.byName[name]
@@ -231,7 +231,8 @@ func (c *Cluster) transmit(from *node, p l2.Packet) {
 	if from != nil && c.FilterNeighbourPacket != nil && c.FilterNeighbourPacket(from.name, new(p)) {
 		return
 	}
-	// A packet of a client or the gateway reaches all nodes at once. One of a node has a latency for each receiver.
+	// A packet from a client or the gateway reaches all nodes simultaneously. A packet from a node has a separate
+	// latency for each receiver.
 	latency := c.upTo(maxLatency)
 	for _, to := range c.possibleReceivers(&p) {
 		if !c.reachesNode(from, to, &p) {
@@ -247,7 +248,7 @@ func (c *Cluster) transmit(from *node, p l2.Packet) {
 	}
 }
 
-// possibleReceivers returns the nodes that a packet may concern. It only saves time.
+// possibleReceivers returns the nodes that may react to a packet. It is only an optimization.
 func (c *Cluster) possibleReceivers(p *l2.Packet) []*node {
 	host := hostOfIP(p.TargetIP)
 	if p.Dst.IsUnicast() {

@@ -105,7 +105,7 @@ func TestManagementSegmentLost(t *testing.T) {
 	})
 }
 
-// An interface fails that the heartbeats do not take. Only the VIP on its segment moves.
+// An interface that carries no heartbeats fails. Only the VIP on its segment moves.
 func TestSecondInterfaceFails(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -156,8 +156,8 @@ func TestSecondInterfaceOfTwoNodes(t *testing.T) {
 	})
 }
 
-// The owner can send on the second segment, but receives nothing there. Its own probes keep arriving at the only other
-// node, which must not take it for the client that could serve as a reference host.
+// The owner can send on the second segment, but receives nothing there. Its probes keep arriving at the only other
+// node, which must not mistake the owner for a client and use it as a reference host.
 func TestOwnerCannotReceiveWithoutGateway(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{2}, func(w *world, _ model.NodeName) nodeList {

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// maxClockSkew is by how much the clock of a node may be ahead. It is drawn anew for each start of its speaker.
+// maxClockSkew is the maximum by which a node's clock is ahead. Each start of its speaker picks a new random skew.
 const maxClockSkew = 20 * time.Second
 
 // node is a host of the cluster. It outlives its speakers.
@@ -97,7 +97,8 @@ func (c *Cluster) PowerOff(name model.NodeName) {
 	n.roles = nil
 }
 
-// removeSpeaker ends the speaker of a node, if it has one, and records which owners are forgotten with it.
+// removeSpeaker removes a node's speaker, if any. If no other speaker knows the true owner of a VIP, it records that
+// for Move.Forgotten.
 func (c *Cluster) removeSpeaker(n *node) {
 	removed := n.speaker
 	n.speaker = nil

@@ -26,12 +26,12 @@ func runWithoutIP(t *testing.T, sizes []int, play scenario) {
 	})
 }
 
-// wantNoneIsolated lets time pass, and checks that none of these nodes takes an interface for down meanwhile.
+// wantNoneIsolated runs the cluster for d, and checks that none of the nodes reports an interface as down.
 func (w *world) wantNoneIsolated(d time.Duration, nodes ...model.NodeName) {
 	for end := w.Now() + d; w.Now() < end; w.Run(10 * ms) {
 		for _, node := range nodes {
 			if down := w.Status(node).DownInterfaces; len(down) > 0 {
-				w.fail("at %v, %s takes %v for down", w.Now(), node, down)
+				w.fail("at %v, %s reports %v as down", w.Now(), node, down)
 			}
 		}
 	}
@@ -52,14 +52,15 @@ func TestNoIPSegmentLost(t *testing.T) {
 		}
 		w.Run(2 * time.Second)
 		if down := w.Status(owner).DownInterfaces; !slices.Equal(down, []string{"pub0"}) {
-			w.fail("%s takes %v for down, want pub0", owner, down)
+			w.fail("%s reports %v as down, want pub0", owner, down)
 		}
 		w.SetPort(owner, sim.Second, sim.Forwarding)
 		return nodeList{owner}
 	})
 }
 
-// An owner isolates an interface only if it has got answers there. So its first probes must be link probes already.
+// An owner marks an interface as isolated only if probes were answered there before. A new speaker must therefore use
+// link probes from the start, because the kernels answer nothing on this segment.
 func TestNoIPSegmentLostSoonAfterStart(t *testing.T) {
 	t.Parallel()
 	runWithoutIP(t, usualSizes, func(w *world, owner model.NodeName) nodeList {

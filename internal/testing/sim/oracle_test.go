@@ -131,8 +131,9 @@ func (t *trial) checkNoWorse(comparison *sim.Comparison) limitation {
 	return excuse
 }
 
-// fastFailovers counts the moves of a VIP that are the accepted price of an earlier failover: its owner was unreachable or
-// hung for longer than Herald tolerates. Each such fault pays for one move.
+// fastFailovers counts the moves that are the accepted price of failing over sooner than MetalLB. For example, an
+// outage of 3 s moves the VIP and resets its connections with Herald, whereas MetalLB waits it out. Each outage or hang
+// that exceeds Herald's tolerance excuses one move.
 func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 	unreachable := slices.Clone(t.unreachable)
 	for _, move := range t.Moves {
@@ -169,7 +170,7 @@ func (t *trial) hasReturned(comparison *sim.Comparison) bool {
 	})
 }
 
-// hitsNodeWithoutSpeaker reports whether one event keeps the speaker down on a node that another one has hit.
+// hitsNodeWithoutSpeaker reports whether two events affect the same node, and one of them keeps its speaker down.
 func (t *trial) hitsNodeWithoutSpeaker() bool {
 	for i, first := range t.events {
 		for j, second := range t.events {
@@ -300,7 +301,7 @@ func (t *trial) deleteAllSpeakers(_ model.NodeName, duration time.Duration) {
 	}
 }
 
-// cutPower turns a node off for some of the time. When it boots, one of its components is late.
+// cutPower powers a node off for a random part of the duration. One random component stays down for all of it.
 func (t *trial) cutPower(node model.NodeName, duration time.Duration) {
 	t.stop(0, node, sim.Kernel, sim.Killed, t.upTo(duration+1))
 	late := sim.IP + sim.Component(t.rng.IntN(int(sim.Pod)))
@@ -369,8 +370,8 @@ func TestKnownEvents(t *testing.T) {
 	}
 }
 
-// TestGainsOverMetalLB checks that the events in which Herald deviates on evidence cost its clients nothing, while
-// MetalLB's lose their connections.
+// TestGainsOverMetalLB covers the events in which a speaker is down while its node still serves traffic. Clients keep
+// their connections with Herald, and lose them with MetalLB.
 func TestGainsOverMetalLB(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

@@ -130,7 +130,8 @@ func TestOwnerCannotSend(t *testing.T) {
 	})
 }
 
-// The backup tells an owner that cannot send of the takeover. So that does not answer when its port works again.
+// An owner that can receive but not send learns of the takeover from the backup, so it no longer answers when its port
+// recovers.
 func TestOwnerThatCannotSendIsInformed(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
@@ -142,8 +143,8 @@ func TestOwnerThatCannotSendIsInformed(t *testing.T) {
 	})
 }
 
-// The other speakers have just been away, which looks like a partition. An owner that cannot send must not defend its
-// VIPs anyway.
+// The other speakers have just restarted, which looks like a healed partition. Even so, an owner that cannot send must
+// not defend its VIPs.
 func TestOwnerThatCannotSendDoesNotDefend(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{2, 3}, func(w *world, owner model.NodeName) nodeList {

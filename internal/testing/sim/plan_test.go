@@ -113,7 +113,8 @@ func TestProlongedAPIServerOutage(t *testing.T) {
 	})
 }
 
-// In the owner's stale plan, another VIP is the key of the group. It and its backup must not fight without a pause.
+// The group has a different key in the owner's stale plan. The owner and its backup must not flood the network with
+// competing claims.
 func TestPlansWithDifferentKeys(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{3, 9}, func(w *world, owner model.NodeName) nodeList {

@@ -12,8 +12,11 @@
 //	         eth0  node1  pub0 --+          the kernel of a node answers ARP and NDP for the node's own IPs
 //	               mesh0                    the interface of a CNI plugin leads nowhere
 //
-// Messages between speakers take the LAN. memberlist notices a change after seconds, and the API server reports one
-// after milliseconds. The seed makes every run repeatable.
+// Messages between speakers travel over the LAN. memberlist notices a change within seconds, and the API server reports
+// one within milliseconds.
+//
+// The tests are either scenarios, which script a specific fault, or histories, which generate a random sequence of
+// faults. Both are deterministic for a given seed.
 //
 // # Reading the code
 //
@@ -67,8 +70,8 @@ type Config struct {
 	PrivateVLAN bool
 	// NoIPOnSecond leaves the nodes without any IP on the second segment. Groups for it name the interface.
 	NoIPOnSecond bool
-	// Large makes a thousand nodes affordable. Clients send requests only in Cluster.Served, a broadcast reaches only
-	// the nodes that it concerns, no invariants are checked, and moves are never Forgotten.
+	// Large trades detail for speed, to simulate up to a thousand nodes. Clients send requests only in Cluster.Served,
+	// broadcasts reach only the nodes that may react, invariants are not checked, and Move.Forgotten is never set.
 	Large bool
 	// Loss is the fraction of the packets between nodes that is lost, from 0 to 1.
 	Loss float64
@@ -89,7 +92,8 @@ type Config struct {
 	Gated bool
 	// AnnounceDelay is the Delay of that gate. 0 means the default.
 	AnnounceDelay time.Duration
-	// FixedDelays replaces each random delay by a third of its limit, so that an extra packet shifts no other.
+	// FixedDelays replaces each random delay with a third of its maximum. This keeps transcripts stable: otherwise, one
+	// additional packet would consume a random number and change the timing of all later ones.
 	FixedDelays bool
 	// Fingerprint enables Cluster.Fingerprint.
 	Fingerprint bool

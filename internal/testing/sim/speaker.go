@@ -28,13 +28,13 @@ type speaker struct {
 
 	timer   time.Duration      // when the event of armTimer is due; 0 if there is none
 	queued  []input            // what has arrived while the speaker was paused
-	routine []routineHeartbeat // what waits for the next step
+	routine []routineHeartbeat // heartbeats to deliver at the next step
 	members []member           // in the order of Cluster.nodes
 
 	rulesAppliedAt time.Duration // when the kernel will have applied the latest nftables rules
 }
 
-// routineHeartbeat is a heartbeat whose arrival causes no step.
+// routineHeartbeat is a heartbeat that does not wake the speaker. It is processed at the next step.
 type routineHeartbeat struct {
 	replication.Message
 	arrival time.Time
@@ -133,8 +133,8 @@ func (s *speaker) stepElection(now time.Time, in input) election.Ready {
 	return s.election.Ready()
 }
 
-// wrappedStepElection runs stepElection inside of WrapStep. As a function of its own, it keeps the result of all other
-// steps off the heap.
+// wrappedStepElection runs stepElection inside WrapStep. It is a separate function because the closure makes ready
+// escape to the heap, which would otherwise slow down unwrapped steps too.
 func (c *Cluster) wrappedStepElection(n *node, in input) (ready election.Ready) {
 	c.WrapStep(n.name, func() { ready = n.speaker.stepElection(c.clock(n), in) })
 	return ready

@@ -106,7 +106,8 @@ func TestVIPStaysInItsRack(t *testing.T) {
 	}
 }
 
-// A node that knows of no node in the VIP's subnet takes the VIP. It switches it over when one starts.
+// A node outside the VIP's subnet takes the VIP if it knows of no node inside. When such a node starts, the VIP
+// switches over to it.
 func TestRackOfVIPStartsLater(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {

@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-// The tests in this file are about where VIPs are placed, and about owners that switch them over.
+// The tests in this file cover VIP placement and switchovers.
 
 // Speakers that start too late for the first election take no VIP from those that were in time.
 func TestLateSpeakersGetNothing(t *testing.T) {
@@ -121,7 +121,7 @@ func TestBusyNodeLeaves(t *testing.T) {
 	}
 }
 
-// The node leaves just after it has finished probing a VIP. It switches that VIP over, too.
+// A node that leaves just after it has finished probing a new VIP performs a switchover for that VIP too.
 func TestNodeLeavesJustAfterProbing(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, _ model.NodeName) nodeList {
@@ -136,7 +136,8 @@ func TestNodeLeavesJustAfterProbing(t *testing.T) {
 	})
 }
 
-// The new owner is not a neighbour of the previous one, and fails just after the switchover. That takes the VIP back.
+// The new owner is not a ring neighbour of the previous owner, and fails just after the switchover. The previous owner
+// takes the VIP back.
 func TestNewOwnerFailsAfterSwitchover(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{9}, func(w *world, owner model.NodeName) nodeList {

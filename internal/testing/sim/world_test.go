@@ -46,7 +46,8 @@ func runScenario(t *testing.T, cfg sim.Config, sizes []int, play scenario) {
 	runWithSeeds(t, cfg, sizes, 4, play)
 }
 
-// runWithSeeds is runScenario with a number of seeds. The odd ones have IPv6, and every fourth has it disabled.
+// runWithSeeds is runScenario with a given number of seeds. Odd seeds use IPv6. Even seeds use IPv4, and every other
+// one of them also disables IPv6 on the nodes.
 func runWithSeeds(t *testing.T, cfg sim.Config, sizes []int, seeds uint64, play scenario) {
 	t.Helper()
 	if testing.Short() {
@@ -78,7 +79,7 @@ func runWithSeeds(t *testing.T, cfg sim.Config, sizes []int, seeds uint64, play 
 // world is a cluster with five Services: three on the LAN, one on the second segment, and one off-subnet.
 type world struct {
 	*sim.Cluster
-	// fail reports a failed check. It may return.
+	// fail reports a failed check. Unlike t.Fatalf, it may return to the caller.
 	fail func(format string, args ...any)
 
 	vip          netip.Addr // the first VIP on the LAN
@@ -145,7 +146,7 @@ func (w *world) editGroup(vip netip.Addr, edit func(*announce.Group)) {
 // addGroups creates Services.
 func (w *world) addGroups(groups ...announce.Group) { w.SetGroups(append(w.Groups(), groups...)...) }
 
-// requestMove asks for a VIP to be switched over to a node, as a user does with an annotation.
+// requestMove requests a switchover of a VIP to a node, as a user does with an annotation.
 func (w *world) requestMove(vip netip.Addr, to model.NodeName) {
 	w.editGroup(vip, func(g *announce.Group) { g.Move = model.Move{To: to, At: w.Time()} })
 }
