@@ -12,7 +12,7 @@ import (
 
 func TestLinkRestored(t *testing.T) {
 	t.Parallel()
-	sessions := &fakeSessions{}
+	sessions := &fakeBGP{}
 	r := Routes{sessions: sessions}
 	for _, step := range []struct {
 		name            string

@@ -38,8 +38,8 @@ func TestGateways(t *testing.T) {
 		}
 		speak := func(s *model.Snapshot, later bool, wantLists int32, want ...string) {
 			t.Helper()
-			held := &fakeSessions{begun: time.Now()}
-			r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
+			bgpDriver := &fakeBGP{begun: time.Now()}
+			r := assemble(cfg, bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 			ctx, cancel := context.WithCancel(t.Context())
 			go func() { _ = r.Run(ctx) }()
 			r.Set(s, nil)
@@ -48,7 +48,7 @@ func TestGateways(t *testing.T) {
 			time.Sleep(3*pollInterval + time.Second)
 			cancel()
 			synctest.Wait()
-			if diff := cmp.Diff(want, held.sets); diff != "" {
+			if diff := cmp.Diff(want, bgpDriver.sets); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			if got := lists.Swap(0); got != wantLists {

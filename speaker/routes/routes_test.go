@@ -26,8 +26,8 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// fakeSessions records its calls, and when; all sessions are established.
-type fakeSessions struct {
+// fakeBGP is a BGP driver that records each call with its time, and reports all sessions as established.
+type fakeBGP struct {
 	begun          time.Time
 	changed        chan struct{}
 	linksRestored  atomic.Int32
@@ -38,7 +38,7 @@ type fakeSessions struct {
 	last bgp.Desired
 }
 
-func (f *fakeSessions) Set(w bgp.Desired) {
+func (f *fakeBGP) Set(w bgp.Desired) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.last = w
@@ -52,13 +52,13 @@ func (f *fakeSessions) Set(w bgp.Desired) {
 	f.sets = append(f.sets, text)
 }
 
-func (f *fakeSessions) Shutdown(peer string) {
+func (f *fakeBGP) Shutdown(peer string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sets = append(f.sets, fmt.Sprintf("%v shut down %s", time.Since(f.begun), peer))
 }
 
-func (f *fakeSessions) State() []bgp.SessionState {
+func (f *fakeBGP) State() []bgp.SessionState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []bgp.SessionState
@@ -68,15 +68,15 @@ func (f *fakeSessions) State() []bgp.SessionState {
 	return out
 }
 
-func (f *fakeSessions) Run(ctx context.Context) error {
+func (f *fakeBGP) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-func (f *fakeSessions) AddressesChanged()        { f.addressChanges.Add(1) }
-func (f *fakeSessions) LinkRestored()            { f.linksRestored.Add(1) }
-func (f *fakeSessions) BFDDown(string)           {}
-func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
+func (f *fakeBGP) AddressesChanged()        { f.addressChanges.Add(1) }
+func (f *fakeBGP) LinkRestored()            { f.linksRestored.Add(1) }
+func (f *fakeBGP) BFDDown(string)           {}
+func (f *fakeBGP) Changed() <-chan struct{} { return f.changed }
 
 func testConfig() Config {
 	return Config{
@@ -137,11 +137,11 @@ func TestNodeAddressChange(t *testing.T) {
 		}
 		changed := make(chan struct{})
 		read := make(chan []netlink.Device)
-		held := &fakeSessions{}
+		bgpDriver := &fakeBGP{}
 		cfg := testConfig()
 		cfg.InterfacesChanged = changed
 		cfg.Interfaces = func() []netlink.Device { return <-read }
-		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
+		r := assemble(cfg, bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
 			interfaces []netlink.Device
@@ -154,19 +154,20 @@ func TestNodeAddressChange(t *testing.T) {
 			changed <- struct{}{}
 			read <- step.interfaces
 			synctest.Wait()
-			if got := held.addressChanges.Swap(0); got != step.want {
+			if got := bgpDriver.addressChanges.Swap(0); got != step.want {
 				t.Errorf("with %v, the sessions were told %d times, want %d", step.interfaces, got, step.want)
 			}
 		}
 	})
 }
 
-// TestRouter: a plan is carried out immediately, and the end is announced, except to routers that keep the routes.
+// TestRouter: a plan is applied immediately. On shutdown, routes get the GRACEFUL_SHUTDOWN community, except on
+// sessions with graceful restart.
 func TestRouter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)})
+		bgpDriver := &fakeBGP{begun: time.Now(), changed: make(chan struct{}, 1)}
+		r := assemble(testConfig(), bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
@@ -190,7 +191,7 @@ func TestRouter(t *testing.T) {
 			"100ms" + kept + "198.51.100.1/32[] 198.51.100.2/32[]",
 			"500ms" + kept + "198.51.100.1/32[4294901760] 198.51.100.2/32[4294901760]",
 		}
-		if diff := cmp.Diff(want, held.sets); diff != "" {
+		if diff := cmp.Diff(want, bgpDriver.sets); diff != "" {
 			t.Errorf("desired, over time (-want +got):\n%s", diff)
 		}
 	})
@@ -200,7 +201,7 @@ func TestRouter(t *testing.T) {
 func TestLeaving(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sessions := &fakeSessions{begun: time.Now()}
+		sessions := &fakeBGP{begun: time.Now()}
 		r := assemble(testConfig(), sessions, &fakeBFD{})
 		s := bgpSnapshot()
 		r.Set(s, announce.Plan(s, "n1").BGP)
@@ -225,10 +226,10 @@ func TestLeaving(t *testing.T) {
 func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
+		bgpDriver := &fakeBGP{begun: time.Now(), changed: make(chan struct{}, 1)}
 		cfg := testConfig()
 		cfg.ConnectionHandoff = true
-		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)})
+		r := assemble(cfg, bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 		go func() { _ = r.Run(t.Context()) }()
 		plan := func(more ...model.Service) {
 			s := bgpSnapshot()
@@ -248,9 +249,9 @@ func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 			"2s keeps 198.51.100.1/32[]",
 			"7s keeps 198.51.100.1/32[] 198.51.100.2/32[]", // its rules never come
 		}
-		held.mu.Lock()
-		defer held.mu.Unlock()
-		if diff := cmp.Diff(want, held.sets); diff != "" {
+		bgpDriver.mu.Lock()
+		defer bgpDriver.mu.Unlock()
+		if diff := cmp.Diff(want, bgpDriver.sets); diff != "" {
 			t.Errorf("desired, over time (-want +got):\n%s", diff)
 		}
 	})
@@ -260,8 +261,8 @@ func TestRoutesWaitForConnectionHandoff(t *testing.T) {
 func TestRouterWithoutPeers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)})
+		bgpDriver := &fakeBGP{begun: time.Now(), changed: make(chan struct{}, 1)}
+		r := assemble(testConfig(), bgpDriver, &fakeBFD{events: make(chan bfd.Event)})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
@@ -270,8 +271,8 @@ func TestRouterWithoutPeers(t *testing.T) {
 		r.Set(s, nil)
 		synctest.Wait()
 		cancel()
-		if err := <-done; err != nil || time.Since(held.begun) != 0 {
-			t.Errorf("ended after %v, error %v", time.Since(held.begun), err)
+		if err := <-done; err != nil || time.Since(bgpDriver.begun) != 0 {
+			t.Errorf("ended after %v, error %v", time.Since(bgpDriver.begun), err)
 		}
 	})
 }
@@ -282,19 +283,19 @@ func TestNoBFD(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := testConfig()
-			failures := &fakeBFD{}
+			bfdDriver := &fakeBFD{}
 			cfg.NoBFD = off
 			s := bgpSnapshot()
 			s.Peers[0].BFDProfile = "fast"
 			s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
-			r := assemble(cfg, &fakeSessions{changed: make(chan struct{})}, failures)
+			r := assemble(cfg, &fakeBGP{changed: make(chan struct{})}, bfdDriver)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
 			r.Set(s, nil)
 			synctest.Wait()
-			if got := len(failures.configured()) == 0; got != off {
-				t.Errorf("NoBFD %t: BFD sessions %v", off, failures.configured())
+			if got := len(bfdDriver.configured()) == 0; got != off {
+				t.Errorf("NoBFD %t: BFD sessions %v", off, bfdDriver.configured())
 			}
 			cancel()
 			if err := <-done; err != nil {
@@ -304,16 +305,16 @@ func TestNoBFD(t *testing.T) {
 	}
 }
 
-// TestBFDProblem: what keeps BFD down is reported, though no event comes.
+// TestBFDProblem: the reason why a BFD session stays down is reported, although the driver sends no event for it.
 func TestBFDProblem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
-		failures := &fakeBFD{events: make(chan bfd.Event)}
+		bgpDriver := &fakeBGP{begun: time.Now(), changed: make(chan struct{}, 1)}
+		bfdDriver := &fakeBFD{events: make(chan bfd.Event)}
 		cfg := testConfig()
 		changes := new(atomic.Int64)
 		cfg.Changed = func() { changes.Add(1) }
-		r := assemble(cfg, held, failures)
+		r := assemble(cfg, bgpDriver, bfdDriver)
 		key := bfd.Key{Peer: netip.MustParseAddr("192.0.2.254")}
 		r.detector.peers[key] = []string{"tor"}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -324,7 +325,7 @@ func TestBFDProblem(t *testing.T) {
 		if changes.Load() != 0 {
 			t.Errorf("%d changes, though nothing happened", changes.Load())
 		}
-		failures.show([]bfd.Status{{Key: key, State: bfd.Down, Problem: "packet with TTL 254"}})
+		bfdDriver.show([]bfd.Status{{Key: key, State: bfd.Down, Problem: "packet with TTL 254"}})
 		time.Sleep(2 * pollInterval)
 		synctest.Wait()
 		if changes.Load() != 1 {
@@ -337,11 +338,11 @@ func TestBFDProblem(t *testing.T) {
 	})
 }
 
-// refusedSessions are sessions with routers that refuse all connections.
-type refusedSessions struct{ fakeSessions }
+// refusedBGP is a fakeBGP whose routers refuse all connections.
+type refusedBGP struct{ fakeBGP }
 
-func (f *refusedSessions) State() []bgp.SessionState {
-	out := f.fakeSessions.State()
+func (f *refusedBGP) State() []bgp.SessionState {
+	out := f.fakeBGP.State()
 	for i := range out {
 		out[i].State = bgp.Active
 	}
@@ -353,16 +354,16 @@ func (f *refusedSessions) State() []bgp.SessionState {
 func TestBFDStarts(t *testing.T) {
 	t.Parallel()
 	for after, sessions := range map[time.Duration]func() bgpSessions{
-		time.Second:   func() bgpSessions { return &fakeSessions{begun: time.Now()} },
-		strictRefusal: func() bgpSessions { return &refusedSessions{fakeSessions{begun: time.Now()}} },
+		time.Second:   func() bgpSessions { return &fakeBGP{begun: time.Now()} },
+		strictRefusal: func() bgpSessions { return &refusedBGP{fakeBGP{begun: time.Now()}} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			failures := &fakeBFD{events: make(chan bfd.Event)}
+			bfdDriver := &fakeBFD{events: make(chan bfd.Event)}
 			cfg := testConfig()
 			configuredAt := new(atomic.Int64)
 			begun := time.Now()
 			cfg.Changed = func() { configuredAt.Store(int64(time.Since(begun))) }
-			r := assemble(cfg, sessions(), failures)
+			r := assemble(cfg, sessions(), bfdDriver)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
@@ -373,9 +374,9 @@ func TestBFDStarts(t *testing.T) {
 			time.Sleep(after - time.Millisecond)
 			for _, held := range []bool{true, false} {
 				synctest.Wait()
-				if len(failures.configured()) != 1 || failures.configured()[0].AdminDown != held {
+				if len(bfdDriver.configured()) != 1 || bfdDriver.configured()[0].AdminDown != held {
 					t.Errorf("at about %v: BFD sessions %+v, want one, held down: %t",
-						after, failures.configured(), held)
+						after, bfdDriver.configured(), held)
 				}
 				time.Sleep(time.Millisecond)
 			}
@@ -394,7 +395,7 @@ func TestBFDStarts(t *testing.T) {
 func TestBFDFollowsAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		failures := &fakeBFD{}
+		bfdDriver := &fakeBFD{}
 		cfg := testConfig()
 		changed := make(chan struct{})
 		var address atomic.Value
@@ -403,7 +404,7 @@ func TestBFDFollowsAddresses(t *testing.T) {
 			return []netlink.Device{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
 		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
-		r := assemble(cfg, &fakeSessions{}, failures)
+		r := assemble(cfg, &fakeBGP{}, bfdDriver)
 		go func() { _ = r.Run(t.Context()) }()
 		s := bgpSnapshot()
 		s.Peers[0].PeerASN = s.Peers[0].MyASN
@@ -412,7 +413,7 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		r.Set(s, nil)
 		for _, multihop := range []bool{true, false} {
 			synctest.Wait()
-			if told := failures.configured(); len(told) != 1 || told[0].Key.Multihop != multihop {
+			if told := bfdDriver.configured(); len(told) != 1 || told[0].Key.Multihop != multihop {
 				t.Errorf("with %v: BFD sessions %+v, want one, multihop: %t", address.Load(), told, multihop)
 			}
 			address.Store(netip.MustParsePrefix("192.0.2.1/24"))
