@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,8 +117,16 @@ func TestDialErrors(t *testing.T) {
 	}
 }
 
-// TestDial looks at a connection from the other end: the hop limit of GTSM, and
-// what Local says.
+// requireGTSM makes a socket discard packets with a TTL below 255, as a router with GTSM does.
+func requireGTSM(_, _ string, conn syscall.RawConn) error {
+	var optionErr error
+	err := conn.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255)
+	})
+	return errors.Join(err, optionErr)
+}
+
+// TestDial checks that a connection passes a GTSM check (RFC 5082), reports its addresses, and carries messages.
 func TestDial(t *testing.T) {
 	t.Parallel()
 	host := netns.Host(t)
@@ -128,7 +137,9 @@ func TestDial(t *testing.T) {
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.77.0.254/24"))
 	var l net.Listener
 	far.Do(t, func() (err error) {
-		l, err = net.Listen("tcp", "10.77.0.254:0")
+		config := net.ListenConfig{Control: requireGTSM}
+		config.SetMultipathTCP(false) // MPTCP sockets do not support IP_MINTTL
+		l, err = config.Listen(t.Context(), "tcp", "10.77.0.254:0")
 		return err
 	})
 	defer func() { _ = l.Close() }()
@@ -162,6 +173,6 @@ func TestDial(t *testing.T) {
 	}
 	_ = other.Close()
 	if _, err := c.reader.next(); !errors.Is(err, io.EOF) {
-		t.Errorf("error %v, want the end", err)
+		t.Errorf("error %v, want EOF", err)
 	}
 }
