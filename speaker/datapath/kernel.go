@@ -135,7 +135,8 @@ func (k *kernel) contended() bool { return time.Since(k.lastThrottled) < k.cfg.L
 func (k *kernel) addStatus(status *v1beta1.RulesStatus) {
 	status.Firewall = k.firewall.Problems()
 	for _, reached := range k.limits.Reached(time.Now()) {
-		status.Limits = append(status.Limits, v1beta1.HandoffLimit{Limit: string(reached.Limit), Problem: reached.Problem})
+		limit := v1beta1.HandoffLimit{Limit: string(reached.Limit), Problem: reached.Problem}
+		status.Limits = append(status.Limits, limit)
 	}
 	if k.contended() {
 		status.Problem = "another program keeps removing Herald's rules: configure it to preserve the herald-speaker " +

@@ -14,7 +14,8 @@ import (
 
 func TestWire(t *testing.T) {
 	t.Parallel()
-	want := handoffchain.Membership{Forwarding: true, Addr: vip(1), VIPs: handoffchain.VIPSet{vip(2), netip.IPv6Loopback()}}
+	vips := handoffchain.VIPSet{vip(2), netip.IPv6Loopback()}
+	want := handoffchain.Membership{Forwarding: true, Addr: vip(1), VIPs: vips}
 	if diff := cmp.Diff(want, handoffchain.Decode(want.Encode()), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -79,7 +79,9 @@ func TestBGPHandoffChains(t *testing.T) {
 	}{
 		"a node that is alone has no rules": {bgp: []handoffchain.Chain{settled(first, self)}},
 		"the first node": {
-			bgp:  []handoffchain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
+			bgp: []handoffchain.Chain{
+				settled(first, self, near), settled(second, self, near), settled(six, self, near),
+			},
 			want: ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
 		},
 		"the last node returns packets": {

@@ -117,8 +117,8 @@ func (t *ControlPlaneTable) addLocalReset(v *controlPlaneVIP) {
 // addClientReset adds the rules that record the clients of a VIP, and let tickle ACKs for them pass.
 func (t *ControlPlaneTable) addClientReset(v *controlPlaneVIP) {
 	recordIn := t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT)
-	// Local connections are recorded on their way out. During a switchover, the kernel may answer the new owner's tickle
-	// ACK with a RST that loops back, and that must not remove a connection which is still open.
+	// Local connections are recorded on their way out. During a switchover, the kernel may answer the new owner's
+	// tickle ACK with a RST that loops back, and that must not remove a connection which is still open.
 	recordIn.addRule(arrivesOn("lo"), accept())
 	v.recordClients(recordIn)
 	v.recordClients(t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT))
