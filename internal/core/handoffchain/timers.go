@@ -12,9 +12,10 @@ const (
 	// MinStay is how long a node stays a member after it has withdrawn a VIP, even without connections. Routers that
 	// are slow to converge still send it new ones.
 	MinStay = 10 * time.Second
-	// SettleTime is how long a chain remains unsettled after a change; see Chain.Settled.
+	// SettleTime is how long the last node of a handoff chain waits after a membership change before it sends packets
+	// back to the node at which they entered. It covers the propagation of a record, and a short outage of a node.
 	SettleTime = 5 * time.Second
-	// startSettleTime is the longest that a new speaker waits to learn the memberships of all others. Its chains are
-	// unsettled while it waits.
+	// startSettleTime is how long a new speaker waits for the records of the others before it sends any packet back,
+	// for example when all speakers restart at once.
 	startSettleTime = 30 * time.Second
 )
