@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ctl computes and formats the output of heraldctl's commands.
+// Package ctl provides the View, from which heraldctl's commands compute their output.
 //
-//	cluster.State --NewView--> View --> Status, Drain, ... --> text
+//	cluster.State --NewView--> View --> status, explain, drain, ... --render--> text
 //
-// The output is the same whether the State comes from the API server or from a dump. A View runs the same planners as
-// the controller and the speakers, so an explanation cannot differ from what they do. The golden tests of the output
-// are in package cli.
+// A View runs the same planners as the controller and the speakers, so an explanation cannot differ from what they do.
+// It is the same whether the State comes from the API server or from a dump. Only facts that several commands need
+// belong here. Each command family has its own package, and imports point downwards:
 //
-// The methods of View are grouped into files by subject. A job that has state has a type of its own:
-//
-//	Drain           heraldctl drain
-//	addressLister   heraldctl addresses
-//	explanation     heraldctl explain
-//	checker         heraldctl check
-//	Status          heraldctl status
+//	cli                                     flags, help, and the golden tests of all output
+//	install, migrate, ui                    commands that build on other commands
+//	status, explain                         diagnoses, which include BGP sessions and routes
+//	addresses, bgp, check, drain, l2, vip   commands that need no other command
+//	ctl                                     the View
+//	cluster, render, balance, helm, poll    supporting packages
 package ctl

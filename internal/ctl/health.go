@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -15,46 +16,54 @@ import (
 func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]announce.Fault {
 	faults := reports.Faults()
 	maps.DeleteFunc(faults, func(node model.NodeName, fault announce.Fault) bool {
-		return fault.Code != reason.NodeHung && v.whyStale(node) != ""
+		return fault.Code != reason.NodeHung && v.WhyStale(node) != ""
 	})
 	return faults
 }
 
-// harmfulFault returns why the clients of a VIP group would not get through a node. It returns the zero Reason if no
+// HarmfulFault returns why the clients of a VIP group would not get through a node. It returns the zero Reason if no
 // health check says so, or if the group has turned them off. The group may be nil.
-func (v *View) harmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
-	fault := v.faults[node]
+func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
+	fault := v.Faults[node]
 	if g == nil || g.NoHealthChecks || !fault.Harmful() {
 		return reason.Reason{}
 	}
 	return fault.Reason
 }
 
-// canServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not in
+// CanServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not in
 // another network.
-func (v *View) canServe(g *announce.Group, node model.NodeName) bool {
-	healthy := !v.down(kindSpeaker, string(node)) && v.harmfulFault(g, node).Code == ""
+func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
+	healthy := !v.Down(api.ComponentSpeaker, string(node)) && v.HarmfulFault(g, node).Code == ""
 	return healthy && !v.inOtherNetwork(g, node)
 }
 
-// checkHealth finds the nodes that fail a health check.
-func (s *Status) checkHealth(v *View) {
-	for _, node := range slices.Sorted(maps.Keys(v.faults)) {
-		fault := v.faults[node]
-		about := named("Node", string(node))
-		text := trimNodeName(fault.Text, string(node))
-		if fault.Harmful() {
-			s.problem(about, fault.Code, "%s", text)
-		} else {
-			s.warning(about, fault.Code, "%s", text)
+// MostPreferred returns, of a VIP group's candidates that pass a filter, those with the highest preference.
+func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
+	var out []model.NodeName
+	best := 0
+	for _, c := range g.Candidates {
+		if !admit(c) {
+			continue
+		}
+		switch {
+		case len(out) == 0 || c.Score > best:
+			best = c.Score
+			out = []model.NodeName{c.Node}
+		case c.Score == best:
+			out = append(out, c.Node)
 		}
 	}
+	return out
 }
 
-// nodeProblem says in a few words what is wrong with a node or its speaker. It returns "" if nothing is.
-func (v *View) nodeProblem(node model.NodeName) string {
-	if fault := v.faults[node]; fault.Harmful() {
-		return "fails a health check: " + string(fault.Code)
+// NoSpeakerReady reports whether it is known that no speaker is ready on any node that may announce a part.
+func (v *View) NoSpeakerReady(id model.Part) bool {
+	g, ok := v.Announce.Group(id)
+	if !ok {
+		return false
 	}
-	return v.whyStale(node)
+	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
+		return !v.Down(api.ComponentSpeaker, string(c.Node))
+	})
 }

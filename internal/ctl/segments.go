@@ -11,12 +11,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// This file applies the speakers' rule for subnets (docs/development/protocol.md, section 6.3) to what they report.
-
 // inOtherNetwork reports whether the speakers rule out a candidate of a VIP group because of its subnets: another
-// candidate is in the subnet of a VIP, and this one is not on that L2 segment.
+// candidate is in the subnet of a VIP, and this one is not on that L2 segment. It applies the rule for subnets in
+// docs/development/protocol.md to what the speakers report.
 func (v *View) inOtherNetwork(g *announce.Group, node model.NodeName) bool {
-	state := v.states[string(node)]
+	state := v.States[string(node)]
 	if state == nil || state.Interfaces == nil {
 		return false // nothing is known about its interfaces
 	}
@@ -41,9 +40,9 @@ func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
 	if found {
 		return segment
 	}
-	inSubnet := func(c announce.Candidate) bool { return anyContains(v.speakerState(string(c.Node)).Subnets, vip) }
+	inSubnet := func(c announce.Candidate) bool { return AnyContains(v.SpeakerState(string(c.Node)).Subnets, vip) }
 	if slices.ContainsFunc(g.Candidates, inSubnet) {
-		for _, state := range v.states {
+		for _, state := range v.States {
 			segment = append(segment, subnetsBeside(state, vip)...)
 		}
 	}
@@ -56,7 +55,7 @@ func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
 // subnetsBeside returns a node's subnets of a VIP's family on the interface that is in the VIP's subnet. The status
 // tells only which subnets share the interface of the default route. Each other one counts as an interface of its own.
 func subnetsBeside(state *v1beta1.ConfigurationStateStatus, vip netip.Addr) (subnets []string) {
-	onDefaultInterface := anyContains(state.Subnets, vip) && !anyContains(state.SecondarySubnets, vip)
+	onDefaultInterface := AnyContains(state.Subnets, vip) && !AnyContains(state.SecondarySubnets, vip)
 	for _, text := range state.Subnets {
 		subnet, err := netip.ParsePrefix(text)
 		if err != nil || subnet.Addr().Is4() != vip.Is4() {
@@ -68,4 +67,12 @@ func subnetsBeside(state *v1beta1.ConfigurationStateStatus, vip netip.Addr) (sub
 		}
 	}
 	return subnets
+}
+
+// AnyContains reports whether one of the CIDRs contains an IP. Invalid CIDRs contain nothing.
+func AnyContains(cidrs []string, ip netip.Addr) bool {
+	return slices.ContainsFunc(cidrs, func(cidr string) bool {
+		prefix, err := netip.ParsePrefix(cidr)
+		return err == nil && prefix.Contains(ip)
+	})
 }

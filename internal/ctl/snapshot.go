@@ -11,8 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -53,36 +56,36 @@ func objectsOf(c *cluster.State) snapshot.Objects {
 		BGPSessions:       c.Sessions,
 		Reservations:      c.Reservations,
 
-		ConfigurationStates: speakerStates(c),
+		ConfigurationStates: SpeakerStates(c),
 	}
 }
 
-// speakerStates returns the status reports of the speakers in Herald's namespace.
-func speakerStates(c *cluster.State) []*v1beta1.ConfigurationState {
+// SpeakerStates returns the status reports of the speakers in Herald's namespace.
+func SpeakerStates(c *cluster.State) []*v1beta1.ConfigurationState {
 	return slices.DeleteFunc(slices.Clone(c.States), func(s *v1beta1.ConfigurationState) bool {
 		return s.Namespace != c.Namespace || s.Labels[api.LabelComponentType] != api.ComponentSpeaker
 	})
 }
 
-// owner is a node that reports that it answers ARP and NDP for a Service.
-type owner struct {
-	node       string
-	interfaces []string // sorted
+// Owner is a node that reports that it answers ARP and NDP for a Service.
+type Owner struct {
+	Node       string
+	Interfaces []string // sorted
 }
 
-// reportedOwners returns the owners of each part, sorted by node. During a switchover there may be two.
-func reportedOwners(c *cluster.State) map[model.Part][]owner {
-	byNode := func(a, b owner) int { return cmp.Compare(a.node, b.node) }
-	out := map[model.Part][]owner{}
+// ReportedOwners returns the owners of each part, sorted by node. During a switchover there may be two.
+func ReportedOwners(c *cluster.State) map[model.Part][]Owner {
+	byNode := func(a, b Owner) int { return cmp.Compare(a.Node, b.Node) }
+	out := map[model.Part][]Owner{}
 	for _, s := range c.L2Statuses {
-		o := owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
-		if !claimsOwnership(c, s) || o.node == "" {
+		o := Owner{Node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
+		if !claimsOwnership(c, s) || o.Node == "" {
 			continue
 		}
 		for _, i := range s.Status.Interfaces {
-			o.interfaces = append(o.interfaces, i.Name)
+			o.Interfaces = append(o.Interfaces, i.Name)
 		}
-		slices.Sort(o.interfaces)
+		slices.Sort(o.Interfaces)
 		key := partOf(s)
 		if at, found := slices.BinarySearchFunc(out[key], o, byNode); !found {
 			out[key] = slices.Insert(out[key], at, o)
@@ -105,7 +108,33 @@ func partOf(s *v1beta1.ServiceL2Status) model.Part {
 	return id
 }
 
-// condition returns the Service's condition of that type, or nil.
-func condition(s *corev1.Service, conditionType string) *metav1.Condition {
+// Condition returns the Service's condition of that type, or nil.
+func Condition(s *corev1.Service, conditionType string) *metav1.Condition {
 	return meta.FindStatusCondition(s.Status.Conditions, conditionType)
+}
+
+// SessionIDOf returns the session that a BGPSession object reports on.
+func SessionIDOf(obj *v1alpha1.BGPSession) SessionID {
+	peer := cmp.Or(obj.Status.Peer, obj.Labels[api.LabelPeer])
+	return SessionID{
+		Node: cmp.Or(obj.Status.Node, obj.Labels[api.LabelNode]),
+		Peer: bgp.SessionName(peer, obj.Status.Gateway),
+	}
+}
+
+// failureOf returns the reason and message of a condition that is False. It returns the zero Reason if the condition
+// is nil or not False, or has a reason that this version does not know.
+func failureOf(c *metav1.Condition) reason.Reason {
+	if c == nil || c.Status != metav1.ConditionFalse {
+		return reason.Reason{}
+	}
+	if _, known := reason.Lookup(reason.Code(c.Reason)); !known {
+		return reason.Reason{}
+	}
+	return reason.Reason{Code: reason.Code(c.Reason), Text: c.Message}
+}
+
+// UnansweredClients returns the reason of a Service's heraldlb.io/ClientsAnswered condition, or the zero Reason.
+func UnansweredClients(svc *corev1.Service) reason.Reason {
+	return failureOf(Condition(svc, api.ConditionClientsAnswered))
 }

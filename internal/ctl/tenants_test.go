@@ -32,8 +32,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/explain"
+	"github.com/heraldlb/herald/internal/ctl/status"
+	"github.com/heraldlb/herald/internal/ctl/ui"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
+	kubestatus "github.com/heraldlb/herald/internal/kube/status"
 )
 
 // The API server's limits.
@@ -315,8 +318,8 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 	options := snapshot.Options{Namespace: "herald"}
 	snap, problems := snapshot.Build(c.Objects, options)
 	allocation := dynamic.Plan(snap).Result
-	writeOptions := status.ControllerOptions{Namespace: "herald", Pools: snap.Pools}
-	for _, w := range status.Controller(c.Objects, allocation, problems, writeOptions) {
+	writeOptions := kubestatus.ControllerOptions{Namespace: "herald", Pools: snap.Pools}
+	for _, w := range kubestatus.Controller(c.Objects, allocation, problems, writeOptions) {
 		if size := len(w.Patch) + len(fmt.Sprint(w.Events)); size > maxWriteBytes {
 			tb.Fatalf("a write to %T %s has %d bytes: %.300s", w.Object, w.Object.GetName(), size, w.Patch)
 		}
@@ -340,11 +343,11 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 		Peers:             c.Peers,
 		Reservations:      c.Reservations,
 	})
-	view.Status()
-	if _, err := view.Overview(); err != nil {
+	status.New(view)
+	if err := ui.New().Show(view, ""); err != nil {
 		tb.Fatal(err)
 	}
-	if err := view.Explain(io.Discard, model.ServiceKey{Namespace: "shop", Name: c.svc.Name}); err != nil {
+	if err := explain.Service(io.Discard, view, model.ServiceKey{Namespace: "shop", Name: c.svc.Name}, nil); err != nil {
 		tb.Fatal(err)
 	}
 }

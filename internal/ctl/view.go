@@ -19,93 +19,93 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// View is a Cluster together with the planners' results for it. It has the facts that the commands share.
+// View is a snapshot of a cluster together with the planners' results for it. Callers must not modify its fields. It is
+// safe for concurrent use.
 type View struct {
-	cluster  *cluster.State
-	snap     model.Snapshot
-	problems []snapshot.Problem // objects that are invalid, or that have a warning
-	ipam     ipam.Result
-	announce announce.Result
+	Cluster  *cluster.State
+	Snapshot model.Snapshot
+	Problems []snapshot.Problem // objects that are invalid, or that have a warning
+	IPAM     ipam.Result
+	Announce announce.Result
 
 	// What the speakers report.
-	bgpPaths map[model.Part][]announce.Path // the nodes that may announce each part with BGP
-	speakers map[model.NodeName]*announce.Speaker
-	// dead are the nodes that other speakers report as unreachable. Their last reports still exist.
-	dead map[model.NodeName]bool
-	// proxies maps a node whose speaker is down to the node that answers ARP and NDP on its behalf.
-	proxies map[model.NodeName]model.NodeName
-	// faults has the nodes that fail a health check.
-	faults map[model.NodeName]announce.Fault
-	// proxiedOwners has the owner of each part whose owner is a key of proxies.
+	BGPPaths map[model.Part][]announce.Path // the nodes that may announce each part with BGP
+	Speakers map[model.NodeName]*announce.Speaker
+	// Dead are the nodes that other speakers report as unreachable. Their last reports still exist.
+	Dead map[model.NodeName]bool
+	// Proxies maps a node whose speaker is down to the node that answers ARP and NDP on its behalf.
+	Proxies map[model.NodeName]model.NodeName
+	// Faults has the nodes that fail a health check.
+	Faults map[model.NodeName]announce.Fault
+	// proxiedOwners has the owner of each part whose owner is a key of Proxies.
 	proxiedOwners map[model.Part]model.NodeName
 	// outcomes returns what the controller derives from the reports. Few commands need it.
 	outcomes func() *announce.Outcomes
-	// clients is the result of AskSpeakers.
-	clients []clientReport
-
 	// segments caches the results of segmentOf, by VIP. The web UI reads a View concurrently.
 	segments sync.Map
 
 	// Indexes of the cluster's objects.
-	objects        map[model.ServiceKey]*corev1.Service
-	reportedOwners map[model.Part][]owner
-	sessions       map[sessionID]*v1alpha1.BGPSession
-	gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
-	states         map[string]*v1beta1.ConfigurationStateStatus // by node
+	Objects        map[model.ServiceKey]*corev1.Service
+	reportedOwners map[model.Part][]Owner
+	Sessions       map[SessionID]*v1alpha1.BGPSession
+	Gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
+	States         map[string]*v1beta1.ConfigurationStateStatus // by node
 	ready          map[placement]bool                           // where a Pod is ready
 }
 
-// sessionID identifies a BGP session. Its peer is a bgp.SessionName.
-type sessionID struct{ node, peer string }
+// SessionID identifies a BGP session. Its peer is a bgp.SessionName.
+type SessionID struct{ Node, Peer string }
 
 // placement is a component of Herald on one node or, if node is empty, on any node.
 type placement struct{ component, node string }
 
 // NewView runs the planners on a cluster. The cluster must not change afterwards.
 func NewView(c *cluster.State) *View {
-	v := &View{cluster: c, reportedOwners: reportedOwners(c)}
+	v := &View{Cluster: c, reportedOwners: ReportedOwners(c)}
 	v.buildIndexes()
-	v.snap, v.problems = buildSnapshot(c, v.objects)
-	v.ipam = dynamic.Plan(v.snap).Result
-	v.announce = announce.Plan(&v.snap, "")
+	v.Snapshot, v.Problems = buildSnapshot(c, v.Objects)
+	v.IPAM = dynamic.Plan(v.Snapshot).Result
+	v.Announce = announce.Plan(&v.Snapshot, "")
 	v.addReports(snapshot.Reports(objectsOf(c)))
 	v.outcomes = sync.OnceValue(func() *announce.Outcomes {
 		reports := snapshot.Reports(objectsOf(c))
-		reports.Forget(v.dead)
-		return v.announce.Outcomes(&reports)
+		reports.Forget(v.Dead)
+		return v.Announce.Outcomes(&reports)
 	})
 	return v
 }
 
 // buildIndexes fills the maps that find the cluster's objects.
 func (v *View) buildIndexes() {
-	v.objects = map[model.ServiceKey]*corev1.Service{}
-	for _, s := range v.cluster.Services {
-		v.objects[keyOf(s)] = s
+	v.Objects = map[model.ServiceKey]*corev1.Service{}
+	for _, s := range v.Cluster.Services {
+		v.Objects[KeyOf(s)] = s
 	}
 
-	v.sessions = map[sessionID]*v1alpha1.BGPSession{}
-	v.gateways = map[model.NodeName][]string{}
-	for _, s := range v.cluster.Sessions {
-		id := sessionIDOf(s)
-		v.sessions[id] = s
+	v.Sessions = map[SessionID]*v1alpha1.BGPSession{}
+	v.Gateways = map[model.NodeName][]string{}
+	for _, s := range v.Cluster.Sessions {
+		id := SessionIDOf(s)
+		v.Sessions[id] = s
 		if s.Status.Gateway != "" {
-			node := model.NodeName(id.node)
-			v.gateways[node] = append(v.gateways[node], id.peer)
+			node := model.NodeName(id.Node)
+			v.Gateways[node] = append(v.Gateways[node], id.Peer)
 		}
 	}
 
-	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
-	for _, s := range v.cluster.States {
-		v.states[s.Labels[api.LabelNodeName]] = &s.Status
+	v.States = map[string]*v1beta1.ConfigurationStateStatus{}
+	for _, s := range v.Cluster.States {
+		v.States[s.Labels[api.LabelNodeName]] = &s.Status
 	}
 
 	v.ready = map[placement]bool{}
-	for _, p := range v.cluster.Pods {
+	for _, p := range v.Cluster.Pods {
 		if p.Ready {
 			v.ready[placement{component: p.Component, node: p.Node}] = true
 			v.ready[placement{component: p.Component}] = true
@@ -115,56 +115,57 @@ func (v *View) buildIndexes() {
 
 // addReports combines the announcement plan with what the speakers report.
 func (v *View) addReports(reports announce.Reports) {
-	v.speakers = reports.Speakers
-	v.dead = reports.Dead()
-	v.faults = v.currentFaults(&reports)
+	v.Speakers = reports.Speakers
+	v.Dead = reports.Dead()
+	v.Faults = v.currentFaults(&reports)
 	live := announce.Reports{Speakers: maps.Clone(reports.Speakers)}
-	live.Forget(v.dead)
-	v.proxies = live.Proxies()
+	live.Forget(v.Dead)
+	v.Proxies = live.Proxies()
 
 	v.proxiedOwners = map[model.Part]model.NodeName{}
-	for i := range v.snap.Services {
-		for _, p := range v.parts(v.snap.Services[i].Key) {
-			if v.proxies[p.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, p.id).Code == "" {
-				v.proxiedOwners[p.id] = p.Owner
+	for i := range v.Snapshot.Services {
+		for _, p := range v.Parts(v.Snapshot.Services[i].Key) {
+			if v.Proxies[p.Owner] != "" && v.Announce.Verdict(announce.ProtocolL2, p.ID).Code == "" {
+				v.proxiedOwners[p.ID] = p.Owner
 			}
 		}
 	}
 
 	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool {
-		return v.whyStale(node) != ""
+		return v.WhyStale(node) != ""
 	})
-	v.bgpPaths = v.announce.Paths(&reports)
+	v.BGPPaths = v.Announce.Paths(&reports)
 }
 
-func keyOf(s *corev1.Service) model.ServiceKey {
+// KeyOf returns the namespace and name of a Service.
+func KeyOf(s *corev1.Service) model.ServiceKey {
 	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }
 
-// down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
-func (v *View) down(component, node string) bool {
-	return len(v.cluster.Pods) > 0 && !v.ready[placement{component: component, node: node}]
+// Down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
+func (v *View) Down(component, node string) bool {
+	return len(v.Cluster.Pods) > 0 && !v.ready[placement{component: component, node: node}]
 }
 
-// whyStale says why the reports of a node's speaker are out of date. It returns "" if they are current.
-func (v *View) whyStale(node model.NodeName) string {
+// WhyStale says why the reports of a node's speaker are out of date. It returns "" if they are current.
+func (v *View) WhyStale(node model.NodeName) string {
 	switch {
-	case v.dead[node]:
+	case v.Dead[node]:
 		return "other speakers cannot reach the node"
-	case v.down(api.ComponentSpeaker, string(node)):
+	case v.Down(api.ComponentSpeaker, string(node)):
 		return "no speaker Pod is ready on the node"
 	}
 	return ""
 }
 
-// speakerState returns the status that a node's speaker has published, or an empty one.
-func (v *View) speakerState(node string) *v1beta1.ConfigurationStateStatus {
-	return cmp.Or(v.states[node], &v1beta1.ConfigurationStateStatus{})
+// SpeakerState returns the status that a node's speaker has published, or an empty one.
+func (v *View) SpeakerState(node string) *v1beta1.ConfigurationStateStatus {
+	return cmp.Or(v.States[node], &v1beta1.ConfigurationStateStatus{})
 }
 
-// statusLimit returns the limit for ServiceBGPStatus objects, if a speaker reports that the cluster exceeds it.
-func (v *View) statusLimit() (limit int32, exceeded bool) {
-	for _, s := range v.cluster.States {
+// StatusLimit returns the limit for ServiceBGPStatus objects, if a speaker reports that the cluster exceeds it.
+func (v *View) StatusLimit() (limit int32, exceeded bool) {
+	for _, s := range v.Cluster.States {
 		if s.Status.BGPStatusLimit != nil {
 			return *s.Status.BGPStatusLimit, true
 		}
@@ -172,50 +173,61 @@ func (v *View) statusLimit() (limit int32, exceeded bool) {
 	return 0, false
 }
 
-// owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may change. During a
+// Owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may change. During a
 // failover, the dead owner's report still exists beside the new owner's: then the dead owner is left out.
-func (v *View) owners(id model.Part) []owner {
+func (v *View) Owners(id model.Part) []Owner {
 	all := v.reportedOwners[id]
 	if node := v.proxiedOwners[id]; len(all) == 0 && node != "" {
-		return []owner{{node: string(node)}}
+		return []Owner{{Node: string(node)}}
 	}
-	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[model.NodeName(o.node)] })
+	alive := slices.DeleteFunc(slices.Clone(all), func(o Owner) bool { return v.Dead[model.NodeName(o.Node)] })
 	if len(alive) == 0 {
 		return slices.Clone(all)
 	}
 	return alive
 }
 
-// service returns the Service with that key, if Herald serves it.
-func (v *View) service(key model.ServiceKey) (*model.Service, bool) {
-	i := slices.IndexFunc(v.snap.Services, func(s model.Service) bool { return s.Key == key })
+// GroupOwners returns the nodes that answer for any part of a VIP group, and the interfaces that they use, both sorted.
+func (v *View) GroupOwners(g *announce.Group) (nodes, interfaces []string) {
+	for _, id := range g.Parts {
+		for _, o := range v.Owners(id) {
+			nodes = append(nodes, o.Node)
+			interfaces = append(interfaces, o.Interfaces...)
+		}
+	}
+	return sorted.Set(nodes), sorted.Set(interfaces)
+}
+
+// Service returns the Service with that key, if Herald serves it.
+func (v *View) Service(key model.ServiceKey) (*model.Service, bool) {
+	i := slices.IndexFunc(v.Snapshot.Services, func(s model.Service) bool { return s.Key == key })
 	if i < 0 {
 		return nil, false
 	}
-	return &v.snap.Services[i], true
+	return &v.Snapshot.Services[i], true
 }
 
-// part is a Service, limited to the IPs of one model.Part.
-type part struct {
+// Part is a Service, limited to the IPs of one model.Part.
+type Part struct {
 	*model.Service
-	id model.Part
+	ID model.Part
 }
 
-// parts returns the parts of a Service that Herald serves. Most Services have one.
-func (v *View) parts(key model.ServiceKey) []part {
-	var out []part
-	for _, id := range v.announce.Parts(key) {
-		svc, _ := v.announce.Service(id)
-		out = append(out, part{Service: svc, id: id})
+// Parts returns the parts of a Service that Herald serves. Most Services have one.
+func (v *View) Parts(key model.ServiceKey) []Part {
+	var out []Part
+	for _, id := range v.Announce.Parts(key) {
+		svc, _ := v.Announce.Service(id)
+		out = append(out, Part{Service: svc, ID: id})
 	}
 	return out
 }
 
-// announcementFailure returns why clients do not reach a part according to the condition heraldlb.io/Announced, or the
+// AnnouncementFailure returns why clients do not reach a part according to the condition heraldlb.io/Announced, or the
 // zero Reason. For a Service with several parts, the reports of the speakers tell which of them the condition is about.
-func (v *View) announcementFailure(id model.Part) reason.Reason {
-	obj := v.objects[id.Service]
-	failure := failureOf(condition(obj, api.ConditionAnnounced))
+func (v *View) AnnouncementFailure(id model.Part) reason.Reason {
+	obj := v.Objects[id.Service]
+	failure := failureOf(Condition(obj, api.ConditionAnnounced))
 	if failure.Code == "" || !id.IP.IsValid() {
 		return failure
 	}
@@ -226,61 +238,64 @@ func (v *View) announcementFailure(id model.Part) reason.Reason {
 	return why
 }
 
-// describePart names a part in a sentence.
-func describePart(id model.Part) string {
-	if id.IP.IsValid() {
-		return fmt.Sprintf("%s of Service %s", id.IP, id.Service)
-	}
-	return "Service " + id.Service.String()
+// HasNode reports whether the cluster has a node with that name.
+func (v *View) HasNode(name string) bool {
+	return slices.ContainsFunc(v.Snapshot.Nodes, func(n model.Node) bool { return string(n.Name) == name })
 }
 
-func (v *View) hasNode(name string) bool {
-	return slices.ContainsFunc(v.snap.Nodes, func(n model.Node) bool { return string(n.Name) == name })
-}
-
-// decision returns the allocator's decision for a Service, or nil if Herald does not serve it.
-func (v *View) decision(key model.ServiceKey) *ipam.Decision {
+// Decision returns the allocator's decision for a Service, or nil if Herald does not serve it.
+func (v *View) Decision(key model.ServiceKey) *ipam.Decision {
 	byKey := func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) }
-	i, ok := slices.BinarySearchFunc(v.ipam.Services, key, byKey)
+	i, ok := slices.BinarySearchFunc(v.IPAM.Services, key, byKey)
 	if !ok {
 		return nil
 	}
-	return &v.ipam.Services[i]
+	return &v.IPAM.Services[i]
 }
 
-// poolOf names the pool of a Service's i-th IP: the one that the controller has recorded or, if that is ambiguous, the
+// PoolOf names the pool of a Service's i-th IP: the one that the controller has recorded or, if that is ambiguous, the
 // one that contains the IP. It returns "" if the pool is unknown.
-func (v *View) poolOf(svc *model.Service, i int) string {
+func (v *View) PoolOf(svc *model.Service, i int) string {
 	if len(svc.AssignedPools) == 1 {
 		return svc.AssignedPools[0]
 	}
 	if len(svc.AssignedPools) == len(svc.Assigned) {
 		return svc.AssignedPools[i]
 	}
-	for p := range v.snap.Pools {
-		if v.snap.Pools[p].Contains(svc.Assigned[i]) {
-			return v.snap.Pools[p].Name
+	for p := range v.Snapshot.Pools {
+		if v.Snapshot.Pools[p].Contains(svc.Assigned[i]) {
+			return v.Snapshot.Pools[p].Name
 		}
 	}
 	return ""
 }
 
-// poolNames lists the pools as part of an error message.
-func (v *View) poolNames() string {
-	if len(v.snap.Pools) == 0 {
-		return "no pools exist"
-	}
-	if len(v.snap.Pools) == 1 {
-		return "the only pool is " + v.snap.Pools[0].Name
-	}
-	names := make([]string, len(v.snap.Pools))
-	for i := range v.snap.Pools {
-		names[i] = v.snap.Pools[i].Name
-	}
-	return fmt.Sprintf("the pools are %s", enumerate(names, 10))
+// Matches reports whether a value passes a filter. An empty filter admits every value.
+func Matches(filter, value string) bool {
+	return filter == "" || filter == value
 }
 
-// admits reports whether a value passes a filter. An empty filter admits every value.
-func admits(filter, value string) bool {
-	return filter == "" || filter == value
+// NotFoundError returns the error for a Service that does not exist. It names Services of that name in other
+// namespaces.
+func (v *View) NotFoundError(key model.ServiceKey) error {
+	var sameName []model.ServiceKey
+	for _, s := range v.Cluster.Services {
+		if s.Name == key.Name {
+			sameName = append(sameName, KeyOf(s))
+		}
+	}
+	if len(sameName) > 0 {
+		return fmt.Errorf("there is no Service %s; did you mean %s?", key, render.Enumerate(sameName, 5))
+	}
+	return fmt.Errorf("there is no Service %s; "+
+		"see kubectl get services -A (a dump has only those with an external IP or of type LoadBalancer)", key)
+}
+
+// NotServedError returns the error for a Service that does not exist, or that Herald does not serve.
+func (v *View) NotServedError(key model.ServiceKey) error {
+	if v.Objects[key] == nil {
+		return fmt.Errorf("there is no Service %s of type LoadBalancer", key)
+	}
+	//nolint:staticcheck // a name has a capital letter
+	return fmt.Errorf("Herald does not serve Service %s: see heraldctl explain service %[1]s", key)
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/addresses"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 const addressesLong = `Lists LoadBalancer IPs with their Services, pools and announcing nodes.
@@ -22,8 +23,8 @@ const addressesExample = `  heraldctl addresses -n shop --pool web
   heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'`
 
 func addressesCommand(s *source) *cobra.Command {
-	var f ctl.Filter
-	var output ctl.Format
+	var f addresses.Filter
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:     "addresses",
 		Aliases: []string{"address", "addr"},
@@ -37,14 +38,14 @@ func addressesCommand(s *source) *cobra.Command {
 				return err
 			}
 			f.Namespace = s.namespaceFilter()
-			list, err := v.Addresses(f)
+			list, err := addresses.List(v, f)
 			if err != nil {
 				return err
 			}
 			if len(list) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "No Service has an address"+describeFilter(f)+".")
 			}
-			return ctl.PrintAddresses(cmd.OutOrStdout(), list, output)
+			return addresses.Print(cmd.OutOrStdout(), list, output)
 		},
 	}
 	s.addFromFlag(cmd)
@@ -56,7 +57,7 @@ func addressesCommand(s *source) *cobra.Command {
 }
 
 // describeFilter returns a suffix such as " from pool web in namespace shop".
-func describeFilter(f ctl.Filter) string {
+func describeFilter(f addresses.Filter) string {
 	text := ""
 	if f.Pool != "" {
 		text += " from pool " + f.Pool

@@ -8,8 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/bgp"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 func bgpCommand(s *source) *cobra.Command {
@@ -24,7 +25,7 @@ func bgpCommand(s *source) *cobra.Command {
 }
 
 // addBGPFlags adds the flags that all bgp commands have.
-func addBGPFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter) {
+func addBGPFlags(s *source, cmd *cobra.Command, f *bgp.Filter) {
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
 	cmd.Flags().StringVar(&f.Peer, "peer", "", "filter by BGPPeer")
@@ -36,8 +37,8 @@ const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and ex
 -o wide adds the last error of established sessions.`
 
 func sessionsCommand(s *source) *cobra.Command {
-	var f ctl.BGPFilter
-	var output ctl.Format
+	var f bgp.Filter
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:     "sessions",
 		Short:   "List BGP sessions",
@@ -49,7 +50,7 @@ func sessionsCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.BGPSessions(f)
+			list, err := bgp.Sessions(v, f)
 			if err != nil {
 				return err
 			}
@@ -60,7 +61,7 @@ func sessionsCommand(s *source) *cobra.Command {
 			default:
 				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP sessions: no valid BGPPeer selects a node.")
 			}
-			return ctl.PrintSessions(cmd.OutOrStdout(), list, output)
+			return bgp.PrintSessions(cmd.OutOrStdout(), list, output)
 		},
 	}
 	addBGPFlags(s, cmd, &f)
@@ -73,8 +74,8 @@ const routesLong = `Lists advertised routes with their attributes and Services.
 If SESSION is down, the router does not have the route.`
 
 func routesCommand(s *source) *cobra.Command {
-	var f ctl.BGPFilter
-	var output ctl.Format
+	var f bgp.Filter
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:               "routes [NAMESPACE/NAME]",
 		Short:             "List advertised routes",
@@ -93,7 +94,7 @@ func routesCommand(s *source) *cobra.Command {
 				return err
 			}
 			f.Namespace = s.namespaceFilter()
-			list, err := v.BGPRoutes(f)
+			list, err := bgp.Routes(v, f)
 			if err != nil {
 				return err
 			}
@@ -101,7 +102,7 @@ func routesCommand(s *source) *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(),
 					"No routes found. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
 			}
-			return ctl.PrintRoutes(cmd.OutOrStdout(), list, output)
+			return bgp.PrintRoutes(cmd.OutOrStdout(), list, output)
 		},
 	}
 	addBGPFlags(s, cmd, &f)
@@ -114,8 +115,8 @@ const explainBGPLong = `Shows which routers have a Service's routes, why the oth
 would break its connections.`
 
 func explainBGPCommand(s *source) *cobra.Command {
-	var f ctl.BGPFilter
-	var output ctl.Format
+	var f bgp.Filter
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:               "explain NAMESPACE/NAME",
 		Short:             "Diagnose a Service's BGP routes",
@@ -133,11 +134,11 @@ func explainBGPCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			explanation, err := v.ExplainBGP(f)
+			explanation, err := bgp.Explain(v, f)
 			if err != nil {
 				return err
 			}
-			return ctl.PrintBGPExplanation(cmd.OutOrStdout(), explanation, output)
+			return bgp.PrintExplanation(cmd.OutOrStdout(), explanation, output)
 		},
 	}
 	addBGPFlags(s, cmd, &f)

@@ -7,8 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/check"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
 )
@@ -26,7 +27,7 @@ const checkExample = `  heraldctl check shop/web
   heraldctl check --from cluster.yaml`
 
 func checkCommand(s *source) *cobra.Command {
-	var output ctl.Format
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:               "check [NAMESPACE/NAME]",
 		Short:             "Test connectivity from this host to Services",
@@ -44,7 +45,7 @@ func checkCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-func runCheck(cmd *cobra.Command, s *source, args []string, output ctl.Format) error {
+func runCheck(cmd *cobra.Command, s *source, args []string, output render.Format) error {
 	key, err := s.optionalServiceKey(args)
 	if err != nil {
 		return err
@@ -53,14 +54,14 @@ func runCheck(cmd *cobra.Command, s *source, args []string, output ctl.Format) e
 	if err != nil {
 		return err
 	}
-	checks, err := v.Check(cmd.Context(), netcheck.Host{}, s.namespaceFilter(), key)
+	checks, err := check.Run(cmd.Context(), v, netcheck.Host{}, s.namespaceFilter(), key)
 	if err != nil {
 		return err
 	}
-	if err := ctl.PrintChecks(cmd.OutOrStdout(), checks, output); err != nil {
+	if err := check.Print(cmd.OutOrStdout(), checks, output); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(checks, func(c ctl.Check) bool { return c.Failed }) {
+	if slices.ContainsFunc(checks, func(c check.Check) bool { return c.Failed }) {
 		return program.Exit(exitProblems)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/check"
 	"github.com/heraldlb/herald/internal/program"
 )
 
@@ -26,7 +26,7 @@ func TestCheckJSONAndExitCode(t *testing.T) {
 	if exit := program.Exit(0); !errors.As(err, &exit) || exit != exitProblems {
 		t.Errorf("error %v, want exit code %d", err, exitProblems)
 	}
-	var got struct{ Checks []ctl.Check }
+	var got struct{ Checks []check.Check }
 	if err := json.NewDecoder(strings.NewReader(stdout)).Decode(&got); err != nil || len(got.Checks) != 1 ||
 		!got.Checks[0].Failed {
 		t.Errorf("printed\n%s\nwant one failed check of shop/web; error %v", stdout, err)

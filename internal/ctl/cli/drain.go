@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/drain"
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
@@ -56,7 +57,7 @@ func drainCommand(s *source) *cobra.Command {
 }
 
 func undoDrain(cmd *cobra.Command, api client.Client, node string) error {
-	if err := ctl.SetDrained(cmd.Context(), api, node, false); err != nil {
+	if err := drain.SetDrained(cmd.Context(), api, node, false); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "Node %s is no longer drained.\n", node)
@@ -69,14 +70,14 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 		return err
 	}
 	printNotes(cmd, c)
-	drain := ctl.NewView(c).Drain(node)
-	if err := drain.Check(wait); err != nil {
+	d := drain.New(ctl.NewView(c), node)
+	if err := d.Check(wait); err != nil {
 		return err
 	}
-	for _, warning := range drain.Warnings() {
+	for _, warning := range d.Warnings() {
 		printWarning(cmd, warning)
 	}
-	if err := ctl.SetDrained(cmd.Context(), api, node, true); err != nil {
+	if err := drain.SetDrained(cmd.Context(), api, node, true); err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Node %s stays drained until you run: heraldctl drain %[1]s --undo\n", node)
@@ -100,7 +101,7 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 		if err != nil {
 			return err
 		}
-		progress, err := ctl.NewView(c).Drain(node).Progress(wait)
+		progress, err := drain.New(ctl.NewView(c), node).Progress(wait)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/explain"
 )
 
 // explainCommand accepts "explain NAME" as a short form of "explain service NAME".
@@ -72,19 +73,20 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 		return err
 	}
 	view := ctl.NewView(c)
+	var clients []explain.ClientReport
 	if s.from == "" {
 		metrics, err := s.speakerMetrics(c.Namespace)
 		if err != nil {
 			return err
 		}
-		view.AskSpeakers(cmd.Context(), key, metrics)
+		clients = explain.AskSpeakers(cmd.Context(), view, key, metrics)
 	}
-	return view.Explain(cmd.OutOrStdout(), key)
+	return explain.Service(cmd.OutOrStdout(), view, key, clients)
 }
 
 // speakerMetrics returns a function that reads the metrics of a Pod through the API server's proxy. That uses the Pod's
 // first port, which is the metrics port.
-func (s *source) speakerMetrics(namespace string) (ctl.MetricsReader, error) {
+func (s *source) speakerMetrics(namespace string) (explain.MetricsReader, error) {
 	cfg, err := s.restConfig()
 	if err != nil {
 		return nil, err

@@ -16,9 +16,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/install"
+	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/ctl/status"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
 )
@@ -159,7 +160,7 @@ func (d *deployment) deploy(cmd *cobra.Command, upgrade bool) error {
 		}
 	}
 	err = installer.CheckStatus(cmd.Context(), plan)
-	if errors.Is(err, ctl.ErrUnhealthy) {
+	if errors.Is(err, status.ErrUnhealthy) {
 		return program.Exit(exitProblems)
 	}
 	return err
@@ -173,7 +174,7 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		fmt.Fprintln(installer.Out)
 		_ = explainService(cmd, d.source, key.String()) // best effort
 		fmt.Fprintln(installer.Out)
-		_ = runCheck(cmd, d.source, []string{key.String()}, ctl.Format{})
+		_ = runCheck(cmd, d.source, []string{key.String()}, render.Format{})
 	})
 	if errors.Is(err, install.ErrUnreachable) {
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")

@@ -14,6 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/l2"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 const l2Long = `Each L2 VIP has one owner: the node that answers ARP and NDP for it. Moving a VIP breaks most
@@ -34,8 +36,8 @@ func l2Command(s *source) *cobra.Command {
 const ownersLong = `Lists each VIP's owner, the nodes that could take over, and the number of VIPs per node.`
 
 func ownersCommand(s *source) *cobra.Command {
-	var f ctl.OwnersFilter
-	var output ctl.Format
+	var f l2.OwnersFilter
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:     "owners",
 		Short:   "List VIP owners",
@@ -48,11 +50,11 @@ func ownersCommand(s *source) *cobra.Command {
 				return err
 			}
 			f.Namespace = s.namespaceFilter()
-			list, err := v.Owners(f)
+			list, err := l2.Owners(v, f)
 			if err != nil {
 				return err
 			}
-			return ctl.PrintOwners(cmd.OutOrStdout(), list, v.Shares(), output)
+			return l2.PrintOwners(cmd.OutOrStdout(), list, l2.Shares(v), output)
 		},
 	}
 	s.addFromFlag(cmd)
@@ -110,16 +112,16 @@ func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to st
 	}
 	printNotes(cmd, c)
 	v := ctl.NewView(c)
-	moves, err := v.Moves(key, ip, to)
+	moves, err := l2.Moves(v, key, ip, to)
 	if err != nil {
 		return err
 	}
 	if len(moves) == 0 {
-		subject := ctl.Move{Service: key, IP: ip}.Subject()
+		subject := l2.Move{Service: key, IP: ip}.Subject()
 		fmt.Fprintf(cmd.OutOrStdout(), "Node %s already answers for %s.\n", to, subject)
 		return nil
 	}
-	printWarning(cmd, v.MoveWarning(moves...))
+	printWarning(cmd, l2.MoveWarning(v, moves...))
 	for _, m := range moves {
 		if err := applyMove(cmd, api, c.Namespace, m); err != nil {
 			return err
@@ -129,8 +131,8 @@ func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to st
 }
 
 // applyMove applies a move, and prints a line when it has completed. The namespace is Herald's.
-func applyMove(cmd *cobra.Command, api client.Client, namespace string, m ctl.Move) error {
-	if err := ctl.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
+func applyMove(cmd *cobra.Command, api client.Client, namespace string, m l2.Move) error {
+	if err := l2.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s moved from node %s to node %s.\n", m.Subject(), m.From, m.To)
@@ -167,8 +169,8 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 	}
 	printNotes(cmd, c)
 	v := ctl.NewView(c)
-	moves := v.Balance()
-	printWarning(cmd, v.MoveWarning(moves...))
+	moves := l2.Balance(v)
+	printWarning(cmd, l2.MoveWarning(v, moves...))
 	if len(moves) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 	}

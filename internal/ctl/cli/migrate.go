@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/install"
 	"github.com/heraldlb/herald/internal/ctl/migrate"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 const migrateLong = `Replaces MetalLB with Herald. Services keep their LoadBalancer IPs. In L2 mode, they stay
@@ -181,8 +182,8 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	if err != nil {
 		return nil, err
 	}
-	target.AwaitHealthy = func(ctx context.Context, namespace string, scope ctl.Scope) error {
-		return ctl.AwaitHealthy(ctx, cmd.OutOrStdout(), view, namespace, scope)
+	target.AwaitHealthy = func(ctx context.Context, namespace string, scope status.Scope) error {
+		return status.AwaitHealthy(ctx, cmd.OutOrStdout(), view, namespace, scope)
 	}
 	planner := &migrate.MetalLB{Cluster: target, Options: o}
 	planner.CheckServices = func(ctx context.Context, found migrate.Found) error {
@@ -209,8 +210,8 @@ func checkServices(ctx context.Context, api client.Client, found migrate.Found, 
 		return err
 	}
 	view := ctl.NewView(state)
-	for _, warning := range view.TakeoverWarnings() {
+	for _, warning := range migrate.TakeoverWarnings(view) {
 		warn(warning)
 	}
-	return view.CheckTakeover()
+	return migrate.CheckTakeover(view)
 }

@@ -14,20 +14,20 @@ import (
 	"k8s.io/cli-runtime/pkg/printers"
 	"sigs.k8s.io/yaml"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 const outputFormats = "table, wide, json, yaml, jsonpath=TEMPLATE or go-template=TEMPLATE"
 
 // addOutputFlag adds -o to a command that prints a report.
-func addOutputFlag(cmd *cobra.Command, format *ctl.Format) {
+func addOutputFlag(cmd *cobra.Command, format *render.Format) {
 	cmd.Flags().VarP(&outputFlag{text: "table", format: format}, "output", "o", outputFormats)
 	names := []string{"table", "wide", "json", "yaml"}
 	completeFlag(cmd, "output", cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // addTableFlags adds -o and --no-headers to a command that prints a table.
-func addTableFlags(cmd *cobra.Command, format *ctl.Format) {
+func addTableFlags(cmd *cobra.Command, format *render.Format) {
 	addOutputFlag(cmd, format)
 	cmd.Flags().BoolVar(&format.NoHeaders, "no-headers", false, "print only the table's rows")
 }
@@ -35,7 +35,7 @@ func addTableFlags(cmd *cobra.Command, format *ctl.Format) {
 // outputFlag is the pflag.Value of -o.
 type outputFlag struct {
 	text   string
-	format *ctl.Format
+	format *render.Format
 }
 
 // Set implements pflag.Value.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 // printedFlags repeats heraldctl's connection flags in a command that is printed for the user to run.
@@ -44,7 +44,7 @@ func (s *source) printedFlagsFor(program string) (printed printedFlags) {
 			values = repeated.GetSlice()
 		}
 		for _, value := range values {
-			printed.text += " --" + name + "=" + ctl.ShellQuote(value)
+			printed.text += " --" + name + "=" + render.ShellQuote(value)
 		}
 	})
 	return printed

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/charts"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/program"
 )
 
@@ -38,8 +38,8 @@ func rootCommand(s *source) *cobra.Command {
 		Long:    long,
 		Version: version,
 	}
-	cmd.SetOut(ctl.EscapeControls(os.Stdout))
-	cmd.SetErr(ctl.EscapeControls(os.Stderr))
+	cmd.SetOut(render.EscapeControls(os.Stdout))
+	cmd.SetErr(render.EscapeControls(os.Stderr))
 	cmd.AddCommand(
 		installCommand(s),
 		upgradeCommand(s),

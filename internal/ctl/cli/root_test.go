@@ -15,7 +15,7 @@ import (
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/heraldlb/herald/charts"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 const sampleDump = `
@@ -59,7 +59,7 @@ func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 func TestAllCommandsEscapeOutput(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range command().Commands() {
-		if cmd.OutOrStdout() != ctl.EscapeControls(os.Stdout) || cmd.ErrOrStderr() != ctl.EscapeControls(os.Stderr) {
+		if cmd.OutOrStdout() != render.EscapeControls(os.Stdout) || cmd.ErrOrStderr() != render.EscapeControls(os.Stderr) {
 			t.Errorf("%s does not escape control characters", cmd.Name())
 		}
 	}

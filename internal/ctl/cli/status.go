@@ -14,6 +14,8 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/ctl/status"
 	"github.com/heraldlb/herald/internal/program"
 	"github.com/heraldlb/herald/internal/sleep"
 )
@@ -32,7 +34,7 @@ const statusExample = `  heraldctl status -w
 const exitProblems = 2
 
 func statusCommand(s *source) *cobra.Command {
-	var output ctl.Format
+	var output render.Format
 	var watch bool
 	cmd := &cobra.Command{
 		Use:     "status",
@@ -55,7 +57,7 @@ func statusCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-func printStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
+func printStatus(cmd *cobra.Command, s *source, output render.Format) error {
 	c, err := s.load(cmd, model.ServiceKey{})
 	if err != nil {
 		return err
@@ -63,11 +65,11 @@ func printStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
 	if !c.Absent { // the status reports that, and the notes would only repeat it
 		printNotes(cmd, c)
 	}
-	status := ctl.NewView(c).Status()
-	if err := ctl.PrintStatus(cmd.OutOrStdout(), &status, output); err != nil {
+	report := status.New(ctl.NewView(c))
+	if err := status.Print(cmd.OutOrStdout(), &report, output); err != nil {
 		return err
 	}
-	if len(status.Problems) > 0 {
+	if len(report.Problems) > 0 {
 		return program.Exit(exitProblems)
 	}
 	return nil
@@ -83,7 +85,7 @@ const (
 
 // watchStatus prints the status each time it has changed, until the context ends. Only an error of the first read ends
 // the command: later ones are printed in place of the status.
-func watchStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
+func watchStatus(cmd *cobra.Command, s *source, output render.Format) error {
 	if s.from != "" {
 		return errors.New("--watch cannot be used with --from")
 	}
@@ -111,14 +113,14 @@ func watchStatus(cmd *cobra.Command, s *source, output ctl.Format) error {
 }
 
 // statusText reads the cluster, and returns its formatted status.
-func statusText(cmd *cobra.Command, s *source, output ctl.Format) (string, error) {
+func statusText(cmd *cobra.Command, s *source, output render.Format) (string, error) {
 	c, err := s.load(cmd, model.ServiceKey{})
 	if err != nil {
 		return "", err
 	}
-	status := ctl.NewView(c).Status()
+	report := status.New(ctl.NewView(c))
 	var b strings.Builder
-	err = ctl.PrintStatus(&b, &status, output)
+	err = status.Print(&b, &report, output)
 	return b.String(), err
 }
 
@@ -135,5 +137,5 @@ func startScreen(w io.Writer, separate bool) {
 // isTerminal reports whether w is heraldctl's writer for standard output, and that is a terminal.
 func isTerminal(w io.Writer) bool {
 	info, err := os.Stdout.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.EscapeControls(os.Stdout)
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && w == render.EscapeControls(os.Stdout)
 }

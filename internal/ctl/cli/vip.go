@@ -15,7 +15,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/heraldlb/herald/charts"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/ctl/vip"
 	"github.com/heraldlb/herald/internal/driver/localapi"
 	"github.com/heraldlb/herald/internal/program"
 )
@@ -51,7 +52,7 @@ func vipCommand(build charts.Build) *cobra.Command {
 }
 
 func vipManifestCommand(build charts.Build) *cobra.Command {
-	var m ctl.Manifest
+	var m vip.Manifest
 	var noKey bool
 	speakerFlags := program.VIPFlags(&m.Config)
 	cmd := &cobra.Command{
@@ -109,7 +110,7 @@ func ensureKey(path string) string {
 }
 
 func vipStatusCommand() *cobra.Command {
-	var output ctl.Format
+	var output render.Format
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the VIP's owner, without an API server",
@@ -123,16 +124,16 @@ func vipStatusCommand() *cobra.Command {
 	return cmd
 }
 
-func runVIPStatus(cmd *cobra.Command, output ctl.Format) error {
+func runVIPStatus(cmd *cobra.Command, output render.Format) error {
 	status, err := localapi.Query(cmd.Context(), nil)
 	if err != nil {
 		return fmt.Errorf("speaker vip is not responding on this host: %w. On a control-plane node, check "+
 			`"crictl ps -a --name vip" or "systemctl status herald-vip". Elsewhere, use "heraldctl status"`, err)
 	}
-	if err := ctl.PrintVIP(cmd.OutOrStdout(), &status, output); err != nil {
+	if err := vip.PrintStatus(cmd.OutOrStdout(), &status, output); err != nil {
 		return err
 	}
-	if len(ctl.VIPProblems(&status)) > 0 {
+	if len(vip.Problems(&status)) > 0 {
 		return program.Exit(exitProblems)
 	}
 	return nil

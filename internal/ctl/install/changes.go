@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/chartobject"
 )
@@ -125,7 +124,7 @@ func deletedFrom[T metav1.Object](l chartLists, value, kind string, objects []T)
 }
 
 // checkRenumbering fails if a Service would lose an IP that it has from a pool.
-func checkRenumbering(r ctl.Renumbering) preflight.Result {
+func checkRenumbering(r renumbering) preflight.Result {
 	switch {
 	case len(r.Dropped) > 0:
 		return preflight.Result{

@@ -10,7 +10,6 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
@@ -82,7 +81,7 @@ func TestChangesAreComparedWithLivePools(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := checkRenumbering(ctl.PlanRenumbering(live, after))
+		got := checkRenumbering(planRenumbering(live, after))
 		if (got.Severity == preflight.Failure) != tt.drops || !strings.Contains(got.Message, "a/web") {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -122,7 +121,7 @@ func TestLeftoverIPIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := checkRenumbering(ctl.PlanRenumbering(live, after)); got.Severity != tt.want {
+		if got := checkRenumbering(planRenumbering(live, after)); got.Severity != tt.want {
 			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
 		}
 	}
@@ -160,7 +159,7 @@ func TestLosingAdvertisement(t *testing.T) {
 		"no node":            {l2(""), l2("nodeSelectors: [{matchLabels: {a: b}}]"), true},
 	} {
 		live := applied(t, decode[*cluster.State](t, clusterWithService), pool+tt.before)
-		got := checkAdvertisements(ctl.LosingAdvertisement(live, applied(t, live, tt.after)))
+		got := checkAdvertisements(losingAdvertisement(live, applied(t, live, tt.after)))
 		if (got.Severity == preflight.Failure) != tt.loses {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -176,7 +175,7 @@ func TestRenamedPoolKeepsAdvertisement(t *testing.T) {
 	live := applied(t, decode[*cluster.State](t, clusterWithService), values("default", "[default]"))
 	live.L2Advertisements[0].Status.Accepted.Spec = `{"ipAddressPools": ["default"]}`
 	for selected, want := range map[string]int{"[lan]": 0, "[lan, dmz]": 0, "[default]": 1} {
-		if got := ctl.LosingAdvertisement(live, applied(t, live, values("lan", selected))); len(got) != want {
+		if got := losingAdvertisement(live, applied(t, live, values("lan", selected))); len(got) != want {
 			t.Errorf("%s: got %v, want %d Services", selected, got, want)
 		}
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -39,7 +38,7 @@ type inventory struct {
 	peers      v1beta2.BGPPeerList
 	cilium     ciliumScope
 	// poolIPs are the IPs of the existing pools.
-	poolIPs ctl.IPSet
+	poolIPs ipSet
 }
 
 func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {

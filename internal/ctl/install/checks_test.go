@@ -13,7 +13,6 @@ import (
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
@@ -33,7 +32,7 @@ func inventoryOf(t *testing.T, pairs ...string) *inventory {
 	for i := range inv.pools.Items {
 		live.Pools = append(live.Pools, &inv.pools.Items[i])
 	}
-	inv.poolIPs = ctl.PoolIPs(live)
+	inv.poolIPs = ipsOfPools(live)
 	return inv
 }
 

@@ -20,7 +20,6 @@ import (
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/preflight"
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/poll"
@@ -103,7 +102,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
-	p.inventory.poolIPs = ctl.PoolIPs(p.live)
+	p.inventory.poolIPs = ipsOfPools(p.live)
 	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
 		return nil, err
 	}
@@ -155,7 +154,7 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 		in.report(deletionsCheck, deletions)
 	}
 	in.checkAssignedIPs(p)
-	if losing := ctl.LosingAdvertisement(p.live, p.next); p.upgrade || len(losing) > 0 {
+	if losing := losingAdvertisement(p.live, p.next); p.upgrade || len(losing) > 0 {
 		in.report(advertisementsCheck, checkAdvertisements(losing))
 	}
 	firstPool := p.createsPool && len(p.inventory.pools.Items) == 0
@@ -172,7 +171,7 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	if wrongClass {
 		in.report(assignedIPsCheck, class)
 	}
-	r := ctl.PlanRenumbering(p.live, p.next)
+	r := planRenumbering(p.live, p.next)
 	renumbering := checkRenumbering(r)
 	showsPass := !wrongClass && (p.upgrade || len(r.Kept) > 0)
 	if renumbering.Severity != preflight.Passed || showsPass {
@@ -336,12 +335,12 @@ func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 	return in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
 }
 
-func (in *Installer) ignores(name check) bool {
+func (in *Installer) ignores(name checkName) bool {
 	return slices.Contains(in.IgnoredChecks, string(name))
 }
 
 // report prints and records the result of a check.
-func (in *Installer) report(name check, result preflight.Result) {
+func (in *Installer) report(name checkName, result preflight.Result) {
 	if result.Severity != preflight.Passed && in.ignores(name) {
 		result = preflight.Result{Severity: preflight.Ignored, Message: result.Message}
 	}

@@ -8,36 +8,36 @@ import (
 	"strings"
 )
 
-// check is the name of a check, which users pass to --ignore-checks.
-type check string
+// checkName is the name of a check, which users pass to --ignore-checks.
+type checkName string
 
 const (
-	advertisementsCheck check = "advertisements"
-	announcementCheck   check = "announcement"
-	assignedIPsCheck    check = "assigned-ips"
-	bgpCheck            check = "bgp"
-	dataPlaneCheck      check = "data-plane"
-	deletionsCheck      check = "deletions"
-	freeIPsCheck        check = "free-ips"
-	imagesCheck         check = "images"
-	nodesCheck          check = "nodes"
-	othersCheck         check = "other-load-balancers"
-	portsCheck          check = "ports"
-	rangesCheck         check = "ranges"
-	statusCheck         check = "status"
-	strictARPCheck      check = "strict-arp"
-	subnetCheck         check = "subnet"
-	testServiceCheck    check = "test-service"
-	valuesCheck         check = "values"
-	versionCheck        check = "version"
+	advertisementsCheck checkName = "advertisements"
+	announcementCheck   checkName = "announcement"
+	assignedIPsCheck    checkName = "assigned-ips"
+	bgpCheck            checkName = "bgp"
+	dataPlaneCheck      checkName = "data-plane"
+	deletionsCheck      checkName = "deletions"
+	freeIPsCheck        checkName = "free-ips"
+	imagesCheck         checkName = "images"
+	nodesCheck          checkName = "nodes"
+	othersCheck         checkName = "other-load-balancers"
+	portsCheck          checkName = "ports"
+	rangesCheck         checkName = "ranges"
+	statusCheck         checkName = "status"
+	strictARPCheck      checkName = "strict-arp"
+	subnetCheck         checkName = "subnet"
+	testServiceCheck    checkName = "test-service"
+	valuesCheck         checkName = "values"
+	versionCheck        checkName = "version"
 
 	// kubernetesCheck cannot be ignored, because the chart requires the same version.
-	kubernetesCheck check = "kubernetes"
+	kubernetesCheck checkName = "kubernetes"
 )
 
 // IgnorableChecks returns the sorted names that --ignore-checks accepts.
 func IgnorableChecks() (names []string) {
-	for _, name := range []check{
+	for _, name := range []checkName{
 		advertisementsCheck, announcementCheck, assignedIPsCheck, bgpCheck, dataPlaneCheck, deletionsCheck,
 		freeIPsCheck, imagesCheck, nodesCheck, othersCheck, portsCheck, rangesCheck, statusCheck, strictARPCheck,
 		subnetCheck, testServiceCheck, valuesCheck, versionCheck,

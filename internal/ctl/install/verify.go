@@ -20,8 +20,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/check"
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/ctl/status"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -35,8 +36,8 @@ var errPoolsFull = errors.New("the pools have no free IP")
 // Verify creates a temporary Service, and connects to it from this host. If that fails, it calls diagnose while the
 // Service still exists, and returns ErrUnreachable. The announcement is a separate check, so that it still counts for
 // users who ignore the connection because their workstation is on another network.
-func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diagnose func(model.ServiceKey)) error {
-	in.Timeout = min(in.Timeout, ctl.StartupTimeout)
+func (in *Installer) Verify(ctx context.Context, p *Plan, host check.Network, diagnose func(model.ServiceKey)) error {
+	in.Timeout = min(in.Timeout, status.StartupTimeout)
 	pools, err := in.awaitPools(ctx, p)
 	if err != nil {
 		return err
@@ -73,23 +74,23 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host ctl.Network, diag
 }
 
 // CheckStatus ends an installation or upgrade with the check of heraldctl status, and prints the outcome. It returns
-// ctl.ErrUnhealthy if there are new problems.
+// status.ErrUnhealthy if there are new problems.
 func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
-	isNew := ctl.NewSince(p.live)
+	isNew := status.NewSince(p.live)
 	scope := isNew
 	outcome := "upgraded"
 	undo := in.Helm.printed("rollback")
 	if !p.upgrade {
 		// No session was up before, and the routers may not be configured yet.
-		scope = func(f ctl.Finding) bool { return ctl.OfComponents(f) || (isNew(f) && !ctl.OfSessions(f)) }
+		scope = func(f status.Finding) bool { return status.OfComponents(f) || (isNew(f) && !status.OfSessions(f)) }
 		outcome = "installed"
 		undo = in.Helm.printed("uninstall")
 	}
 	if in.ignores(statusCheck) {
-		scope = func(ctl.Finding) bool { return false }
+		scope = func(status.Finding) bool { return false }
 	}
 	fmt.Fprintln(in.Out, "Checking the status")
-	err := ctl.AwaitHealthy(ctx, in.Out, in.ViewClient, in.Namespace, scope)
+	err := status.AwaitHealthy(ctx, in.Out, in.ViewClient, in.Namespace, scope)
 	if err != nil {
 		fmt.Fprintf(in.Out, "\nHerald is %s, but the check failed. After a fix, run: heraldctl status\n", outcome)
 		fmt.Fprintln(in.Out, "To undo the change:", undo)
@@ -153,7 +154,7 @@ func (in *Installer) awaitAnnouncement(ctx context.Context, w *workloads, svc *c
 }
 
 // connect waits until each VIP accepts a connection.
-func (in *Installer) connect(ctx context.Context, w *workloads, host ctl.Network, vips []netip.Addr) error {
+func (in *Installer) connect(ctx context.Context, w *workloads, host check.Network, vips []netip.Addr) error {
 	for _, vip := range vips {
 		if !w.hasSpeakers() {
 			in.report(testServiceCheck, preflight.Pass("%s is assigned; advertising it is up to the CNI", vip))

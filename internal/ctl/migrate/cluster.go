@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/helm"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 // Cluster is the target of a migration.
@@ -32,8 +32,8 @@ type Cluster struct {
 	Client client.Client
 	Helm   helm.Runner
 	Exec   Executor
-	// AwaitHealthy is ctl.AwaitHealthy for this cluster.
-	AwaitHealthy func(ctx context.Context, namespace string, scope ctl.Scope) error
+	// AwaitHealthy is status.AwaitHealthy for this cluster.
+	AwaitHealthy func(ctx context.Context, namespace string, scope status.Scope) error
 	// Warn reports a problem that does not stop the migration.
 	Warn func(message string)
 }

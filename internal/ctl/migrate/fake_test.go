@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 var errInjected = errors.New("injected failure")
@@ -49,7 +49,7 @@ type fakeCluster struct {
 	releaseValues string // JSON
 	heraldCrashes bool
 	noHeraldNodes bool
-	problems      []ctl.Finding // of heraldctl status
+	problems      []status.Finding // of heraldctl status
 
 	fault    fault
 	requests []string
@@ -77,9 +77,9 @@ func (c *fakeCluster) cluster() Cluster {
 	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy}
 }
 
-func (c *fakeCluster) awaitHealthy(_ context.Context, _ string, scope ctl.Scope) error {
+func (c *fakeCluster) awaitHealthy(_ context.Context, _ string, scope status.Scope) error {
 	if slices.ContainsFunc(c.problems, scope) {
-		return ctl.ErrUnhealthy
+		return status.ErrUnhealthy
 	}
 	return c.serveReadOnly("check status")
 }

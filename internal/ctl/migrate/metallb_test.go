@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 func TestForcedRollbackRemovesCrashingHerald(t *testing.T) {
@@ -138,7 +138,7 @@ func TestProblemsStopTheMigration(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			saved := filepath.Join(t.TempDir(), "saved.yaml")
 			c := newFakeCluster(t, nativeMetalLB)
-			c.problems = []ctl.Finding{{Kind: tt.kind}}
+			c.problems = []status.Finding{{Kind: tt.kind}}
 			for _, run := range []string{"first", "resumed"} {
 				if err := migrateTo(c, tt.goal, saved); !strings.HasPrefix(fmt.Sprint(err), tt.want) {
 					t.Fatalf("%+v, %s run: got error %v", tt, run, err)
@@ -156,13 +156,13 @@ func TestForceSkipsTheFinalCheckOnlyAfterTheTakeover(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, nativeMetalLB)
-		c.problems = []ctl.Finding{{Kind: "BGP session"}}
+		c.problems = []status.Finding{{Kind: "BGP session"}}
 		m := MetalLB{
 			Cluster:       c.cluster(),
 			Options:       Options{Goal: Finish, Force: true, Saved: filepath.Join(t.TempDir(), "saved.yaml")},
 			CheckServices: func(context.Context, Found) error { return nil },
 		}
-		for _, want := range []error{ctl.ErrUnhealthy, nil} {
+		for _, want := range []error{status.ErrUnhealthy, nil} {
 			steps, err := m.Plan(t.Context(), io.Discard)
 			c.must(err)
 			if err := m.Run(t.Context(), io.Discard, steps); !errors.Is(err, want) {

@@ -27,7 +27,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 const (
@@ -183,7 +183,7 @@ func stopSpeakers(f Found, r release) Step {
 	awaitHerald := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
 		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs.
-		r.awaitHealthy("Herald's speakers reach each other", ctl.OfComponents),
+		r.awaitHealthy("Herald's speakers reach each other", status.OfComponents),
 	}
 	isRunning := func(w Workload) bool { return !w.Stopped || w.HasPods }
 	return Step{
@@ -223,8 +223,8 @@ func checkHerald(r release, tookOver bool) Step {
 	if finish {
 		goal += ", and all BGP sessions are up"
 	}
-	scope := func(p ctl.Finding) bool {
-		return ctl.OfComponents(p) || ctl.OfServices(p) || (finish && ctl.OfSessions(p))
+	scope := func(p status.Finding) bool {
+		return status.OfComponents(p) || status.OfServices(p) || (finish && status.OfSessions(p))
 	}
 	return Step{
 		Title: "Check that Herald works",

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
 const (
@@ -180,7 +180,7 @@ func (r release) awaitController() action {
 }
 
 // awaitHealthy runs the check of heraldctl status.
-func (r release) awaitHealthy(goal string, scope ctl.Scope) action {
+func (r release) awaitHealthy(goal string, scope status.Scope) action {
 	return action{
 		description: "wait until " + goal,
 		run:         func(ctx context.Context, c Cluster) error { return c.AwaitHealthy(ctx, r.namespace, scope) },

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui serves the page of heraldctl ui. The page draws a ctl.Overview, and redraws it after every change:
+// Package ui serves the page of heraldctl ui. The page draws an overview, and redraws it after every change:
 //
-//	API server --watch--> cluster.Watcher --cluster.Read--> ctl.Overview --server-sent events--> page/page.js
+//	API server --watch--> cluster.Watcher --cluster.Read--> overview --server-sent events--> page/page.js
 //
 // The page is read-only, and is served only to a browser that has the random token in its URL.
 package ui
@@ -24,6 +24,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/explain"
 )
 
 //go:embed page
@@ -42,7 +43,7 @@ type Server struct {
 
 // update is the server-sent event that the page draws.
 type update struct {
-	ctl.Overview
+	overview
 	// ReadError says why the cluster could not be read again. If it is set, the overview may be out of date.
 	ReadError string `json:"readError"`
 }
@@ -62,11 +63,11 @@ func (s *Server) Path() string { return "/" + s.token + "/" }
 // Show sends a view to all open pages, unless they show the same already. If readError is not empty, the pages warn
 // with it that the view may be out of date.
 func (s *Server) Show(v *ctl.View, readError string) error {
-	overview, err := v.Overview()
+	o, err := newOverview(v)
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(update{Overview: overview, ReadError: readError})
+	data, err := json.Marshal(update{overview: o, ReadError: readError})
 	if err != nil {
 		return fmt.Errorf("encode the overview: %w", err)
 	}
@@ -155,7 +156,7 @@ func (s *Server) serveExplanation(w http.ResponseWriter, r *http.Request) {
 	var text bytes.Buffer
 	if view == nil {
 		text.WriteString("The cluster has not been read yet.")
-	} else if err := view.Explain(&text, model.ServiceKey{Namespace: namespace, Name: name}); err != nil {
+	} else if err := explain.Service(&text, view, model.ServiceKey{Namespace: namespace, Name: name}, nil); err != nil {
 		text.WriteString(err.Error())
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -115,7 +115,7 @@ func TestUpdates(t *testing.T) {
 	lines.Buffer(nil, 1<<20)
 	next := func() string {
 		for lines.Scan() {
-			var p ctl.Overview
+			var p overview
 			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
 				if err := json.Unmarshal([]byte(data), &p); err != nil || len(p.Status.Problems) == 0 {
 					t.Fatalf("%s: %v", data, err)

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bgp
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
+)
+
+// Connections says what happens to the established connections of a Service when a router hashes them anew.
+type Connections struct {
+	// Handoff means that the nodes forward TCP packets to the node that has their connection.
+	Handoff bool `json:"handoff"`
+	// Notes are sentences about the connections that survive, and those that break.
+	Notes []string `json:"notes"`
+	// Remedies say how to keep more connections.
+	Remedies []string `json:"remedies,omitempty"`
+}
+
+// Values of Connections.Remedies.
+const (
+	netAdminRemedy = "Set speaker.netAdmin: true in the chart values. Connection handoff then keeps TCP connections, " +
+		"except those through a node that dies."
+	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
+)
+
+// describeConnections returns nil if no node announces the Service with BGP.
+func describeConnections(v *ctl.View, p ctl.Part) *Connections {
+	svc := p.Service
+	paths := v.BGPPaths[p.ID]
+	nodes := ctl.Announcers(paths)
+	if len(nodes) == 0 {
+		return nil
+	}
+	why := "it covers only TCP"
+	if ctl.HasTCPPort(svc) {
+		why = v.WhyNoHandoffChain(nodes)
+	}
+	if why == "" {
+		return handedOffConnections(v, svc, nodes)
+	}
+
+	c := &Connections{Notes: []string{
+		fmt.Sprintf("Connection handoff does not keep them: %s.", why),
+		"They break, even on other nodes, when a node starts or stops advertising the Service:",
+		"- a node joins, is drained or dies, or loses its BGP session",
+	}}
+	if svc.Local {
+		c.Notes = append(c.Notes,
+			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
+	}
+	if peers := peersWithoutGracefulRestart(v, paths); len(peers) > 0 {
+		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
+		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
+			"restart on the router. It keeps connections when a speaker restarts.", render.Enumerate(peers, 3)))
+	}
+	c.Remedies = append(c.Remedies, hashingRemedy)
+	lacksNetAdmin := func(node model.NodeName) bool {
+		speaker := v.Speakers[node]
+		return speaker != nil && !speaker.NetAdmin
+	}
+	if ctl.HasTCPPort(svc) && slices.ContainsFunc(nodes, lacksNetAdmin) {
+		c.Remedies = append(c.Remedies, netAdminRemedy)
+	}
+	return c
+}
+
+// handedOffConnections describes the connections of a Service whose announcing nodes all have connection handoff.
+func handedOffConnections(v *ctl.View, svc *model.Service, nodes []model.NodeName) *Connections {
+	c := &Connections{Handoff: true}
+	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s.",
+		render.Plural(len(nodes), "node"))
+	c.Notes = append(c.Notes, text)
+
+	var others []string
+	for _, p := range svc.Ports {
+		if p.Protocol != "TCP" {
+			others = append(others, fmt.Sprintf("%d/%s", p.Number, p.Protocol))
+		}
+	}
+	if len(others) > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf("It does not cover %s: such a flow may go to another node, "+
+			"and then to another Pod.", render.Enumerate(others, 5)))
+		c.Remedies = append(c.Remedies, hashingRemedy)
+	}
+	c.Notes = append(c.Notes, ruleWarnings(v, nodes)...)
+	return c
+}
+
+// ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have met, and for each
+// problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
+func ruleWarnings(v *ctl.View, nodes []model.NodeName) (notes []string) {
+	seen := map[string]bool{}
+	for _, node := range nodes {
+		rules := v.SpeakerState(string(node)).Rules
+		for _, problem := range slices.Concat(ctl.LimitProblems(rules), rules.Firewall) {
+			if !seen[problem] {
+				seen[problem] = true
+				notes = append(notes, fmt.Sprintf("Node %s reports: %s.", node, problem))
+			}
+		}
+	}
+	return notes
+}
+
+// peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
+func peersWithoutGracefulRestart(v *ctl.View, paths []announce.Path) (names []string) {
+	for i := range v.Snapshot.Peers {
+		peer := &v.Snapshot.Peers[i]
+		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
+		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/status"
+)
+
+// FixOf returns the standard advice for a reason, or "" if there is none.
+func FixOf(code reason.Code) string {
+	info, _ := reason.Lookup(code)
+	return info.Fix
+}
+
+// ReturnPathProblem says why asymmetric routing on a VIP's owner may keep clients behind a router from reaching the
+// VIP, and how to fix that. The problem is "" if none is known.
+func (v *View) ReturnPathProblem(key model.ServiceKey, vip netip.Addr, node model.NodeName) (problem, fix string) {
+	i := slices.IndexFunc(v.Snapshot.Nodes, func(n model.Node) bool { return n.Name == node })
+	if i < 0 {
+		return "", ""
+	}
+	state := v.SpeakerState(string(node))
+	ad := v.Announce.ReturnPath(key, vip, &v.Snapshot.Nodes[i]) // the L2Advertisement that names a gateway, if any
+	switch {
+	case AnyContains(state.StrictRPFSubnets, vip):
+		problem = fmt.Sprintf("%s drops requests for %s that come through a router: "+
+			"the interface has rp_filter=1, and lacks the default route", node, vip)
+		fix = "Set net.ipv4.conf.INTERFACE.rp_filter=2 on the nodes."
+	case ad != nil && state.Rules == nil:
+		problem = fmt.Sprintf("%s does not use the gateway of L2Advertisement %s", node, ad.Name)
+		fix = "Set speaker.netAdmin: true in the chart values."
+	case ad != nil && v.unsupported(node, model.PolicyRouting) != "":
+		problem = fmt.Sprintf("%s: %s", node, v.unsupported(node, model.PolicyRouting))
+	case ad != nil && state.Rules.Problem != "":
+		problem = fmt.Sprintf("%s: %s", node, state.Rules.Problem)
+	case ad == nil && AnyContains(state.SecondarySubnets, vip):
+		problem = fmt.Sprintf("replies from %s to clients behind a router leave %s by its default route, "+
+			"which is on another interface; a firewall may drop them", vip, node)
+		fix = fmt.Sprintf("Unless the nodes already route these replies, "+
+			"set the L2Advertisement's spec.%s to the router. This requires speaker.netAdmin.", gatewayField(vip))
+	}
+	return problem, fix
+}
+
+// gatewayField names the field of an L2Advertisement that holds the gateway for the family of an IP.
+func gatewayField(ip netip.Addr) string {
+	if model.FamilyOf(ip) == model.IPv6 {
+		return "gatewayV6"
+	}
+	return "gateway"
+}
+
+// NeedsAttention reports whether the list of reasons has advice for a reason. That includes some good ones.
+func NeedsAttention(why reason.Reason) bool { return FixOf(why.Code) != "" }
+
+// AnnouncedParts returns the set of parts that some node reports that it announces, with either protocol.
+func (v *View) AnnouncedParts() map[model.Part]bool {
+	out := map[model.Part]bool{}
+	for _, s := range v.Cluster.L2Statuses {
+		if claimsOwnership(v.Cluster, s) {
+			out[partOf(s)] = true
+		}
+	}
+	for key := range v.proxiedOwners {
+		out[key] = true
+	}
+	for key, paths := range v.BGPPaths {
+		if slices.ContainsFunc(paths, func(p announce.Path) bool { return p.Announces() }) {
+			out[key] = true
+		}
+	}
+	return out
+}
+
+// WhyUnreachable reports whether clients cannot reach a part, and why. The argument announced is the part's entry
+// in AnnouncedParts. Since there may be thousands of Services, it does less than Explain, and trusts the condition
+// heraldlb.io/Announced.
+func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unreachable bool) {
+	d := v.Decision(svc.Key)
+	if d.Reason.Code == reason.OtherLoadBalancer {
+		return reason.Reason{}, false
+	}
+	if svc.Contested {
+		return d.Reason, true
+	}
+	if len(svc.Assigned) == 0 {
+		return v.whyNoIP(d), true
+	}
+	if v.Cluster.NoSpeakers {
+		return reason.Reason{}, false
+	}
+	if failure := v.AnnouncementFailure(svc.ID); failure.Code != "" {
+		return failure, true
+	}
+	if announced {
+		return reason.Reason{}, false
+	}
+	return v.whyNotAnnounced(svc.ID), true
+}
+
+// whyNoIP says why the Service of a decision has no IP in its status.
+func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
+	if cause := status.Emptied(v.Objects[d.Key], d); cause != "" {
+		return reason.New(reason.NoAddress, "it was just restored, or %s", cause)
+	}
+	if len(d.Addresses) > 0 {
+		return reason.New(reason.NoAddress, "the controller has not assigned %s yet", render.Enumerate(d.Addresses, 2))
+	}
+	return d.Reason
+}
+
+// Verdict says why the plan lets no node announce a part. The code is empty if some node may.
+func (v *View) Verdict(id model.Part) reason.Reason {
+	if v.Announce.PartCoveredByBGP(id) {
+		return v.Announce.Verdict(announce.ProtocolBGP, id)
+	}
+	return v.Announce.Verdict(announce.ProtocolL2, id)
+}
+
+// whyNotAnnounced says why no node announces a part that has an IP. The code is empty if the reason is unknown.
+func (v *View) whyNotAnnounced(id model.Part) reason.Reason {
+	if why := v.Verdict(id); why.Code != "" {
+		return why
+	}
+	if v.NoSpeakerReady(id) {
+		return reason.New(reason.NoSpeaker, "no speaker is ready on any eligible node")
+	}
+	return reason.Reason{Text: "no node reports announcing the Service"}
+}

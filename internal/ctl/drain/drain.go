@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package drain implements heraldctl drain. It checks that other nodes can take over a node's VIPs and routes, sets
+// the annotation that takes the node out of service, and reports the progress.
+package drain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
+)
+
+// maxNamedServices is how many Services one error names.
+const maxNamedServices = 5
+
+// SetDrained takes a node out of service or, if drained is false, puts it back.
+func SetDrained(ctx context.Context, c client.Client, node string, drained bool) error {
+	var value *string
+	if drained {
+		value = new("true")
+	}
+	obj := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	err := cluster.SetAnnotation(ctx, c, obj, api.AnnotationDrain, value)
+	if apierrors.IsForbidden(err) {
+		err = fmt.Errorf("%w (requires permission to patch Nodes)", err)
+	}
+	if err != nil {
+		return fmt.Errorf("change the %s annotation of node %q: %w", api.AnnotationDrain, node, err)
+	}
+	return nil
+}
+
+// Drain judges whether one node can be taken out of service, and follows its progress. It changes nothing.
+type Drain struct {
+	view *ctl.View
+	node model.NodeName
+}
+
+// New returns the drain of a node, which need not have started.
+func New(v *ctl.View, node string) Drain { return Drain{view: v, node: model.NodeName(node)} }
+
+// started reports whether the node has the annotation that SetDrained sets.
+func (d Drain) started() bool {
+	return slices.ContainsFunc(d.view.Snapshot.Nodes, func(n model.Node) bool { return n.Name == d.node && n.Drained })
+}
+
+// Check returns an error if draining the node would leave a Service unannounced. With wait, it also returns one if
+// connection handoff does not work on the nodes involved.
+func (d Drain) Check(wait bool) error {
+	node := string(d.node)
+	if !d.view.HasNode(node) {
+		return fmt.Errorf("there is no node %q", node)
+	}
+	if wait {
+		if err := checkCountsConnections(d.view, node); err != nil {
+			return err
+		}
+	}
+	if d.started() {
+		return nil // its Services are leaving already
+	}
+	switchovers := slices.Concat(d.l2Switchovers(), d.bgpSwitchovers())
+	if err := checkSuccessors(d.node, switchovers); err != nil || !wait {
+		return err
+	}
+	if why := d.view.WhyVIPsLackHandoff(d.node); why != "" {
+		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
+	}
+	for _, s := range switchovers {
+		if s.whyBreaks != "" {
+			return fmt.Errorf("the connections of Service %s would break: %s. To drain anyway, omit --wait",
+				s.service, s.whyBreaks)
+		}
+	}
+	return nil
+}
+
+// switchover is what happens to a Service that a node announces with one protocol, when the node is drained.
+type switchover struct {
+	service model.ServiceKey
+	// orphaned means that no other node can announce it with that protocol.
+	orphaned bool
+	// whyBreaks says why its established TCP connections would break. It is empty if they would be handed off.
+	whyBreaks string
+}
+
+// checkSuccessors returns an error that names the Services that only the node can announce, if there are any.
+func checkSuccessors(node model.NodeName, switchovers []switchover) error {
+	var orphans []model.ServiceKey
+	for _, s := range switchovers {
+		if s.orphaned {
+			orphans = append(orphans, s.service)
+		}
+	}
+	if len(orphans) == 0 {
+		return nil
+	}
+	slices.SortFunc(orphans, model.ServiceKey.Compare)
+	orphans = slices.Compact(orphans)
+	return fmt.Errorf("only node %q can announce Service %s. To see why, run heraldctl explain service %s. "+
+		"With externalTrafficPolicy Local, first start a Pod on another node. "+
+		"To accept the outage, run kubectl annotate node %[1]s %[4]s=true",
+		node, render.Enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
+}
+
+// l2Switchovers returns a switchover for the oldest Service of each VIP group that the node owns.
+func (d Drain) l2Switchovers() (out []switchover) {
+	for i := range d.view.Announce.Groups {
+		g := &d.view.Announce.Groups[i]
+		owners, _ := d.view.GroupOwners(g)
+		if !slices.Contains(owners, string(d.node)) || !d.needsSuccessor(g.Addresses) {
+			continue
+		}
+		// The speakers choose one of these, so each of them must be able to forward the connections.
+		successors := ctl.MostPreferred(g, func(c announce.Candidate) bool { return d.canTakeOver(g, c) })
+		out = append(out, switchover{
+			service:   g.Services[0],
+			orphaned:  len(successors) == 0,
+			whyBreaks: ctl.FirstReason(successors, d.view.WhyNoHandoff),
+		})
+	}
+	return out
+}
+
+// canTakeOver reports whether clients would reach the VIPs of a group on a candidate, in place of their owner.
+func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
+	if c.Node == d.node || d.view.Dead[c.Node] || !d.view.CanServe(g, c.Node) {
+		return false
+	}
+	speaker := d.view.Speakers[c.Node]
+	if speaker == nil {
+		return true // nothing is known about its interfaces
+	}
+	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
+}
+
+// bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP.
+func (d Drain) bgpSwitchovers() (out []switchover) {
+	for i := range d.view.Snapshot.Services {
+		for _, p := range d.view.Parts(d.view.Snapshot.Services[i].Key) {
+			paths := d.view.BGPPaths[p.ID]
+			own := announce.PathOf(paths, d.node)
+			if own == nil || !own.Announces() || !d.needsSuccessor(p.Assigned) {
+				continue
+			}
+			s := switchover{service: p.Key, orphaned: isOnlyPath(own, paths)}
+			if ctl.HasTCPPort(p.Service) {
+				s.whyBreaks = d.view.WhyNoHandoffChain(ctl.Announcers(paths))
+			}
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// isOnlyPath reports whether a path announces an IP family of a Service that none of its other paths announces.
+func isOnlyPath(own *announce.Path, paths []announce.Path) bool {
+	for family, reached := range own.Reached {
+		replaces := func(p announce.Path) bool { return p.Node != own.Node && p.Announces() && p.Reached[family] }
+		if reached && !slices.ContainsFunc(paths, replaces) {
+			return true
+		}
+	}
+	return false
+}
+
+// Progress is the state of a node that is being drained.
+type Progress struct {
+	// Withdrawn means that the node has given up its VIPs and routes.
+	Withdrawn bool
+	// Done means that there is nothing more to wait for.
+	Done bool
+	// Text describes the state in a sentence.
+	Text string
+}
+
+// Progress returns the state of the node after SetDrained. With wait, it is done only when the node serves no
+// connection. It returns an error if the node is no longer drained, or if wait cannot be kept.
+func (d Drain) Progress(wait bool) (Progress, error) {
+	node := string(d.node)
+	if !d.started() {
+		return Progress{}, fmt.Errorf("node %q was deleted, or its %s annotation was removed",
+			node, api.AnnotationDrain)
+	}
+	if wait {
+		if err := checkCountsConnections(d.view, node); err != nil {
+			return Progress{}, err
+		}
+	}
+	state := d.view.States[node]
+	if state == nil || d.view.Dead[d.node] {
+		text := fmt.Sprintf("No speaker is reporting from node %s. Routers keep its routes until their timers expire.",
+			node)
+		return Progress{Done: true, Text: text}, nil
+	}
+	// A report without drained may be older than the annotation, and then its idle means nothing.
+	if !state.Drained || len(d.l2Switchovers()) > 0 {
+		return Progress{Text: fmt.Sprintf("Node %s is releasing its VIPs and routes.", node)}, nil
+	}
+	p := Progress{Withdrawn: true, Done: !wait, Text: fmt.Sprintf("Node %s announces nothing.", node)}
+	switch {
+	case state.Rules == nil, d.view.WhyDataPlanePreventsHandoff(d.node) != "":
+		// Its connections are not known.
+	case state.Rules.Idle:
+		p.Done = true
+		p.Text = fmt.Sprintf("Node %s announces nothing and has no connections left.", node)
+	case state.Rules.Connections > 0:
+		p.Text += fmt.Sprintf(" Remaining connections: %d.", state.Rules.Connections)
+	}
+	return p, nil
+}
+
+// Warnings returns the caveats of the drain: IPs that cannot move, and connections that will be reset.
+func (d Drain) Warnings() (warnings []string) {
+	if warning := d.ownIPWarning(); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	movesTraffic := len(d.l2Switchovers()) > 0 || len(d.bgpSwitchovers()) > 0
+	if warning := d.view.ResetWarning(string(d.node)); movesTraffic && warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings
+}
+
+// isOwnIP reports whether an IP belongs to the node itself.
+func (d Drain) isOwnIP(ip netip.Addr) bool {
+	return d.view.Announce.IsOwnIP(d.node, ip)
+}
+
+// needsSuccessor reports whether another node must take over any of the IPs. The node's own IPs stay reachable without
+// Herald.
+func (d Drain) needsSuccessor(ips []netip.Addr) bool {
+	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !d.isOwnIP(ip) })
+}
+
+// ownIPWarning names the Services that use the node's own IPs, or returns "".
+func (d Drain) ownIPWarning() string {
+	var users []model.ServiceKey
+	for i := range d.view.Snapshot.Services {
+		if svc := &d.view.Snapshot.Services[i]; slices.ContainsFunc(svc.Assigned, d.isOwnIP) {
+			users = append(users, svc.Key)
+		}
+	}
+	if len(users) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("node %q keeps receiving traffic for Service %s on its own IP, which cannot move. "+
+		"Remove that IP from DNS before you shut the node down", d.node, render.Enumerate(users, maxNamedServices))
+}
+
+// checkCountsConnections returns an error unless a node's speaker can hand off connections, and report how many are
+// left.
+func checkCountsConnections(v *ctl.View, node string) error {
+	name := model.NodeName(node)
+	if v.States[node] == nil || v.Dead[name] {
+		return fmt.Errorf("no speaker is reporting from node %q, so its connections are unknown: see heraldctl status",
+			node)
+	}
+	if why := v.WhyDataPlanePreventsHandoff(name); why != "" {
+		return fmt.Errorf("%s. To drain the node even though connections may break, omit --wait", why)
+	}
+	if v.States[node].Rules == nil {
+		return errors.New("--wait requires speaker.netAdmin: true in the chart values. Without it, " +
+			"draining breaks the node's connections")
+	}
+	if why := v.WhyNoHandoff(name); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"net/netip"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+)
+
+// renumbering is the effect of a change of pools on the Services that have an IP. It has their names.
+type renumbering struct {
+	// Kept are the Services whose IPs all remain in a pool.
+	Kept []string
+	// Dropped are the Services that lose an IP, or that are left without any pool.
+	Dropped []string
+	// Adopted are the Services that get an IP from a pool in place of one that another load balancer has left.
+	Adopted []string
+}
+
+// planRenumbering runs the allocator on next, which is c with another configuration. It leaves out the Services
+// that Herald would not touch.
+func planRenumbering(c, next *cluster.State) renumbering {
+	pools := next.Pools
+	var r renumbering
+	if len(pools) == 0 && len(c.Pools) == 0 {
+		return r
+	}
+	poolIPs := ipsOfPools(c)
+	v := ctl.NewView(next)
+	for i := range v.Snapshot.Services {
+		svc := &v.Snapshot.Services[i]
+		d := v.IPAM.DecisionOf(svc.Key)
+		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || d.Reason.Code == reason.OtherLoadBalancer {
+			continue
+		}
+		isLost := func(ip netip.Addr) bool {
+			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
+		}
+		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, poolIPs.Contains)
+		getsIP := len(d.Addresses) > 0 || d.Reason.Code == reason.LeasePending
+		switch {
+		case len(pools) == 0:
+			r.Dropped = append(r.Dropped, svc.Key.String())
+		case !slices.ContainsFunc(svc.Assigned, isLost):
+			r.Kept = append(r.Kept, svc.Key.String())
+		case isLeftover && getsIP:
+			r.Adopted = append(r.Adopted, svc.Key.String())
+		default:
+			r.Dropped = append(r.Dropped, svc.Key.String())
+		}
+	}
+	return r
+}
+
+// losingAdvertisement names the Services that have more IPs without an advertisement in next than they have now.
+func losingAdvertisement(c, next *cluster.State) (names []string) {
+	before := ctl.NewView(c)
+	after := ctl.NewView(next)
+	for i := range after.Snapshot.Services {
+		svc := &after.Snapshot.Services[i]
+		if len(svc.Assigned) == 0 || svc.Deleting {
+			continue
+		}
+		if countUnadvertised(after, svc) > countUnadvertised(before, svc) {
+			names = append(names, svc.Key.String())
+		}
+	}
+	return names
+}
+
+// countUnadvertised counts the IPs that the allocator plans for a Service, and that no advertisement selects.
+func countUnadvertised(v *ctl.View, svc *model.Service) (count int) {
+	d := v.IPAM.DecisionOf(svc.Key)
+	for _, ip := range d.Addresses {
+		advertises := func(p model.Pool) bool {
+			return p.Contains(ip) && slices.Contains(d.Pools, p.Name) && hasAdvertisement(v, p.Name, svc)
+		}
+		if v.Cluster.NoSpeakers || !slices.ContainsFunc(v.Snapshot.Pools, advertises) {
+			count++
+		}
+	}
+	return count
+}
+
+// hasAdvertisement reports whether an advertisement selects the pool, the Service and at least one node.
+func hasAdvertisement(v *ctl.View, pool string, svc *model.Service) bool {
+	selects := func(s model.Scope) bool {
+		return s.SelectsPool(pool) && s.SelectsService(svc.Labels) &&
+			slices.ContainsFunc(v.Snapshot.Nodes, func(n model.Node) bool { return s.SelectsNode(n.Labels) })
+	}
+	withL2 := func(ad model.L2Advertisement) bool { return selects(ad.Scope) }
+	withBGP := func(ad model.BGPAdvertisement) bool { return selects(ad.Scope) }
+	return slices.ContainsFunc(v.Snapshot.L2Advertisements, withL2) ||
+		slices.ContainsFunc(v.Snapshot.BGPAdvertisements, withBGP)
+}
+
+// ipSet is a set of IPs.
+type ipSet []model.Range
+
+// Contains reports whether an IP is in the set.
+func (s ipSet) Contains(ip netip.Addr) bool {
+	return slices.ContainsFunc(s, func(r model.Range) bool { return r.Contains(ip) })
+}
+
+// ipsOfPools returns the IPs of the cluster's pools as the allocator sees them, including DHCP leases and IPv6
+// prefixes.
+func ipsOfPools(c *cluster.State) ipSet {
+	var ips ipSet
+	for _, pool := range ctl.NewView(c).Snapshot.Pools {
+		ips = append(ips, pool.Ranges...)
+	}
+	return ips
+}
+
+// lacksLease reports whether all the named pools use DHCP, and none has leased the IP. That happens when a pool is
+// converted to DHCP: the Service keeps its IP only until the server refuses it.
+func lacksLease(pools []*v1beta1.IPAddressPool, names []string, ip netip.Addr) bool {
+	isForIP := func(lease v1beta1.Lease) bool { return lease.Address == ip.String() }
+	lacks := false
+	for _, pool := range pools {
+		if !slices.Contains(names, pool.Name) {
+			continue
+		}
+		leases := ptr.Deref(pool.Status.DHCP, v1beta1.DHCPStatus{}).Leases
+		if pool.Spec.DHCP == nil || slices.ContainsFunc(leases, isForIP) {
+			return false
+		}
+		lacks = true
+	}
+	return lacks
+}

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package l2
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/balance"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
+)
+
+// Move is a requested switchover of a Service's VIPs from one node to another.
+type Move struct {
+	Service model.ServiceKey `json:"service"`
+	// IP is the VIP to move if the Service's VIPs have separate owners. Otherwise it is the zero Addr.
+	IP   netip.Addr `json:"ip,omitzero"`
+	From string     `json:"from"`
+	To   string     `json:"to"`
+	// With has one Service from each other namespace that shares the VIPs. Speakers move shared VIPs only if every
+	// namespace requests it.
+	With []model.ServiceKey `json:"with,omitempty"`
+}
+
+func (m Move) part() model.Part { return model.Part{Service: m.Service, IP: m.IP} }
+
+// Subject names what moves, for a sentence: a Service, or one of its IPs.
+func (m Move) Subject() string { return describePart(m.part()) }
+
+// newMove returns the Move of a part in a group, without From and To.
+func newMove(id model.Part, g *announce.Group) Move {
+	return Move{Service: id.Service, IP: id.IP, With: sharers(g, id.Service)}
+}
+
+// sharers returns one Service of a VIP group from each namespace other than that of the given Service.
+func sharers(g *announce.Group, service model.ServiceKey) []model.ServiceKey {
+	var out []model.ServiceKey
+	seen := map[string]bool{service.Namespace: true}
+	for _, key := range g.Services {
+		if !seen[key.Namespace] {
+			seen[key.Namespace] = true
+			out = append(out, key)
+		}
+	}
+	return out
+}
+
+// Moves plans the moves of a Service's VIPs to a node: one, or one for each VIP if they have separate owners. A valid
+// ip selects one of these. There is no move for VIPs that the node owns already. The error says why a VIP cannot move.
+func Moves(v *ctl.View, key model.ServiceKey, ip netip.Addr, to string) ([]Move, error) {
+	parts, err := partsToMove(v, key, ip)
+	if err != nil {
+		return nil, err
+	}
+	var moves []Move
+	for _, id := range parts {
+		g, _ := v.Announce.Group(id)
+		owners, _ := v.GroupOwners(g)
+		if slices.Equal(owners, []string{to}) {
+			continue
+		}
+		if len(owners) == 0 {
+			return nil, fmt.Errorf("no node answers for %s now: see heraldctl explain service %s",
+				describePart(id), key)
+		}
+		if err := checkMoveTarget(v, id, g, owners[0], to); err != nil {
+			return nil, err
+		}
+		m := newMove(id, g)
+		m.From = strings.Join(owners, ",")
+		m.To = to
+		moves = append(moves, m)
+	}
+	return moves, nil
+}
+
+// partsToMove returns the parts of a Service that have a VIP group: all, or the one with ip if that is valid. It
+// returns an error if there are none.
+func partsToMove(v *ctl.View, key model.ServiceKey, ip netip.Addr) ([]model.Part, error) {
+	svc, ok := v.Service(key)
+	if !ok {
+		return nil, v.NotServedError(key)
+	}
+	if len(svc.Assigned) == 0 {
+		//nolint:staticcheck // a kind has a capital letter
+		return nil, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %[1]s", key)
+	}
+	if ip.IsValid() && !slices.Contains(svc.Assigned, ip) {
+		return nil, fmt.Errorf("%s is not an IP of Service %s, which has %s",
+			ip, key, render.Enumerate(svc.Assigned, model.MaxRequestedIPs))
+	}
+	parts := v.Announce.Parts(key)
+	if ip.IsValid() {
+		parts = []model.Part{v.Announce.PartWith(key, ip)}
+	}
+	parts = slices.DeleteFunc(parts, func(id model.Part) bool {
+		_, hasGroup := v.Announce.Group(id)
+		return !hasGroup
+	})
+	if len(parts) == 0 {
+		return nil, fmt.Errorf("no L2Advertisement covers %s, so no node answers ARP or NDP requests for it",
+			describePart(model.Part{Service: key, IP: ip}))
+	}
+	return parts, nil
+}
+
+// checkMoveTarget returns an error unless the node to can take over the VIP group g of a part, and would keep it.
+func checkMoveTarget(v *ctl.View, id model.Part, g *announce.Group, from, to string) error {
+	if !v.HasNode(to) {
+		return fmt.Errorf("there is no node %q", to)
+	}
+	if why := v.Announce.Explain(announce.ProtocolL2, id, model.NodeName(to)); why.Code != "" {
+		return fmt.Errorf("node %q is not eligible to answer for %s: %s: %s",
+			to, describePart(id), why.Code, render.TrimNodeName(why.Text, to))
+	}
+	if v.Down(api.ComponentSpeaker, to) {
+		return fmt.Errorf("no speaker Pod is ready on node %q", to)
+	}
+	if fault := v.HarmfulFault(g, model.NodeName(to)); fault.Code != "" {
+		return fmt.Errorf("node %q fails a health check: %s: %s", to, fault.Code, render.TrimNodeName(fault.Text, to))
+	}
+	target, _ := g.Candidate(model.NodeName(to))
+	if owner, ok := g.Candidate(model.NodeName(from)); ok && owner.Score > target.Score {
+		return fmt.Errorf("the addresses of Service %s would move back immediately: node %q has preference %d, "+
+			"and node %q has %d. Change the L2Advertisement's preferredNodeSelectors instead",
+			id.Service, from, owner.Score, to, target.Score)
+	}
+	return nil
+}
+
+const (
+	// movePollInterval is the time between two checks whether a move has completed.
+	movePollInterval = 100 * time.Millisecond
+	// moveTimeout limits the wait for a move, and separately the removal of its annotations.
+	moveTimeout = 15 * time.Second
+)
+
+// ApplyMove requests a move from the speakers with an annotation, waits until only the new owner reports the Service,
+// and removes the annotation. The namespace is Herald's. It returns an error if the move takes longer than moveTimeout.
+func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, now time.Time) error {
+	annotated, err := requestMove(ctx, c, m, now)
+	if err == nil {
+		err = waitForMove(ctx, c, namespace, m)
+	}
+	// Clean up after an interrupt too, although the speakers ignore an old annotation.
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
+	defer cancel()
+	for _, key := range annotated {
+		removeErr := setMoveAnnotation(cleanup, c, key, nil)
+		if err == nil && removeErr != nil && !apierrors.IsNotFound(removeErr) {
+			err = fmt.Errorf("remove the %s annotation from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
+		}
+	}
+	return err
+}
+
+// requestMove annotates the Services of a move. It returns those that it has annotated, also with an error.
+func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
+	var annotated []model.ServiceKey
+	request := m.To + " " + now.UTC().Format(time.RFC3339)
+	if m.IP.IsValid() {
+		request += " " + m.IP.String()
+	}
+	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
+		err := setMoveAnnotation(ctx, c, key, &request)
+		if apierrors.IsForbidden(err) {
+			err = fmt.Errorf("%w (requires permission to patch Services)", err)
+		}
+		if err != nil {
+			return annotated, fmt.Errorf("move Service %s: %w", key, err)
+		}
+		annotated = append(annotated, key)
+	}
+	return annotated, nil
+}
+
+// setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
+func setMoveAnnotation(ctx context.Context, c client.Client, key model.ServiceKey, value *string) error {
+	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	return cluster.SetAnnotation(ctx, c, svc, api.AnnotationL2MoveTo, value)
+}
+
+// waitForMove waits until the target of a move is the only node that reports the Service.
+func waitForMove(ctx context.Context, c client.Client, namespace string, m Move) error {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	tick := time.NewTicker(movePollInterval)
+	defer tick.Stop()
+	var lastSeen []string
+	for {
+		owners, err := readOwners(ctx, c, namespace, m.part())
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		if err == nil {
+			lastSeen = owners
+		}
+		if slices.Equal(lastSeen, []string{m.To}) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that an "+
+				"interface that the L2Advertisement allows is up on node %q, and that the node clocks are synchronized",
+				m.Subject(), m.To, moveTimeout, render.OrDash(strings.Join(lastSeen, " and ")), m.To)
+		case <-tick.C:
+		}
+	}
+}
+
+// readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a part.
+func readOwners(ctx context.Context, from client.Client, namespace string, id model.Part) ([]string, error) {
+	c, err := cluster.ReadL2Statuses(ctx, from, namespace, id.Service)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []string
+	for _, o := range ctl.ReportedOwners(c)[id] {
+		nodes = append(nodes, o.Node)
+	}
+	return nodes, nil
+}
+
+// Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
+// only to one of its most preferred nodes. The IPs of a Service with several are spread among themselves.
+func Balance(v *ctl.View) []Move {
+	assignments := make([]balance.Assignment, 0, len(v.Announce.Groups))
+	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
+	for i := range v.Announce.Groups {
+		g := &v.Announce.Groups[i]
+		o := ownership(v, g)
+		if len(o.Nodes) != 1 { // it has no owner, or a switchover is in progress
+			continue
+		}
+		moves[g.Key] = newMove(g.Parts[0], g)
+		assignments = append(assignments, balance.Assignment{
+			Key:        g.Key,
+			Owner:      model.NodeName(o.Nodes[0]),
+			Candidates: preferredCandidates(v, g),
+			Siblings:   closestSiblings(g),
+		})
+	}
+	var out []Move
+	for _, planned := range balance.Plan(assignments) {
+		m := moves[planned.Key]
+		m.From = string(planned.From)
+		m.To = string(planned.To)
+		out = append(out, m)
+	}
+	return out
+}
+
+// closestSiblings returns the siblings of a VIP group from its own pool or, if there are none, all of them.
+func closestSiblings(g *announce.Group) (ips []netip.Addr) {
+	anyOfSamePool := slices.ContainsFunc(g.Siblings, func(s announce.Sibling) bool { return s.SamePool })
+	for _, s := range g.Siblings {
+		if s.SamePool || !anyOfSamePool {
+			ips = append(ips, s.IP)
+		}
+	}
+	return ips
+}
+
+// preferredCandidates returns, of a VIP group's candidates that could serve it, those with the highest preference.
+func preferredCandidates(v *ctl.View, g *announce.Group) []model.NodeName {
+	return ctl.MostPreferred(g, func(c announce.Candidate) bool { return v.CanServe(g, c.Node) })
+}
+
+// MoveWarning warns that some moves reset connections for lack of connection handoff, or returns "".
+func MoveWarning(v *ctl.View, moves ...Move) string {
+	for _, m := range moves {
+		// It is the new owner that forwards the connections.
+		if warning := v.ResetWarning(m.To); warning != "" {
+			return warning
+		}
+	}
+	return ""
+}
+
+// describePart names a part in a sentence.
+func describePart(id model.Part) string {
+	if id.IP.IsValid() {
+		return fmt.Sprintf("%s of Service %s", id.IP, id.Service)
+	}
+	return "Service " + id.Service.String()
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package render formats heraldctl's output: tables, sections, and the phrases that several commands share. It escapes
+// control characters, because much of that output comes from objects that any user of the cluster can write.
+package render
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Format selects how a report is printed. The zero value is human-readable text.
+type Format struct {
+	// Encode, if set, writes the report's data instead of text. The data encodes as a JSON object.
+	Encode func(w io.Writer, data any) error
+	// Wide adds columns to tables, and shows more of the lists in their cells.
+	Wide bool
+	// NoHeaders prints only the rows of a table.
+	NoHeaders bool
+}
+
+// How many items of a list one cell of a table shows.
+const (
+	cellItems     = 3
+	wideCellItems = 100
+)
+
+// Table describes how a list of T is printed.
+type Table[T any] struct {
+	// Titles are those of the columns that are always shown. The columns of WideTitles follow them with -o wide.
+	Titles, WideTitles []string
+	// Cells returns the cells of all columns for one row. A list in a cell is cut off after limit items.
+	Cells func(row *T, limit int) []string
+}
+
+// Print writes rows as a table or, if the format has an encoder, encodes data.
+func (t Table[T]) Print(w io.Writer, format Format, rows []T, data map[string]any) error {
+	if format.Encode != nil {
+		return format.Encode(w, data)
+	}
+	titles := t.Titles
+	limit := cellItems
+	if format.Wide {
+		titles = slices.Concat(titles, t.WideTitles)
+		limit = wideCellItems
+	}
+	tabs := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	if !format.NoHeaders {
+		fmt.Fprintln(tabs, strings.Join(titles, "\t"))
+	}
+	for i := range rows {
+		cells := t.Cells(&rows[i], limit)[:len(titles)]
+		for j := range cells {
+			cells[j] = OrDash(escapeControls(cells[j], ""))
+		}
+		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
+	}
+	return tabs.Flush()
+}
+
+// Aligned indents lines, and aligns their tab-separated columns.
+func Aligned(lines []string) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 8, 3, ' ', tabwriter.DiscardEmptyColumns)
+	for _, l := range lines {
+		fmt.Fprintln(w, "  "+escapeControls(l, "\t"))
+	}
+	_ = w.Flush() // writing to a strings.Builder cannot fail
+	return b.String()
+}
+
+// Section returns an empty line, a title, and the aligned lines below it. It returns "" if there are no lines.
+func Section(title string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return "\n" + title + "\n" + Aligned(lines)
+}
+
+// EscapeControls returns a writer that escapes control characters other than tab and newline. Much of what heraldctl
+// prints is written by users of the cluster, who must not be able to send escape sequences to the terminal.
+func EscapeControls(w io.Writer) io.Writer { return escapingWriter{to: w} }
+
+type escapingWriter struct{ to io.Writer }
+
+// Write implements io.Writer.
+func (e escapingWriter) Write(text []byte) (int, error) {
+	_, err := io.WriteString(e.to, escapeControls(string(text), "\t\n"))
+	return len(text), err
+}
+
+// escapeControls writes control characters in the form \u001b, which is also valid in JSON. It keeps those in except.
+func escapeControls(text, except string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) && !strings.ContainsRune(except, r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteString(text[:size])
+		}
+		text = text[size:]
+	}
+	return b.String()
+}
+
+// OrDash returns s, or "-" if it is empty, so that an empty cell of a table is visible.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// Abbreviate lists up to limit items and counts the rest, as in "a,b,+3".
+func Abbreviate[T any](items []T, limit int) string {
+	texts := make([]string, 0, limit+1)
+	for _, x := range items[:min(len(items), limit)] {
+		texts = append(texts, fmt.Sprint(x))
+	}
+	if len(items) > limit {
+		texts = append(texts, fmt.Sprintf("+%d", len(items)-limit))
+	}
+	return strings.Join(texts, ",")
+}

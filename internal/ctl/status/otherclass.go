@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package status
+
+import (
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/render"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// checkOtherClasses finds LoadBalancer Services of another class that show an IP from Herald's pools, which Herald does
+// not announce. That is only a warning, because heraldctl cannot see what other load balancers announce.
+func (s *Status) checkOtherClasses(v *ctl.View) {
+	unannounced := unannouncedIPsOfServices(v)
+	for _, svc := range v.Cluster.Services {
+		class := ptr.Deref(svc.Spec.LoadBalancerClass, "")
+		otherClass := svc.Spec.Type == corev1.ServiceTypeLoadBalancer && class != v.Cluster.LBClass
+		if !otherClass || svc.DeletionTimestamp != nil {
+			continue
+		}
+		ips := slices.DeleteFunc(shownIPs(svc), func(ip netip.Addr) bool {
+			return !unannounced[ip] || announcedByAnotherHerald(svc, ip)
+		})
+		if len(ips) == 0 {
+			continue
+		}
+		s.warning(named(kindService, ctl.KeyOf(svc).String()), "",
+			"it shows %s from Herald's pools, but has %s, so Herald does not announce it. "+
+				"Recreate the Service %s or, if another load balancer announces it, keep its IPs out of Herald's pools",
+			render.Enumerate(ips, 3), render.DescribeClass(class), render.WithClass(v.Cluster.LBClass))
+	}
+}
+
+// unannouncedIPsOfServices returns the IPs in pools that Services use although Herald has assigned them to none. It
+// leaves out those that are reachable anyway, such as a node's IP or the control-plane VIP.
+func unannouncedIPsOfServices(v *ctl.View) map[netip.Addr]bool {
+	ips := map[netip.Addr]bool{}
+	for _, occupied := range v.Snapshot.Occupied {
+		if occupied.Kind == model.ServiceAddress {
+			ips[occupied.IP] = true
+		}
+	}
+	for _, listing := range v.Snapshot.Listings {
+		ips[listing.IP] = true
+	}
+	for i := range v.Snapshot.Services {
+		for _, ip := range v.Snapshot.Services[i].Assigned {
+			delete(ips, ip)
+		}
+	}
+	return ips
+}
+
+// shownIPs returns the IPs that kubectl shows as the EXTERNAL-IP of a Service, without duplicates.
+func shownIPs(svc *corev1.Service) []netip.Addr {
+	ips := snapshot.Assigned(svc)
+	seen := sets.New(ips...)
+	for _, text := range svc.Spec.ExternalIPs {
+		if ip, err := netip.ParseAddr(text); err == nil && !seen.Has(ip.Unmap()) {
+			seen.Insert(ip.Unmap())
+			ips = append(ips, ip.Unmap())
+		}
+	}
+	return ips
+}
+
+// announcedByAnotherHerald reports whether the installation that serves the Service's class announces the IP.
+func announcedByAnotherHerald(svc *corev1.Service, ip netip.Addr) bool {
+	return meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) &&
+		slices.Contains(snapshot.Assigned(svc), ip)
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package status_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/status"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
+)
+
+// status reports other controllers that undo what Herald writes.
+func TestStatusReportsCompetingControllers(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*cluster.State){
+		"as happens with MetalLB's CRDs": func(c *cluster.State) {
+			c.Pools[0].Status.AvailableIPv4 = 4
+		},
+		"another load balancer writes the address 203.0.113.77": func(c *cluster.State) {
+			c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77"
+		},
+		"another controller removes the annotation": func(c *cluster.State) {
+			c.Services[0].Annotations = nil
+		},
+		"another controller clears its status": func(c *cluster.State) {
+			s := c.Services[0]
+			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
+			s.Status.LoadBalancer.Ingress = nil
+		},
+	} {
+		c := ctltest.Healthy(t)
+		change(c)
+		if got := fmt.Sprint(status.New(ctl.NewView(c)).Problems); !strings.Contains(got, want) {
+			t.Errorf("problems %s, want %q", got, want)
+		}
+	}
+}
+
+// An object that cannot be decoded is named, and the others are read.
+func TestStatusReportsDecodeErrors(t *testing.T) {
+	t.Parallel()
+	c := ctltest.Read(t, ctltest.ThreeNodes(t)+`---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: bad, namespace: metallb-system},
+ status: {since: "2026-12-25t10:00:00z"}}
+---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: good, namespace: metallb-system},
+ status: {node: node1}}
+---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system},
+ spec: {addresses: 7}, status: {assignedIPv4: 1}}
+`)
+	c = reload(t, c, "yaml")
+	s := status.New(ctl.NewView(c))
+	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
+		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)
+	}
+	for _, want := range []string{
+		"BGPSession metallb-system/bad  Herald cannot read its status: parsing time",
+		"IPAddressPool odd BadField spec: it cannot be read",
+	} {
+		if got := fmt.Sprint(s.Problems, s.Warnings); !strings.Contains(got, want) {
+			t.Errorf("%s, want %q", got, want)
+		}
+	}
+}
+
+// status warns about an established session whose BFD is down, whatever the wording of its error. Before BFD has
+// started, that error is an old one.
+func TestStatusWarnsWhenBFDIsDown(t *testing.T) {
+	t.Parallel()
+	for state, warns := range map[string]bool{"Down": true, "AdminDown": false} {
+		c := ctltest.Read(t, ctltest.ThreeNodes(t)+`---
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
+ spec: {myASN: 1, peerASN: 2, peerAddress: 192.0.2.1}}
+---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: node1.tor, namespace: metallb-system},
+ status: {node: node1, peer: tor, state: Established, bfdState: `+state+`, lastError: "some words"}}
+`)
+		if got := fmt.Sprint(status.New(ctl.NewView(c)).Warnings); strings.Contains(got, "some words") != warns {
+			t.Errorf("warnings with BFD %s: %s", state, got)
+		}
+	}
+}
+
+// reload dumps the state and loads it again.
+func reload(t *testing.T, c *cluster.State, format string) *cluster.State {
+	t.Helper()
+	var b bytes.Buffer
+	if err := cluster.Write(&b, c, format); err != nil {
+		t.Fatal(err)
+	}
+	out, err := cluster.Load(&b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
