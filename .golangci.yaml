@@ -103,6 +103,47 @@ linters:
           deny:
             - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "the daemons must not link heraldctl's libraries"}
             - {pkg: k8s.io/cli-runtime, desc: "it would link Kustomize into the daemons"}
+        # The layers of internal/ctl (see its package comment). Go's ban on import cycles covers the View and cli.
+        ctl-support:
+          list-mode: lax
+          files: ["${config-path}/internal/ctl/{balance,cluster,helm,poll,render}/**", "!$test"]
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/ctl, desc: "supporting packages are below the View"}
+        ctl-commands:
+          list-mode: lax
+          files: ["${config-path}/internal/ctl/{addresses,bgp,check,drain,l2,vip}/**", "!$test"]
+          allow:
+            - github.com/heraldlb/herald/internal/ctl/balance
+            - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/poll
+            - github.com/heraldlb/herald/internal/ctl/render
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/ctl/, desc: "move shared facts to the View"}
+        ctl-diagnoses:
+          list-mode: lax
+          files: ["${config-path}/internal/ctl/{explain,status}/**", "!$test"]
+          allow:
+            - github.com/heraldlb/herald/internal/ctl/bgp
+            - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/poll
+            - github.com/heraldlb/herald/internal/ctl/render
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/ctl/, desc: "move shared facts to the View"}
+        ctl-composite-commands:
+          list-mode: lax
+          files: ["${config-path}/internal/ctl/{install,migrate,ui}/**", "!$test"]
+          allow:
+            - github.com/heraldlb/herald/internal/ctl/addresses
+            - github.com/heraldlb/herald/internal/ctl/bgp
+            - github.com/heraldlb/herald/internal/ctl/check
+            - github.com/heraldlb/herald/internal/ctl/cluster
+            - github.com/heraldlb/herald/internal/ctl/explain
+            - github.com/heraldlb/herald/internal/ctl/helm
+            - github.com/heraldlb/herald/internal/ctl/poll
+            - github.com/heraldlb/herald/internal/ctl/render
+            - github.com/heraldlb/herald/internal/ctl/status
+          deny:
+            - {pkg: github.com/heraldlb/herald/internal/ctl/, desc: "connect these commands in cli"}
         flags:
           files: ["!${config-path}/{cmd,internal/ctl/cli,internal/docgen,internal/program,e2etest}/**"]
           deny:
