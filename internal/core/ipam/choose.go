@@ -97,19 +97,19 @@ func (p *planner) findRequested(svc *service, f model.Family) allocation {
 // findReserved finds the best IP that a reservation holds for svc. Of equally good ones, it takes the lowest.
 func (p *planner) findReserved(svc *service, f model.Family) allocation {
 	var best allocation
-	var bestRank holdRank
+	var bestRank reservedRank
 	for _, r := range slices.Concat(svc.namedBy, svc.ns.selecting) {
 		if !r.admits(svc) {
 			continue
 		}
-		for _, h := range r.holds {
-			if model.FamilyOf(h.ip) != f || !p.holdAvailable(svc, h) {
+		for _, reserved := range r.ips {
+			if model.FamilyOf(reserved.ip) != f || !p.canGetReserved(svc, reserved) {
 				continue
 			}
-			rank := p.rankHold(svc, h)
-			better := rank < bestRank || (rank == bestRank && h.ip.Less(best.ip))
+			rank := p.rankReserved(svc, reserved)
+			better := rank < bestRank || (rank == bestRank && reserved.ip.Less(best.ip))
 			if better || !best.valid() {
-				best = newAllocation(h.ip, h.pool)
+				best = newAllocation(reserved.ip, reserved.pool)
 				bestRank = rank
 			}
 		}
@@ -117,35 +117,35 @@ func (p *planner) findReserved(svc *service, f model.Family) allocation {
 	return best
 }
 
-// holdAvailable reports whether svc can get an IP of a reservation that admits it.
-func (p *planner) holdAvailable(svc *service, h *hold) bool {
-	if h.pool == nil || h.pool.excludes(h.ip) || !h.pool.eligible(svc) {
+// canGetReserved reports whether svc can get an IP of a reservation that admits it.
+func (p *planner) canGetReserved(svc *service, reserved *reservedIP) bool {
+	if reserved.pool == nil || reserved.pool.excludes(reserved.ip) || !reserved.pool.eligible(svc) {
 		return false
 	}
-	requestsOtherPool := svc.request.pool != nil && svc.request.pool != h.pool
-	return !requestsOtherPool && p.available(svc, resource{ip: h.ip})
+	requestsOtherPool := svc.request.pool != nil && svc.request.pool != reserved.pool
+	return !requestsOtherPool && p.available(svc, resource{ip: reserved.ip})
 }
 
-// holdRank says how good a reserved IP is for a Service. Lower is better.
-type holdRank int
+// reservedRank says how good a reserved IP is for a Service. Lower is better.
+type reservedRank int
 
 const (
-	lastUsedBySelf  holdRank = iota // according to the reservation's status
-	previousIP                      // see planner.previousIPs
-	shareable                       // Services with the same sharing key have it
-	neverUsed                       // no Service of the reservation has had it
-	lastUsedByOther                 // that Service may come back for it
+	lastUsedBySelf  reservedRank = iota // according to the reservation's status
+	previousIP                          // see planner.previousIPs
+	shareable                           // Services with the same sharing key have it
+	neverUsed                           // no Service of the reservation has had it
+	lastUsedByOther                     // that Service may come back for it
 )
 
-func (p *planner) rankHold(svc *service, h *hold) holdRank {
+func (p *planner) rankReserved(svc *service, reserved *reservedIP) reservedRank {
 	switch {
-	case slices.Contains(h.lastUsers, svc.spec.Key.Name):
+	case slices.Contains(reserved.lastUsers, svc.spec.Key.Name):
 		return lastUsedBySelf
-	case slices.Contains(p.previousIPs[svc.spec.Key], h.ip):
+	case slices.Contains(p.previousIPs[svc.spec.Key], reserved.ip):
 		return previousIP
-	case p.ledger.slots[h.ip] != nil:
+	case p.ledger.slots[reserved.ip] != nil:
 		return shareable
-	case len(h.lastUsers) == 0:
+	case len(reserved.lastUsers) == 0:
 		return neverUsed
 	}
 	return lastUsedByOther
@@ -154,7 +154,7 @@ func (p *planner) rankHold(svc *service, h *hold) holdRank {
 // findPrevious finds an IP that svc had before it was deleted or displaced.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	for _, ip := range p.previousIPs[svc.spec.Key] {
-		if model.FamilyOf(ip) != f || p.ledger.holds[ip] != nil {
+		if model.FamilyOf(ip) != f || p.ledger.reserved[ip] != nil {
 			continue
 		}
 		if from := p.pools.poolOf(ip); svc.mayUse(from) && p.available(svc, resource{ip: ip}) {
@@ -180,7 +180,7 @@ func (p *planner) mayJoin(svc *service, s *slot) bool {
 	if !p.available(svc, s.resource) || !svc.mayUse(s.pool) {
 		return false
 	}
-	return s.lease != nil || (p.ledger.holds[s.ip] == nil && !s.pool.excludes(s.ip))
+	return s.lease != nil || (p.ledger.reserved[s.ip] == nil && !s.pool.excludes(s.ip))
 }
 
 // findFree finds the lowest free IP, or a new lease, in the most preferred pool. For a dual-stack
@@ -224,7 +224,7 @@ func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 	if ip, ok := l.lowestUnclaimed(s); ok {
 		return resource{ip: ip}
 	}
-	ip, _ := s.lowest(&s.spare, l.taken)
+	ip, _ := s.lowest(&s.untaken, l.taken)
 	return resource{ip: ip}
 }
 

@@ -149,7 +149,7 @@ func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (rea
 		ip := svc.request.ips[f]
 		if p.ledger.reservedForOthers(ip, svc) {
 			return reason.AddressReserved,
-				fmt.Sprintf("%s is reserved by IPReservation %s for other Services", ip, p.ledger.holds[ip].by.Key)
+				fmt.Sprintf("%s is reserved by IPReservation %s for other Services", ip, p.ledger.reserved[ip].by.Key)
 		}
 		if s := p.ledger.slots[ip]; s != nil {
 			if c := s.conflict(svc, joining); c.exists() {
@@ -287,7 +287,7 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
-	if why := p.whyAnyNodePortTaken(svc); why != "" {
+	if why := p.whyAnyNodeNeedsPort(svc); why != "" {
 		return because(reason.AddressOccupied, why)
 	}
 	return reason.Reason{}

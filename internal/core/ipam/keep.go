@@ -166,7 +166,7 @@ func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	}
 	containing := p.pools.frozenPoolOf(ip)
 	if containing != nil {
-		why = containing.whyNodePortTaken(svc, ip)
+		why = containing.whyNodeNeedsPort(svc, ip)
 	}
 	if frozen := cmp.Or(p.annotatedFrozenPool(svc, i), containing); frozen != nil {
 		return frozen, why

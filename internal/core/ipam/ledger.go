@@ -15,7 +15,7 @@ type ledger struct {
 	// shared indexes the slots that have a sharing key.
 	shared map[sharingKey]*sharedSlots
 
-	holds map[netip.Addr]*hold // the reserved IPs
+	reserved map[netip.Addr]*reservedIP // the reserved IPs
 	// formerUsers are the recently deleted or displaced Services that had an IP, and may come back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
 	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs.
@@ -63,7 +63,7 @@ func newLedger(pools *poolIndex, services int) *ledger {
 		pools:       pools,
 		slots:       make(map[netip.Addr]*slot, services),
 		shared:      map[sharingKey]*sharedSlots{},
-		holds:       map[netip.Addr]*hold{},
+		reserved:    map[netip.Addr]*reservedIP{},
 		formerUsers: map[netip.Addr][]model.ServiceKey{},
 		lastChoice:  map[netip.Addr]bool{},
 		listed:      map[netip.Addr]bool{},
@@ -79,7 +79,7 @@ func (l *ledger) slotOf(r resource) *slot {
 }
 
 // taken reports whether a Service has ip, or a reservation holds it.
-func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.holds[ip] != nil }
+func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.reserved[ip] != nil }
 
 // claimed reports whether ip is taken, or is to be allocated last.
 func (l *ledger) claimed(ip netip.Addr) bool {
@@ -92,13 +92,13 @@ func (l *ledger) lowestUnclaimed(s *space) (netip.Addr, bool) {
 	if ip, ok := s.lowest(&s.unlisted, func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }); ok {
 		return ip, true
 	}
-	return s.lowest(&s.fresh, l.claimed)
+	return s.lowest(&s.unclaimed, l.claimed)
 }
 
 // reservedForOthers reports whether ip is held by a reservation that does not admit svc.
 func (l *ledger) reservedForOthers(ip netip.Addr, svc *service) bool {
-	h := l.holds[ip]
-	return h != nil && !h.by.admits(svc)
+	reserved := l.reserved[ip]
+	return reserved != nil && !reserved.by.admits(svc)
 }
 
 // users returns the Services that have ip.
@@ -168,7 +168,7 @@ func (l *ledger) countUsed(ip netip.Addr, from *pool) {
 		p.space[f].used++
 	case !p.excludes(ip):
 		p.space[f].used++
-		if l.holds[ip] != nil {
+		if l.reserved[ip] != nil {
 			p.space[f].reserved--
 		}
 	}

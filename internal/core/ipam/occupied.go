@@ -82,7 +82,7 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 	case p.avoids(ip):
 		return p.whyExcluded(ip)
 	case o == nil:
-		return p.whyNodePortTaken(svc, ip)
+		return p.whyNodeNeedsPort(svc, ip)
 	case svc.yieldsTo(o, ip):
 		return p.whyExcluded(ip)
 	}
@@ -104,12 +104,12 @@ func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 // eligible reports whether svc may get an IP from the pool. A pool that lists a node's IP is not
 // eligible for a Service with a port on which that node serves the cluster.
 func (p *pool) eligible(svc *service) bool {
-	return p.admits(svc) && p.whyAnyNodePortTaken(svc) == ""
+	return p.admits(svc) && p.whyAnyNodeNeedsPort(svc) == ""
 }
 
-// whyNodePortTaken says which port of svc a node needs itself, if ip is one of the pool's nodeIPs.
+// whyNodeNeedsPort says which port of svc a node needs itself, if ip is one of the pool's nodeIPs.
 // It returns "" if there is none.
-func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
+func (p *pool) whyNodeNeedsPort(svc *service, ip netip.Addr) string {
 	for _, o := range p.nodeIPs {
 		if o.IP != ip {
 			continue
@@ -124,10 +124,10 @@ func (p *pool) whyNodePortTaken(svc *service, ip netip.Addr) string {
 	return ""
 }
 
-// whyAnyNodePortTaken is whyNodePortTaken for all of the pool's nodeIPs.
-func (p *pool) whyAnyNodePortTaken(svc *service) string {
+// whyAnyNodeNeedsPort is whyNodeNeedsPort for all of the pool's nodeIPs.
+func (p *pool) whyAnyNodeNeedsPort(svc *service) string {
 	for _, o := range p.nodeIPs {
-		if why := p.whyNodePortTaken(svc, o.IP); why != "" {
+		if why := p.whyNodeNeedsPort(svc, o.IP); why != "" {
 			return why
 		}
 	}

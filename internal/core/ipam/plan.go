@@ -17,7 +17,7 @@ func Plan(s model.Snapshot) Result {
 	p.rememberFormerUsers(s.Remembered)
 	p.rememberRestored()
 	p.keepAll()
-	p.reserve(s.Reservations)
+	p.planReservations(s.Reservations)
 	p.restoreAll()
 	for i := range p.services {
 		p.choose(&p.services[i])

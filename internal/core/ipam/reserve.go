@@ -12,8 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// hold is an IP that a reservation holds for its Services.
-type hold struct {
+// reservedIP is an IP that a reservation holds for its Services.
+type reservedIP struct {
 	by        *reservation
 	ip        netip.Addr
 	pool      *pool    // nil if no valid pool contains the IP
@@ -26,7 +26,7 @@ type reservation struct {
 	ns      *namespace
 	pool    *pool  // the pool from which it reserves a number of IPs; nil if it names none that exists
 	desired [2]int // that number, indexed by family
-	holds   []*hold
+	ips     []*reservedIP
 	count   [2]int // of holds, indexed by family
 	// overLimit says that the namespace has so many older reservations that this one gets
 	// nothing new. So the time of a plan does not grow with the product of reservations and Services.
@@ -38,10 +38,10 @@ func (r *reservation) admits(svc *service) bool {
 	return r.Key.Namespace == svc.spec.Key.Namespace && r.Admits(svc.spec.Key.Name, svc.spec.Labels)
 }
 
-// reserve gives the reservations their IPs, before any Service gets a new one. The IPs in their
+// planReservations gives the reservations their IPs, before any Service gets a new one. The IPs in their
 // status come first, so that a reservation keeps what it holds. Then older reservations come
 // before younger ones.
-func (p *planner) reserve(specs []model.Reservation) {
+func (p *planner) planReservations(specs []model.Reservation) {
 	for i := range specs {
 		spec := &specs[i]
 		p.reservations = append(p.reservations, &reservation{
@@ -56,8 +56,8 @@ func (p *planner) reserve(specs []model.Reservation) {
 	})
 	for _, r := range p.reservations {
 		r.overLimit = r.ns.reservations >= r.ns.reservationLimit()
-		p.keepHolds(r)
-		if !r.overLimit || len(r.holds) > 0 {
+		p.keepRecordedIPs(r)
+		if !r.overLimit || len(r.ips) > 0 {
 			r.ns.register(r)
 		}
 	}
@@ -66,15 +66,15 @@ func (p *planner) reserve(specs []model.Reservation) {
 	}
 }
 
-// keepHolds holds again those IPs in the reservation's status that the configuration still allows.
-func (p *planner) keepHolds(r *reservation) {
+// keepRecordedIPs holds again those IPs in the reservation's status that the configuration still allows.
+func (p *planner) keepRecordedIPs(r *reservation) {
 	recorded := slices.Clone(r.Held)
 	slices.SortStableFunc(recorded, func(a, b model.HeldAddress) int {
 		return cmp.Compare(p.idleness(r, a), p.idleness(r, b))
 	})
-	for _, h := range recorded {
-		if p.ledger.holds[h.Address] == nil && p.mayKeepHold(r, h.Address) {
-			p.hold(r, h.Address, h.Last...)
+	for _, reserved := range recorded {
+		if p.ledger.reserved[reserved.Address] == nil && p.mayKeepRecordedIP(r, reserved.Address) {
+			p.addReservedIP(r, reserved.Address, reserved.Last...)
 		}
 	}
 }
@@ -101,18 +101,18 @@ func (ns *namespace) register(r *reservation) {
 
 // idleness ranks a reserved IP: 0 if a Service of the reservation has it, 1 if one had it, else 2.
 // If the reservation's number is lowered, the IPs with the highest rank are released first.
-func (p *planner) idleness(r *reservation, h model.HeldAddress) int {
+func (p *planner) idleness(r *reservation, reserved model.HeldAddress) int {
 	switch {
-	case slices.ContainsFunc(p.ledger.users(h.Address), r.admits):
+	case slices.ContainsFunc(p.ledger.users(reserved.Address), r.admits):
 		return 0
-	case len(h.Last) > 0:
+	case len(reserved.Last) > 0:
 		return 1
 	}
 	return 2
 }
 
-// mayKeepHold reports whether the configuration still allows an IP in the reservation's status.
-func (p *planner) mayKeepHold(r *reservation, ip netip.Addr) bool {
+// mayKeepRecordedIP reports whether the configuration still allows an IP in the reservation's status.
+func (p *planner) mayKeepRecordedIP(r *reservation, ip netip.Addr) bool {
 	from := p.pools.poolOf(ip)
 	f := model.FamilyOf(ip)
 	inOtherNamespace := func(user *service) bool { return user.ns != r.ns }
@@ -137,18 +137,18 @@ func (r *reservation) mayUse(from *pool, ip netip.Addr) bool {
 	return from.reservable(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
 }
 
-// hold records that the reservation holds ip.
-func (p *planner) hold(r *reservation, ip netip.Addr, lastUsers ...string) {
+// addReservedIP records that the reservation holds ip.
+func (p *planner) addReservedIP(r *reservation, ip netip.Addr, lastUsers ...string) {
 	f := model.FamilyOf(ip)
-	h := &hold{by: r, ip: ip, pool: p.pools.poolOf(ip), lastUsers: lastUsers}
-	r.holds = append(r.holds, h)
+	reserved := &reservedIP{by: r, ip: ip, pool: p.pools.poolOf(ip), lastUsers: lastUsers}
+	r.ips = append(r.ips, reserved)
 	r.count[f]++
 	r.ns.reserved[f]++
-	p.ledger.holds[ip] = h
-	if h.pool != nil && !h.pool.excludes(ip) && p.ledger.slots[ip] == nil {
-		h.pool.space[f].reserved++
+	p.ledger.reserved[ip] = reserved
+	if reserved.pool != nil && !reserved.pool.excludes(ip) && p.ledger.slots[ip] == nil {
+		reserved.pool.space[f].reserved++
 	}
-	h.pool.chargeQuota(r.ns, resource{ip: ip})
+	reserved.pool.chargeQuota(r.ns, resource{ip: ip})
 }
 
 // fill reserves what the reservation still lacks: the IPs that it names, or a number of IPs of a pool.
@@ -158,52 +158,52 @@ func (p *planner) fill(r *reservation) {
 		return
 	}
 	for _, ip := range r.Addresses {
-		p.tryHold(r, ip)
+		p.tryReserve(r, ip)
 	}
 	needsMore := r.needsMore(model.IPv4) || r.needsMore(model.IPv6)
 	if !needsMore || r.pool.frozen() || !r.pool.admitsNamespace(r.ns) {
 		return
 	}
-	p.holdUsedIPs(r)
-	p.holdFormerIPs(r)
-	p.holdFreeIPs(r)
+	p.fillFromServices(r)
+	p.fillFromFormerUsers(r)
+	p.fillFromFreeIPs(r)
 }
 
-// holdUsedIPs reserves IPs that the reservation's Services have, or are about to get back.
-func (p *planner) holdUsedIPs(r *reservation) {
+// fillFromServices reserves IPs that the reservation's Services have, or are about to get back.
+func (p *planner) fillFromServices(r *reservation) {
 	for _, svc := range r.ns.services {
 		ip4 := svc.has[model.IPv4].ip
 		ip6 := svc.has[model.IPv6].ip
 		if (ip4.IsValid() || ip6.IsValid()) && r.admits(svc) {
-			p.tryHoldFromPool(r, ip4)
-			p.tryHoldFromPool(r, ip6)
+			p.fillWith(r, ip4)
+			p.fillWith(r, ip6)
 		}
 		for _, ip := range svc.spec.RestoredIPs {
 			if slices.Contains(p.previousIPs[svc.spec.Key], ip) && p.ledger.slots[ip] == nil && r.admits(svc) {
-				p.tryHoldFromPool(r, ip, svc.spec.Key.Name)
+				p.fillWith(r, ip, svc.spec.Key.Name)
 			}
 		}
 	}
 }
 
-// holdFormerIPs reserves unused IPs of the reservation's deleted or displaced Services, ignoring their labels.
-func (p *planner) holdFormerIPs(r *reservation) {
+// fillFromFormerUsers reserves unused IPs of the reservation's deleted or displaced Services, ignoring their labels.
+func (p *planner) fillFromFormerUsers(r *reservation) {
 	for _, former := range r.ns.remembered {
 		for _, ip := range former.Addresses {
 			if r.Admits(former.Key.Name, nil) && p.ledger.slots[ip] == nil {
-				p.tryHoldFromPool(r, ip, former.Key.Name)
+				p.fillWith(r, ip, former.Key.Name)
 			}
 		}
 	}
 }
 
-// holdFreeIPs reserves the lowest free IPs of the reservation's pool.
-func (p *planner) holdFreeIPs(r *reservation) {
+// fillFromFreeIPs reserves the lowest free IPs of the reservation's pool.
+func (p *planner) fillFromFreeIPs(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]
 		for {
 			ip, ok := p.ledger.lowestUnclaimed(s)
-			if !ok || !p.tryHoldFromPool(r, ip) {
+			if !ok || !p.fillWith(r, ip) {
 				break
 			}
 		}
@@ -215,17 +215,17 @@ func (r *reservation) needsMore(f model.Family) bool {
 	return r.count[f] < r.desired[f] && !r.ns.atReservationLimit(f)
 }
 
-// tryHoldFromPool is tryHold for a reservation of a number of IPs: it must lack one, and ip must be in its pool.
-func (p *planner) tryHoldFromPool(r *reservation, ip netip.Addr, lastUsers ...string) bool {
-	return r.needsMore(model.FamilyOf(ip)) && p.pools.poolOf(ip) == r.pool && p.tryHold(r, ip, lastUsers...)
+// fillWith is tryReserve for a reservation of a number of IPs: it must lack one, and ip must be in its pool.
+func (p *planner) fillWith(r *reservation, ip netip.Addr, lastUsers ...string) bool {
+	return r.needsMore(model.FamilyOf(ip)) && p.pools.poolOf(ip) == r.pool && p.tryReserve(r, ip, lastUsers...)
 }
 
-// tryHold reserves ip if the reservation may have it, and reports whether it did.
-func (p *planner) tryHold(r *reservation, ip netip.Addr, lastUsers ...string) bool {
-	if p.ledger.holds[ip] != nil || p.whyNotReservable(r, ip).Code != "" {
+// tryReserve reserves ip if the reservation may have it, and reports whether it did.
+func (p *planner) tryReserve(r *reservation, ip netip.Addr, lastUsers ...string) bool {
+	if p.ledger.reserved[ip] != nil || p.whyNotReservable(r, ip).Code != "" {
 		return false
 	}
-	p.hold(r, ip, lastUsers...)
+	p.addReservedIP(r, ip, lastUsers...)
 	return true
 }
 
@@ -236,7 +236,7 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 	}
 	f := model.FamilyOf(ip)
 	from := p.pools.poolOf(ip)
-	held := p.ledger.holds[ip]
+	held := p.ledger.reserved[ip]
 	user := p.userInOtherNamespace(r.ns, ip)
 	switch {
 	case from == nil && p.pools.frozenPoolOf(ip) != nil:

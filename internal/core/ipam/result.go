@@ -12,10 +12,10 @@ import (
 
 // result turns the planner's final state into a Result.
 func (p *planner) result() Result {
-	// The order matters: holdings tops up the reservations, and decisions counts each pool's Services.
-	holdings := p.holdings()
+	// The order matters: reservationStatuses tops up the reservations, and decisions counts each pool's Services.
+	reservations := p.reservationStatuses()
 	decisions := p.decisions()
-	return Result{Services: decisions, Pools: p.usage(), Reservations: holdings}
+	return Result{Services: decisions, Pools: p.usage(), Reservations: reservations}
 }
 
 func (p *planner) decisions() []Decision {

@@ -23,9 +23,9 @@ type space struct {
 	// firstOccupied is a clause for messages that names the first occupied IP and its user.
 	firstOccupied string
 
-	unlisted cursor // skips what fresh does, and listed IPs
-	fresh    cursor // skips IPs that are taken, or are to be allocated last (ledger.claimed)
-	spare    cursor // skips only IPs that are taken
+	unlisted  cursor // skips what unclaimed does, and listed IPs
+	unclaimed cursor // skips IPs that are taken, or are to be allocated last (ledger.claimed)
+	untaken   cursor // skips only IPs that are taken
 }
 
 // cursor is a position in a space. No IP below it is free.

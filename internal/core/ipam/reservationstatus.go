@@ -11,32 +11,32 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// holdings tops up the reservations after the second pass, and returns their desired status.
-func (p *planner) holdings() []Holding {
+// reservationStatuses tops up the reservations after the second pass, and returns their desired status.
+func (p *planner) reservationStatuses() []Holding {
 	for _, r := range p.reservations {
 		p.fill(r)
 	}
 	var out []Holding
 	for _, r := range p.reservations {
-		out = append(out, p.holding(r))
+		out = append(out, p.reservationStatus(r))
 	}
 	slices.SortFunc(out, func(a, b Holding) int { return a.Key.Compare(b.Key) })
 	return out
 }
 
-// holding returns the desired status of one reservation. Its reason has the code of the first
+// reservationStatus returns the desired status of one reservation. Its reason has the code of the first
 // problem, and the messages of all.
-func (p *planner) holding(r *reservation) Holding {
+func (p *planner) reservationStatus(r *reservation) Holding {
 	out := Holding{Key: r.Key, Desired: cmp.Or(len(r.Addresses), r.IPv4+r.IPv6)}
-	slices.SortFunc(r.holds, func(a, b *hold) int { return a.ip.Compare(b.ip) })
+	slices.SortFunc(r.ips, func(a, b *reservedIP) int { return a.ip.Compare(b.ip) })
 	problems := p.whyIncomplete(r, out.Desired)
 	complete := len(problems) == 0
-	out.Addresses = slices.Grow(out.Addresses, len(r.holds))
-	for _, h := range r.holds {
-		held := p.held(h)
+	out.Addresses = slices.Grow(out.Addresses, len(r.ips))
+	for _, reserved := range r.ips {
+		held := p.reservedIPStatus(reserved)
 		if complete && held.State == Waiting {
 			problems = append(problems,
-				becausef(reason.ReservationPending, "%s is still used by Service %s", h.ip, held.UsedBy[0]))
+				becausef(reason.ReservationPending, "%s is still used by Service %s", reserved.ip, held.UsedBy[0]))
 		}
 		out.Addresses = append(out.Addresses, held)
 	}
@@ -44,7 +44,7 @@ func (p *planner) holding(r *reservation) Holding {
 	if len(problems) > 0 {
 		code = problems[0].Code
 	}
-	text := fmt.Sprintf("holds %d of %d", len(r.holds), out.Desired)
+	text := fmt.Sprintf("holds %d of %d", len(r.ips), out.Desired)
 	for _, problem := range problems {
 		text += "; " + problem.Text
 	}
@@ -63,7 +63,7 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	switch {
 	case r.Invalid != "":
 		add(because(reason.BadField, r.Invalid))
-	case r.overLimit && len(r.holds) < desired:
+	case r.overLimit && len(r.ips) < desired:
 		add(becausef(reason.ReservationQuota, "%s, and already has that many older IPReservations",
 			r.ns.describeReservationLimit()))
 	case r.overLimit:
@@ -101,16 +101,16 @@ func (r *reservation) whyShort(f model.Family) reason.Reason {
 	return because(reason.ReservationShort, r.pool.whyShort(r.ns, f))
 }
 
-// held returns the state and the users of a reserved IP.
-func (p *planner) held(h *hold) Held {
-	out := Held{Address: h.ip, Last: slices.Clone(h.lastUsers)}
-	if h.pool != nil {
-		out.Pool = h.pool.Name
+// reservedIPStatus returns the state and the users of a reserved IP.
+func (p *planner) reservedIPStatus(reserved *reservedIP) Held {
+	out := Held{Address: reserved.ip, Last: slices.Clone(reserved.lastUsers)}
+	if reserved.pool != nil {
+		out.Pool = reserved.pool.Name
 	}
 	var admitted []string
-	for _, user := range p.ledger.users(h.ip) {
+	for _, user := range p.ledger.users(reserved.ip) {
 		out.UsedBy = append(out.UsedBy, user.spec.Key)
-		if h.by.admits(user) {
+		if reserved.by.admits(user) {
 			admitted = append(admitted, user.spec.Key.Name)
 		}
 	}
