@@ -258,5 +258,5 @@ func (svc *service) mayUse(p *pool) bool {
 	if svc.request.pool != nil {
 		return svc.request.pool == p
 	}
-	return p.AutoAssign && !p.Frozen && p.eligible(svc)
+	return p.AutoAssign && !p.frozen() && p.eligible(svc)
 }

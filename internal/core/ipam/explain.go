@@ -122,7 +122,7 @@ func (svc *service) describe() string {
 		a := &svc.has[f]
 		switch {
 		case !a.ip.IsValid():
-		case a.pool.Frozen:
+		case a.pool.frozen():
 			parts = append(parts, fmt.Sprintf("%s from pool %q, which is currently invalid", a.ip, a.pool.Name))
 		default:
 			parts = append(parts, fmt.Sprintf("%s from pool %q", a.ip, a.pool.Name))
@@ -282,7 +282,7 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 // It returns the zero Reason if svc can.
 func (p *pool) whyIneligible(svc *service) reason.Reason {
 	switch {
-	case p.Frozen:
+	case p.frozen():
 		return becausef(reason.PoolInvalid, "pool %q is invalid: see its Valid condition", p.Name)
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))

@@ -187,7 +187,7 @@ func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
 	var first *pool
 	for _, name := range names {
 		pl := p.pools.byName[name]
-		if pl == nil || !pl.Frozen {
+		if pl == nil || !pl.frozen() {
 			continue
 		}
 		if pl.Contains(svc.spec.Assigned[i]) {

@@ -175,7 +175,7 @@ func (p *planner) servedByOtherLB(svc *service) bool {
 		return false
 	}
 	// A frozen pool may turn out to be eligible, once it is valid again.
-	mayBeEligible := func(pl *pool) bool { return pl.Frozen && !pl.empty() }
+	mayBeEligible := func(pl *pool) bool { return pl.frozen() && !pl.empty() }
 	inPool := func(ip netip.Addr) bool { return p.pools.poolOf(ip) != nil }
 	return len(p.candidates(svc)) == 0 &&
 		!slices.ContainsFunc(p.pools.all, mayBeEligible) &&

@@ -40,7 +40,7 @@ type pool struct {
 func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
 // frozen reports whether the pool allocates nothing new. That includes a missing pool, which is nil.
-func (p *pool) frozen() bool { return p == nil || p.Frozen }
+func (p *pool) frozen() bool { return p == nil || p.Frozen || p.RecoveringLeases }
 
 // admits reports whether the pool's serviceAllocation selects svc.
 func (p *pool) admits(svc *service) bool {
@@ -84,7 +84,7 @@ func indexPools(pools []model.Pool, occupied []model.Occupied) *poolIndex {
 	for i := range pools {
 		p := newPool(&pools[i], occupied)
 		x.all = append(x.all, p)
-		if p.Frozen {
+		if p.frozen() {
 			continue
 		}
 		for _, r := range p.Ranges {
@@ -152,7 +152,7 @@ func (x *poolIndex) allocatable(ip netip.Addr) bool {
 // frozenPoolOf returns a frozen pool whose readable ranges contain ip, or nil.
 func (x *poolIndex) frozenPoolOf(ip netip.Addr) *pool {
 	for _, p := range x.all {
-		if p.Frozen && p.Contains(ip) {
+		if p.frozen() && p.Contains(ip) {
 			return p
 		}
 	}

@@ -149,7 +149,7 @@ func (p *planner) usage() []Usage {
 func (p *pool) count(f model.Family) Count {
 	s := &p.space[f]
 	c := Count{Total: s.total, Assigned: p.assigned[f]}
-	if !p.Frozen {
+	if !p.frozen() {
 		c.Reserved = s.reserved
 		c.Available = s.total - s.used - s.reserved
 	}

@@ -35,7 +35,7 @@ func (x *poolIndex) requestedExternalIPs(spec *model.Service) []netip.Addr {
 // mayBeInFrozenPool reports whether a frozen pool contains ip, or the Service may have it from one whose ranges are
 // unreadable.
 func (x *poolIndex) mayBeInFrozenPool(spec *model.Service, ip netip.Addr) bool {
-	isFrozen := func(name string) bool { return x.byName[name] != nil && x.byName[name].Frozen }
+	isFrozen := func(name string) bool { return x.byName[name] != nil && x.byName[name].frozen() }
 	if slices.Contains(spec.Assigned, ip) && slices.ContainsFunc(spec.AssignedPools, isFrozen) {
 		return true
 	}

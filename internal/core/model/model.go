@@ -114,6 +114,10 @@ type Pool struct {
 	// Frozen means that the pool has no valid version, is waiting for its ranges, or is being deleted. It allocates no
 	// IPs, but Services keep theirs. Ranges may be incomplete or empty then.
 	Frozen bool
+	// RecoveringLeases means that a DHCP pool was recreated, and its status does not yet list the leases that Services
+	// still use. The pool is valid, but the allocator treats it as frozen so that those Services keep their IPs. Only
+	// dynamic.Plan sets this field, on its own copy of the snapshot.
+	RecoveringLeases bool `json:",omitempty"`
 	// Missing marks the frozen placeholder for a pool that was just deleted, and may be about to be recreated.
 	Missing bool `json:",omitempty"`
 }

@@ -34,7 +34,7 @@ func prepareLeases(s *model.Snapshot) {
 			continue
 		}
 		if len(recoverLeases(s, p, time.Time{})) > 0 {
-			p.Frozen = true // so that the Services keep these IPs until the pool's status lists them
+			p.RecoveringLeases = true
 		}
 		for _, l := range p.DHCP.Leases {
 			if svc := services[l.Service]; !used[l.Address] && mayAssign(s, p, l.Address, svc) {
