@@ -155,11 +155,11 @@ func (r *replica) takeOver(w *world, d randomizer) bool {
 	case !r.journal.Taken():
 		r.store.delivery = w.randomDelivery(d)
 		if err := r.journal.Take(context.Background()); err == nil {
-			w.tracef("%s acquires the journal, with %d open writes", r.name, len(r.journal.Open()))
+			w.tracef("%s acquires the journal, with %d open writes", r.name, len(r.journal.InFlight()))
 			r.inheritDeletions(w)
-			for _, e := range r.journal.Open() {
+			for _, e := range r.journal.InFlight() {
 				if w.ignoreJournal {
-					r.journal.Close(e.UID, e.Version)
+					r.journal.MarkResolved(e.UID, e.Version)
 				}
 			}
 		}
@@ -174,16 +174,16 @@ func (r *replica) takeOver(w *world, d randomizer) bool {
 
 // resolveInFlight determines the outcome of writes that got no response, like kube.Writer.ResolveInFlight.
 func (r *replica) resolveInFlight(w *world) {
-	for _, e := range r.journal.Open() {
+	for _, e := range r.journal.InFlight() {
 		if w.mutations.skipResolveInFlight {
-			r.journal.Close(e.UID, e.Version)
+			r.journal.MarkResolved(e.UID, e.Version)
 			continue
 		}
 		live, ok := w.services.live[e.Key().String()]
 		if ok && e.Targets(live.uid(), live.obj.ResourceVersion) {
 			continue
 		}
-		r.journal.Close(e.UID, e.Version)
+		r.journal.MarkResolved(e.UID, e.Version)
 		if ok && live.uid() == e.UID {
 			r.services.advanceTo(&w.services, live)
 		}
@@ -198,7 +198,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	var open []status.InFlight
 	if r.journal != nil {
 		r.resolveInFlight(w)
-		for _, e := range r.journal.Open() {
+		for _, e := range r.journal.InFlight() {
 			open = append(open, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 		}
 	}
@@ -327,9 +327,9 @@ func (r *replica) write(w *world, pick int, f delivery) {
 		switch { // as kube.Writer does
 		case !write.ChangesIPs:
 		case err == nil, errors.Is(err, errNotFound):
-			r.journal.Close(obj.UID, obj.ResourceVersion)
+			r.journal.MarkResolved(obj.UID, obj.ResourceVersion)
 		case errors.Is(err, errRefused):
-			r.journal.Refused(&write)
+			r.journal.MarkRefused(&write)
 		}
 		r.handleResponse(w, &write, pick, err)
 	case *v1beta1.IPAddressPool:

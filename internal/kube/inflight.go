@@ -62,9 +62,9 @@ func (w *Writer) noteResponse(write *status.Write, err error) {
 	}
 	switch {
 	case err == nil, apierrors.IsNotFound(err):
-		w.journal.Close(write.Object.GetUID(), write.Object.GetResourceVersion())
+		w.journal.MarkResolved(write.Object.GetUID(), write.Object.GetResourceVersion())
 	case isRefusal(err):
-		w.journal.Refused(write)
+		w.journal.MarkRefused(write)
 	}
 }
 
@@ -85,7 +85,7 @@ func isRefusal(err error) bool {
 // InFlight returns the writes to Services whose outcome is not known. The Writer must have a journal.
 func (w *Writer) InFlight() []status.InFlight {
 	var writes []status.InFlight
-	for _, e := range w.journal.Open() {
+	for _, e := range w.journal.InFlight() {
 		writes = append(writes, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 	}
 	return writes
@@ -95,26 +95,26 @@ func (w *Writer) InFlight() []status.InFlight {
 // list of the cache at least as new as what it finds. The writes that are still InFlight afterwards have not taken
 // effect so far. After an error no plan may be made. The Writer must have a journal.
 func (w *Writer) ResolveInFlight(ctx context.Context) error {
-	open := w.journal.Open()
-	services := make([]corev1.Service, len(open))
-	errs := make([]error, len(open))
-	started := w.inParallel(ctx, len(open), func(i int) {
+	entries := w.journal.InFlight()
+	services := make([]corev1.Service, len(entries))
+	errs := make([]error, len(entries))
+	started := w.inParallel(ctx, len(entries), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		errs[i] = w.apiReader.Get(ctx, open[i].Key(), &services[i])
+		errs[i] = w.apiReader.Get(ctx, entries[i].Key(), &services[i])
 	})
-	if started < len(open) {
+	if started < len(entries) {
 		return ctx.Err()
 	}
-	for i, entry := range open {
+	for i, entry := range entries {
 		svc := &services[i]
 		switch {
 		case apierrors.IsNotFound(errs[i]):
-			w.journal.Close(entry.UID, entry.Version)
+			w.journal.MarkResolved(entry.UID, entry.Version)
 		case errs[i] != nil:
 			return fmt.Errorf("check the outcome of a write to Service %s: %w", entry.Key(), errs[i])
 		case !entry.Targets(svc.UID, svc.ResourceVersion):
-			w.journal.Close(entry.UID, entry.Version)
+			w.journal.MarkResolved(entry.UID, entry.Version)
 			if svc.UID == entry.UID {
 				w.wrote(svc)
 			}

@@ -13,7 +13,7 @@
 //	leader           Commit records the intended writes, with compare-and-swap. Only then it sends them, each
 //	                 bound to a resource version.
 //	new leader       Take makes it the holder, with compare-and-swap. What the previous leader has recorded is
-//	                 Open: it may still take effect on a Service that has the recorded version. Plans allow for
+//	                 InFlight: it may still take effect on a Service that has the recorded version. Plans allow for
 //	                 that. The first plan writes to each such Service, after which it cannot happen any more.
 //	previous leader  Its next Commit conflicts and returns ErrLost, and it exits.
 //
@@ -70,8 +70,8 @@ type Journal struct {
 	cached *corev1.ConfigMap
 	// taken means that this replica is the holder, as far as it knows.
 	taken bool
-	// open are the writes whose outcome is not known.
-	open []Entry
+	// inFlight are the writes whose outcome is not known.
+	inFlight []Entry
 
 	remembered []Memo
 	// rememberedDirty means that remembered has changed since it was last stored.
@@ -84,7 +84,7 @@ func New(c client.Client, namespace, holder string, log *slog.Logger) *Journal {
 	return &Journal{client: c, name: types.NamespacedName{Namespace: namespace, Name: Name}, holder: holder, log: log}
 }
 
-// Take makes this replica the holder, so that no other one can commit. Open then returns the writes that the previous
+// Take makes this replica the holder, so that no other one can commit. InFlight then returns the writes that the previous
 // holder may have in flight, and Remembered its memos. After an error Take may be called again; after success it does
 // nothing.
 func (j *Journal) Take(ctx context.Context) error {
@@ -104,7 +104,7 @@ func (j *Journal) Taken() bool { return j.taken }
 // Commit records those of the writes that change IPs, and the memos of SetRemembered. It makes no request if there is
 // nothing to record.
 //
-// If it returns nil, these writes may be sent, and are Open. After any error none of them may be sent. ErrLost is
+// If it returns nil, these writes may be sent, and are InFlight. After any error none of them may be sent. ErrLost is
 // final.
 func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
 	added := entriesOf(writes)
@@ -117,21 +117,21 @@ func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
 	return j.store(ctx, added)
 }
 
-// Open returns the writes that may be in flight: those that this or a previous holder has committed, and that neither
-// Close nor Refused has removed.
-func (j *Journal) Open() []Entry { return slices.Clone(j.open) }
+// InFlight returns the writes that may be in flight: those that this or a previous holder has committed, and that neither
+// MarkResolved nor MarkRefused has removed.
+func (j *Journal) InFlight() []Entry { return slices.Clone(j.inFlight) }
 
-// Close notes that no write to this version of a Service can take effect any more, because the Service has another
+// MarkResolved notes that no write to this version of a Service can take effect any more, because the Service has another
 // version or is gone. It makes no request.
-func (j *Journal) Close(uid types.UID, version string) {
-	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.Targets(uid, version) })
+func (j *Journal) MarkResolved(uid types.UID, version string) {
+	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.Targets(uid, version) })
 }
 
-// Refused notes that a write of the last Commit will never take effect. That says nothing about earlier writes to the
-// same version of the Service, so those stay open. It makes no request.
-func (j *Journal) Refused(w *status.Write) {
+// MarkRefused notes that a write of the last Commit will never take effect. That says nothing about earlier writes to the
+// same version of the Service, so those stay in flight. It makes no request.
+func (j *Journal) MarkRefused(w *status.Write) {
 	refused := entryOf(w)
-	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.sameWrite(refused) && !e.repeated })
+	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.sameWrite(refused) && !e.repeated })
 }
 
 // Remembered returns what SetRemembered was last given, by this leader or by a previous one.
@@ -143,21 +143,21 @@ func (j *Journal) SetRemembered(memos []Memo) {
 	j.rememberedDirty = true
 }
 
-// store writes the ConfigMap with this replica as the holder, and with the added entries besides the open ones. It
+// store writes the ConfigMap with this replica as the holder, and with the added entries besides those in flight. It
 // drops any other data that a user has put there, because each commit would have to write them again.
 func (j *Journal) store(ctx context.Context, added []Entry) error {
 	for range maxAttempts {
 		if err := j.fetch(ctx); err != nil {
 			return err
 		}
-		open := merge(j.open, added)
+		inFlight := merge(j.inFlight, added)
 		obj := j.cached.DeepCopy()
 		obj.BinaryData = nil
-		obj.Data = map[string]string{keyHolder: j.holder, keyWrites: encode(open), keyRemembered: encode(j.remembered)}
+		obj.Data = map[string]string{keyHolder: j.holder, keyWrites: encode(inFlight), keyRemembered: encode(j.remembered)}
 		err := j.put(ctx, obj)
 		if err == nil {
 			j.cached = obj
-			j.open = open
+			j.inFlight = inFlight
 			j.rememberedDirty = false
 			return nil
 		}
@@ -209,7 +209,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 			"configMap", j.name.String(), "error", err)
 	}
 	j.remembered = memos
-	j.open = nil
+	j.inFlight = nil
 	for _, e := range entries {
 		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
 		if len(problems) > 0 {
@@ -218,7 +218,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 				"service", e.Key().String(), "error", problems[0])
 			continue
 		}
-		j.open = append(j.open, e)
+		j.inFlight = append(j.inFlight, e)
 	}
 }
 

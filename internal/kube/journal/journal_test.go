@@ -158,9 +158,9 @@ func assignment(name, version string, addrs ...string) status.Write {
 	return w
 }
 
-func open(j *Journal) []string {
+func inFlight(j *Journal) []string {
 	var out []string
-	for _, e := range j.Open() {
+	for _, e := range j.InFlight() {
 		out = append(out, fmt.Sprintf("%s@%s %v", e.Key(), e.Version, e.Addresses))
 	}
 	return out
@@ -204,23 +204,23 @@ func TestCommitIsOneRequestAndOnlyForIPChanges(t *testing.T) {
 		`shop/a@1 [192.0.2.1 2001:db8::1]`,
 		`shop/b@2 []`,
 	}
-	if diff := cmp.Diff(want, open(j)); diff != "" {
-		t.Errorf("open (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, inFlight(j)); diff != "" {
+		t.Errorf("in flight (-want +got):\n%s", diff)
 	}
-	j.Close("uid-a", "1")
-	j.Close("uid-b", "other")
+	j.MarkResolved("uid-a", "1")
+	j.MarkResolved("uid-b", "other")
 	commit(assignment("b", "2")) // once more: the younger one replaces it
 	commit(assignment("b", "2", "192.0.2.7"))
 	want = []string{
 		`shop/b@2 []`,
 		`shop/b@2 [192.0.2.7]`,
 	}
-	if diff := cmp.Diff(want, open(j)); diff != "" {
-		t.Errorf("open (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, inFlight(j)); diff != "" {
+		t.Errorf("in flight (-want +got):\n%s", diff)
 	}
 	// The next leader finds what is in the object.
 	next := holder(t, f, "two")
-	if diff := cmp.Diff(want, open(next)); diff != "" {
+	if diff := cmp.Diff(want, inFlight(next)); diff != "" {
 		t.Errorf("left to the next leader (-want +got):\n%s", diff)
 	}
 }
@@ -250,14 +250,14 @@ func TestRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			other := assignment("c", "1")
-			j.Refused(&other)
-			j.Refused(&tc.younger)
-			if diff := cmp.Diff(tc.left, open(j)); diff != "" {
-				t.Errorf("open (-want +got):\n%s", diff)
+			j.MarkRefused(&other)
+			j.MarkRefused(&tc.younger)
+			if diff := cmp.Diff(tc.left, inFlight(j)); diff != "" {
+				t.Errorf("in flight (-want +got):\n%s", diff)
 			}
-			j.Close("uid-b", "2")
-			if left := open(j); left != nil {
-				t.Errorf("open after all: %v", left)
+			j.MarkResolved("uid-b", "2")
+			if left := inFlight(j); left != nil {
+				t.Errorf("in flight after all: %v", left)
 			}
 		})
 	}
@@ -285,7 +285,7 @@ func TestTakeOver(t *testing.T) {
 	if err := third.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{`shop/b@1 []`}, open(third)); diff != "" {
+	if diff := cmp.Diff([]string{`shop/b@1 []`}, inFlight(third)); diff != "" {
 		t.Errorf("taken over (-want +got):\n%s", diff)
 	}
 	f.have = nil
@@ -304,15 +304,15 @@ func TestCommitAfterLostResponse(t *testing.T) {
 		if err := j.Commit(t.Context(), []status.Write{assignment("a", "1")}); err == nil {
 			t.Error("no error")
 		}
-		if got := open(j); got != nil {
-			t.Errorf("open although nothing may be sent: %v", got)
+		if got := inFlight(j); got != nil {
+			t.Errorf("in flight although nothing may be sent: %v", got)
 		}
 		f.take()
 		if err := j.Commit(t.Context(), []status.Write{assignment("b", "1")}); err != nil {
 			t.Error(err)
 		}
 		wantRequests(t, f, "get", "update")
-		if diff := cmp.Diff(open(j), open(holder(t, f, "two"))); diff != "" {
+		if diff := cmp.Diff(inFlight(j), inFlight(holder(t, f, "two"))); diff != "" {
 			t.Errorf("recorded (-want +got):\n%s", diff)
 		}
 	}
@@ -385,7 +385,7 @@ func TestImmutable(t *testing.T) {
 	wantRequests(t, f, "update", "get", "delete", "create")
 	immutable()
 	two := holder(t, f, "two")
-	if diff := cmp.Diff([]string{`shop/a@1 []`}, open(two)); diff != "" {
+	if diff := cmp.Diff([]string{`shop/a@1 []`}, inFlight(two)); diff != "" {
 		t.Errorf("left to the next leader (-want +got):\n%s", diff)
 	}
 	if f.have.Immutable != nil || f.have.Labels["mine"] != "yes" {
@@ -421,8 +421,8 @@ func TestUnreadableEntries(t *testing.T) {
 	if got, ok := f.have.Data["other"]; ok {
 		t.Errorf("carries %q along", got)
 	}
-	if diff := cmp.Diff([]string{`shop/a@1 []`}, open(next)); diff != "" {
-		t.Errorf("open (-want +got):\n%s", diff)
+	if diff := cmp.Diff([]string{`shop/a@1 []`}, inFlight(next)); diff != "" {
+		t.Errorf("in flight (-want +got):\n%s", diff)
 	}
 	for _, want := range []string{"invalid character", "service=shop/a/b", "service=../c", "service=/d", "2100"} {
 		if !strings.Contains(log.String(), want) {
