@@ -50,7 +50,7 @@ type guard struct {
 // definitions tells from a CRD why its objects are missing. kube.Definitions implements it.
 type definitions interface {
 	// Missing returns how long missing objects may still come back, or 0 if a user has deleted them.
-	Missing(ctx context.Context, definition string) (time.Duration, error)
+	RemainingGrace(ctx context.Context, definition string) (time.Duration, error)
 }
 
 // check returns the missing pools to treat as frozen, and how long it is until that may change, or 0. After an error
@@ -65,12 +65,12 @@ func (g *guard) check(
 		return nil, 0, nil
 	}
 	missing := slices.Sorted(maps.Keys(g.missing))
-	reinstallGrace, err := g.definitions.Missing(ctx, poolDefinition)
+	reinstallGrace, err := g.definitions.RemainingGrace(ctx, poolDefinition)
 	if err != nil {
 		return nil, 0, fmt.Errorf("check whether pools %v were deleted: %w", missing, err)
 	}
 	mayComeBack := slices.DeleteFunc(slices.Clone(missing), func(name string) bool {
-		return !kube.MayComeBack(g.created[name], reinstallGrace, now)
+		return !kube.MayBeRestored(g.created[name], reinstallGrace, now)
 	})
 	switch {
 	case now.Before(g.graceUntil) && len(mayComeBack) < len(missing):

@@ -166,8 +166,8 @@ func (c *Cache) newInformer(
 	if err != nil {
 		panic(fmt.Sprintf("kube: %T is watched, but has no entry in the cache's Selection", obj))
 	}
-	answered := func(err error) { c.noteList(kind, err) }
-	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), &kind.connecting, answered)
+	onListResult := func(err error) { c.noteList(kind, err) }
+	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), &kind.connecting, onListResult)
 	kind.informer = toolscache.NewSharedIndexInformer(watch, obj, resync, indexers)
 	return kind.informer
 }
@@ -329,7 +329,7 @@ func onContentChange(changed func(client.Object)) toolscache.ResourceEventHandle
 	return toolscache.ResourceEventHandlerFuncs{
 		AddFunc: func(obj any) { changed(obj.(client.Object)) },
 		UpdateFunc: func(before, after any) {
-			if !sameButVersion(before.(client.Object), after.(client.Object)) {
+			if !equalExceptVersion(before.(client.Object), after.(client.Object)) {
 				changed(after.(client.Object))
 			}
 		},

@@ -174,7 +174,7 @@ func TestSameVersion(t *testing.T) {
 		metav1.ObjectMeta
 		runtime.Object // nil, so DeepCopyObject panics
 	}{}
-	if !sameButVersion(noCopy, noCopy) {
+	if !equalExceptVersion(noCopy, noCopy) {
 		t.Error("two snapshots of the same version differ")
 	}
 }

@@ -33,7 +33,7 @@ type Definitions func(ctx context.Context, name string) (*metav1.PartialObjectMe
 
 // Missing judges missing objects by their definition. It returns how long they may
 // still come back; 0: somebody deleted them.
-func (read Definitions) Missing(ctx context.Context, definition string) (time.Duration, error) {
+func (read Definitions) RemainingGrace(ctx context.Context, definition string) (time.Duration, error) {
 	crd, err := read(ctx, definition)
 	switch {
 	case apierrors.IsNotFound(err):
@@ -50,11 +50,11 @@ func (read Definitions) Missing(ctx context.Context, definition string) (time.Du
 	return max(0, ReinstallGrace-time.Since(crd.CreationTimestamp.Time)), nil
 }
 
-// MayComeBack judges one missing object by the result of Missing. An object that is younger than its definition was
+// MayBeRestored judges one missing object by the result of Missing. An object that is younger than its definition was
 // deleted.
-func MayComeBack(created time.Time, back time.Duration, now time.Time) bool {
+func MayBeRestored(created time.Time, grace time.Duration, now time.Time) bool {
 	// The half second allows for the API server, which counts in whole seconds.
-	return back > 0 && created.Before(now.Add(back-ReinstallGrace).Add(-time.Second/2))
+	return grace > 0 && created.Before(now.Add(grace-ReinstallGrace).Add(-time.Second/2))
 }
 
 // NewDefinitions reads CustomResourceDefinitions from the API server.

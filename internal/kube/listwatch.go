@@ -19,13 +19,13 @@ import (
 )
 
 // listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again
-// after an outage. connecting is set during each request for a watch, and answered is called after each request for a
+// after an outage. connecting is set during each request for a watch, and onListResult is called after each request for a
 // list.
-func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, answered func(error)) *cache.ListWatch {
+func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onListResult func(error)) *cache.ListWatch {
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			return untilKnown(ctx, answered, func() (runtime.Object, error) {
-				return lw.ListWithContext(ctx, current(o))
+			return retryUntilServed(ctx, onListResult, func() (runtime.Object, error) {
+				return lw.ListWithContext(ctx, atLatestVersion(o))
 			})
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
@@ -34,8 +34,8 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, answe
 			if o.SendInitialEvents == nil {
 				return resume(ctx, lw, o)
 			}
-			return untilKnown(ctx, answered, func() (watch.Interface, error) { // a streaming list
-				return lw.WatchWithContext(ctx, current(o))
+			return retryUntilServed(ctx, onListResult, func() (watch.Interface, error) { // a streaming list
+				return lw.WatchWithContext(ctx, atLatestVersion(o))
 			})
 		},
 	}
@@ -79,21 +79,21 @@ func hasVersion(ctx context.Context, lister cache.ListerWithContext, version str
 	return err == nil && parseVersion(list.(metav1.ListInterface).GetResourceVersion()) >= parseVersion(version)
 }
 
-// current makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later
+// atLatestVersion makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later
 // one, and waits for it, although the API server may have gone back behind it.
-func current(o metav1.ListOptions) metav1.ListOptions {
+func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	if o.ResourceVersion != "0" { // the first list may be a little old
 		o.ResourceVersion = ""
 	}
 	return o
 }
 
-// untilKnown tries again while the API server does not know the kind, or is not reached. An informer would back off
+// retryUntilServed tries again while the API server does not know the kind, or is not reached. An informer would back off
 // for up to a minute, too long for somebody who installs everything with one command.
-func untilKnown[T any](ctx context.Context, answered func(error), try func() (T, error)) (T, error) {
+func retryUntilServed[T any](ctx context.Context, onListResult func(error), try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
-		answered(err)
+		onListResult(err)
 		retry := apierrors.IsNotFound(err) || errors.Is(err, syscall.ETIMEDOUT)
 		if !retry || !sleep.For(ctx, pollInterval) {
 			return v, err

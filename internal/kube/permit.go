@@ -24,22 +24,22 @@ const permitTime = time.Minute
 //
 // The library's filter for this would need the rights to create TokenReviews and SubjectAccessReviews.
 func requirePermission(cfg *rest.Config, next http.Handler) http.Handler {
-	return &permitted{anonymous: rest.AnonymousClientConfig(cfg), next: next, known: cache.NewExpiring()}
+	return &authorizer{anonymous: rest.AnonymousClientConfig(cfg), next: next, allowed: cache.NewExpiring()}
 }
 
-type permitted struct {
+type authorizer struct {
 	// anonymous says how to reach the API server, and has no credentials.
 	anonymous *rest.Config
 	next      http.Handler
 
 	// mu guards the rest. It is held while the API server is asked: unauthenticated clients cannot make this component
 	// ask more than one question at a time.
-	mu    sync.Mutex
-	known *cache.Expiring // what was permitted: hashes of path and token
+	mu      sync.Mutex
+	allowed *cache.Expiring // what was permitted: hashes of path and token
 }
 
 // ServeHTTP implements http.Handler.
-func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *authorizer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok || token == "" {
 		http.Error(w, "send a ServiceAccount token: Authorization: Bearer TOKEN", http.StatusUnauthorized)
@@ -57,13 +57,13 @@ func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // check returns the status for a client with this token. It asks the API server in the name of the client: so this
 // component needs no right to look into tokens.
-func (p *permitted) check(ctx context.Context, token, path string) (int, error) {
+func (p *authorizer) check(ctx context.Context, token, path string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	key := sha256.Sum256([]byte(path + "\x00" + token))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, ok := p.known.Get(key); ok {
+	if _, ok := p.allowed.Get(key); ok {
 		return http.StatusOK, nil
 	}
 	cfg := rest.CopyConfig(p.anonymous)
@@ -72,17 +72,17 @@ func (p *permitted) check(ctx context.Context, token, path string) (int, error) 
 	if err != nil {
 		return 0, err
 	}
-	may := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
+	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 		NonResourceAttributes: &authorizationv1.NonResourceAttributes{Path: path, Verb: "get"},
 	}}
-	switch err := client.Create(ctx, may); {
+	switch err := client.Create(ctx, review); {
 	case apierrors.IsUnauthorized(err):
 		return http.StatusUnauthorized, nil
 	case err != nil:
 		return 0, err
-	case !may.Status.Allowed:
+	case !review.Status.Allowed:
 		return http.StatusForbidden, nil
 	}
-	p.known.Set(key, true, permitTime)
+	p.allowed.Set(key, true, permitTime)
 	return http.StatusOK, nil
 }

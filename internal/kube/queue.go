@@ -101,7 +101,7 @@ func Notifications(from <-chan struct{}, debounce time.Duration) source.Source {
 // contentChanged filters out the updates of fields that the cache does not keep, such as a node's heartbeats.
 func contentChanged() predicate.Predicate {
 	return predicate.Funcs{
-		UpdateFunc: func(e event.UpdateEvent) bool { return !sameButVersion(e.ObjectOld, e.ObjectNew) },
+		UpdateFunc: func(e event.UpdateEvent) bool { return !equalExceptVersion(e.ObjectOld, e.ObjectNew) },
 	}
 }
 
@@ -130,8 +130,8 @@ func (c *Cache) relevantEndpoints() predicate.Predicate {
 	}
 }
 
-// sameButVersion reports whether two versions of a cached object differ in nothing but the resource version.
-func sameButVersion(before, after client.Object) bool {
+// equalExceptVersion reports whether two versions of a cached object differ in nothing but the resource version.
+func equalExceptVersion(before, after client.Object) bool {
 	if before.GetResourceVersion() == after.GetResourceVersion() {
 		return true // a new list has all objects again, perhaps 10,000
 	}

@@ -162,7 +162,7 @@ func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	grace, err := t.definitions.Missing(ctx, t.definition)
+	grace, err := t.definitions.RemainingGrace(ctx, t.definition)
 	if err != nil {
 		return pollInterval, err
 	}
@@ -170,7 +170,7 @@ func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err err
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, obj := range candidates {
-		if t.gone[key] == obj && !MayComeBack(obj.GetCreationTimestamp().Time, grace, time.Now()) {
+		if t.gone[key] == obj && !MayBeRestored(obj.GetCreationTimestamp().Time, grace, time.Now()) {
 			delete(t.gone, key)
 			delete(t.known, key)
 		}

@@ -62,7 +62,7 @@ func stripQuota(q *corev1.ResourceQuota) {
 func stripControllerService(s *corev1.Service) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
-	maps.DeleteFunc(annotations, func(k, _ string) bool { return !snapshot.Reads(k) })
+	maps.DeleteFunc(annotations, func(k, _ string) bool { return !snapshot.IsRelevantAnnotation(k) })
 	if len(annotations) > 0 {
 		s.Annotations = annotations
 	}

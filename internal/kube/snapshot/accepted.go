@@ -55,7 +55,7 @@ func AcceptedSpec[Spec any](record v1beta1.AcceptedVersion) *Spec {
 func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*validator, *Spec) Model) (Model, bool) {
 	delete(b.accepted, x.id) // from an earlier round of untilSettled
 	firstProblem := len(b.problems)
-	v := b.validate(x.id.Kind, x.obj)
+	v := b.newValidator(x.id.Kind, x.obj)
 	spec := *x.current
 	current := convert(v, &spec)
 

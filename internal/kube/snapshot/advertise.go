@@ -151,7 +151,7 @@ func (b *builder) bgpAdvertisements(
 				return nil
 			}
 			v.selectedNodes(s.Nodes, &ad.Scope)
-			v.checkAggregates(&ad, s.Pools, parsePrefixes(obj.Status.Accepted.Aggregates))
+			v.limitAggregates(&ad, s.Pools, parsePrefixes(obj.Status.Accepted.Aggregates))
 			if len(spec.Peers) > 0 && len(ad.Peers) == 0 {
 				return nil // it names only unknown peers, and an empty list would mean all
 			}

@@ -11,19 +11,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// checkAggregates rejects an advertisement whose aggregate is wider than the smallest prefix that covers a range of one
+// limitAggregates rejects an advertisement whose aggregate is wider than the smallest prefix that covers a range of one
 // of its pools.
 //
 // An edit of a pool can do that to the accepted version too. That version continues to aggregate within the prefixes
 // that were accepted with it, and advertises host routes for any other range that is too small.
-func (v *validator) checkAggregates(ad *model.BGPAdvertisement, pools []model.Pool, accepted []netip.Prefix) {
+func (v *validator) limitAggregates(ad *model.BGPAdvertisement, pools []model.Pool, accepted []netip.Prefix) {
 	for i := range pools {
 		p := &pools[i]
 		if p.Frozen || !ad.SelectsPool(p.Name) {
 			continue
 		}
 		for _, r := range p.Ranges {
-			fits := v.checkAggregate(ad, p.Name, entryOf(p, r))
+			fits := v.acceptAggregate(ad, p.Name, entryOf(p, r))
 			coversRange := func(prefix netip.Prefix) bool { return prefix.Contains(r.From) && prefix.Contains(r.To) }
 			if !fits && !slices.ContainsFunc(accepted, coversRange) {
 				ad.Unaggregated = append(ad.Unaggregated, r)
@@ -32,8 +32,8 @@ func (v *validator) checkAggregates(ad *model.BGPAdvertisement, pools []model.Po
 	}
 }
 
-// checkAggregate reports whether the aggregation length of an advertisement fits one range.
-func (v *validator) checkAggregate(ad *model.BGPAdvertisement, pool string, r model.Range) bool {
+// acceptAggregate reports whether the aggregation length of an advertisement fits one range.
+func (v *validator) acceptAggregate(ad *model.BGPAdvertisement, pool string, r model.Range) bool {
 	field, length := "spec.aggregationLength", ad.AggregationLength
 	if r.From.Is6() {
 		field, length = "spec.aggregationLengthV6", ad.AggregationLengthV6

@@ -17,8 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Reads reports whether an annotation of a Service may matter to Herald.
-func Reads(name string) bool {
+// IsRelevantAnnotation reports whether an annotation of a Service may matter to Herald.
+func IsRelevantAnnotation(name string) bool {
 	for _, prefix := range []string{api.Prefix, api.PrefixLegacy, api.GroupHerald + "/"} {
 		if strings.HasPrefix(name, prefix) {
 			return true

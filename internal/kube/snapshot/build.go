@@ -109,7 +109,7 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 	unrelated := map[ObjectID]bool{}
 	check := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
 		var scratch builder
-		v := scratch.validate(kind, obj)
+		v := scratch.newValidator(kind, obj)
 		scope := model.Scope{NodeSelectors: v.selectors("", selectors)}
 		unrelated[ObjectID{Kind: kind, Name: obj.GetName()}] = !v.invalid && !scope.SelectsNode(nodeLabels)
 	}
@@ -156,8 +156,8 @@ type errorID struct {
 	value string
 }
 
-// validate returns the validator for an object. It is already invalid if the spec could not be decoded.
-func (b *builder) validate(kind string, obj Object) *validator {
+// newValidator returns the validator for an object. It is already invalid if the spec could not be decoded.
+func (b *builder) newValidator(kind string, obj Object) *validator {
 	v := b.validatorFor(kind, obj.GetName())
 	if why := api.DecodeErrorsOf(obj).SpecError; why != "" {
 		v.fail(reason.BadField, "spec", "", "it cannot be read: %s", why)

@@ -62,7 +62,7 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 		}
 	}
 	var scratch builder
-	v := scratch.validate("", obj)
+	v := scratch.newValidator("", obj)
 	r.ServiceSelectors = v.selectors("spec.serviceSelectors", obj.Spec.ServiceSelectors)
 	var problems []string
 	for _, p := range scratch.problems {

@@ -29,8 +29,8 @@ import (
 func bgpSpeaker() Speaker {
 	return Speaker{
 		Node: "n1", Namespace: "herald",
-		Owners: []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}},
-		Set:    []metav1.OwnerReference{{Kind: "DaemonSet", Name: "speaker", UID: types.UID("set")}},
+		Owners:    []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}},
+		DaemonSet: []metav1.OwnerReference{{Kind: "DaemonSet", Name: "speaker", UID: types.UID("set")}},
 	}
 }
 

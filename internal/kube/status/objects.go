@@ -43,7 +43,7 @@ type ControllerOptions struct {
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
 	changes := pendingChanges(o, plan.Services, len(opt.InFlight) > 0)
 	limits := newQuotas(o, plan, changes, opt)
-	hold(changes, opt.InFlight, limits)
+	deferAssignments(changes, opt.InFlight, limits)
 	out := serviceWrites(changes, opt)
 	for _, svc := range o.Services {
 		if w, needed := release(svc); needed {

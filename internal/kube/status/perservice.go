@@ -74,7 +74,7 @@ func (s Speaker) reportMeta(generateName, namespace, name string) metav1.ObjectM
 			api.LabelServiceName:      name,
 			api.LabelServiceNamespace: namespace,
 		},
-		OwnerReferences: s.Set,
+		OwnerReferences: s.DaemonSet,
 	}
 }
 

@@ -25,9 +25,9 @@ type Speaker struct {
 	// Owners refers to the speaker's Pod, so that its ConfigurationState and BGPSessions are deleted with it. It is nil
 	// if they have no owner.
 	Owners []metav1.OwnerReference
-	// Set refers to the DaemonSet of the Pod. It owns the reports about Services, so that the next Pod on the node
+	// DaemonSet refers to the DaemonSet of the Pod. It owns the reports about Services, so that the next Pod on the node
 	// need not write them again.
-	Set []metav1.OwnerReference
+	DaemonSet []metav1.OwnerReference
 }
 
 // SharesNode reports whether a MetalLB speaker runs on this node, as it does during a migration. It deletes or rewrites

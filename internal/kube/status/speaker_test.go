@@ -27,7 +27,7 @@ import (
 var (
 	earlier = metav1.NewTime(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
 	now     = metav1.NewTime(time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC))
-	node1   = status.Speaker{Node: "node1", Namespace: "herald", Owners: owners, Set: owners}
+	node1   = status.Speaker{Node: "node1", Namespace: "herald", Owners: owners, DaemonSet: owners}
 	owners  = []metav1.OwnerReference{{Kind: "Pod", Name: "p", UID: "pod-1"}}
 )
 

@@ -30,7 +30,7 @@ func (f InFlight) targets(svc *corev1.Service) bool {
 	return f.UID == svc.UID && f.Version == svc.ResourceVersion
 }
 
-// hold removes from the decisions the IPs that cannot be assigned yet. The writes of a plan are applied in any order,
+// deferAssignments removes from the decisions the IPs that cannot be assigned yet. The writes of a plan are applied in any order,
 // so an IP that moves from one Service to another would be on both for a moment, or for long if the first write
 // fails. So it is assigned only when a snapshot shows that it has been revoked.
 //
@@ -41,13 +41,13 @@ func (f InFlight) targets(svc *corev1.Service) bool {
 //
 // The same goes for an IP that a write in flight may assign to another Service, and for one that a quota has no room
 // for yet.
-func hold(changes []change, inFlight []InFlight, limits *quotas) {
+func deferAssignments(changes []change, inFlight []InFlight, limits *quotas) {
 	if !slices.ContainsFunc(changes, func(c change) bool { return len(c.Added) > 0 }) {
 		return
 	}
 	busy := findBusyIPs(changes, inFlight)
 	for i := range changes {
-		busy.holdBack(&changes[i], limits)
+		busy.deferAdded(&changes[i], limits)
 	}
 }
 
@@ -80,9 +80,9 @@ func (busy busyIPs) add(d *ipam.Decision, ips []netip.Addr) {
 	}
 }
 
-// holdBack replaces the decision of c by one that adds no IP that is busy with another Service, or blocked by a quota.
-func (busy busyIPs) holdBack(c *change, limits *quotas) {
-	var held []netip.Addr
+// deferAdded replaces the decision of c by one that adds no IP that is busy with another Service, or blocked by a quota.
+func (busy busyIPs) deferAdded(c *change, limits *quotas) {
+	var deferred []netip.Addr
 	why := ""
 	for _, ip := range c.Added {
 		other := slices.IndexFunc(busy[ip], func(key model.ServiceKey) bool { return key != c.Key })
@@ -94,25 +94,25 @@ func (busy busyIPs) holdBack(c *change, limits *quotas) {
 		default:
 			continue
 		}
-		held = append(held, ip)
+		deferred = append(deferred, ip)
 	}
-	if len(held) > 0 {
+	if len(deferred) > 0 {
 		d := *c.Decision
-		withhold(&d, c.svc, held, why)
+		withhold(&d, c.svc, deferred, why)
 		c.Decision = &d
 	}
 }
 
 // withhold removes some of the IPs that a decision adds, and gives it the reason AddressReleasing with the text why.
-func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why string) {
+func withhold(d *ipam.Decision, svc *corev1.Service, deferred []netip.Addr, why string) {
 	if p := svc.Spec.IPFamilyPolicy; p != nil && *p == corev1.IPFamilyPolicyRequireDualStack {
-		held = d.Added // both or nothing
+		deferred = d.Added // both or nothing
 	}
 	onePoolPerIP := len(d.Pools) == len(d.Addresses)
 	var pools []string
 	var remaining []netip.Addr
 	for i, ip := range d.Addresses {
-		if slices.Contains(held, ip) {
+		if slices.Contains(deferred, ip) {
 			continue
 		}
 		remaining = append(remaining, ip)
@@ -129,9 +129,9 @@ func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why stri
 	if len(remaining) == 0 {
 		d.SharingProperties = model.SharingProperties{}
 	}
-	isHeld := func(ip netip.Addr) bool { return slices.Contains(held, ip) }
-	d.Added = slices.DeleteFunc(slices.Clone(d.Added), isHeld)
-	d.ExternalIPs = slices.DeleteFunc(slices.Clone(d.ExternalIPs), isHeld)
+	isDeferred := func(ip netip.Addr) bool { return slices.Contains(deferred, ip) }
+	d.Added = slices.DeleteFunc(slices.Clone(d.Added), isDeferred)
+	d.ExternalIPs = slices.DeleteFunc(slices.Clone(d.ExternalIPs), isDeferred)
 	d.Reason = reason.New(reason.AddressReleasing, "%s", why)
 }
 
