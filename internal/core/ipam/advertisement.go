@@ -55,8 +55,8 @@ func appendClassified[T any](
 	return out
 }
 
-// announcement says how an IP is announced: from which nodes, on which interfaces, to which
-// routers. It lists the classes of the advertisements that apply, sorted and each once.
+// announcement describes how an IP is announced: from which nodes, on which interfaces and to which routers. It is the
+// sorted set of the classes of all advertisements that apply.
 type announcement []int
 
 // usualClasses is how many classes an announcement can have without a heap allocation.

@@ -126,7 +126,7 @@ func runCase(t *testing.T, file string, seen *codes) {
 	}
 }
 
-// checkConverged fails unless a second plan changes nothing and says the same.
+// checkConverged fails unless a second plan changes nothing and reports the same reasons.
 func checkConverged(t *testing.T, plan func(model.Snapshot) ipam.Result, snap model.Snapshot, first ipam.Result) {
 	t.Helper()
 	want := ipam.Result{Pools: first.Pools, Reservations: first.Reservations}
@@ -176,7 +176,7 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 	return snap
 }
 
-// exact compares addresses by value and takes nil for empty.
+// exact compares addresses by value, and treats nil and empty as equal.
 var exact = []cmp.Option{cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()}
 
 // format writes a plan as in the sections named want.

@@ -8,12 +8,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// finder returns the best allocation of one kind that svc can get in a family, in addition to what
-// it has. It returns the zero allocation if there is none. It allocates nothing.
+// finder is one strategy for finding an IP. It returns its best candidate for svc in the given family, or the zero
+// allocation if it has none. A finder does not record anything in the ledger; planner.give does.
 type finder func(p *planner, svc *service, f model.Family) allocation
 
-// finders returns the ways to find an allocation for svc, the preferred one first.
-// A request for a specific IP in one of the families rules out all other ways.
+// finders returns the strategies to try for svc, in order of preference. If svc requests a specific IP in one of the
+// families, that IP is the only option.
 func (svc *service) finders(families ...model.Family) []finder {
 	if slices.ContainsFunc(families, svc.requestsIP) {
 		return []finder{(*planner).findRequested}
@@ -65,13 +65,14 @@ func (p *planner) findBest(svc *service, missing []model.Family) (first, second 
 	return allocation{}, allocation{}
 }
 
-// give records that svc has an allocation.
+// give assigns a to svc and records it in the ledger.
 func (p *planner) give(svc *service, a allocation) {
 	svc.has[a.family()] = a
 	p.ledger.take(svc, a.resource, a.pool)
 }
 
-// findPartner finds an allocation in the other family, as if svc had a already.
+// findPartner finds the second allocation of a dual-stack Service, given the first one, a. It sets a on svc
+// temporarily, so that findFree can prefer the same pool.
 func (p *planner) findPartner(svc *service, a allocation) allocation {
 	f := a.family()
 	svc.has[f] = a
@@ -94,7 +95,8 @@ func (p *planner) findRequested(svc *service, f model.Family) allocation {
 	return newAllocation(ip, p.pools.poolOf(ip))
 }
 
-// findReserved finds the best IP that a reservation holds for svc. Of equally good ones, it takes the lowest.
+// findReserved finds the best IP that a reservation holds for svc, according to reservedRank. The lowest IP breaks
+// ties.
 func (p *planner) findReserved(svc *service, f model.Family) allocation {
 	var best allocation
 	var bestRank reservedRank
@@ -126,7 +128,7 @@ func (p *planner) canGetReserved(svc *service, reserved *reservedIP) bool {
 	return !requestsOtherPool && p.available(svc, resource{ip: reserved.ip})
 }
 
-// reservedRank says how good a reserved IP is for a Service. Lower is better.
+// reservedRank orders the reserved IPs that a Service could get. Lower is better.
 type reservedRank int
 
 const (
@@ -174,8 +176,10 @@ func (p *planner) findShared(svc *service, f model.Family) allocation {
 	return allocation{}
 }
 
-// mayJoin reports whether svc may join a slot that it has not requested. The slot's users may have
-// kept an IP that the pool does not allocate any more.
+// mayJoin reports whether svc may be placed on a shared slot without having requested its IP.
+//
+// Being compatible with the current users is not enough. They may have kept an IP that has since been reserved, or that
+// the pool now excludes, and such an IP must not attract more Services.
 func (p *planner) mayJoin(svc *service, s *slot) bool {
 	if !p.available(svc, s.resource) || !svc.mayUse(s.pool) {
 		return false
@@ -210,9 +214,9 @@ func (p *planner) findFree(svc *service, f model.Family) allocation {
 	return first
 }
 
-// nextFree returns what the pool would allocate to svc next, or the zero resource. In order of preference:
-// a new lease, the lowest unclaimed IP, the lowest IP that is to be allocated last. It never returns a
-// reserved IP.
+// nextFree returns the resource that the pool would allocate to svc next, or the zero resource if there is none. It
+// prefers a new DHCP lease, then the lowest unclaimed IP, and as a last resort an IP that a deleted, displaced or
+// restored Service may come back for. It never returns a reserved IP.
 func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
 	if p.quotaExhausted(svc.ns, f) {
 		return resource{}

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// maxText limits the length of a message, in bytes. Conditions may have 32 KiB and events 1 KiB;
-	// nobody reads more than this.
+	// maxText is the length in bytes at which a message is truncated. It keeps messages readable, and is based on the 1
+	// KiB limit for events.
 	maxText = 1000
-	// maxNamed limits the number of pools or IPs that one message considers.
+	// maxNamed limits the number of pools or IPs that are examined for one message.
 	maxNamed = 8
 )
 
@@ -38,8 +38,9 @@ func becausef(code reason.Code, format string, args ...any) reason.Reason {
 	return because(code, fmt.Sprintf(format, args...))
 }
 
-// reason returns the condition Allocated of svc. It is called after all IPs are allocated,
-// so that the next plan gives the same message if nothing changes.
+// reason returns the reason and message of the Allocated condition of svc. It must be called after all IPs have been
+// allocated. Messages contain usage figures such as "4 of 4 used", and figures taken halfway through a plan would
+// change in the next one, causing a needless write.
 func (p *planner) reason(svc *service) reason.Reason {
 	missing := svc.missing()
 	fromFrozenPool := func(f model.Family) bool { return svc.has[f].pool.frozen() }
@@ -90,8 +91,9 @@ func (p *planner) reasonForMissing(svc *service, missing []model.Family) reason.
 	return because(code, why+svc.keepsSuffix())
 }
 
-// satisfied reports whether svc already has all that its refused request asks for. That happens
-// when the pool is frozen.
+// satisfied reports whether svc already has everything that its refused request asks for, in which case the refusal is
+// not reported. For example, a Service requests pool "a" and gets an IP from it. If the pool is later frozen, the
+// request is refused, but the Service lacks nothing.
 func (svc *service) satisfied() bool {
 	for _, f := range svc.families {
 		if !svc.has[f].meets(&svc.spec.Request) {
@@ -140,7 +142,7 @@ func (svc *service) keepsSuffix() string {
 	return ""
 }
 
-// explainRequestedIPs says why svc has to wait for the specific IPs that it requests.
+// explainRequestedIPs explains why svc has to wait for the specific IPs that it requests.
 func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (reason.Code, string) {
 	for _, f := range missing {
 		if !svc.requestsIP(f) {
@@ -212,7 +214,7 @@ func (p *planner) poolsFull(svc *service, missing []model.Family, code reason.Co
 	return true
 }
 
-// explainPools says why no pool has an IP for svc.
+// explainPools explains why no pool has an IP for svc.
 func (p *planner) explainPools(svc *service, missing []model.Family) (reason.Code, string) {
 	candidates := p.candidates(svc)
 	why := p.describePools(svc, missing, candidates)
@@ -234,8 +236,8 @@ func (p *planner) explainPools(svc *service, missing []model.Family) (reason.Cod
 	return reason.PoolsExhausted, why
 }
 
-// describePools says for up to maxNamed pools why they have no IP for svc: first the candidates
-// in the order of preference, then, unless svc requests a pool, the others by name.
+// describePools explains for up to maxNamed pools why they have no IP for svc: first the candidates in the order of
+// preference, then, unless svc requests a pool, the others by name.
 func (p *planner) describePools(svc *service, missing []model.Family, candidates []*pool) string {
 	var texts []string
 	for _, pl := range candidates[:min(len(candidates), maxNamed)] {
@@ -253,7 +255,7 @@ func (p *planner) describePools(svc *service, missing []model.Family, candidates
 	return prose.Join(texts, "; ", total)
 }
 
-// whyShort says why the pool has no IP of these families for the namespace.
+// whyShort explains why the pool cannot give the namespace an IP of the given families.
 func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 	var parts []string
 	for _, f := range families {
@@ -278,8 +280,8 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 	return fmt.Sprintf("pool %q has %s", p.Name, strings.Join(parts, " and "))
 }
 
-// whyIneligible says why svc cannot use the pool even on request, however many IPs are free.
-// It returns the zero Reason if svc can.
+// whyIneligible explains why svc cannot use the pool even on request, however many IPs are free. It returns the zero
+// Reason if svc can.
 func (p *pool) whyIneligible(svc *service) reason.Reason {
 	switch {
 	case p.frozen():
@@ -293,7 +295,7 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// whyNoCandidate says why the pool is not a candidate for svc, which requests no pool.
+// whyNoCandidate explains why the pool is not a candidate for svc, which requests no pool.
 func (p *pool) whyNoCandidate(svc *service) string {
 	if why := p.whyIneligible(svc); why.Code != "" {
 		return why.Text
@@ -301,7 +303,7 @@ func (p *pool) whyNoCandidate(svc *service) string {
 	return fmt.Sprintf("pool %q must be requested explicitly (autoAssign: false)", p.Name)
 }
 
-// whyNotAdmitted says which part of the pool's serviceAllocation rejects a Service of the namespace.
+// whyNotAdmitted explains which part of the pool's serviceAllocation rejects a Service of the namespace.
 func (p *pool) whyNotAdmitted(ns *namespace) string {
 	what := "the Service's labels"
 	if !p.admitsNamespace(ns) {

@@ -15,8 +15,12 @@ import (
 // headless is why a headless Service has no LoadBalancer IP.
 const headless = "the Service has no ClusterIP"
 
-// precedence decides which of two Services keeps an IP that they cannot share. Lower values
-// win. Between equal values, the older Service wins.
+// precedence decides which of two Services keeps an IP that both have in their status but cannot share. The lower value
+// wins, and the older Service wins a tie.
+//
+// The Service that caused the conflict loses, regardless of its age. For example, a and b share an IP, and the owner of
+// a adds a port that b already uses. Service a now counts as edited and loses the IP, even if it is older. Otherwise
+// one tenant could evict another by editing their own Service.
 type precedence int
 
 const (
@@ -61,9 +65,10 @@ func (p *planner) keepAll() {
 	}
 }
 
-// compareRecords sets superseded and intruder on the Services that have the same IP as another Service.
+// compareRecords finds the Services whose status has an IP that Herald has since assigned to another Service, and marks
+// them as superseded or as intruders. It compares the times at which Herald recorded each assignment.
 func (p *planner) compareRecords() {
-	latest := make(map[netip.Addr]time.Time, len(p.services)) // of the IPs that Herald has recorded
+	latest := make(map[netip.Addr]time.Time, len(p.services)) // when Herald last assigned each IP
 	for i := range p.services {
 		spec := p.services[i].spec
 		if spec.Foreign {
@@ -109,13 +114,15 @@ func (p *planner) keep(svc *service) {
 	}
 }
 
-// leftRequestedPool reports whether svc got an IP from the pool that it requests, and the IP is now in another one.
+// leftRequestedPool reports whether an IP that svc got from its requested pool now belongs to a different pool, for
+// example because an administrator moved the range. The loss of that IP is then due to the pools and not to the
+// Service, so the Service counts as displaced.
 func (svc *service) leftRequestedPool(now *pool) bool {
 	requested := svc.request.pool
 	return requested != nil && requested != now && slices.Contains(svc.spec.AssignedPools, requested.Name)
 }
 
-// whyCleared says why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.
+// whyCleared explains why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.
 func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
 	if why := svc.whyUndesired(ip, from); why != "" {
 		return why
@@ -126,8 +133,11 @@ func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
 	return ""
 }
 
-// whyEvicted says why svc loses an IP that other Services have kept already. It returns "" if svc
-// keeps it. A Service that was not edited needs only the same sharing key and distinct ports.
+// whyEvicted explains why svc loses an IP that Services with higher precedence have already kept. It returns "" if svc
+// can keep sharing it.
+//
+// An edited Service must pass the checks of Pods and advertisements again. An unedited one only needs the same sharing
+// key and distinct ports, so Services that shared an IP under MetalLB keep it after a migration.
 func (s *slot) whyEvicted(svc *service) string {
 	c := s.keyOrPortConflict(svc)
 	if !c.exists() && svc.edited {
@@ -145,10 +155,10 @@ func (s *slot) whyEvicted(svc *service) string {
 		c.with.spec.Key, c.why)
 }
 
-// poolOfAssigned returns the pool of the i-th assigned IP of svc. If no pool lets svc keep the IP,
-// why says so.
+// poolOfAssigned returns the pool of svc.spec.Assigned[i]. If no pool lets svc keep that IP, why is the explanation.
 //
-// Any user can write the ip-allocated-from-pool annotation, so it counts only if no valid pool lets svc keep the IP.
+// The ranges of a frozen pool may be unknown, in which case only the ip-allocated-from-pool annotation links the IP to
+// it. Tenants can forge that annotation, so it is consulted only if no valid pool lets svc keep the IP.
 func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	ip := svc.spec.Assigned[i]
 	if valid := p.pools.poolOf(ip); valid != nil {
@@ -156,8 +166,9 @@ func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 		if why != "" || valid == svc.request.pool || valid.stillAdmits(svc) {
 			return valid, why
 		}
-		// The Service stays with its own pool if that is being recreated. For example, an edit of pool a was rejected
-		// for overlapping pool b. Deleting b makes that edit valid, so b comes back as the invalid one.
+		// A valid pool contains the IP but does not admit the Service. The Service still keeps the IP if its own pool
+		// is only being recreated. For example, an edit of pool a is rejected because it overlaps pool b. Deleting b
+		// makes that edit valid, so a takes over the range, and b is invalid when it is created again.
 		own := p.annotatedFrozenPool(svc, i)
 		if own != nil && (own.Missing || own.Contains(ip)) && own.stillAdmits(svc) {
 			return own, ""
@@ -174,11 +185,12 @@ func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	return nil, "no pool contains it"
 }
 
-// annotatedFrozenPool returns the frozen pool that the annotation ip-allocated-from-pool names for
-// the i-th assigned IP, or nil. Of several, it prefers one that contains the IP.
+// annotatedFrozenPool returns the frozen pool that the ip-allocated-from-pool annotation names for
+// svc.spec.Assigned[i], or nil. If there are several, it prefers one that contains the IP.
 func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
 	if svc.spec.RecordOf(svc.spec.Assigned[i]).Host != "" {
-		return nil // only a pool that contains a node's IP protects the node's ports
+		// For a node's own IP, a forged annotation would bypass the check of the node's ports.
+		return nil
 	}
 	names := svc.spec.AssignedPools
 	if len(names) == len(svc.spec.Assigned) { // one name for each IP; otherwise any name may be meant
@@ -200,7 +212,7 @@ func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
 	return first
 }
 
-// whyUndesired says why the Service's own spec rules out an assigned IP. It returns "" if it does not.
+// whyUndesired explains why the Service's own spec rules out an assigned IP. It returns "" if it does not.
 func (svc *service) whyUndesired(ip netip.Addr, from *pool) string {
 	f := model.FamilyOf(ip)
 	switch {

@@ -15,14 +15,15 @@ type ledger struct {
 	// shared indexes the slots that have a sharing key.
 	shared map[sharingKey]*sharedSlots
 
-	reserved map[netip.Addr]*reservedIP // the reserved IPs
+	reserved map[netip.Addr]*reservedIP
 	// formerUsers are the recently deleted or displaced Services that had an IP, and may come back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
-	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs.
+	// lastChoice contains the former IPs of restored Services (model.Service.RestoredIPs). Like the IPs in formerUsers,
+	// they go to other Services only when the pool has nothing else.
 	lastChoice map[netip.Addr]bool
-	// listed has the IPs of model.Snapshot.Listings.
+	// listed contains the IPs that Services list in spec.externalIPs without having been assigned them.
 	listed map[netip.Addr]bool
-	// hosts is the result of model.Snapshot.Hosts.
+	// hosts maps the IPs that belong to nodes to those nodes.
 	hosts map[netip.Addr][]model.NodeName
 }
 
@@ -51,9 +52,9 @@ type sharingKey struct {
 // sharedSlots are the slots with the same sharingKey.
 type sharedSlots struct {
 	slots []*slot // in the order of allocation
-	// firstFree has, for each port, the number of leading slots on which that port is in use.
-	// A port is never released during a plan. So ten thousand Services with the same key and
-	// port need not scan each other's slots again and again.
+	// firstFree maps a port to the index of the first slot on which it may be free. Ports are never released during a
+	// plan, so the index only grows. Without it, 10,000 Services with the same key and port would each scan the slots
+	// of all the others.
 	firstFree map[model.Port]int
 }
 
@@ -81,13 +82,15 @@ func (l *ledger) slotOf(r resource) *slot {
 // taken reports whether a Service has ip, or a reservation holds it.
 func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.reserved[ip] != nil }
 
-// claimed reports whether ip is taken, or is to be allocated last.
+// claimed reports whether ip is taken, or a deleted, displaced or restored Service may come back for it.
 func (l *ledger) claimed(ip netip.Addr) bool {
 	return l.taken(ip) || l.formerUsers[ip] != nil || l.lastChoice[ip]
 }
 
-// lowestUnclaimed returns the lowest IP that is not claimed, preferably one that is not listed. Listed IPs go before
-// claimed ones, or a tenant could list a whole pool to have the IPs of deleted Services handed out.
+// lowestUnclaimed returns the lowest unclaimed IP, preferring one that no Service lists in spec.externalIPs.
+//
+// A listed IP is still handed out before a claimed one. Otherwise a tenant could list all free IPs of a pool, and force
+// Herald to give away the IPs that it remembers for other tenants' deleted Services.
 func (l *ledger) lowestUnclaimed(s *space) (netip.Addr, bool) {
 	if ip, ok := s.lowest(&s.unlisted, func(ip netip.Addr) bool { return l.listed[ip] || l.claimed(ip) }); ok {
 		return ip, true

@@ -10,8 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// noteOccupied records which of the occupied IPs are in the pool. It returns those that
-// the pool must not allocate.
+// noteOccupied records which occupied IPs lie in the pool, and returns those that the pool must not allocate. A node's
+// IP remains allocatable if the pool lists it individually.
 func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
 		if !p.Contains(o.IP) {
@@ -31,8 +31,11 @@ func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	return holes
 }
 
-// listsExactly reports whether the pool's spec has r as an entry of its own, which shows that the
-// administrator means it. What leases of other pools have left of a larger entry does not count.
+// listsExactly reports whether r is a separate entry in the pool's spec, which shows that the administrator included it
+// deliberately.
+//
+// The remainder of a larger entry does not count. If the spec lists 192.0.2.1-192.0.2.2 and a DHCP pool has leased
+// 192.0.2.2, Ranges contains just 192.0.2.1, but nobody chose that IP individually.
 func (p *pool) listsExactly(r model.Range) bool {
 	containsIt := func(entry model.Range) bool { return entry.Contains(r.From) }
 	return slices.Contains(p.Ranges, r) && !slices.ContainsFunc(p.LeasedElsewhere, containsIt)
@@ -54,8 +57,8 @@ func (p *pool) avoids(ip netip.Addr) bool { return p.AvoidBuggyIPs && buggy(ip) 
 // excludes reports whether the pool does not allocate ip, although its ranges contain it.
 func (p *pool) excludes(ip netip.Addr) bool { return p.avoids(ip) || p.occupant(ip) != nil }
 
-// reservable reports whether an IP in the pool's ranges is meant for Services, so that an IPReservation may hold it.
-// See model.ServiceAddress.
+// reservable reports whether an IPReservation may hold an IP in the pool's ranges. IPs that the cluster itself uses
+// cannot be reserved. An IP that another load balancer has assigned to a Service can be.
 func (p *pool) reservable(ip netip.Addr) bool {
 	o := p.occupant(ip)
 	return !p.avoids(ip) && (o == nil || o.Kind == model.ServiceAddress)
@@ -74,8 +77,8 @@ func (p *pool) whyExcluded(ip netip.Addr) string {
 	return why
 }
 
-// whyRevoked says why svc loses an IP in the pool's ranges, even if the pool admits svc.
-// It returns "" if svc may keep the IP.
+// whyRevoked explains why svc loses an IP in the pool's ranges, even if the pool admits svc. It returns "" if svc may
+// keep the IP.
 func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 	o := p.occupant(ip)
 	switch {
@@ -101,14 +104,16 @@ func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 	}
 }
 
-// eligible reports whether svc may get an IP from the pool. A pool that lists a node's IP is not
-// eligible for a Service with a port on which that node serves the cluster.
+// eligible reports whether svc may get an IP from the pool.
+//
+// A pool that lists a node's own IP is not eligible for a Service that uses a port which the node needs. For example, a
+// Service on TCP port 10250 would intercept the kubelet's traffic.
 func (p *pool) eligible(svc *service) bool {
 	return p.admits(svc) && p.whyAnyNodeNeedsPort(svc) == ""
 }
 
-// whyNodeNeedsPort says which port of svc a node needs itself, if ip is one of the pool's nodeIPs.
-// It returns "" if there is none.
+// whyNodeNeedsPort returns a message if ip is one of the pool's nodeIPs, and svc uses a port that this node needs for
+// itself. Otherwise it returns "".
 func (p *pool) whyNodeNeedsPort(svc *service, ip netip.Addr) string {
 	for _, o := range p.nodeIPs {
 		if o.IP != ip {

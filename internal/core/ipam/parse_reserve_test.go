@@ -14,8 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// parseQuota reads WHO:IPV4:IPV6. WHO is * for everybody, names of namespaces,
-// or {LABELS} of them; a limit is a number or -.
+// parseQuota reads WHO:IPV4:IPV6. WHO is * foreverybody, names of namespaces, or {LABELS} of them; a limit is a number
+// or -.
 func parseQuota(text string) (q model.Quota, err error) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 {

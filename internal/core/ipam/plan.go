@@ -39,38 +39,40 @@ type planner struct {
 
 // service is a Service of the snapshot or a subrequest of one, with what the planner has decided for it so far.
 type service struct {
-	// original is the Service as it is in the snapshot. In spec, Request.Addresses includes requestedExternal,
-	// and the lists of IPs are limited to those of the subrequest.
+	// original is the Service as it appears in the snapshot, and spec is the version that is planned. In spec,
+	// Request.Addresses also includes requestedExternal, and a subrequest sees only its own IPs.
 	original *model.Service
 	spec     *model.Service
 	age      int // position in planner.services: lower is older
 	ns       *namespace
-	families []model.Family // those that it needs an IP of, in the order of the Service
+	families []model.Family // the families in which it needs an IP, in the Service's order
 	request  request
 	has      [2]allocation // indexed by family
 	// namedBy are the reservations without selectors that list the Service by name.
 	namedBy []*reservation
 	// requestedExternal are the entries of spec.externalIPs that count as a request.
 	requestedExternal []netip.Addr
-	// isSubrequest says that the Service was split. Its subrequests are adjacent in planner.services.
+	// isSubrequest means that the Service was split. Its subrequests are adjacent in planner.services.
 	isSubrequest bool
 	// keepOnly means that a subrequest may keep or restore an IP, but is not assigned a new one and does not need one.
 	keepOnly bool
 
-	// sharing is the Service's current sharing key, ports and the like.
+	// sharing contains the Service's current sharing key, ports, and other properties that affect sharing.
 	sharing model.SharingProperties
-	// edited says that sharing differs from what was recorded when the Service got its IPs.
+	// edited means that sharing differs from what was recorded when the Service got its IPs.
 	edited bool
-	// superseded says that Herald has recorded one of the Service's IPs more recently on another Service. If the
-	// two cannot share the IP, this Service had lost it, and another controller has written it back.
+	// superseded means that Herald has recorded one of the Service's IPs on another Service more recently. For example,
+	// the IP moved from a to b, and then another controller wrote the old status of a back. If the two cannot share the
+	// IP, b keeps it.
 	superseded bool
 
-	// untouched says that the plan leaves the Service as it is. Either its IPs are from another
-	// load balancer, or there is no pool. The latter more likely means that the CRDs are being
-	// reinstalled, or that the cache is wrong, than that no Service should have an IP.
+	// untouched means that the plan leaves the Service's IPs as they are, because another load balancer manages them or
+	// because there are no pools at all. A cluster without pools is more likely to be in the middle of a reinstallation
+	// than to want all its IPs revoked.
 	untouched bool
-	// intruder says that the Service is untouched, and that another controller has given it an IP that Herald has
-	// recorded on another Service. Herald must not record that IP as its own allocation, or it could evict the holder.
+	// intruder marks an untouched Service to which another controller has given an IP that Herald assigned to a
+	// different Service. Herald must not adopt that assignment: it would become the most recent record for the IP, and
+	// a later plan would evict the rightful user.
 	intruder bool
 	cleared  []Cleared
 }
@@ -163,8 +165,9 @@ func (p *planner) prepare(svc *service, s *model.Snapshot) {
 	svc.edited = svc.spec.SharingProperties.ChangedTo(svc.sharing)
 }
 
-// servedByOtherLB reports whether the IPs of svc are from another load balancer: no pool is
-// eligible for svc, svc requests nothing from Herald, and nothing says that Herald allocated them.
+// servedByOtherLB reports whether the IPs of svc belong to another load balancer. That is the case if they lie outside
+// all pools, no annotation shows that Herald allocated them, svc requests nothing from Herald, and no pool could serve
+// it.
 func (p *planner) servedByOtherLB(svc *service) bool {
 	spec := svc.original // spec.externalIPs may be meant for the other load balancer
 	if len(spec.Assigned) == 0 || len(spec.AssignedPools) > 0 {
@@ -196,7 +199,7 @@ func (p *planner) rememberFormerUsers(remembered []model.Remembered) {
 	}
 }
 
-// namespaceOf returns the named namespace. It creates one that is not in the snapshot.
+// namespaceOf returns the named namespace. If the snapshot lacks it, the result is a placeholder with known unset.
 func (p *planner) namespaceOf(name string) *namespace {
 	ns := p.namespaces[name]
 	if ns == nil {

@@ -96,7 +96,7 @@ func TestMalformedSnapshot(t *testing.T) {
 	}
 }
 
-// TestInputUnchanged: a snapshot is shared with other readers.
+// TestInputUnchanged checks that Plan does not modify the snapshot, which other readers share.
 func TestInputUnchanged(t *testing.T) {
 	t.Parallel()
 	build := func() model.Snapshot {

@@ -24,8 +24,8 @@ type pool struct {
 	// allowances caches the quota of each namespace that was looked up. A nil entry means no limit.
 	allowances [2]map[*namespace]*allowance
 
-	// newLeases are the leases that a DHCP pool may still request. Services wait for the
-	// first pendingLeases of them.
+	// newLeases are the leases that a DHCP pool may still request. newLeases[:pendingLeases] have been promised to
+	// Services, and the rest are free.
 	newLeases     []newLease
 	pendingLeases int
 
@@ -39,7 +39,8 @@ type pool struct {
 // empty reports whether the pool has neither an IP nor room for a lease.
 func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
-// frozen reports whether the pool allocates nothing new. That includes a missing pool, which is nil.
+// frozen reports whether the pool allocates no new IPs, while Services keep those that they have. It is also true for a
+// nil pool, which stands for one that does not exist.
 func (p *pool) frozen() bool { return p == nil || p.Frozen || p.RecoveringLeases }
 
 // admits reports whether the pool's serviceAllocation selects svc.
@@ -52,8 +53,9 @@ func (p *pool) admitsNamespace(ns *namespace) bool {
 	return p.Pin == nil || p.Pin.AllowsNamespace(ns.Namespace)
 }
 
-// stillAdmits is admits for a Service that already has an IP of the pool. A namespace that is
-// not in the cache yet may have any labels, so namespace selectors take nothing away from it.
+// stillAdmits is like admits, but for a Service that already has an IP from the pool. A Service can appear in the cache
+// before its Namespace does. The namespace's labels are then unknown, so stillAdmits assumes that they match instead of
+// revoking the IP.
 func (p *pool) stillAdmits(svc *service) bool {
 	if p.admits(svc) {
 		return true
@@ -143,7 +145,7 @@ func (x *poolIndex) poolOf(ip netip.Addr) *pool {
 	return nil
 }
 
-// allocatable reports whether some pool allocates ip automatically.
+// allocatable reports whether ip lies in a pool that is not frozen and does not exclude it.
 func (x *poolIndex) allocatable(ip netip.Addr) bool {
 	p := x.poolOf(ip)
 	return p != nil && !p.excludes(ip)

@@ -129,7 +129,7 @@ func checkAgainstReference(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	}
 }
 
-// checkShuffled: the order of the snapshot does not matter.
+// checkShuffled checks that the result does not depend on the order of the snapshot's objects.
 func checkShuffled(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	snap.Pools = slices.Clone(snap.Pools)
@@ -336,7 +336,7 @@ func mustRange(s string) model.Range {
 	return r
 }
 
-// world is a cluster that somebody edits at random.
+// world is a cluster that someone edits at random.
 type world struct {
 	*rand.Rand
 	cluster

@@ -14,7 +14,7 @@ import (
 type referenceReservation struct {
 	*model.Reservation
 	holds map[netip.Addr][]string // with the last users
-	// recorded: it has held something before.
+	// recorded means that the reservation kept at least one IP from its status.
 	recorded bool
 }
 
@@ -202,8 +202,8 @@ func (d *reference) tooMany(r *referenceReservation) bool {
 	return n >= d.limit(r)
 }
 
-// mayReserve: the namespace may reserve one more address, and no other namespace
-// uses this one, or did a moment ago.
+// mayReserve reports whether the namespace may reserve another IP, and no other namespace uses or recently used this
+// one.
 func (d *reference) mayReserve(r *referenceReservation, a netip.Addr) bool {
 	n := 0
 	for _, o := range d.reservations {
@@ -286,8 +286,7 @@ func (d *reference) namespace(name string) model.Namespace {
 	panic("the random clusters know all namespaces")
 }
 
-// quotaAllows: the namespace holds the address of the pool, or may hold one
-// more.
+// quotaAllows reports whether the namespace already has the IP, or its quota has room for another one.
 func (d *reference) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
 	limit := int64(-1)
 	for _, specific := range []func(q model.Quota) bool{
@@ -328,7 +327,7 @@ func (d *reference) holdings(ns string, p *model.Pool, f model.Family) map[netip
 	return out
 }
 
-// eligible: s may have addresses of the pool that are meant for it.
+// eligible reports whether s may get IPs of the pool that were set aside for it.
 func (d *reference) eligible(s *referenceService, p *model.Pool) bool {
 	if p == nil || !d.serves(p, s) {
 		return false

@@ -47,7 +47,7 @@ func compatible(s, o *referenceService) bool {
 		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 }
 
-// podsCompatible: s has the same Pods as all who have a, if one of them is Local.
+// podsCompatible reports whether s selects the same Pods as all users of a, if any of them has the Local policy.
 func (d *reference) podsCompatible(s *referenceService, a netip.Addr) bool {
 	users := slices.DeleteFunc(slices.Clone(d.svcs), func(o *referenceService) bool {
 		return o == s || o.has[model.FamilyOf(a)].addr != a

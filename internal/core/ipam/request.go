@@ -24,7 +24,9 @@ func (r *request) refused() bool { return r.refusal.Code != "" }
 // requestsIP reports whether svc requests a specific IP of the family.
 func (svc *service) requestsIP(f model.Family) bool { return svc.request.ips[f].IsValid() }
 
-// checkRequest returns the request of svc. It refuses one that can never be met, but not one that has to wait.
+// checkRequest validates the request of svc against the pools. It refuses a request that the configuration rules out,
+// such as one for an IP outside all pools. It accepts a request for an IP that is merely in use, because the Service
+// can wait for it.
 func (x *poolIndex) checkRequest(svc *service) request {
 	spec := &svc.spec.Request
 	if spec.Invalid != "" {
@@ -55,8 +57,8 @@ func (x *poolIndex) noSuchPool(code reason.Code, name string) reason.Reason {
 	return becausef(code, "pool %q does not exist; available pools: %s", name, x.names())
 }
 
-// checkPoolRequest says why svc, which requests the pool, can never get an IP from it.
-// It returns the zero Reason if svc can.
+// checkPoolRequest explains why svc, which requests the pool, can never get an IP from it. It returns the zero Reason
+// if svc can.
 func (p *pool) checkPoolRequest(svc *service) reason.Reason {
 	if refusal := p.whyIneligible(svc); refusal.Code != "" || len(svc.spec.Request.Addresses) > 0 {
 		return refusal
@@ -76,7 +78,7 @@ func (p *pool) checkPoolRequest(svc *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// checkRequestedIPs says why svc can never get the IPs in req. It returns the zero Reason if svc can.
+// checkRequestedIPs explains why svc can never get the IPs in req. It returns the zero Reason if svc can.
 func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason {
 	ips := svc.spec.Request.Addresses
 	notRequested := func(f model.Family) bool { return !req.ips[f].IsValid() }
@@ -99,8 +101,8 @@ func familyMismatch(ips []netip.Addr, families []model.Family) reason.Reason {
 		"requests %s, but the Service's IP families are %s", list(ips), list(families))
 }
 
-// checkRequestedIP says why svc can never get ip. It returns the zero Reason if svc can.
-// If requested is not nil, ip must be in that pool.
+// checkRequestedIP explains why svc can never get ip. It returns the zero Reason if svc can. If requested is not nil,
+// ip must be in that pool.
 func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *pool) reason.Reason {
 	p := x.poolOf(ip)
 	frozen := x.frozenPoolOf(ip)

@@ -52,7 +52,7 @@ func (p *planner) reservationStatus(r *reservation) Holding {
 	return out
 }
 
-// whyIncomplete says why the reservation holds fewer IPs than desired. It returns nil if nothing is wrong.
+// whyIncomplete explains why the reservation holds fewer IPs than desired. It returns nil if nothing is wrong.
 func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	var problems []reason.Reason
 	add := func(problem reason.Reason) {
@@ -84,8 +84,8 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	return problems
 }
 
-// whyShort says why the reservation got too few IPs of a family from its valid pool.
-// It returns the zero Reason if it has enough.
+// whyShort explains why the reservation got too few IPs of a family from its valid pool. It returns the zero Reason if
+// it has enough.
 func (r *reservation) whyShort(f model.Family) reason.Reason {
 	switch {
 	case r.count[f] >= r.desired[f]:

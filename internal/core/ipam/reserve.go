@@ -20,16 +20,18 @@ type reservedIP struct {
 	lastUsers []string // see Held.Last
 }
 
-// reservation is an IPReservation of the snapshot, with the IPs that it holds so far.
+// reservation is an IPReservation from the snapshot, together with the IPs that it holds so far. A reservation either
+// lists specific IPs, or asks for a number of IPs from a pool.
 type reservation struct {
 	*model.Reservation
 	ns      *namespace
-	pool    *pool  // the pool from which it reserves a number of IPs; nil if it names none that exists
-	desired [2]int // that number, indexed by family
+	pool    *pool  // spec.pool; nil if that is unset or does not exist
+	desired [2]int // number of IPs to reserve from pool, indexed by family
 	ips     []*reservedIP
-	count   [2]int // of holds, indexed by family
-	// overLimit says that the namespace has so many older reservations that this one gets
-	// nothing new. So the time of a plan does not grow with the product of reservations and Services.
+	count   [2]int // number of ips, indexed by family
+	// overLimit means that older reservations have used up the namespace's limit, so this one gets no new IPs. Each
+	// reservation may have to be matched against every Service in the namespace, so without the limit a tenant could
+	// make planning take quadratic time.
 	overLimit bool
 }
 
@@ -38,9 +40,9 @@ func (r *reservation) admits(svc *service) bool {
 	return r.Key.Namespace == svc.spec.Key.Namespace && r.Admits(svc.spec.Key.Name, svc.spec.Labels)
 }
 
-// planReservations gives the reservations their IPs, before any Service gets a new one. The IPs in their
-// status come first, so that a reservation keeps what it holds. Then older reservations come
-// before younger ones.
+// planReservations gives the reservations their IPs. It runs before any Service gets a new IP, and has two steps.
+// First, every reservation keeps the IPs recorded in its status (keepRecordedIPs). Then each one, oldest first, gets
+// the IPs that it still lacks (fill). Editing an older reservation therefore cannot take an IP away from a newer one.
 func (p *planner) planReservations(specs []model.Reservation) {
 	for i := range specs {
 		spec := &specs[i]
@@ -66,7 +68,7 @@ func (p *planner) planReservations(specs []model.Reservation) {
 	}
 }
 
-// keepRecordedIPs holds again those IPs in the reservation's status that the configuration still allows.
+// keepRecordedIPs lets r keep the IPs in its status that the configuration still allows.
 func (p *planner) keepRecordedIPs(r *reservation) {
 	recorded := slices.Clone(r.Held)
 	slices.SortStableFunc(recorded, func(a, b model.HeldAddress) int {
@@ -79,7 +81,8 @@ func (p *planner) keepRecordedIPs(r *reservation) {
 	}
 }
 
-// register indexes a reservation, so that a Service need not search all reservations for its name.
+// register counts r against the namespace's limit and indexes it for findReserved. A reservation that only lists
+// Services by name is attached to those Services, so that others need not examine it.
 func (ns *namespace) register(r *reservation) {
 	ns.reservations++
 	if len(r.Services) == 0 || len(r.ServiceSelectors) > 0 {
@@ -99,8 +102,8 @@ func (ns *namespace) register(r *reservation) {
 	}
 }
 
-// idleness ranks a reserved IP: 0 if a Service of the reservation has it, 1 if one had it, else 2.
-// If the reservation's number is lowered, the IPs with the highest rank are released first.
+// idleness ranks a reserved IP: 0 if one of the reservation's Services uses it, 1 if one used it in the past, and 2
+// otherwise. When a reservation shrinks, say from three IPs to two, it releases the idlest IP.
 func (p *planner) idleness(r *reservation, reserved model.HeldAddress) int {
 	switch {
 	case slices.ContainsFunc(p.ledger.users(reserved.Address), r.admits):
@@ -111,7 +114,8 @@ func (p *planner) idleness(r *reservation, reserved model.HeldAddress) int {
 	return 2
 }
 
-// mayKeepRecordedIP reports whether the configuration still allows an IP in the reservation's status.
+// mayKeepRecordedIP reports whether r may keep an IP that is recorded in its status. An invalid spec, or a missing or
+// frozen pool, does not release the IP, because another namespace could take it before the mistake is fixed.
 func (p *planner) mayKeepRecordedIP(r *reservation, ip netip.Addr) bool {
 	from := p.pools.poolOf(ip)
 	f := model.FamilyOf(ip)
@@ -131,13 +135,13 @@ func (p *planner) mayKeepRecordedIP(r *reservation, ip netip.Addr) bool {
 	return r.pool.frozen() || (from == r.pool && r.mayUse(from, ip))
 }
 
-// mayUse reports whether the pool offers ip to the reservation's namespace. A namespace that is
-// not in the cache yet may have any labels.
+// mayUse reports whether the pool offers ip to the reservation's namespace. A namespace that is not in the cache yet is
+// assumed to be admitted, because its labels are unknown.
 func (r *reservation) mayUse(from *pool, ip netip.Addr) bool {
 	return from.reservable(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
 }
 
-// addReservedIP records that the reservation holds ip.
+// addReservedIP adds ip to r and updates the ledger, the counters and the quota. It performs no checks.
 func (p *planner) addReservedIP(r *reservation, ip netip.Addr, lastUsers ...string) {
 	f := model.FamilyOf(ip)
 	reserved := &reservedIP{by: r, ip: ip, pool: p.pools.poolOf(ip), lastUsers: lastUsers}
@@ -151,8 +155,10 @@ func (p *planner) addReservedIP(r *reservation, ip netip.Addr, lastUsers ...stri
 	reserved.pool.chargeQuota(r.ns, resource{ip: ip})
 }
 
-// fill reserves what the reservation still lacks: the IPs that it names, or a number of IPs of a pool.
-// It runs before the second pass, and again after it, to pick up the IPs that Services got then.
+// fill reserves the IPs that r still lacks. A reservation for a number of IPs takes those that its Services use, then
+// those that they used before, and finally free ones.
+//
+// fill runs before the second pass, and again after it to pick up the IPs that Services got in that pass.
 func (p *planner) fill(r *reservation) {
 	if r.Invalid != "" || r.overLimit {
 		return
@@ -169,7 +175,7 @@ func (p *planner) fill(r *reservation) {
 	p.fillFromFreeIPs(r)
 }
 
-// fillFromServices reserves IPs that the reservation's Services have, or are about to get back.
+// fillFromServices fills r with IPs that its Services currently use, or are about to get back after a restore.
 func (p *planner) fillFromServices(r *reservation) {
 	for _, svc := range r.ns.services {
 		ip4 := svc.has[model.IPv4].ip
@@ -186,7 +192,8 @@ func (p *planner) fillFromServices(r *reservation) {
 	}
 }
 
-// fillFromFormerUsers reserves unused IPs of the reservation's deleted or displaced Services, ignoring their labels.
+// fillFromFormerUsers fills r with unused IPs that its deleted or displaced Services had. Their labels are not
+// remembered, so they are matched as if they had none.
 func (p *planner) fillFromFormerUsers(r *reservation) {
 	for _, former := range r.ns.remembered {
 		for _, ip := range former.Addresses {
@@ -197,7 +204,7 @@ func (p *planner) fillFromFormerUsers(r *reservation) {
 	}
 }
 
-// fillFromFreeIPs reserves the lowest free IPs of the reservation's pool.
+// fillFromFreeIPs fills r with the lowest unclaimed IPs of its pool.
 func (p *planner) fillFromFreeIPs(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]
@@ -215,7 +222,8 @@ func (r *reservation) needsMore(f model.Family) bool {
 	return r.count[f] < r.desired[f] && !r.ns.atReservationLimit(f)
 }
 
-// fillWith is tryReserve for a reservation of a number of IPs: it must lack one, and ip must be in its pool.
+// fillWith offers one candidate to a reservation for a number of IPs, and reports whether it was reserved. The
+// candidate is skipped if r has enough IPs of that family, or if it lies outside the reservation's pool.
 func (p *planner) fillWith(r *reservation, ip netip.Addr, lastUsers ...string) bool {
 	return r.needsMore(model.FamilyOf(ip)) && p.pools.poolOf(ip) == r.pool && p.tryReserve(r, ip, lastUsers...)
 }
@@ -229,7 +237,7 @@ func (p *planner) tryReserve(r *reservation, ip netip.Addr, lastUsers ...string)
 	return true
 }
 
-// whyNotReservable says why the reservation cannot hold ip. It returns the zero Reason if it can, or does.
+// whyNotReservable explains why r cannot reserve ip. It returns the zero Reason if r can reserve it or already has.
 func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason {
 	notReserved := func(code reason.Code, why string) reason.Reason {
 		return becausef(code, "%s is not reserved: %s", ip, why)
@@ -262,8 +270,8 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 	return reason.Reason{}
 }
 
-// userInOtherNamespace names a Service outside ns that has ip, or is remembered for it.
-// It returns "" if there is none. A namespace cannot reserve an IP that another one uses.
+// userInOtherNamespace returns the name of a Service outside ns that uses ip or recently did, or "" if there is none.
+// Such an IP cannot be reserved, or a tenant could capture another tenant's IP when its Service is recreated.
 func (p *planner) userInOtherNamespace(ns *namespace, ip netip.Addr) string {
 	var names []string
 	for _, user := range p.ledger.users(ip) {
@@ -282,7 +290,7 @@ func (p *planner) userInOtherNamespace(ns *namespace, ip netip.Addr) string {
 	return slices.Min(names)
 }
 
-// defaultReservationLimit applies to a namespace whose load balancers no ResourceQuota limits.
+// defaultReservationLimit applies unless a ResourceQuota limits the namespace's LoadBalancer Services.
 const defaultReservationLimit = 16
 
 // reservationLimit returns how many IPs of each family the namespace may reserve: as many as it may

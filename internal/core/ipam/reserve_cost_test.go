@@ -90,7 +90,7 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 	}
 }
 
-// TestNamesAndSelectors: the lookup by name does not hide a reservation from the Services that it selects.
+// TestNamesAndSelectors checks that the lookup by name does not hide a reservation from the Services that it selects.
 func TestNamesAndSelectors(t *testing.T) {
 	t.Parallel()
 	plan := ipam.Plan(clusterWithReservations(1, true, func(_ int, r *model.Reservation) {

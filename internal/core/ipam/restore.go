@@ -10,10 +10,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// A restore creates Services, pools and IPReservations in any order. A restored Service names its former IPs and
-// their pools. It waits for these pools, and then chooses before all other Services.
+// A backup tool restores Services without their status, and may create Services, pools and IPReservations in any order.
+// The annotations of a restored Service still list its former IPs and their pools. The Service waits for those pools
+// instead of taking an IP from one that happened to be restored earlier, and then chooses before all other Services.
+// See docs/development/decisions/0033-report-do-not-renumber.md.
 
-// awaitedRestore says which pool a restored Service waits for. It returns the zero Reason if there is none.
+// awaitedRestore explains which pool a restored Service waits for. It returns the zero Reason if there is none.
 func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
 	outsidePools := func(ip netip.Addr) bool {
 		f := model.FamilyOf(ip)
@@ -33,8 +35,9 @@ func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// rememberRestored makes the former IPs of restored Services the last choice of all others.
-// Any user can claim such an IP, so unlike the IPs of deleted Services, other namespaces may reserve it.
+// rememberRestored makes the former IPs of restored Services the last choice for all other Services. These IPs come
+// from an annotation that tenants can forge, so unlike the IPs of deleted Services, they can still be reserved
+// explicitly by other namespaces.
 func (p *planner) rememberRestored() {
 	for i := range p.services {
 		for _, ip := range p.services[i].spec.RestoredIPs {

@@ -12,7 +12,7 @@ import (
 
 // result turns the planner's final state into a Result.
 func (p *planner) result() Result {
-	// The order matters: reservationStatuses tops up the reservations, and decisions counts each pool's Services.
+	// The order matters: usage reads counters that both reservationStatuses and decisions update.
 	reservations := p.reservationStatuses()
 	decisions := p.decisions()
 	return Result{Services: decisions, Pools: p.usage(), Reservations: reservations}
@@ -37,7 +37,8 @@ func (p *planner) decisions() []Decision {
 	return out
 }
 
-// firstService returns the first element of a list, and those after it that belong to the same Service.
+// firstService returns the leading elements of services that belong to one Service: either the Service itself, or all
+// its subrequests.
 func firstService(services []service) []service {
 	n := 1
 	for n < len(services) && services[n].original == services[0].original {
@@ -46,7 +47,7 @@ func firstService(services []service) []service {
 	return services[:n]
 }
 
-// countUser counts a Service, which is given as its subrequests, once in each pool that it has an IP from.
+// countUser increments the Service count of each pool from which a Service has an IP. subs is a result of firstService.
 func countUser(subs []service) {
 	counted := make([]*pool, 0, 2)
 	for i := range subs {
@@ -86,8 +87,11 @@ func (p *planner) decision(svc *service) Decision {
 	return d
 }
 
-// externalAmong returns Decision.ExternalIPs. A former entry of spec.externalIPs stays in it while its replacement
-// cannot be assigned. If there is no replacement, it becomes an ordinary IP.
+// externalAmong returns the IPs that belong in Decision.ExternalIPs.
+//
+// Suppose a user changes spec.externalIPs from A to B, and the request for B is refused. The Service keeps A, which
+// stays marked as external so that B can replace it later. If the user just removes A from the field, it becomes an
+// ordinary LoadBalancer IP.
 func (svc *service) externalAmong(ips []netip.Addr) (external []netip.Addr) {
 	awaitsReplacement := len(svc.requestedExternal) > 0 || svc.untouched
 	for _, ip := range ips {
@@ -108,7 +112,7 @@ func (d *Decision) addIPs(svc *service) {
 		d.Addresses = append(d.Addresses, a.ip)
 		switch {
 		case a.added && slices.Contains(svc.spec.Assigned, a.ip):
-			// It lost the IP to a Service that then released it.
+			// The Service lost this IP in the first pass and got it back in the second, so nothing has changed.
 			d.Cleared = slices.DeleteFunc(d.Cleared, func(c Cleared) bool { return c.Address == a.ip })
 		case a.added:
 			d.Added = append(d.Added, a.ip)
@@ -117,7 +121,8 @@ func (d *Decision) addIPs(svc *service) {
 	}
 }
 
-// waitFor records that svc waits for a lease. With RequireDualStack, a new IPv6 address waits with it.
+// waitFor records that svc is waiting for a DHCP lease. With RequireDualStack, a newly chosen IPv6 address is withheld
+// until the lease is granted, so that the Service gets both IPs together.
 func (d *Decision) waitFor(lease *newLease, svc *service) {
 	name := lease.pool.Name
 	d.PendingLease = &PendingLease{Pool: name, Holder: lease.slot.oldest.spec.Key}

@@ -12,18 +12,18 @@ import (
 // conflict is why a Service cannot share a slot. The zero value means that it can.
 type conflict struct {
 	code reason.Code
-	with *service // the user of the slot that is in the way
+	with *service // the conflicting user of the slot
 	why  string   // continues the sentence "... belongs to Service X, which"
 }
 
 func (c conflict) exists() bool { return c.code != "" }
 
-// sharingRefused returns a conflict with a Service that would share its IP on other conditions.
+// sharingRefused returns a conflict with a Service that allows sharing, but not on these terms.
 func sharingRefused(with *service, format string, args ...any) conflict {
 	return conflict{code: reason.SharingRefused, with: with, why: fmt.Sprintf(format, args...)}
 }
 
-// membership says whether a Service is new to a slot.
+// membership indicates whether a Service is new to a slot.
 type membership int
 
 const (
@@ -31,9 +31,9 @@ const (
 	joining                   // it does not have the IP yet
 )
 
-// keyOrPortConflict checks that svc has the slot's sharing key, and none of its ports.
-// These rules apply to all Services, no matter which had the IP first. A key grants access to the IP, so no
-// message shows one.
+// keyOrPortConflict checks that svc has the slot's sharing key and uses none of the ports that are taken. These rules
+// apply to all Services, no matter which had the IP first. Anyone who knows the key can join the IP, so messages must
+// never reveal it.
 func (s *slot) keyOrPortConflict(svc *service) conflict {
 	switch {
 	case s.key == "":
@@ -51,8 +51,8 @@ func (s *slot) keyOrPortConflict(svc *service) conflict {
 	return conflict{}
 }
 
-// conflict checks all rules of sharing: those of keyOrPortConflict, and that svc does not
-// change how the slot's users are announced.
+// conflict checks all rules of sharing: those of keyOrPortConflict, and that svc does not change how the slot's users
+// are announced. See docs/development/decisions/0012-who-shares-an-address.md.
 func (s *slot) conflict(svc *service, m membership) conflict {
 	if c := s.keyOrPortConflict(svc); c.exists() {
 		return c
@@ -74,9 +74,9 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 	return conflict{}
 }
 
-// podsCompatible reports whether the Pods of svc allow it to share the slot. If any of the Services has
-// externalTrafficPolicy Local, all need the same Pods, because the IP follows those Pods. A node's own IP never moves,
-// so any Pods will do.
+// podsCompatible reports whether the Pods of svc allow it to share the slot. With externalTrafficPolicy Local, only
+// nodes that run a Service's Pods can announce its IP. So if any of the Services uses that policy, all must select the
+// same Pods. A node's own IP is exempt, because it never moves.
 func (s *slot) podsCompatible(svc *service) bool {
 	anyLocal := s.local || svc.spec.Local
 	return s.nodeIP || !anyLocal || (!s.mixedPods && samePods(svc, s.users[0]))

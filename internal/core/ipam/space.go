@@ -10,21 +10,21 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// space is the IPs of one pool in one family.
+// space is the address space of one pool in one family.
 //
-// A cursor finds the lowest free IP. Once the second pass has begun, IPs are taken but
-// never released. So a cursor only moves up, and passes each IP in use once.
+// Cursors find the lowest free IP. IPs are never released once they are in the ledger, so a cursor only moves forward
+// and skips each used IP at most once per plan.
 type space struct {
 	ranges    []model.Range // sorted and disjoint
 	skipBuggy bool          // skip IPs that end in .0 or .255
 	total     int64         // number of IPs and new leases; saturates at math.MaxInt64
-	used      int64         // how many of these Services have
-	reserved  int64         // how many of the unused ones reservations hold
+	used      int64         // number of those that Services use
+	reserved  int64         // number of unused IPs that are reserved
 	// firstOccupied is a clause for messages that names the first occupied IP and its user.
 	firstOccupied string
 
-	unlisted  cursor // skips what unclaimed does, and listed IPs
-	unclaimed cursor // skips IPs that are taken, or are to be allocated last (ledger.claimed)
+	unlisted  cursor // skips claimed IPs, and those in ledger.listed
+	unclaimed cursor // skips claimed IPs; see ledger.claimed
 	untaken   cursor // skips only IPs that are taken
 }
 

@@ -32,8 +32,8 @@ func (x *poolIndex) requestedExternalIPs(spec *model.Service) []netip.Addr {
 	return ips
 }
 
-// mayBeInFrozenPool reports whether a frozen pool contains ip, or the Service may have it from one whose ranges are
-// unreadable.
+// mayBeInFrozenPool reports whether ip may belong to a frozen pool. The ranges of such a pool can be incomplete, so it
+// is enough that the Service already has ip and its annotation names a frozen pool.
 func (x *poolIndex) mayBeInFrozenPool(spec *model.Service, ip netip.Addr) bool {
 	isFrozen := func(name string) bool { return x.byName[name] != nil && x.byName[name].frozen() }
 	if slices.Contains(spec.Assigned, ip) && slices.ContainsFunc(spec.AssignedPools, isFrozen) {
@@ -73,14 +73,17 @@ func (svc *service) needsSplit() bool {
 	case model.SeveralOfOneFamily(spec.Request.Addresses):
 		return true
 	case svc.request.refused() && !spec.Foreign && model.SeveralOfOneFamily(spec.Assigned):
-		return true // a mistake in the request must not cost it any of them
+		return true // the Service keeps all its IPs despite the mistake in its request
 	}
 	return slices.ContainsFunc(spec.Assigned, svc.keptBesideExternalIP) ||
 		slices.ContainsFunc(spec.RestoredIPs, svc.keptBesideExternalIP)
 }
 
-// keptBesideExternalIP reports whether a Service may keep an IP that it does not request, although it lists another one
-// of that family in spec.externalIPs. A former entry of spec.externalIPs is replaced instead.
+// keptBesideExternalIP reports whether a Service keeps an unrequested IP in addition to one of the same family that it
+// lists in spec.externalIPs.
+//
+// For example, a Service that was automatically assigned A and then lists B gets both, so the clients of A are
+// unaffected. If A itself came from spec.externalIPs, the user has changed that entry, and B replaces A.
 func (svc *service) keptBesideExternalIP(ip netip.Addr) bool {
 	return svc.requestsOnlyExternalIPs(model.FamilyOf(ip)) &&
 		!slices.Contains(svc.spec.Request.Addresses, ip) &&
@@ -92,8 +95,8 @@ func (svc *service) requestsOnlyExternalIPs(f model.Family) bool {
 	return hasFamily(svc.requestedExternal, f) && !hasFamily(svc.original.Request.Addresses, f)
 }
 
-// split returns the subrequests of a Service, in the order of its families. Within a family, an unrequested IP comes
-// first, so that spec.externalIPs leave the first entry of its status alone.
+// split returns the subrequests of a Service, ordered by its IP families. Within a family, an unrequested IP comes
+// first, so adding spec.externalIPs does not change the first entry of status.loadBalancer.ingress.
 func (p *planner) split(svc *service) []service {
 	requested := p.explicitSubrequests(svc)
 	unrequested := slices.DeleteFunc(appendMissing(nil, svc.spec.Assigned...), func(ip netip.Addr) bool {
@@ -192,8 +195,8 @@ func (svc *service) newSubrequest(family model.Family, includes func(netip.Addr)
 	return sub
 }
 
-// awaitRestoreTogether makes all subrequests of a restored Service wait if one of them must. Once the Service has any
-// IP, its former IPs are forgotten.
+// awaitRestoreTogether makes all subrequests of a restored Service wait if one of them is waiting for its pool. A
+// Service stops counting as restored as soon as it has any IP, so assigning one early would forfeit the others.
 func (p *planner) awaitRestoreTogether(subs []service) {
 	var waiting reason.Reason
 	for i := range subs {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxClients is how many nodes act as the DHCP clients of a pool. Two must agree on a lease, so
-	// with three, one node that fails or lies changes nothing.
+	// maxClients is the number of nodes that act as DHCP clients for a pool. Two must agree on a lease, so three
+	// tolerate one failed or compromised node.
 	maxClients = 3
 	// clientTurn is how long the same nodes act as the DHCP clients while requests fail.
 	clientTurn = time.Minute
@@ -40,7 +40,8 @@ func chooseClients(
 		current = nil
 		turnEnds = now.Truncate(clientTurn).Add(clientTurn)
 	}
-	// Dead nodes come last, but are not left out: one speaker can report all others as dead.
+	// Dead nodes sort last but remain candidates. Otherwise a compromised speaker could become the only client by
+	// reporting all other nodes as dead.
 	slices.SortStableFunc(candidates, func(a, b NodeReport) int {
 		return cmp.Or(
 			trueFirst(!a.Dead, !b.Dead),
@@ -74,10 +75,11 @@ func (r NodeReport) canRequest(source *model.DHCPSource, leased netip.Addr) bool
 	})
 }
 
-// CanRequestIn reports whether a node can request a lease in one of its subnets. leased is the lease's IP,
-// or the zero Addr for a new lease. The server itself may be elsewhere, behind a relay.
+// CanRequestIn reports whether a node can request a lease in one of its subnets. leased is the lease's IP, or the zero
+// Addr for a new lease. The server itself may be in another subnet, behind a relay.
 //
-// A lease is renewed in the subnet of its IP, so a mistake in spec.dhcp.subnet ends no lease.
+// spec.dhcp.subnet applies only to new leases. An existing lease is renewed in the subnet of its IP, so a typo in that
+// field does not make it expire.
 func CanRequestIn(source *model.DHCPSource, leased netip.Addr, subnet netip.Prefix) bool {
 	if leased.IsValid() {
 		return subnet.Contains(leased)

@@ -108,15 +108,16 @@ func explainRenewal(s *model.Snapshot, d *ipam.Decision) {
 	}
 }
 
-// findPending returns the pool of a pending lease, and the lease. That is zero until the pool's status lists it.
+// findPending returns the pool of a pending lease and its entry in the pool's status. The entry is the zero Lease until
+// the controller has written it.
 func findPending(s *model.Snapshot, pending *ipam.PendingLease) (model.Pool, model.Lease) {
 	pool, _ := find(s.Pools, func(p model.Pool) bool { return p.Name == pending.Pool })
 	lease, _ := find(pool.DHCP.Leases, func(l model.Lease) bool { return l.Service == pending.Holder })
 	return pool, lease
 }
 
-// leaseFailure says why a pending lease gives the Service no IP. failed is false while the first
-// request is in flight.
+// leaseFailure explains why a pending lease gives the Service no IP. failed is false while the first request is in
+// flight.
 func leaseFailure(s *model.Snapshot, pending *ipam.PendingLease) (_ reason.Reason, failed bool) {
 	pool, lease := findPending(s, pending)
 	user, occupied := occupant(s, lease.Address)

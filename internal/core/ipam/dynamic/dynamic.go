@@ -26,7 +26,7 @@ import (
 // Result is the plan for pools of all kinds.
 type Result struct {
 	ipam.Result
-	// Waiting lists, by pool name, the Services in whose name a new lease is to be requested, oldest first.
+	// Waiting maps the name of a DHCP pool to the Services that need a new lease from it, oldest first.
 	Waiting map[string][]model.ServiceKey
 }
 
@@ -62,8 +62,9 @@ func Plan(s model.Snapshot) Result {
 	return r
 }
 
-// restateChanges computes d.Added and d.Cleared anew, against the IPs that the Service really has.
-// ipam.Plan has computed them against the prepared snapshot.
+// restateChanges recomputes d.Added and d.Cleared against the Service's actual status. ipam.Plan saw the prepared
+// snapshot, in which renumbered IPs and newly granted leases already appear as assigned, so it did not report them as
+// changes.
 func restateChanges(d *ipam.Decision, svc *model.Service, prefixes renumbering) {
 	assigned := func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) }
 	d.Added = without(d.Addresses, assigned)
@@ -86,8 +87,8 @@ func restateChanges(d *ipam.Decision, svc *model.Service, prefixes renumbering) 
 // NodeReport is what the speaker of one node reports about its subnets and leases.
 type NodeReport struct {
 	Node model.NodeName
-	// Dead means that other speakers cannot reach this one. A single speaker can claim that, so
-	// no vote may depend on it.
+	// Dead means that other speakers cannot reach this one. A single compromised speaker can make that claim, so Dead
+	// must not affect who may vote.
 	Dead bool
 	// Awaited means that the node has no report, but its speaker may just be restarting. See MissingReports.
 	Awaited bool

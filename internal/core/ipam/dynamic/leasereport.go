@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Problems of a lease that no speaker reports by itself.
+// These problems are diagnosed by the controller, which compares the reports of all speakers.
 const (
 	problemOverdue = "no speaker received a reply in time: check that the DHCP server and a speaker are running in " +
 		"its subnet, and that the node clocks are synchronized"
@@ -22,7 +22,8 @@ const (
 
 // leaseReport is what one node reports about a lease.
 type leaseReport struct {
-	// Lease is zero if the node reports nothing. Its Address is zero unless that is valid and usable.
+	// Lease is the zero value if the node does not report the lease. Its Address is cleared if the reported lease has
+	// expired, or the pool cannot accept the IP.
 	model.Lease
 	mayVote bool // the node can request the lease, or its report is awaited
 	dead    bool // see NodeReport.Dead
@@ -53,7 +54,7 @@ func leaseReports(
 	return reports
 }
 
-// liveReports returns the reports that have a lease, except those of dead nodes, which are never corrected.
+// liveReports returns the reports that mention the lease. It skips dead nodes, whose reports are no longer updated.
 func liveReports(reports []leaseReport) []leaseReport {
 	return without(reports, func(r leaseReport) bool { return r.dead || r.MAC == "" })
 }
@@ -64,7 +65,7 @@ func unconfirmedIP(live []leaseReport, accepted netip.Addr) netip.Addr {
 	return other.Address
 }
 
-// leaseProblem says why a lease is not granted or not renewed, or returns "". lease is the result of the vote.
+// leaseProblem explains why a lease is not granted or not renewed, or returns "". lease is the result of the vote.
 func leaseProblem(live []leaseReport, lease model.Lease, now time.Time) string {
 	problem := ""
 	if len(live) == 0 {
@@ -85,7 +86,7 @@ func leaseProblem(live []leaseReport, lease model.Lease, now time.Time) string {
 	return cmp.Or(problem, problemOverdue)
 }
 
-// failure says why none of the reports has the IP of the lease. It returns "" if they show no failure.
+// failure explains why no node reports a working lease for lease.Address. It returns "" if the reports show no cause.
 func failure(reports []leaseReport, lease model.Lease) string {
 	if failed, ok := find(reports, func(r leaseReport) bool { return r.Problem != "" }); ok {
 		return failed.Problem

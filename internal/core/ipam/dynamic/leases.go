@@ -18,11 +18,11 @@ import (
 // unless the DHCP server confirms the IP.
 const recoveryGracePeriod = 5 * time.Minute
 
-// nextLeases returns the desired DHCP status of a pool: the nodes that act as the clients, and the
-// leases that Services use or wait for, after a vote of the nodes on each.
+// nextLeases returns the desired DHCP status of a pool: the nodes that act as clients, and the leases that Services use
+// or wait for. Each lease is updated by a leaseVote.
 //
-// It also returns the next deadline, or the zero time: the clients' turn ends, a renewal becomes
-// overdue, or a lease expires.
+// It also returns when the clients next rotate, a renewal becomes overdue or a lease expires, whichever is first. That
+// time is zero if there is no such event.
 func nextLeases(
 	s *model.Snapshot, p *model.Pool, r *Result, reports []NodeReport, now time.Time,
 ) (*model.DHCPSource, time.Time) {
@@ -81,8 +81,9 @@ func desiredLeases(s *model.Snapshot, p *model.Pool, r *Result, now time.Time) [
 // (T2 in RFC 2131 section 4.4.5).
 func rebindingTime(l model.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.Since) / 8) }
 
-// recoverLeases rebuilds the leases of a pool that has lost its status, because it was deleted and
-// created again. It takes the IPs from the Services, and lets the leases last until the given time.
+// recoverLeases reconstructs the leases of a pool that lost its status when it was deleted and recreated. It takes the
+// IPs from the Services whose annotation names the pool, and sets each lease to expire at until. It returns nil if the
+// pool has a DHCP status.
 func recoverLeases(s *model.Snapshot, p *model.Pool, until time.Time) []model.Lease {
 	if len(p.DHCP.Clients) > 0 || len(p.DHCP.Leases) > 0 {
 		return nil
@@ -103,8 +104,9 @@ func recoverLeases(s *model.Snapshot, p *model.Pool, until time.Time) []model.Le
 	return out
 }
 
-// clientMAC derives the MAC address by which the DHCP server knows a Service. It is never that of a node:
-// some servers would mix up the two leases despite their client identifiers, and the node would lose its IP.
+// clientMAC derives a stable, synthetic MAC address that identifies a Service to the DHCP server. A node's MAC address
+// would be unsafe: some servers ignore the client identifier and would confuse the Service's lease with the node's,
+// costing the node its IP.
 func clientMAC(cluster, pool string, key model.ServiceKey) string {
 	sum := sha256.Sum256([]byte(cluster + "/" + pool + "/" + key.String()))
 	// 02 marks a locally administered unicast address (IEEE 802c).
@@ -119,8 +121,8 @@ func Hostname(key model.ServiceKey) string {
 	return strings.TrimLeft(name[max(0, len(name)-maxLabelLength):], "-")
 }
 
-// RefusalReason says why a DHCP pool cannot accept the IP that a server offers for a lease.
-// It returns "" if the pool can.
+// RefusalReason explains why a DHCP pool cannot accept the IP that a server offers for a lease. It returns "" if the
+// pool can.
 func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip netip.Addr) string {
 	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.As4()[0] == 0 { // 0.0.0.0/8 is "this network" (RFC 1122)
 		return "it is not a valid IPv4 host address"
@@ -154,9 +156,10 @@ func LeasedIPs(s *model.Snapshot) (ips []netip.Addr) {
 	return ips
 }
 
-// WithoutExpiredLeases returns s without the Services' IPs whose leases have expired. It does not modify s.
-// So a speaker stops announcing these IPs even while the controller or the API server is unavailable.
-// own are the leases that the speaker has got by itself, by pool name. They may be newer than those of s.
+// WithoutExpiredLeases returns a version of s in which Services lack the IPs whose leases have expired. It does not
+// modify s. Speakers use it to stop announcing such IPs even while the controller or the API server is unavailable. own
+// contains the leases that this speaker obtained directly from the server, by pool name. They may be more recent than
+// those in s.
 //
 // next is when the next lease expires, or the zero time if there is none.
 func WithoutExpiredLeases(
@@ -189,7 +192,7 @@ func WithoutExpiredLeases(
 	return &out, next
 }
 
-// renewed returns the lease of own that extends the listed one, or else the listed one.
+// renewed returns the speaker's own renewal of the listed lease if that expires later, and listed otherwise.
 func renewed(listed model.Lease, own []model.Lease) model.Lease {
 	extends := func(l model.Lease) bool {
 		return l.MAC == listed.MAC && l.Address == listed.Address && l.Until.After(listed.Until)

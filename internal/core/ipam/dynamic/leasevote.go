@@ -10,17 +10,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// leaseVote is a vote of the nodes on one lease. Each node reports only what the DHCP server has told it.
-// A stolen token can forge the report of one node, so each change of the lease needs two.
+// leaseVote combines the nodes' reports about one lease. Each node reports only what the DHCP server told it. An
+// attacker with a speaker's ServiceAccount token can forge that node's report, so two nodes must agree on every change.
+// See docs/development/decisions/0018-addresses-from-the-network.md.
 type leaseVote struct {
 	now time.Time
-	// ballots has one element for each node that can request the lease, also if the node reports nothing about it.
+	// ballots has one element for each node that can request the lease, even if it has not reported on it.
 	ballots []leaseReport
-	// toGrant is how many ballots grant or extend the lease, or end it after its expiry. It is 1 only if no
-	// second node can request the lease.
+	// toGrant is the number of ballots needed to grant or extend the lease, or to end it once it has expired. It is 2,
+	// or 1 if no second node can request the lease.
 	toGrant int
-	// toRevoke is how many ballots change the IP of a lease, or shorten it. It is 1 only in a cluster with
-	// one speaker: a token can claim to be in a subnet that all nodes have left.
+	// toRevoke is the number of ballots needed to change the lease's IP or to shorten it. It is 2 unless the whole
+	// cluster has only one speaker. Otherwise, once all nodes had left the lease's subnet, a forged report could claim
+	// to be in that subnet and decide alone.
 	toRevoke int
 }
 
@@ -30,17 +32,18 @@ func newLeaseVote(reports []leaseReport, now time.Time) *leaseVote {
 	return &leaseVote{now: now, ballots: ballots, toGrant: quorum(len(ballots)), toRevoke: quorum(len(reports))}
 }
 
-// quorum returns how many of that many nodes must agree: two, unless there is only one.
+// quorum returns how many nodes must agree, out of the given number: two, unless there is only one.
 func quorum(nodes int) int { return min(2, max(1, nodes)) }
 
-// votesFor returns the ballots that have an IP, the one that expires first at the front.
+// votesFor returns the ballots that report ip, sorted by expiry with the earliest first.
 func (v *leaseVote) votesFor(ip netip.Addr) []leaseReport {
 	votes := filter(v.ballots, func(b leaseReport) bool { return ip.IsValid() && b.Address == ip })
 	slices.SortStableFunc(votes, func(a, b leaseReport) int { return a.Until.Compare(b.Until) })
 	return votes
 }
 
-// winner returns the IP with the most votes, if it has enough. In a tie the current IP stays, which may be zero.
+// winner returns the IP with the most votes, if they form a quorum. Otherwise, or if it only ties with current, winner
+// returns current, which is the zero Addr for a new lease.
 func (v *leaseVote) winner(current netip.Addr) netip.Addr {
 	needed := v.toGrant
 	if current.IsValid() {
@@ -74,8 +77,12 @@ func (v *leaseVote) apply(lease model.Lease) model.Lease {
 	return lease
 }
 
-// until returns the end of a lease that is listed until the given time. The lease ends earlier if enough votes do,
-// because the server has shortened it or a clock was ahead. But it lasts as long as enough votes do.
+// until returns the expiry on which a quorum agrees. listed is the expiry in the pool's status, and votes is a result
+// of votesFor.
+//
+// The lease is shortened if toRevoke nodes report an earlier expiry, as when the server has reduced the lease time.
+// However, it always lasts as long as toGrant nodes report. With votes for 10:00, 11:00 and 23:00, the result is 11:00,
+// so neither outlier decides alone.
 func (v *leaseVote) until(votes []leaseReport, listed time.Time) time.Time {
 	until := listed
 	if len(votes) >= v.toRevoke && votes[v.toRevoke-1].Until.Before(until) {
@@ -87,7 +94,7 @@ func (v *leaseVote) until(votes []leaseReport, listed time.Time) time.Time {
 	return until
 }
 
-// since returns the time of the last renewal among the votes, but no time in the future.
+// since returns the most recent renewal time among the votes, capped at the current time.
 func (v *leaseVote) since(votes []leaseReport) time.Time {
 	last := slices.MaxFunc(votes, func(a, b leaseReport) int { return a.Since.Compare(b.Since) })
 	if last.Since.After(v.now) {

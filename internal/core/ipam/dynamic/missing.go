@@ -14,16 +14,17 @@ import (
 // restartGracePeriod is how long a node without a report still counts as a voter.
 const restartGracePeriod = 2 * time.Minute
 
-// MissingReports remembers since when nodes have no report. A report is deleted with the Pod of its speaker.
-// Without this memory, the last speaker that is left during a rollout would decide alone.
+// MissingReports tracks how long each node has been without a report, so that a restarting speaker still counts towards
+// the quorum. A report is deleted together with its speaker's Pod. During a rollout on two nodes, the remaining speaker
+// would otherwise appear to be the only one, and could decide alone.
 //
-// The zero value is ready for use. It assumes that all nodes have had a report until the first call of Await.
+// The zero value is ready to use. It assumes that all nodes had a report until the first call to Await.
 type MissingReports struct {
 	since map[model.NodeName]time.Time
 }
 
-// Await returns the reports, and one with Awaited set for each node whose report is missing only since recently.
-// The result is sorted by node. again is when it changes without new input, or the zero time.
+// Await returns the reports, plus a placeholder with Awaited set for each node whose report has been missing for less
+// than restartGracePeriod. The result is sorted by node. again is when the next placeholder expires, or the zero time.
 func (m *MissingReports) Await(
 	nodes []model.Node, reports []NodeReport, now time.Time,
 ) (_ []NodeReport, again time.Time) {

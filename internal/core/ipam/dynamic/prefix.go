@@ -75,10 +75,12 @@ func nextPrefix(p model.PrefixSource, reports []NodeReport, now time.Time) *mode
 	// A new prefix comes first: after a change, a router may go on preferring the old one for hours.
 	candidates := slices.Concat(unknown, known)
 	best, found := find(candidates, isPreferred)
-	// One node can deny the current prefix its majority. That must not move the pool to a prefix that it knows.
+	// Switch to an already known prefix only if the current one is abandoned. Merely losing its majority is not enough:
+	// in a two-node cluster, one forged report could cause that, and renumber all Services.
 	mayChange := len(unknown) > 0 || vote.abandoned(p.Current)
 	if found && best != p.Current && mayChange {
-		// An old prefix that is still preferred stays. Otherwise two forged prefixes would push out the real one.
+		// The current prefix becomes the old one, unless the old one is still preferred. Otherwise two forged prefixes
+		// in a row would displace the real one, first from Current and then from Old.
 		if best == p.Old || !isPreferred(p.Old) {
 			p.Old = p.Current
 			p.OldUntil = now.Add(p.KeepOld)

@@ -20,7 +20,7 @@ const (
 type Situation struct {
 	// Listed is the lease in the status of its pool.
 	Listed model.Lease
-	// ClientRank is the index of the node among the clients of the pool, or -1 if it is none of them.
+	// ClientRank is the node's index in the pool's list of DHCP clients, or -1 if it is not a client.
 	ClientRank int
 	// InSubnet means that the node has an interface on which it can request the lease.
 	InSubnet bool
@@ -28,14 +28,15 @@ type Situation struct {
 	Conflict bool
 }
 
-// Renewal is the state of one lease on one node. It decides whether the node requests the lease, and when.
-// The zero value is ready for Update.
+// Renewal is the state of one lease on one node. It decides whether and when the node requests the lease. The zero
+// value is ready for a call to Update.
 //
-// The times of a lease are those of the wall clock, which can jump. So all delays count from the now of
-// an earlier call, which must have a monotonic reading.
+// Lease times are wall-clock times, and the wall clock can jump. Delays are therefore measured from the now argument of
+// an earlier call, which must carry a monotonic clock reading.
 type Renewal struct {
 	situation Situation
-	// own is what the server has told this node. It never comes from the pool's status, because it is a vote.
+	// own is the lease as the server granted it to this node. It is the node's vote, so its IP and times must never be
+	// copied from the pool's status: the status would then confirm itself.
 	own model.Lease
 	// lastRequest is when the last request ended. It is zero before the first one.
 	lastRequest time.Time
@@ -43,7 +44,7 @@ type Renewal struct {
 	renewAt time.Time
 }
 
-// Update takes the current situation.
+// Update records the current situation. It schedules a request on the first call, and when a conflict appears.
 func (r *Renewal) Update(now time.Time, s Situation) {
 	isFirst := r.own.MAC == ""
 	isNewConflict := s.Conflict && !r.situation.Conflict
@@ -67,9 +68,12 @@ func (r *Renewal) Responsible(now time.Time) bool {
 	return !fallback.IsZero() && !now.Before(fallback)
 }
 
-// FallbackTime returns when a node that is no client of the pool starts to renew the lease, or the zero time for
-// never. The clients renew it after half of its duration. If the pool's status does not show that after three
-// quarters, the controller may be down. Each node must then find out by itself whether it may announce the IP.
+// FallbackTime returns when a node that is not one of the pool's clients starts to renew the lease itself, or the zero
+// time if it never does.
+//
+// The clients renew a one-hour lease after 30 minutes. If the pool's status shows no renewal after 45 minutes, the
+// controller may be down. Every node in the subnet then asks the server directly, so that it can keep announcing the IP
+// after the listed expiry.
 func (r *Renewal) FallbackTime() time.Time {
 	l := &r.situation.Listed
 	if !r.situation.InSubnet || l.Since.IsZero() {
@@ -92,16 +96,16 @@ func (r *Renewal) Due(now time.Time) time.Time {
 	return r.renewAt
 }
 
-// disputed reports whether the pool or another node has another IP than this node.
+// disputed reports whether the pool's status or another node disagrees with this node about the IP.
 func (r *Renewal) disputed() bool {
 	listed := &r.situation.Listed
 	return listed.Address != r.own.Address || listed.Unconfirmed.IsValid()
 }
 
-// Request returns the lease to ask the server for. Its Address is zero for a new lease.
+// Request returns the lease to request from the server. Its Address is zero for a new lease.
 //
-// A server grants any free IP that it is asked for. So while the Service has an IP, a node never asks
-// for one that only another node reports.
+// While the Service has an IP, a node never requests one that only another node reports. Servers grant any free IP on
+// request, so an honest node would end up supplying the second vote for a forged report.
 func (r *Renewal) Request(now time.Time) model.Lease {
 	listed := r.situation.Listed
 	hasListedIP := r.own.Valid(now) && r.own.Address == listed.Address
@@ -131,7 +135,7 @@ func (r *Renewal) Failed(now time.Time, problem string) {
 	r.lastRequest = now
 }
 
-// Own returns the lease as this node has got it from the server.
+// Own returns the lease as the server granted it to this node.
 func (r *Renewal) Own() model.Lease { return r.own }
 
 // LastRequest returns when the last request ended, or the zero time.

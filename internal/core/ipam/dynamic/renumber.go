@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// renumbering moves IPs into the current prefix of their pool. An IP keeps its suffix: its last 64 bits.
+// renumbering moves IPs into the current prefix of their pool, preserving the suffix (the last 64 bits). For example,
+// 2001:db8:a::1:7 becomes 2001:db8:b::1:7 when the prefix changes to 2001:db8:b::/64.
 type renumbering struct {
 	// pools are all pools of the original snapshot. Their ranges include those in old prefixes.
 	pools []model.Pool
@@ -89,8 +90,9 @@ func hasSuffixOf(source *model.PrefixSource, ip netip.Addr) bool {
 	return source.Current.IsValid() && prefixMatches && source.Suffixes.Contains(suffix)
 }
 
-// mayBeFromPool reports whether an IP of svc, which no pool contains, may stand for a suffix of
-// the named pool. That is always so if svc is nil.
+// mayBeFromPool reports whether an IP that lies outside all pools may be renumbered into the named pool. An assigned IP
+// must have come from that pool. Any other IP qualifies unless svc requests a different pool. If svc is nil, the result
+// is true.
 func mayBeFromPool(svc *model.Service, ip netip.Addr, pool string) bool {
 	switch {
 	case svc == nil:
