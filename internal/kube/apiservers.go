@@ -19,9 +19,9 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// apiServers has the addresses behind the Service default/kubernetes. A Pod reaches that Service through the rules of
-// kube-proxy. When its node loses those, Herald must still be able to report it, so it then dials an API server itself.
-// TLS verifies the same name as before.
+// apiServers holds the addresses behind the default/kubernetes Service. Pods reach that Service through kube-proxy's
+// rules. If a node loses those rules, Herald must still be able to report the problem, so it falls back to dialing an
+// API server directly. The name that TLS verifies does not change.
 type apiServers struct {
 	addresses atomic.Pointer[[]string] // host:port
 }
@@ -69,13 +69,13 @@ func APIServerEndpoints() client.ObjectKey {
 	return client.ObjectKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
 }
 
-// IsAPIServerEndpoints reports whether an EndpointSlice is that of APIServerEndpoints.
+// IsAPIServerEndpoints reports whether slice is the EndpointSlice that APIServerEndpoints names.
 func IsAPIServerEndpoints(slice client.Object) bool {
 	return client.ObjectKeyFromObject(slice) == APIServerEndpoints()
 }
 
-// listAPIServers returns host:port of each endpoint of the Service default/kubernetes. It lists, because Herald has no
-// right to get an EndpointSlice.
+// listAPIServers returns the host:port of each endpoint of the default/kubernetes Service. It uses a list request
+// because Herald's RBAC rules do not allow get on EndpointSlices.
 func listAPIServers(ctx context.Context, reader client.Reader) (addresses []string, err error) {
 	var list discoveryv1.EndpointSliceList
 	err = reader.List(ctx, &list, &client.ListOptions{

@@ -21,19 +21,20 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// The Writer backs off for each object separately, so that one bad object delays no other.
+// The Writer backs off per object, so that one failing object does not delay the others.
 const (
 	// minorInterval is the shortest time between two writes of an object that only update counters.
 	minorInterval = time.Second
 
-	// refusedPerRetry is how many refused objects are retried in retryMax. If there are more, each waits longer.
+	// refusedPerRetry limits the retries of rejected writes to about this many per retryMax. For example, if an
+	// admission webhook rejects writes to 1,000 Services, each backs off for up to ten times retryMax.
 	refusedPerRetry = 100
 
-	// conflictsBeforeFallback is how many conflicts in a row a write may meet before its Fallback replaces it.
+	// conflictsBeforeFallback is the number of consecutive conflicts tolerated before a write's Fallback is used.
 	conflictsBeforeFallback = 2
 
-	// The Writer reverts another controller's changes to an object at once, up to driftBurst times. Then it backs off
-	// from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
+	// The Writer reverts another controller's changes to an object immediately, up to driftBurst times. Then it backs
+	// off from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
 	driftBurst = 3
 	driftMax   = 15 * time.Second
 )
@@ -41,7 +42,8 @@ const (
 // objectID identifies the target of a write, for backing off.
 type objectID struct {
 	kind, namespace, name string
-	// revokes is status.Write.Revokes. Such writes have their own backoff, so failures of others do not delay them.
+	// revokes is status.Write.Revokes. Revocations back off separately, so that other failing writes to the same
+	// Service do not delay them.
 	revokes bool
 }
 
@@ -65,13 +67,13 @@ func (id objectID) String() string {
 	return strings.TrimPrefix(id.namespace+"/"+id.name, "/")
 }
 
-// instance tells an object from one that was created again with the same name.
+// instance distinguishes an object from a recreated one with the same name.
 type instance struct {
 	objectID
 	uid types.UID
 }
 
-// backoff says when an object may be written again.
+// backoff indicates when an object may be written again.
 type backoff struct {
 	until time.Time
 	// failures counts the failed writes in a row. If it is 0, until applies only to status.Write.Minor.
@@ -85,7 +87,7 @@ func (b backoff) needsFallback() bool {
 	return b.refused || b.failures > conflictsBeforeFallback
 }
 
-// driftBackoff says when another controller's change to an object may be reverted again.
+// driftBackoff indicates when another controller's change to an object may be reverted again.
 type driftBackoff struct {
 	until time.Time
 	// reverts counts how often the Writer has reverted such a change.
@@ -98,13 +100,14 @@ func exponential(first time.Duration, n int, limit time.Duration) time.Duration 
 	return min(first<<min(n, maxDoublings), limit)
 }
 
-// isConflict reports whether a write failed because somebody else was quicker. The cache will show their change.
+// isConflict reports whether a write lost a race with another client that changed, deleted or created the object. The
+// cache will soon reflect that change.
 func isConflict(err error) bool {
 	return apierrors.IsConflict(err) || apierrors.IsNotFound(err) || apierrors.IsAlreadyExists(err)
 }
 
-// retryDelay returns how long an object waits after a write has failed with err, given its earlier failures in a row.
-// waiting is the number of objects that back off.
+// retryDelay returns how long to wait after a write failed with err. failures is the number of consecutive failures
+// before this one, and waiting is the number of objects that are backing off.
 func retryDelay(err error, failures, waiting int) time.Duration {
 	isNetworkError := errors.As(err, new(net.Error))
 	switch {

@@ -25,10 +25,11 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Cache is controller-runtime's cache with reads that fail instead of blocking: Get and List return *NotSyncedError for
-// a kind that cannot be read yet, or any more. A reconciler can then use a saved plan, or report the missing CRD.
+// Cache wraps controller-runtime's cache so that reads fail instead of blocking. Get and List return a *NotSyncedError
+// if a kind has not synced yet, or if its CRD is missing. A reconciler can then fall back on a saved plan, or report
+// the missing CRD.
 //
-// It has the kinds of cache.Options.ByObject, and no others.
+// Only the kinds in cache.Options.ByObject are cached. Reading any other kind is an error.
 type Cache struct {
 	cache.Cache
 
@@ -51,7 +52,7 @@ type cachedKind struct {
 	gvk       schema.GroupVersionKind
 	selection cache.ByObject
 	informer  toolscache.SharedIndexInformer
-	// listError holds the error of the last request for a list, or nil.
+	// listError is the error from the most recent list request, or nil.
 	listError atomic.Pointer[error]
 	// missing means that the API server does not know the kind.
 	missing atomic.Bool
@@ -172,8 +173,8 @@ func (c *Cache) newInformer(
 	return kind.informer
 }
 
-// noteList records the result of a request for a list. Unless the kind is missing, an error leaves the last good
-// content readable: the informer logs it, and tries again by itself.
+// noteList records the result of a list request. Only a missing CRD makes a synced kind unreadable. After any other
+// error, the cached objects remain available while the informer logs the error and retries.
 func (c *Cache) noteList(kind *cachedKind, err error) {
 	if err == nil {
 		kind.listError.Store(nil)
@@ -228,8 +229,8 @@ func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 	return c.Cache.Get(ctx, key, obj, opts...)
 }
 
-// List implements client.Reader. It returns *NotSyncedError if the kind cannot be read. It includes the kind's
-// tombstones. It waits until the cache has the writes of this component's Writers, usually for milliseconds.
+// List implements client.Reader. It returns a *NotSyncedError if the kind cannot be read. It first waits until the
+// cache reflects this component's own writes, which usually takes milliseconds. The result includes tombstones.
 func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	kind, err := c.readableKind(list)
 	if err != nil {
@@ -285,7 +286,7 @@ func (c *Cache) SyncedChecker(kinds []client.Object) healthz.Checker {
 	}
 }
 
-// Stale reports whether the content may be old, because the API server is down or refuses a list.
+// Stale reports whether the cache may be out of date, because a list has failed or a watch is reconnecting.
 func (c *Cache) Stale() bool {
 	for _, kind := range c.kinds {
 		if kind.listError.Load() != nil || kind.connecting.Load() {
@@ -295,8 +296,8 @@ func (c *Cache) Stale() bool {
 	return false
 }
 
-// OnChange calls changed after each change of the content or the state, for a cache from NewViewCache. changed must
-// not block.
+// OnChange registers a function that is called whenever a cached object or the sync state of a kind changes. The
+// function must not block. OnChange is meant for caches from NewViewCache.
 func (c *Cache) OnChange(changed func()) error {
 	c.subscribe(changed)
 	handler := onContentChange(func(client.Object) { changed() })

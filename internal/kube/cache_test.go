@@ -155,7 +155,7 @@ func TestLostWatchKeepsTheContent(t *testing.T) {
 	})
 }
 
-// TestUnselectedKind: a read must not start an informer, for which Herald may have no permission.
+// TestUnselectedKind checks that a read must not start an informer, for which Herald may have no permission.
 func TestUnselectedKind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -244,8 +244,8 @@ func TestConditionsCauseNoPlan(t *testing.T) {
 	})
 }
 
-// TestIrrelevantEndpointsCauseNoReconcile: a large cluster has hundreds of changes of endpoints in a second, and nearly
-// none alters a plan.
+// TestIrrelevantEndpointsCauseNoReconcile checks that a large cluster has hundreds of changes of endpoints in a second,
+// and nearly none alters a plan.
 func TestIrrelevantEndpointsCauseNoReconcile(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,8 +296,8 @@ func TestIrrelevantEndpointsCauseNoReconcile(t *testing.T) {
 	})
 }
 
-// TestAPIServerEndpoints: the controller sees each change of them, with their ports, although they belong to no Service
-// of type LoadBalancer.
+// TestAPIServerEndpoints checks that the controller sees each change of them, with their ports, although they belong to
+// no Service of type LoadBalancer.
 func TestAPIServerEndpoints(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

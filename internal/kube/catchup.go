@@ -18,15 +18,14 @@ import (
 )
 
 const (
-	// catchUpPoll is the time between two looks at the version of a cache.
+	// catchUpPoll is how often the cache's resource version is polled while waiting for it.
 	catchUpPoll = 5 * time.Millisecond
 	// catchUpLists is the number of kinds that CatchUp lists at a time.
 	catchUpLists = 3
 )
 
-// CatchUp returns when the cache holds what the API server held at the time of the call, or something newer, of the
-// given kinds. A cache may lag by any time, and a new leader must not plan before it has seen what the previous one has
-// written.
+// CatchUp blocks until the cache of each given kind is at least as recent as the API server was when CatchUp was
+// called. A cache can lag arbitrarily, and a new leader must not plan until it has seen its predecessor's writes.
 func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 	if !c.awaitInformers(ctx) {
 		return ctx.Err()
@@ -63,7 +62,7 @@ func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
 	return nil
 }
 
-// liveVersions sums up one kind in the API server at one moment.
+// liveVersions summarizes a consistent list of one kind.
 type liveVersions struct {
 	list   uint64 // the resource version of the list
 	newest uint64 // the highest resource version of an object
@@ -93,11 +92,12 @@ func (c *Cache) listVersions(ctx context.Context, kind *cachedKind) (liveVersion
 	}
 }
 
-// reachedBy reports whether an informer's store is at least as new.
+// reachedBy reports whether an informer's store is at least as recent as the list.
 //
-// The store's version is that of the last event of its kind, which may be old, while the list's version counts the
-// events of all kinds. But events come in order. If the store has received the newest object, it lacks at most the
-// events of objects that are gone, and then it has too many.
+// Comparing versions is not enough, because the list's version advances with writes to any kind. If the last pool
+// changed at version 100 and the cluster is now at 900, an up-to-date store of pools may still be at 100. However,
+// events arrive in order. A store that has seen the newest listed object can only be missing deletions, and in that
+// case it contains more objects than the list.
 func (live liveVersions) reachedBy(store toolscache.Store) bool {
 	version := storeVersion(store)
 	return version >= live.list || (version >= live.newest && len(store.ListKeys()) == live.count)
@@ -108,16 +108,19 @@ func storeVersion(store toolscache.Store) uint64 {
 	return parseVersion(store.LastStoreSyncResourceVersion())
 }
 
-// parseVersion reads a resource version. Kubernetes promises that those of one kind are numbers that grow.
+// parseVersion parses a resource version, and returns 0 if it is malformed. Kubernetes guarantees that the versions of
+// one kind are increasing integers.
 func parseVersion(text string) uint64 {
 	version, _ := strconv.ParseUint(text, 10, 64)
 	return version
 }
 
-// noteWrite records an object that this component has just written, or read from the API server. The next List of its
-// kind waits until the cache has it. Otherwise the next plan could assign an IP twice, or repeat a write.
+// noteWrite records an object that this component has just written, or read directly from the API server. The next List
+// of its kind waits until the cache has that version. Otherwise the next plan could assign an IP twice, or repeat a
+// write.
 //
-// The library's read-your-writes option would wait for ever after an etcd restore, which takes resource versions back.
+// controller-runtime's read-your-writes option is not used because it would wait forever after an etcd restore, which
+// rolls resource versions back.
 func (c *Cache) noteWrite(obj client.Object) {
 	if kind, err := c.kindOf(obj); err == nil {
 		kind.written.raise(parseVersion(obj.GetResourceVersion()))

@@ -114,7 +114,7 @@ func TestCatchUpWaits(t *testing.T) {
 	})
 }
 
-// TestListShowsOwnWrites: a list waits until the cache has what this component has written.
+// TestListShowsOwnWrites checks that a list waits until the cache has what this component has written.
 func TestListShowsOwnWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -144,7 +144,8 @@ func TestListShowsOwnWrites(t *testing.T) {
 	})
 }
 
-// TestListVersions: the request is for metadata only, in the selected namespace, and not for a cached version.
+// TestListVersions checks that the request is for metadata only, in the selected namespace, and not for a cached
+// version.
 func TestListVersions(t *testing.T) {
 	t.Parallel()
 	const item = `{"metadata":{"resourceVersion":"%d"}}`

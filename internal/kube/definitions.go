@@ -13,26 +13,24 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// ReinstallGrace is how long after the installation of a CustomResourceDefinition its
-// objects may still come back.
+// ReinstallGrace is how long Herald waits for objects to be restored after their CRD has been reinstalled.
 const ReinstallGrace = time.Minute
 
-// Definitions reads the metadata of a CustomResourceDefinition, and tells whether
-// somebody deleted an object, or its definition.
+// Definitions reads the metadata of a CustomResourceDefinition. It is used to distinguish an object that a user deleted
+// from one that disappeared along with its CRD.
 //
-// When a definition is deleted, the API server deletes all its objects, one by
-// one. Somebody who does that wants to install Herald again, or makes a mistake.
-// Nobody wants to lose every address of the cluster. So a missing object counts
-// as deleted only if its definition is there, and was there for a while:
+// When a CRD is deleted, the API server deletes its objects one by one, and a watch shows ordinary deletions. The cause
+// is usually a reinstallation or a mistake, and neither should cost the cluster all its IPs. So the state of the CRD
+// determines how a missing object is treated:
 //
-//	definition                            a missing object
-//	is being deleted, or gone             is not deleted: an error says so
-//	was installed within ReinstallGrace   may come back
-//	was installed before                  was deleted
+//	state of the CRD                      the missing object
+//	terminating or absent                 stays in effect, and an error is reported
+//	created less than ReinstallGrace ago  stays in effect if it predates the CRD, because it may be restored
+//	created earlier                       counts as deleted
 type Definitions func(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error)
 
-// Missing judges missing objects by their definition. It returns how long they may
-// still come back; 0: somebody deleted them.
+// RemainingGrace returns how much of ReinstallGrace is left for the named CRD. If the result is 0, missing objects
+// count as deleted. It returns an error if the CRD is terminating, absent or unreadable.
 func (read Definitions) RemainingGrace(ctx context.Context, definition string) (time.Duration, error) {
 	crd, err := read(ctx, definition)
 	switch {
@@ -50,10 +48,12 @@ func (read Definitions) RemainingGrace(ctx context.Context, definition string) (
 	return max(0, ReinstallGrace-time.Since(crd.CreationTimestamp.Time)), nil
 }
 
-// MayBeRestored judges one missing object by the result of Missing. An object that is younger than its definition was
-// deleted.
+// MayBeRestored reports whether a missing object with the given creation time may still be restored. grace is the
+// result of RemainingGrace. An object that was created after the current CRD cannot have disappeared with the previous
+// one, so a user must have deleted it.
 func MayBeRestored(created time.Time, grace time.Duration, now time.Time) bool {
-	// The half second allows for the API server, which counts in whole seconds.
+	// now+grace-ReinstallGrace is roughly the CRD's creation time. Timestamps have a resolution of one second, so the
+	// half-second margin keeps an object created in the same second from counting as older.
 	return grace > 0 && created.Before(now.Add(grace-ReinstallGrace).Add(-time.Second/2))
 }
 

@@ -10,13 +10,14 @@ import (
 	"time"
 )
 
-// The kernel of the API server's host answers all these packets, so it does not matter how busy the API server is.
+// These timeouts can be short because SYNs, keepalives and data are acknowledged by the kernel of the API server's
+// host, however busy the API server is.
 const (
 	// connectTimeout allows for one lost SYN. The next attempt may reach another API server.
 	connectTimeout = 1500 * time.Millisecond
 
-	// An idle connection ends when keepaliveProbes in a row are lost. With 1 % packet loss in each direction, that
-	// happens by chance less than once a day.
+	// An idle connection is closed after keepaliveProbes consecutive probes are lost. With 1% packet loss in each
+	// direction, that happens by chance less than once a day.
 	keepaliveInterval = time.Second
 	keepaliveProbes   = 3
 	// silenceLimit is how long data may remain unacknowledged. Linux applies it to keepalives too, instead of their
@@ -24,10 +25,11 @@ const (
 	silenceLimit = keepaliveProbes*keepaliveInterval + keepaliveInterval/2
 )
 
-// dialer makes connections that end within 4 s when the host at the other end dies. client-go needs 45 s to notice
-// that. Until then a controller would not learn that this very node is dead.
+// dialer creates connections that fail within 4 s if the remote host dies. By default, client-go takes 45 s to notice.
+// If the dead node ran the API server that the controller is connected to, the controller would not see the reports
+// about that failure in the meantime.
 type dialer struct {
-	// apiServers are dialed when the configured address cannot be.
+	// apiServers are the fallback if the configured address is unreachable.
 	apiServers apiServers
 }
 

@@ -30,7 +30,8 @@ func silence(t *testing.T, c syscall.Conn) {
 	}
 }
 
-// TestDialDetectsDeadPeer: a connection ends when the other host is dead, and not when only its component is slow.
+// TestDialDetectsDeadPeer checks that a connection ends when the other host is dead, and not when only its component is
+// slow.
 func TestDialDetectsDeadPeer(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

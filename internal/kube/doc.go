@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kube has what the controller, the speaker and heraldctl add to controller-runtime.
+// Package kube extends controller-runtime for the controller, the speaker and heraldctl.
 //
 //	any event --> Source (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
@@ -8,7 +8,8 @@
 // snapshot from the Manager's cache, which keeps only the fields that planners use (selection.go, transform.go). Writer
 // sends the difference, and backs off for each object separately.
 //
-// NewManager plugs these into the library's extension points (docs/development/decisions/0026-controller-runtime.md):
+// NewManager plugs these into controller-runtime's extension points
+// (docs/development/decisions/0026-controller-runtime.md):
 //
 //	cache.go       NewCache        reading a half-synced cache is an error
 //	catchup.go     NewCache        a list shows the component's own writes

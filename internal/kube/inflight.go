@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// This file has the steps by which the leader's Writer makes sure that no IP is ever on two Services:
+// The leader's Writer takes these steps to ensure that an IP is never assigned twice:
 //
 //	commit           before a batch of writes: record those that change IPs in the journal
 //	noteResponse     after each write: remove it from the journal if its outcome is known
@@ -34,8 +34,8 @@ func (w *Writer) TakeOver(ctx context.Context) error {
 	return w.journal.Take(ctx)
 }
 
-// commit records the writes that change IPs in the journal, together with its pending memos. After an error, none of
-// these writes may be sent.
+// commit records the writes that change IPs in the journal, along with any unsaved journal.Memos. If it fails, none of
+// those writes may be sent.
 func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	if w.journal == nil {
 		return nil
@@ -91,9 +91,12 @@ func (w *Writer) InFlight() []status.InFlight {
 	return writes
 }
 
-// ResolveInFlight reads each Service with a write in flight directly from the API server, and makes the next
-// list of the cache at least as new as what it finds. The writes that are still InFlight afterwards have not taken
-// effect so far. After an error no plan may be made. The Writer must have a journal.
+// ResolveInFlight tries to determine the outcome of each write in flight by reading its Service directly from the API
+// server. The Writer must have a journal. If ResolveInFlight fails, the caller must not plan.
+//
+// If the Service is gone or has a new resource version, the write can no longer be applied and is resolved. The next
+// List waits until the cache has that new version. If the version is unchanged, the request may merely be delayed, so
+// the write remains in flight.
 func (w *Writer) ResolveInFlight(ctx context.Context) error {
 	entries := w.journal.InFlight()
 	services := make([]corev1.Service, len(entries))

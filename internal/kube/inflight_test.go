@@ -28,7 +28,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// fakeMap is the API server's ConfigMap of the journal.
+// fakeMap is a fake API server that stores the journal's ConfigMap.
 type fakeMap struct {
 	client.Client // nil: a Journal needs only the methods below
 

@@ -18,9 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again
-// after an outage. connecting is set during each request for a watch, and onListResult is called after each request for a
-// list.
+// listWatch wraps the ListerWatcher of an informer so that it waits for a missing CRD, and relists after an API server
+// outage. connecting is true while a watch is being opened. onListResult receives the result of each list request.
 func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onListResult func(error)) *cache.ListWatch {
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
@@ -43,18 +42,21 @@ func listWatch(lw cache.ListerWatcherWithContext, connecting *atomic.Bool, onLis
 
 // The time that it takes to open a watch tells whether the API server was unavailable.
 const (
-	// promptWatchTime is the time below which no SYN was lost: TCP retransmits the first one after a second.
+	// promptWatchTime is TCP's initial retransmission timeout. A watch that opens faster has not lost a SYN.
 	promptWatchTime = time.Second
-	// maxShortInterruption is the time below which only the network may have been down, as when a switch reconverges.
+	// maxShortInterruption is the longest delay that may be attributed to the network, as when a switch reconverges.
+	// Anything longer counts as an API server outage.
 	maxShortInterruption = 10 * time.Second
 )
 
-// errOutage is why a watch is not resumed. The informer then lists again, as after any error.
+// errOutage is returned instead of resuming a watch. Like any other error, it makes the informer relist.
 var errOutage = errors.New("the API server was unavailable")
 
-// resume continues a watch from the version that the informer has seen last. It fails on an outage, which client-go
-// would wait out. During an outage etcd may be restored from a backup, and a watch from a version that does not exist
-// yet stays silent.
+// resume reopens a watch at the last version that the informer saw. If the API server was unavailable, it returns
+// errOutage to force a relist, whereas client-go would keep retrying the watch.
+//
+// The reason is that etcd may have been restored from a backup in the meantime. If the informer is at version 900 and
+// the cluster is back at 500, the watch is accepted but delivers nothing until the cluster passes 900 again.
 func resume(ctx context.Context, lw cache.ListerWatcherWithContext, o metav1.ListOptions) (watch.Interface, error) {
 	started := time.Now()
 	w, err := lw.WatchWithContext(ctx, o)
@@ -79,8 +81,8 @@ func hasVersion(ctx context.Context, lister cache.ListerWithContext, version str
 	return err == nil && parseVersion(list.(metav1.ListInterface).GetResourceVersion()) >= parseVersion(version)
 }
 
-// atLatestVersion makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later
-// one, and waits for it, although the API server may have gone back behind it.
+// atLatestVersion makes a relist request the API server's current state. By default, an informer asks for a version no
+// older than the last one it saw, which may not exist after an etcd restore.
 func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	if o.ResourceVersion != "0" { // the first list may be a little old
 		o.ResourceVersion = ""
@@ -88,8 +90,8 @@ func atLatestVersion(o metav1.ListOptions) metav1.ListOptions {
 	return o
 }
 
-// retryUntilServed tries again while the API server does not know the kind, or is not reached. An informer would back off
-// for up to a minute, too long for somebody who installs everything with one command.
+// retryUntilServed calls try every pollInterval for as long as the CRD is missing or the connection times out. The
+// informer's own backoff grows to a minute, which is too slow when Herald and its CRDs are installed together.
 func retryUntilServed[T any](ctx context.Context, onListResult func(error), try func() (T, error)) (T, error) {
 	for {
 		v, err := try()

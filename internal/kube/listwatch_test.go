@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// TestResume: only an outage makes an informer list again. TestRestoredEtcd shows why it must.
+// TestResume checks that only an outage makes an informer list again. TestRestoredEtcd shows why it must.
 func TestResume(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -58,7 +58,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// TestListsAreCurrent: no list waits for a version that an etcd restore may have taken back.
+// TestListsAreCurrent checks that no list waits for a version that an etcd restore may have taken back.
 func TestListsAreCurrent(t *testing.T) {
 	t.Parallel()
 	var listed, streamed string

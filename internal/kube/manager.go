@@ -20,14 +20,15 @@ type ManagerOptions struct {
 	manager.Options
 	// UserAgent identifies the component in the API server's logs.
 	UserAgent string
-	// Log is required. What the library logs about its progress appears at the level debug.
+	// Log is required. controller-runtime's progress messages are logged at debug level.
 	Log *slog.Logger
 }
 
-// NewManager returns a Manager and its cache, which has the kinds of o.Cache.ByObject. It sends no request.
+// NewManager returns a Manager and its cache, which holds the kinds in o.Cache.ByObject. It does not contact the API
+// server.
 //
-// It sets the scheme, the logger, and the extension points that the package comment lists. It turns the library's
-// metrics server off; see AddServers.
+// It sets the scheme, the logger, and the extension points listed in the package comment. It disables
+// controller-runtime's metrics server in favour of AddServers.
 func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = o.UserAgent
@@ -55,8 +56,8 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 		return nil, nil, fmt.Errorf("create the manager: %w", err)
 	}
 	herald.keepTombstones(NewDefinitions(mgr.GetAPIReader()))
-	// A Manager starts nothing until the informers that already exist have synced. So, like those of an ordinary
-	// controller, they are created once it runs.
+	// A Manager waits for all existing informers to sync before it starts its controllers. Creating the informers from
+	// a Runnable avoids that wait, so the component can start while the API server is down.
 	if err := mgr.Add(onEveryReplica{herald.addInformers}); err != nil {
 		return nil, nil, fmt.Errorf("add the informers: %w", err)
 	}

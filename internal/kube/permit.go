@@ -19,23 +19,24 @@ import (
 // permitTime is how long a client's permission is cached.
 const permitTime = time.Minute
 
-// requirePermission returns a handler that answers only clients with the token of a user who may get this path, as the
-// API server itself does with its own paths: RBAC has nonResourceURLs for them.
+// requirePermission wraps next so that it only serves requests whose bearer token is authorized to get the URL path. As
+// for the API server's own /metrics, access is granted by an RBAC rule with nonResourceURLs.
 //
-// The library's filter for this would need the rights to create TokenReviews and SubjectAccessReviews.
+// controller-runtime's equivalent filter would need permission to create TokenReviews and SubjectAccessReviews.
 func requirePermission(cfg *rest.Config, next http.Handler) http.Handler {
 	return &authorizer{anonymous: rest.AnonymousClientConfig(cfg), next: next, allowed: cache.NewExpiring()}
 }
 
+// authorizer is the handler that requirePermission returns.
 type authorizer struct {
-	// anonymous says how to reach the API server, and has no credentials.
+	// anonymous is the client configuration without this component's credentials.
 	anonymous *rest.Config
 	next      http.Handler
 
-	// mu guards the rest. It is held while the API server is asked: unauthenticated clients cannot make this component
-	// ask more than one question at a time.
+	// mu guards allowed. It is deliberately held during the access review, so that unauthenticated clients cannot cause
+	// more than one API request at a time.
 	mu      sync.Mutex
-	allowed *cache.Expiring // what was permitted: hashes of path and token
+	allowed *cache.Expiring // hashes of the authorized pairs of path and token
 }
 
 // ServeHTTP implements http.Handler.
@@ -55,8 +56,8 @@ func (p *authorizer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// check returns the status for a client with this token. It asks the API server in the name of the client: so this
-// component needs no right to look into tokens.
+// check returns the HTTP status code for a request with the given token and path. It sends a SelfSubjectAccessReview
+// with the client's token, so this component needs no permissions of its own.
 func (p *authorizer) check(ctx context.Context, token, path string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -65,8 +65,8 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// TestPermitted: only users whom the API server permits to get a path see it. The component asks once a minute for
-// each.
+// TestPermitted checks that only users whom the API server permits to get a path see it. The component asks once a
+// minute for each.
 func TestPermitted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

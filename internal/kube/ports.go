@@ -15,13 +15,13 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Ports say what a component serves, and how.
+// Ports configures a component's HTTP servers.
 type Ports struct {
 	// Metrics serves /metrics and /debug/plan; 0 turns it off.
 	Metrics uint16
-	// Secure serves them with HTTPS, to users who may get these paths. Without it, everybody may read the metrics.
+	// Secure enables HTTPS and RBAC authorization on the metrics port. Otherwise anyone can read the metrics.
 	Secure bool
-	// CertPath is a directory with tls.crt and tls.key. Empty: the component signs a certificate itself.
+	// CertPath is a directory that contains tls.crt and tls.key. If it is empty, a self-signed certificate is used.
 	CertPath string
 	// Health serves /healthz and /readyz; 0 turns it off.
 	Health uint16
@@ -37,11 +37,11 @@ type Endpoints struct {
 	Pages http.Handler
 }
 
-// AddServers opens the health port and the metrics port, and adds their servers to a Manager. cfg is the configuration
-// that NewManager was given.
+// AddServers opens the health and metrics ports, and adds their servers to a Manager. cfg is the configuration that was
+// passed to NewManager.
 //
-// The servers that the Manager would make by itself accept any number of connections, and a speaker's ports are open
-// to the node's network (TestLibraryServerHasNoLimit). These have the library's handlers and metrics, and limits.
+// These servers replace the Manager's built-in ones, which accept an unlimited number of connections (see
+// TestLibraryServerHasNoLimit). A limit is needed because a speaker's ports are exposed on the node's network.
 func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, ports Ports, endpoints Endpoints) error {
 	add := func(name string, port uint16, secure *tls.Config, handler http.Handler) error {
 		server, err := telemetry.NewServer(ctx, fmt.Sprintf(":%d", port), secure, handler)

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// defaultInterval is that of Pace.
+	// defaultInterval is the default for Pace.Interval.
 	defaultInterval = 40 * time.Millisecond
 	// maxRest is the longest pause that Pace.Rest causes.
 	maxRest = 500 * time.Millisecond
@@ -42,12 +42,11 @@ func wholeCluster() reconcile.Request {
 	return reconcile.Request{NamespacedName: types.NamespacedName{Name: "cluster"}}
 }
 
-// Source returns a source that triggers a reconcile, after debounce, when an object of these kinds changes in a way
-// that can alter a plan and that passes the filters. It also triggers one for changes that no watch shows: an informer
-// has synced, a CRD has gone, or a tombstone has expired.
+// Source returns a source that triggers a reconcile, after the debounce delay, when an object of the given kinds
+// changes. It ignores changes that cannot affect a plan or that the filters reject. It also triggers a reconcile when
+// an informer syncs, a CRD disappears or a tombstone expires, none of which produces a watch event.
 //
-// It consists of source.Informers, so unlike with the builder's Watches, the controller starts before the cache has
-// synced.
+// Unlike the builder's Watches method, it lets the controller start before the cache has synced.
 func (c *Cache) Source(kinds []client.Object, debounce time.Duration, filters ...predicate.Predicate) source.Source {
 	filters = append([]predicate.Predicate{c.relevantEndpoints(), contentChanged()}, filters...)
 	return source.Func(func(ctx context.Context, q queue) error {
@@ -70,7 +69,7 @@ func (c *Cache) Source(kinds []client.Object, debounce time.Duration, filters ..
 }
 
 // enqueue maps every event to the one key. The reconcile starts after debounce, so that it also covers the events that
-// follow closely; 0 starts it at once.
+// follow closely; 0 starts it immediately.
 func enqueue(debounce time.Duration) handler.EventHandler {
 	add := func(q queue) { q.AddAfter(wholeCluster(), debounce) }
 	return handler.Funcs{
@@ -105,11 +104,11 @@ func contentChanged() predicate.Predicate {
 	}
 }
 
-// relevantEndpoints filters out the changes of EndpointSlices that cannot alter a plan, which are nearly all. It lets
-// the events of other kinds pass. A cache with EndpointSlices must have Services.
+// relevantEndpoints filters out EndpointSlice changes that cannot affect a plan, which is nearly all of them. Events
+// for other kinds pass through. A cache that holds EndpointSlices must also hold Services.
 func (c *Cache) relevantEndpoints() predicate.Predicate {
 	services := c.kinds[KindOf(&corev1.Service{}, c.options.Scheme)]
-	// If the cache lacks a Service yet, the Service's own event follows.
+	// It is safe to ignore a slice whose Service is not cached yet: the Service's arrival triggers a reconcile.
 	lookUp := func(key model.ServiceKey) *corev1.Service {
 		obj, _, _ := services.informer.GetStore().GetByKey(key.String()) // a store in memory has no errors
 		svc, _ := obj.(*corev1.Service)
@@ -133,20 +132,20 @@ func (c *Cache) relevantEndpoints() predicate.Predicate {
 // equalExceptVersion reports whether two versions of a cached object differ in nothing but the resource version.
 func equalExceptVersion(before, after client.Object) bool {
 	if before.GetResourceVersion() == after.GetResourceVersion() {
-		return true // a new list has all objects again, perhaps 10,000
+		return true // fast path for a relist, which redelivers every object
 	}
 	aligned := before.DeepCopyObject().(client.Object)
 	aligned.SetResourceVersion(after.GetResourceVersion())
 	return equality.Semantic.DeepEqual(aligned, after)
 }
 
-// Pace limits how often a controller reconciles, so that a burst of events becomes a few reconciles. The first event
-// after a quiet time is served at once.
+// Pace limits how often a controller reconciles, so that a burst of events is coalesced into a few reconciles. The
+// first event after an idle period is handled immediately.
 type Pace struct {
 	// Interval is the shortest time between the starts of two reconciles. The default is 40 ms.
 	Interval time.Duration
-	// Rest is the pause after a reconcile as a multiple of its duration, but 500 ms at most. It bounds the share of a
-	// core that the controller takes.
+	// Rest is the pause after a reconcile, as a multiple of its duration and capped at 500 ms. It limits CPU usage:
+	// with a Rest of 3, a 100 ms reconcile is followed by a 300 ms pause.
 	Rest int
 }
 
@@ -172,7 +171,7 @@ func (p Pace) newQueue(_ string, backoff workqueue.TypedRateLimiter[reconcile.Re
 	return q
 }
 
-// pacedQueue is the library's queue, but it makes its one worker pause between two reconciles.
+// pacedQueue wraps controller-runtime's priority queue to make its single worker pause between reconciles.
 type pacedQueue struct {
 	priorityqueue.PriorityQueue[reconcile.Request]
 	pace Pace

@@ -18,14 +18,14 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// recorder is a reconciler that writes down when it was called, from the start of the test.
+// recorder is a reconciler that records the time of each call, relative to the start of the test.
 type recorder struct {
 	start time.Time
 	calls []time.Duration
 	takes time.Duration
 	again time.Duration
 	err   error
-	// debounce is that of its events.
+	// debounce is the delay between an event and its reconcile.
 	debounce time.Duration
 }
 
@@ -236,8 +236,8 @@ func TestQueuePollsUntilCachesSync(t *testing.T) {
 	})
 }
 
-// TestQueueServesSingleEvents: events that come one by one, 20 a second, wait for nothing but a call that is being
-// made; in between, some calls ask for another one, for counters.
+// TestQueueServesSingleEvents checks that events arriving at 20 per second wait only for a reconcile in progress, even
+// if some reconciles request a requeue.
 func TestQueueServesSingleEvents(t *testing.T) {
 	t.Parallel()
 	waits := func(interval time.Duration) (longest time.Duration) {
@@ -279,7 +279,7 @@ func TestQueueServesSingleEvents(t *testing.T) {
 	}
 }
 
-// TestQueueStopsDuringItsPause: a long interval does not delay the shutdown.
+// TestQueueStopsDuringItsPause checks that a long interval does not delay the shutdown.
 func TestQueueStopsDuringItsPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

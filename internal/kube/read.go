@@ -21,7 +21,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// NotSyncedError says that the cache cannot be read completely. Nothing may be planned or changed then.
+// NotSyncedError indicates that some kinds cannot be read from the cache. The caller must not plan from such a partial
+// view, because the missing objects would look deleted.
 type NotSyncedError struct {
 	// Waiting are the kinds whose first list has not arrived, sorted.
 	Waiting []string
@@ -47,7 +48,8 @@ func (e *NotSyncedError) Error() string {
 // Unwrap returns the Cause.
 func (e *NotSyncedError) Unwrap() error { return e.Cause }
 
-// Result returns what a Reconcile returns. An unsynced cache and a shutdown are no errors of the reconciler.
+// Result builds the return values of a Reconcile method. An unsynced cache or a cancelled context results in a requeue
+// instead of an error.
 func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 	switch {
 	case err == nil:

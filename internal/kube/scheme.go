@@ -40,8 +40,8 @@ func NewScheme() *runtime.Scheme {
 	return scheme
 }
 
-// newRESTMapper maps the kinds of a scheme to their resources without discovery. The library's mapper asks the API
-// server, so a Manager could not even be created while that is down, or while a CRD is missing.
+// newRESTMapper maps the kinds of a scheme to their resources without using discovery. The default mapper queries the
+// API server, so a Manager could not be created while the server is down or a CRD is missing.
 func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	for gvk := range scheme.AllKnownTypes() {

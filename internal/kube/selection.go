@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 )
 
-// LabelComponent says on a Pod of the chart which component it runs.
+// LabelComponent is the label that identifies the component in the chart's Pods.
 const LabelComponent = "app.kubernetes.io/component"
 
 // IsGossipPort reports whether a container port is the one for messages between speakers. The chart lists it for both
@@ -31,8 +31,8 @@ func IsGossipPort(p corev1.ContainerPort) bool {
 
 const namespaceField = "metadata.namespace"
 
-// Selection says for each kind which objects a cache has, and which of their fields (transform.go). It is the type of
-// cache.Options.ByObject.
+// Selection specifies, for each kind, which objects a cache holds and which fields it keeps (see transform.go). It is
+// the type of cache.Options.ByObject.
 type Selection = map[client.Object]cache.ByObject
 
 // ControllerSelection is what the controller caches. namespace is Herald's own.
@@ -74,7 +74,7 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Pod{}:                {Field: in(namespace), Label: speakers, Transform: transform(stripPod)},
 		&discoveryv1.EndpointSlice{}: {Transform: transform(stripSpeakerEndpointSlice)},
-		// A speaker needs only the namespace whose UID names the cluster.
+		// A speaker needs only kube-system, whose UID identifies the cluster.
 		&corev1.Namespace{}: {Field: named(metav1.NamespaceSystem), Transform: transform(stripNamespace)},
 
 		&v1beta1.IPAddressPool{}:    own,
@@ -91,7 +91,8 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 	}
 }
 
-// NodePodSelection has the Pods of one node, in all namespaces. Only they may use the IP of their Service for egress.
+// NodePodSelection selects the Pods on one node, in all namespaces. The speaker uses them to decide which Pod IPs may
+// use a Service's IP for egress.
 func NodePodSelection(node string) Selection {
 	return Selection{
 		&corev1.Pod{}: {Field: fields.OneTermEqualSelector("spec.nodeName", node), Transform: transform(stripNodePod)},
@@ -137,8 +138,9 @@ func ViewSelection(namespace, searched string) Selection {
 	}
 }
 
-// in selects the objects of one namespace, unless that is empty. The cache then sends its requests to that namespace,
-// so a Role is enough. ByObject.Namespaces would do that too, but it copies each list a second time.
+// in selects the objects in one namespace, or in all namespaces if it is empty. The cache turns this selector into
+// namespaced requests, so a Role is sufficient. ByObject.Namespaces has the same effect, but makes an extra copy of
+// every list.
 func in(namespace string) fields.Selector {
 	if namespace == metav1.NamespaceAll {
 		return nil

@@ -4,9 +4,9 @@ package kube
 
 import "time"
 
-// The base values of all requests to the API server.
+// Timeouts and retry intervals for requests to the API server.
 const (
-	// requestTimeout is how long a working API server takes at most to respond, or to deliver an event.
+	// requestTimeout is the longest that a healthy API server is expected to take to respond or to deliver an event.
 	requestTimeout = 10 * time.Second
 
 	// Retries back off exponentially up to retryMax, so a status is correct within 30 seconds after a fault is fixed.
@@ -19,6 +19,6 @@ const (
 	// the API server next to nothing.
 	pollInterval = 2 * time.Second
 
-	// resyncPeriod is the longest time after which work is repeated without an event.
+	// resyncPeriod is the longest interval between reconciles when there are no events.
 	resyncPeriod = 10 * time.Minute
 )

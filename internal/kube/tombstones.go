@@ -21,10 +21,10 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// keepTombstones turns tombstones on for the configuration objects. It must be called before the cache starts.
+// keepTombstones enables tombstones for the configuration kinds. It must be called before the cache starts.
 //
-// Pools have none: speakers announce the IPs of a pool that is gone, and the controller judges missing pools by itself
-// (controller/guard.go).
+// Pools do not need them: speakers keep announcing the IPs of a deleted pool, and the controller handles missing pools
+// itself (see controller/guard.go).
 func (c *Cache) keepTombstones(definitions Definitions) {
 	for _, obj := range []client.Object{
 		&v1beta1.L2Advertisement{},
@@ -50,8 +50,9 @@ func (c *Cache) keepTombstones(definitions Definitions) {
 	}
 }
 
-// tombstones keeps the objects of one kind in its lists after they have gone, until it is known that a user has deleted
-// them and not their CRD; see Definitions. A new object of the same name replaces its tombstone at once.
+// tombstones keeps deleted objects of one kind in List results until it is clear that they did not disappear along with
+// their CRD; see Definitions. For example, deleting a BGPPeer takes effect after one lookup of the CRD, whereas
+// deleting the BGPPeer CRD leaves all sessions up. A new object with the same name replaces its tombstone immediately.
 type tombstones struct {
 	// definition is the name of the CRD.
 	definition  string
@@ -63,8 +64,8 @@ type tombstones struct {
 	trigger latest.Signal
 
 	mu sync.Mutex // guards the rest
-	// known are the objects that exist, and the tombstones. A reconciler may miss an object in the cache before
-	// OnDelete is called, so a list is completed from these.
+	// known contains both the live objects and the tombstones. An informer removes an object from its store before it
+	// calls OnDelete, so list has to use known instead of gone, or the object could briefly vanish.
 	known map[client.ObjectKey]client.Object
 	// gone are the tombstones.
 	gone map[client.ObjectKey]client.Object
@@ -95,7 +96,7 @@ func (t *tombstones) OnDelete(deleted any) {
 	t.trigger.Notify()
 }
 
-// list reads all objects of the kind from a cache, and adds the tombstones. It cannot select among them.
+// list reads all objects of the kind from a cache and appends the tombstones. It does not support selectors.
 func (t *tombstones) list(
 	ctx context.Context,
 	from client.Reader,
@@ -152,10 +153,11 @@ func (t *tombstones) run(ctx context.Context) {
 	}
 }
 
-// expire forgets the objects that a user has deleted. It returns when to look at the others again, or 0.
+// expire drops the tombstones of objects that a user deleted. It returns the delay until the remaining ones should be
+// checked again, or 0 if no check is needed.
 func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err error) {
 	t.mu.Lock()
-	candidates := maps.Clone(t.gone) // the state of the CRD says nothing about objects that go later
+	candidates := maps.Clone(t.gone) // objects deleted after this point need a new lookup of the CRD
 	t.mu.Unlock()
 	if len(candidates) == 0 {
 		return 0, nil

@@ -132,7 +132,8 @@ func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 	}
 }
 
-// TestTombstonesOnStandby: a replica that has never read a kind has its tombstones when it becomes the leader.
+// TestTombstonesOnStandby checks that a replica that has never read a kind has its tombstones when it becomes the
+// leader.
 func TestTombstonesOnStandby(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

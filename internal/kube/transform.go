@@ -20,25 +20,23 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// The functions of this file run on every object on its way into a cache.
-// They keep what planners and writers read. That saves most of the memory,
-// and changes of other fields (heartbeats, for example) trigger nothing, because
-// the stripped objects are equal. An object stripped like this must never be
-// sent back whole; writes are patches.
+// The functions in this file strip each object before it enters a cache, keeping only the fields that Herald reads.
+// This saves most of the memory. It also means that changes to other fields, such as node heartbeats, do not trigger a
+// reconcile. A stripped object must never be sent in an update, which would erase those fields; use a patch.
 //
-// heraldctl dump writes such objects into files that people send to each other. So no annotation
-// may stay that Herald does not read: kubectl keeps a whole copy of the object in one, passwords included.
+// heraldctl dump writes stripped objects to files that users share. Annotations that Herald does not read must
+// therefore be removed: kubectl's last-applied-configuration contains a copy of the object, including any password.
 //
-// Informers strip the objects of a list twice, so the second time must change nothing.
+// Informers transform the objects of a list twice, so these functions must be idempotent.
 
-// stripMeta leaves out what is large, and what nobody reads.
+// stripMeta removes the annotations, managed fields and owner references.
 func stripMeta(m *metav1.ObjectMeta) {
 	m.Annotations = nil
 	m.ManagedFields = nil
 	m.OwnerReferences = nil
 }
 
-// stripCustomResource leaves out only the history of field owners, and the copy that kubectl keeps.
+// stripCustomResource removes only the managed fields and the annotations.
 func stripCustomResource(obj client.Object) {
 	obj.SetManagedFields(nil)
 	obj.SetAnnotations(nil)
@@ -57,8 +55,9 @@ func stripQuota(q *corev1.ResourceQuota) {
 	q.Status = corev1.ResourceQuotaStatus{} // it changes with each Pod
 }
 
-// stripControllerService keeps only Herald's conditions. Of a Service that is no load balancer
-// it keeps only its IPs, and what Herald may have left on it.
+// stripControllerService removes the annotations, conditions and port details that Herald does not read. For a Service
+// that is not of type LoadBalancer, it also reduces the spec to the type and the IPs. The controller needs those
+// Services to avoid their IPs, and to clean up its annotations and conditions after a change of type.
 func stripControllerService(s *corev1.Service) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
@@ -79,7 +78,7 @@ func stripControllerService(s *corev1.Service) {
 	}
 	key, _ := snapshot.SharingKey(s)
 	if key == "" && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
-		s.Spec.Selector = nil // it only says who may share an address; 10,000 of them take 4 MB on each node
+		s.Spec.Selector = nil // 10,000 selectors would take 4 MB on each node
 	}
 	unused := func(c metav1.Condition) bool { return !status.OwnCondition(c) }
 	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, unused))
@@ -91,8 +90,8 @@ func stripSpeakerService(s *corev1.Service) {
 	s.Status.Conditions = snapshot.SpeakerConditions(s)
 }
 
-// stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods
-// they are.
+// stripEndpointSlice keeps the node, conditions and first address of each endpoint, and whether the slice has any
+// ports. If pods is true, it also keeps the references to Pods.
 func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	service := s.Labels[discoveryv1.LabelServiceName]
 	stripMeta(&s.ObjectMeta)
@@ -117,8 +116,8 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	}
 }
 
-// stripControllerEndpointSlice is stripEndpointSlice with Pods, and with whether they serve UDP. It keeps all IPs and
-// ports of the API servers, because no pool may give them out.
+// stripControllerEndpointSlice is like stripEndpointSlice, but keeps the references to Pods and whether any port uses
+// UDP. For the API servers' slice it keeps all IPs and ports, which the allocator must protect.
 func stripControllerEndpointSlice(s *discoveryv1.EndpointSlice) {
 	if IsAPIServerEndpoints(s) {
 		stripMeta(&s.ObjectMeta)
@@ -157,7 +156,7 @@ func stripNode(n *corev1.Node) {
 	var conditions []corev1.NodeCondition
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady || c.Type == corev1.NodeNetworkUnavailable {
-			// Without the time of the last heartbeat.
+			// Drop the timestamps, which change with every heartbeat.
 			conditions = append(conditions, corev1.NodeCondition{Type: c.Type, Status: c.Status})
 		}
 	}
@@ -172,7 +171,7 @@ func stripPod(p *corev1.Pod) {
 	owners := p.OwnerReferences
 	stripMeta(&p.ObjectMeta)
 	p.OwnerReferences = owners
-	for i := range p.Spec.Containers { // a speaker may listen on another port than this one does
+	for i := range p.Spec.Containers { // other speakers may use a different gossip port
 		p.Spec.Containers[i] = corev1.Container{Ports: p.Spec.Containers[i].Ports}
 	}
 	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, NodeSelector: p.Spec.NodeSelector, Containers: p.Spec.Containers}
@@ -191,7 +190,7 @@ func stripNodePod(p *corev1.Pod) {
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
 }
 
-// stripComponentPod keeps of a Pod what heraldctl says of it: its version, its flags, and whether it is ready.
+// stripComponentPod keeps the fields that heraldctl shows for a Herald Pod: its node, image, flags and conditions.
 func stripComponentPod(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)
 	for i, c := range p.Spec.Containers {

@@ -208,7 +208,7 @@ func TestStripOtherKinds(t *testing.T) {
 	}
 }
 
-// TestStripNodeAnnotations: a BGPPeer may take values from those of Herald.
+// TestStripNodeAnnotations checks that a BGPPeer may take values from those of Herald.
 func TestStripNodeAnnotations(t *testing.T) {
 	t.Parallel()
 	n := &corev1.Node{
@@ -222,7 +222,7 @@ func TestStripNodeAnnotations(t *testing.T) {
 	}
 }
 
-// TestStripQuota: a quota changes with every Pod of its namespace. That may trigger nothing.
+// TestStripQuota checks that a quota's status, which changes with every Pod, does not trigger a reconcile.
 func TestStripQuota(t *testing.T) {
 	t.Parallel()
 	five := corev1.ResourceList{"pods": resource.MustParse("5")}

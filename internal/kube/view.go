@@ -88,8 +88,9 @@ func ListInPages(
 
 // listPage reads one page of a list.
 //
-// The speakers' reports are a moment old anyway, and the API server has thousands of them much sooner from its watch
-// cache than from etcd. So if they do not fit into the first page, it asks for that, and may then get them all at once.
+// If a list of speaker reports does not fit into one page, listPage requests it again from the API server's watch
+// cache, which may return all items at once. For thousands of objects that is much faster than paging through etcd, and
+// slightly stale reports are acceptable.
 func listPage(ctx context.Context, apiReader client.Reader, list client.ObjectList, options *client.ListOptions) error {
 	if err := apiReader.List(ctx, list, options); err != nil {
 		return err

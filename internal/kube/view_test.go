@@ -42,7 +42,7 @@ func testServer(t *testing.T, status int, answer string) (*rest.Config, *wire) {
 	return &rest.Config{Host: server.URL}, w
 }
 
-// TestResourceNames: the names of kinds in URLs are guessed.
+// TestResourceNames checks that the names of kinds in URLs are guessed.
 func TestResourceNames(t *testing.T) {
 	t.Parallel()
 	want := strings.Fields(`bfdprofiles bgpadvertisements bgppeers bgpsessions communities configurationstates
@@ -60,7 +60,7 @@ func TestResourceNames(t *testing.T) {
 	}
 }
 
-// TestUndecodableObject: a list has all objects, although the status of one cannot be decoded.
+// TestUndecodableObject checks that a list has all objects, although the status of one cannot be decoded.
 func TestUndecodableObject(t *testing.T) {
 	t.Parallel()
 	cfg, _ := testServer(t, http.StatusOK, `{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPoolList", "items": [
@@ -87,8 +87,8 @@ func TestUndecodableObject(t *testing.T) {
 	}
 }
 
-// TestLongListOfReports: only reports may come from the watch cache of the API server, and only if they do not fit into
-// a page.
+// TestLongListOfReports checks that only reports may come from the watch cache of the API server, and only if they do
+// not fit into a page.
 func TestLongListOfReports(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -28,14 +28,15 @@ const (
 	// maxBatch is the largest number of writes that one Apply sends. A plan of 10,000 writes takes several reconciles,
 	// each with a fresh plan.
 	maxBatch = 400
-	// An urgent patch is abandoned after urgentTimeout and sent again, up to urgentTries times. etcd loses the writes
-	// that arrive while it elects a leader, and reports that only after seven seconds. The tries also outlast
-	// silenceLimit, so the last ones use a new connection.
+	// An urgent patch is abandoned after urgentTimeout and resent, up to urgentTries times. Such patches report a dead
+	// node, which may have been the etcd leader. etcd drops writes during an election, and takes seven seconds to
+	// return an error. Together the attempts outlast silenceLimit, so a dead connection is replaced before the last
+	// one.
 	urgentTimeout = time.Second
 	urgentTries   = 5
 )
 
-// The values of the label "result" of the metric that counts writes.
+// The values of the "result" label of the metric that counts writes.
 const (
 	resultOK       = "ok"
 	resultConflict = "conflict"
@@ -66,8 +67,8 @@ type Writer struct {
 type WriterOptions struct {
 	// Events is required if some write has Events or Drift.
 	Events record.EventRecorder
-	// Journal is required for the leader's Writer, which assigns IPs. A Writer without one is for reports. Nobody waits
-	// for those, so it sends fewer requests at a time.
+	// Journal is required for the Writer that assigns IPs. A Writer without a journal only publishes status, which is
+	// less time-critical, so it sends fewer concurrent requests.
 	Journal *journal.Journal
 	Metrics *telemetry.ClientMetrics
 	Log     *slog.Logger
@@ -97,11 +98,12 @@ func NewWriter(c client.Client, cache *Cache, o WriterOptions) *Writer {
 type Outcome struct {
 	// Written counts the writes that succeeded.
 	Written int
-	// Conflicts counts the writes whose objects had changed meanwhile. That is no error: the next plan sees the change.
+	// Conflicts counts the writes whose objects had changed in the meantime. These are not errors, because the next
+	// plan takes the change into account.
 	Conflicts int
 	// Failed counts the writes that failed for another reason.
 	Failed int
-	// RequeueAfter is how long it is until some remaining write should be tried. It is 0 if none remains.
+	// RequeueAfter is the delay until the next remaining write is due, or 0 if none remains.
 	RequeueAfter time.Duration
 	// Err is the journal's error, or else the first failure. Unless it is journal.ErrLost, the caller can carry on: it
 	// is logged already, and the objects that failed are backing off.
@@ -138,7 +140,7 @@ func (w *Writer) Apply(ctx context.Context, writes []status.Write) Outcome {
 	out.RequeueAfter = Sooner(out.RequeueAfter, next)
 	if journalErr != nil {
 		out.Err = journalErr
-		// Retry the journal even if it had only memos to store, so that no write is backing off.
+		// If the commit contained only memos, no write has failed, and nothing else would schedule a retry.
 		out.RequeueAfter = Sooner(out.RequeueAfter, retryMax)
 		return out
 	}
@@ -229,7 +231,7 @@ func (w *Writer) patch(ctx context.Context, obj client.Object, write *status.Wri
 	return w.client.Status().Patch(ctx, obj, patch)
 }
 
-// noteResults updates the backoffs and metrics with the result of each write, logs failures, and sums up.
+// noteResults updates the backoffs and metrics with the result of each write, logs failures, and returns the totals.
 func (w *Writer) noteResults(writes []status.Write, results []error) Outcome {
 	now := time.Now()
 	var out Outcome

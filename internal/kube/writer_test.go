@@ -234,7 +234,8 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 	})
 }
 
-// TestRetryOfRefusedWrites: a few objects are tried again soon, however often they were refused. Many wait longer.
+// TestRetryOfRefusedWrites checks that a few objects are tried again soon, however often they were refused. Many wait
+// longer.
 func TestRetryOfRefusedWrites(t *testing.T) {
 	t.Parallel()
 	for objects, want := range map[int]time.Duration{1: 20 * time.Second, 500: 100 * time.Second, 9000: resyncPeriod} {
@@ -314,7 +315,7 @@ func TestWriterCreates(t *testing.T) {
 	})
 }
 
-// TestWriterCreatesWithStatus: an object that shows its status when it is created needs no second request.
+// TestWriterCreatesWithStatus checks that an object that shows its status when it is created needs no second request.
 func TestWriterCreatesWithStatus(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

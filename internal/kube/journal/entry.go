@@ -29,7 +29,8 @@ type Entry struct {
 	// Addresses are all IPs that the Service has after the write.
 	Addresses []netip.Addr `json:"addresses"`
 
-	// repeated means that the entry also stands for an earlier, identical write that may still be in flight.
+	// repeated means that the same write was committed more than once. If the first attempt timed out and the second is
+	// refused, the first may still be applied, so MarkRefused must keep the entry.
 	repeated bool
 }
 

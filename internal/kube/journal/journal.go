@@ -1,23 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journal is a write-ahead log for IP allocations. It keeps two controllers that both believe that they are
-// the leader from giving one IP to two Services. It also tells a new leader what the previous one was about to do.
+// Package journal is a write-ahead log for IP allocations. It prevents two controllers that both believe they are the
+// leader from assigning one IP to two Services. It also tells a new leader what its predecessor was about to do.
 //
-// Each write of the controller carries the resource version of its Service, so a decision made on a stale snapshot
-// fails. But that protects only one Service. A previous leader that was paused and resumes may give an IP to a Service
-// that nobody has touched since, although the new leader has given the same IP to another one. No resource version
-// covers both.
+// Every assignment carries the resource version of its Service, but that protects only this one Service. Suppose the
+// leader decides to give an IP to Service a, and is paused before it sends the write. A new leader gives the same IP to
+// Service b. When the old leader resumes, its write succeeds, because a has not changed.
 //
-// So every change of IPs has to pass through one object, a ConfigMap (Name) in Herald's namespace:
+// Every assignment therefore goes through a single object, the ConfigMap called Name in Herald's namespace:
 //
-//	leader           Commit records the intended writes, with compare-and-swap. Only then it sends them, each
-//	                 bound to a resource version.
-//	new leader       Take makes it the holder, with compare-and-swap. What the previous leader has recorded is
-//	                 InFlight: it may still take effect on a Service that has the recorded version. Plans allow for
-//	                 that. The first plan writes to each such Service, after which it cannot happen any more.
-//	previous leader  Its next Commit conflicts and returns ErrLost, and it exits.
+//	leader      Commit records the intended writes with a compare-and-swap. Only then are they sent.
+//	new leader  Take makes it the holder, also with a compare-and-swap. InFlight then returns the writes that the
+//	            old leader recorded, whose IPs must not go to other Services yet. The first plan writes to each
+//	            affected Service, which changes its resource version and so invalidates the old write.
+//	old leader  Its next Commit conflicts and returns ErrLost, and the process exits.
 //
-// This costs one request for each reconcile that changes IPs. A converged cluster writes nothing.
+// This costs one request for each reconcile that assigns IPs, and none in a converged cluster. See
+// docs/development/decisions/0006-allocation-journal.md.
 //
 // The ConfigMap also carries the IPs of recently deleted Services from one leader to the next; see SetRemembered.
 package journal
@@ -53,10 +52,10 @@ const (
 // description explains the ConfigMap to a user who comes across it.
 const description = "Herald's controller records pending address changes here, for the next leader. Do not edit."
 
-// maxAttempts bounds the attempts to write the ConfigMap, after conflicts that no other leader has caused.
+// maxAttempts limits the attempts to write the ConfigMap when they conflict, for example with a user's edits.
 const maxAttempts = 5
 
-// ErrLost means that another replica has taken the journal, or that somebody has deleted it. The process must restart.
+// ErrLost means that another replica has taken the journal, or that someone has deleted it. The process must restart.
 var ErrLost = errors.New("the allocation journal has another holder: this replica is no longer the leader")
 
 // Journal is one replica's handle on the journal. It is not safe for concurrent use.
@@ -84,9 +83,9 @@ func New(c client.Client, namespace, holder string, log *slog.Logger) *Journal {
 	return &Journal{client: c, name: types.NamespacedName{Namespace: namespace, Name: Name}, holder: holder, log: log}
 }
 
-// Take makes this replica the holder, so that no other one can commit. InFlight then returns the writes that the previous
-// holder may have in flight, and Remembered its memos. After an error Take may be called again; after success it does
-// nothing.
+// Take makes this replica the holder, so that no other one can commit. InFlight then returns the writes that the
+// previous holder may have in flight, and Remembered its memos. After an error Take may be called again; after success
+// it does nothing.
 func (j *Journal) Take(ctx context.Context) error {
 	if j.taken {
 		return nil
@@ -101,11 +100,11 @@ func (j *Journal) Take(ctx context.Context) error {
 // Taken reports whether this replica is the holder, as far as it knows.
 func (j *Journal) Taken() bool { return j.taken }
 
-// Commit records those of the writes that change IPs, and the memos of SetRemembered. It makes no request if there is
+// Commit records the writes that change IPs, and any memos passed to SetRemembered. It makes no request if there is
 // nothing to record.
 //
-// If it returns nil, these writes may be sent, and are InFlight. After any error none of them may be sent. ErrLost is
-// final.
+// On success, those writes may be sent, and InFlight includes them. After an error, none of them may be sent. ErrLost
+// is permanent.
 func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
 	added := entriesOf(writes)
 	if len(added) == 0 && !j.rememberedDirty {
@@ -117,18 +116,18 @@ func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
 	return j.store(ctx, added)
 }
 
-// InFlight returns the writes that may be in flight: those that this or a previous holder has committed, and that neither
-// MarkResolved nor MarkRefused has removed.
+// InFlight returns the writes that may be in flight: those that this or a previous holder has committed, and that
+// neither MarkResolved nor MarkRefused has removed.
 func (j *Journal) InFlight() []Entry { return slices.Clone(j.inFlight) }
 
-// MarkResolved notes that no write to this version of a Service can take effect any more, because the Service has another
-// version or is gone. It makes no request.
+// MarkResolved removes all writes to the given version of a Service from InFlight. Call it once the Service has a
+// different version or is gone, so that none of them can be applied any more. It makes no request.
 func (j *Journal) MarkResolved(uid types.UID, version string) {
 	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.Targets(uid, version) })
 }
 
-// MarkRefused notes that a write of the last Commit will never take effect. That says nothing about earlier writes to the
-// same version of the Service, so those stay in flight. It makes no request.
+// MarkRefused removes a write of the last Commit from InFlight, because the API server has definitively rejected it.
+// Earlier writes to the same version of the Service may still be applied, so they remain. It makes no request.
 func (j *Journal) MarkRefused(w *status.Write) {
 	refused := entryOf(w)
 	j.inFlight = slices.DeleteFunc(j.inFlight, func(e Entry) bool { return e.sameWrite(refused) && !e.repeated })
@@ -153,7 +152,11 @@ func (j *Journal) store(ctx context.Context, added []Entry) error {
 		inFlight := merge(j.inFlight, added)
 		obj := j.cached.DeepCopy()
 		obj.BinaryData = nil
-		obj.Data = map[string]string{keyHolder: j.holder, keyWrites: encode(inFlight), keyRemembered: encode(j.remembered)}
+		obj.Data = map[string]string{
+			keyHolder:     j.holder,
+			keyWrites:     encode(inFlight),
+			keyRemembered: encode(j.remembered),
+		}
 		err := j.put(ctx, obj)
 		if err == nil {
 			j.cached = obj
@@ -161,7 +164,7 @@ func (j *Journal) store(ctx context.Context, added []Entry) error {
 			j.rememberedDirty = false
 			return nil
 		}
-		j.cached = nil // another leader or a user was quicker, or the response was lost
+		j.cached = nil // someone else changed the ConfigMap, or the response was lost
 		lostRace := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
 		if !lostRace {
 			return fmt.Errorf("write to ConfigMap %s: %w", j.name, err)
@@ -170,8 +173,8 @@ func (j *Journal) store(ctx context.Context, added []Entry) error {
 	return fmt.Errorf("write to ConfigMap %s: too many conflicts", j.name)
 }
 
-// fetch reads the ConfigMap unless it is cached. For the holder, it returns ErrLost if the ConfigMap is gone or names
-// another one. For any other replica, it loads what the previous holder has left.
+// fetch reads the ConfigMap unless it is cached. If this replica has taken the journal, fetch returns ErrLost when the
+// ConfigMap is gone or names a different holder. Otherwise it loads the previous holder's entries and memos.
 func (j *Journal) fetch(ctx context.Context) error {
 	if j.cached != nil {
 		return nil
@@ -213,7 +216,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 	for _, e := range entries {
 		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
 		if len(problems) > 0 {
-			// A request for this Service would fail for ever, and nothing is planned before it succeeds.
+			// Looking up this Service would always fail, and that would block all planning.
 			j.log.Warn("ignoring a journal entry with an invalid Service name",
 				"service", e.Key().String(), "error", problems[0])
 			continue
@@ -222,8 +225,8 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 	}
 }
 
-// put creates or updates the ConfigMap. The API server refuses every change of an immutable ConfigMap, including
-// making it mutable again, so put replaces such a one with a copy.
+// put creates or updates the ConfigMap. If someone has marked it immutable, which cannot be undone, put deletes it and
+// creates a mutable copy.
 func (j *Journal) put(ctx context.Context, obj *corev1.ConfigMap) error {
 	if ptr.Deref(obj.Immutable, false) {
 		j.log.Warn("the journal is immutable, which blocks allocation; replacing it with a mutable copy",

@@ -35,11 +35,10 @@ type fakeServer struct {
 	have     *corev1.ConfigMap
 	version  int
 	requests []string
-	// fail is the answer to the next request; with lose set it is carried out
-	// nevertheless.
+	// fail is the error returned for the next request. If lose is set, the request is applied anyway.
 	fail error
 	lose bool
-	// before is done when the next update arrives.
+	// before is called when the next update arrives.
 	before func()
 }
 
@@ -368,7 +367,7 @@ func TestRemembered(t *testing.T) {
 	}
 }
 
-// TestImmutable: somebody sets immutable: true, and the API server refuses every change from then on.
+// TestImmutable: someone sets immutable: true, and the API server refuses every change from then on.
 func TestImmutable(t *testing.T) {
 	t.Parallel()
 	f := &fakeServer{}

@@ -99,11 +99,15 @@ func mentionFallback(problems []Problem, generation int64) {
 	}
 }
 
-// untilSettled converts objects that compete for something: pools for ranges, and Communities for names.
+// untilSettled repeats the conversion of objects that can conflict with each other until the result is stable. Pools
+// conflict over ranges, and Communities over alias names.
 //
-// The first round considers only their current specs, so that two of them can swap what they have. An accepted object
-// that is rejected becomes an incumbent: in the next round, it claims what it had before any other object does. So a
-// conflict invalidates the object that was edited, regardless of its age.
+// The first round considers the current specs, oldest first, so two pools can swap their ranges. An object that has to
+// fall back on its accepted version becomes an incumbent: in the next round, that version makes its claims before all
+// others. A conflict therefore invalidates the object that was edited, regardless of age.
+//
+// For example, the older pool a is extended to overlap pool b. In the first round, a claims the range and b is
+// rejected. In the second, b is an incumbent and claims the range first, so the edit of a is rejected instead.
 func untilSettled[Model any](b *builder, round func() Model) Model {
 	firstProblem := len(b.problems)
 	for {

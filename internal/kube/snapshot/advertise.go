@@ -85,8 +85,9 @@ func (b *builder) l2Advertisements(
 	return out
 }
 
-// selectsOtherInterfaces reports whether a pending edit names other interfaces, or the same ones on other nodes. Only
-// the reports of the speakers can show that these exist.
+// selectsOtherInterfaces reports whether the current spec differs from the accepted one by naming different interfaces,
+// or the same interfaces on different nodes. Validating such an edit requires the reports of all speakers, which a
+// speaker does not have.
 func selectsOtherInterfaces(x versions[v1beta1.L2AdvertisementSpec]) bool {
 	if x.accepted == nil || len(x.current.Interfaces) == 0 {
 		return false
@@ -118,8 +119,8 @@ func (v *validator) l2Advertisement(
 	return ad
 }
 
-// gateway parses the optional gateway of one family. A wrong one is reported and ignored, and the advertisement stays
-// in use.
+// gateway parses the optional gateway of one family. An invalid gateway is reported and ignored, and leaves the
+// advertisement usable.
 func (v *validator) gateway(field, text string, family model.Family) netip.Addr {
 	if text == "" {
 		return netip.Addr{}
@@ -177,7 +178,8 @@ func (b *builder) bgpAdvertisements(
 // defaultLocalPref is the LOCAL_PREF that a router assumes if the attribute is missing.
 const defaultLocalPref = 100
 
-// bgpAdvertisement converts one version. peers are the names of the valid BGPPeers; it leaves out any others.
+// bgpAdvertisement converts one version of a BGPAdvertisement. peers contains the names of the valid BGPPeers.
+// References to other peers are reported and dropped.
 func (v *validator) bgpAdvertisement(
 	spec *v1beta1.BGPAdvertisementSpec, pools []*v1beta1.IPAddressPool, aliases aliasTable, peers []string,
 ) model.BGPAdvertisement {
@@ -197,7 +199,7 @@ func (v *validator) bgpAdvertisement(
 		MED:                 spec.MED,
 		WeightByEndpoints:   spec.Weighted == v1beta1.BGPWeightedEndpoints,
 	}
-	// Literal values are recorded, so that the accepted version outlives its aliases.
+	// Record literal values in status.accepted, so that the accepted version still works after an alias is deleted.
 	spec.Communities = v.resolveCommunities(&ad, spec.Communities, aliases)
 	for i, name := range spec.Peers {
 		if slices.Contains(peers, name) {

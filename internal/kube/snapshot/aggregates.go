@@ -11,11 +11,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// limitAggregates rejects an advertisement whose aggregate is wider than the smallest prefix that covers a range of one
-// of its pools.
+// limitAggregates keeps an advertisement from attracting traffic for IPs far outside its pools. An aggregate is too
+// wide if it is larger than the smallest prefix that covers a pool's range, such as a /24 for the range 192.0.2.0/28.
+// In that case the spec is invalid, and the range is added to ad.Unaggregated so that its IPs are advertised as host
+// routes.
 //
-// An edit of a pool can do that to the accepted version too. That version continues to aggregate within the prefixes
-// that were accepted with it, and advertises host routes for any other range that is too small.
+// Editing a pool can also make the aggregate of an already accepted advertisement too wide. Such an edit must neither
+// withdraw a route nor leak a new one. So a range stays aggregated if it lies within accepted, the prefixes recorded in
+// status.accepted.aggregates. If a pool shrinks from 192.0.2.0/24 to 192.0.2.0/28, the /24 is still advertised. If the
+// pool gains 198.51.100.0/28, that range gets host routes.
 func (v *validator) limitAggregates(ad *model.BGPAdvertisement, pools []model.Pool, accepted []netip.Prefix) {
 	for i := range pools {
 		p := &pools[i]
@@ -32,7 +36,8 @@ func (v *validator) limitAggregates(ad *model.BGPAdvertisement, pools []model.Po
 	}
 }
 
-// acceptAggregate reports whether the aggregation length of an advertisement fits one range.
+// acceptAggregate reports whether the advertisement's aggregation length is valid for one range. If not, it marks the
+// spec as invalid. If so, it adds the range's covering prefix to v.aggregates, unless the length means host routes.
 func (v *validator) acceptAggregate(ad *model.BGPAdvertisement, pool string, r model.Range) bool {
 	field, length := "spec.aggregationLength", ad.AggregationLength
 	if r.From.Is6() {

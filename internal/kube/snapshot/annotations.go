@@ -17,7 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// IsRelevantAnnotation reports whether an annotation of a Service may matter to Herald.
+// IsRelevantAnnotation reports whether the cache must keep a Service annotation. It accepts any name with Herald's or
+// MetalLB's prefixes, so that misspelt names can be reported.
 func IsRelevantAnnotation(name string) bool {
 	for _, prefix := range []string{api.Prefix, api.PrefixLegacy, api.GroupHerald + "/"} {
 		if strings.HasPrefix(name, prefix) {
@@ -97,8 +98,8 @@ func requestedIPs(annotation, value, specIP string) (ips []netip.Addr, invalid s
 	}
 }
 
-// parseIPList parses a comma-separated list of IPs, and leaves out duplicates. The error continues a sentence whose
-// subject is the list.
+// parseIPList parses a comma-separated list of IPs, and omits duplicates. The error continues a sentence whose subject
+// is the list.
 func parseIPList(text string) ([]netip.Addr, error) {
 	var out []netip.Addr
 	for _, part := range splitList(text) {
@@ -119,12 +120,13 @@ func parseIPList(text string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-// maxRestoredIPs is the most that a Service can have had: those that it requested, and one more of each family.
+// maxRestoredIPs is the largest number of IPs that a Service can have had: those that it requested, plus one
+// automatically assigned IP per family.
 const maxRestoredIPs = model.MaxRequestedIPs + 2
 
-// RestoredIPs returns the IPs that a Service had before it was restored from a backup. A backup keeps the
-// annotations and loses the status. So such a Service has no IP, and its annotation assigned-at names IPs that were
-// assigned before the Service was created.
+// RestoredIPs returns the IPs that a Service had before it was restored from a backup. A restore preserves annotations,
+// but resets the status and the creation timestamp. A restored Service is therefore one that has no IP, but whose
+// assigned-at annotation lists IPs that were assigned before it was created.
 func RestoredIPs(obj *corev1.Service) []netip.Addr {
 	if len(obj.Status.LoadBalancer.Ingress) > 0 {
 		return nil
@@ -153,7 +155,7 @@ func AssignedAt(obj *corev1.Service) map[netip.Addr]time.Time {
 	return out
 }
 
-// AllocatedPools returns the pools in the annotation ip-allocated-from-pool, which the controller writes.
+// AllocatedPools returns the pools in the ip-allocated-from-pool annotation, which the controller writes.
 func AllocatedPools(obj *corev1.Service) []string {
 	text, _ := firstAnnotation(obj, api.AnnotationAllocatedFromPool, api.AnnotationAllocatedFromPoolLegacy)
 	names := splitList(text)
@@ -171,7 +173,7 @@ func firstAnnotation(obj *corev1.Service, names ...string) (value, name string) 
 	return "", ""
 }
 
-// splitList splits a comma-separated list. It trims spaces, and leaves out empty entries.
+// splitList splits a comma-separated list. It trims spaces, and omits empty entries.
 func splitList(text string) []string {
 	var out []string
 	for part := range strings.SplitSeq(text, ",") {

@@ -24,8 +24,8 @@ type Options struct {
 	// LBClass is the spec.loadBalancerClass of the Services to serve. If it is empty, Herald serves the Services
 	// without a class.
 	LBClass string
-	// IgnoreExcludeLB lets nodes announce although they have the label
-	// node.kubernetes.io/exclude-from-external-load-balancers.
+	// IgnoreExcludeLB lets nodes announce even if they have the node.kubernetes.io/exclude-from-external-load-balancers
+	// label.
 	IgnoreExcludeLB bool
 	// FollowController defers an edit that selects other interfaces until the controller has accepted it. Speakers set
 	// it, because they cannot see the interfaces of other nodes.
@@ -42,11 +42,11 @@ const (
 	KindCommunity        = "Community"
 )
 
-// Problem is one error in one configuration object. If its Reason is good, it is only a hint for the user.
+// Problem is an error or a warning about one configuration object. It is a warning if Reason.Good is true.
 type Problem struct {
 	Kind string
 	Name string
-	// Reason has a text that begins with the field, such as spec.addresses[2], and its value. It never has a secret.
+	// Reason.Text starts with the field, such as spec.addresses[2], and its value. It never contains a secret.
 	Reason reason.Reason
 }
 
@@ -98,8 +98,8 @@ func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted
 	return s, b.problems, b.accepted
 }
 
-// Concerning returns the problems that concern a node: it leaves out those of peers and advertisements that do not
-// select it.
+// Concerning returns the problems that concern a node: it omits those of peers and advertisements that do not select
+// it.
 func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 	i := slices.IndexFunc(o.Nodes, func(n *corev1.Node) bool { return n.Name == string(node) })
 	if i < 0 {
@@ -137,14 +137,20 @@ type builder struct {
 	incumbents map[ObjectID]bool
 }
 
-// validator converts the fields of one object, and adds its problems to the builder.
+// validator converts the fields of one object, and adds any problems to the builder. There are three severities, which
+// differ in the version of the object that takes effect:
+//
+//	method  example                   with an accepted version  without one
+//	fail    malformed selector        the accepted version      none; a pool is frozen
+//	reject  unknown BFDProfile        the accepted version      the current spec
+//	report  selector matches no node  the current spec          the current spec
 type validator struct {
 	b    *builder
 	kind string
 	name string
 	// invalid is set once fail has been called: the object cannot be used.
 	invalid bool
-	// errors are the problems that make the Valid condition false, including those that leave the object usable.
+	// errors are the problems recorded by fail and reject.
 	errors []errorID
 	// aggregates is the value for status.accepted.aggregates.
 	aggregates []string
@@ -156,7 +162,7 @@ type errorID struct {
 	value string
 }
 
-// newValidator returns the validator for an object. It is already invalid if the spec could not be decoded.
+// newValidator returns a validator for an object. It starts out invalid if the spec could not be decoded.
 func (b *builder) newValidator(kind string, obj Object) *validator {
 	v := b.validatorFor(kind, obj.GetName())
 	if why := api.DecodeErrorsOf(obj).SpecError; why != "" {
@@ -177,8 +183,8 @@ func (v *validator) fail(code reason.Code, field, value, format string, args ...
 	v.reject(code, field, value, format, args...)
 }
 
-// reject is like fail, but the object remains usable: it takes effect unless it has an accepted version without this
-// error.
+// reject records an error that leaves the spec usable. The spec still takes effect if there is no accepted version, or
+// if the accepted version has the same error.
 func (v *validator) reject(code reason.Code, field, value, format string, args ...any) {
 	v.errors = append(v.errors, errorID{code: code, value: value})
 	v.report(code, field, value, format, args...)
@@ -193,7 +199,8 @@ func (v *validator) report(code reason.Code, field, value, format string, args .
 	v.b.problems = append(v.b.problems, Problem{Kind: v.kind, Name: v.name, Reason: why})
 }
 
-// inNamespace returns the objects of a namespace, oldest first: of two new ones that conflict, the older one wins.
+// inNamespace returns the objects in a namespace. They are sorted oldest first, so that the older of two conflicting
+// new objects wins.
 func inNamespace[T Object](objs []T, namespace string) []T {
 	out := make([]T, 0, len(objs))
 	for _, o := range objs {

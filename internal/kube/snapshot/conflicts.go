@@ -9,8 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// conflictingLocalPref returns the first accepted advertisement that has another localPref than ad, although one node
-// would send the same prefix to the same peer for both. It returns nil if there is none.
+// conflictingLocalPref returns the first advertisement in accepted that would make a node send the same prefix to the
+// same peer as ad does, but with a different localPref. It returns nil if there is none.
 //
 // Advertisements with serviceSelectors are ignored, because they are the usual way to prefer some Services.
 func conflictingLocalPref(
@@ -60,8 +60,9 @@ func sharePrefix(pools []model.Pool, a, b *model.BGPAdvertisement) bool {
 	return false
 }
 
-// edgePrefixes returns the aggregated prefixes at both ends of each range that an advertisement selects.
-// Pools are disjoint, so a prefix that reaches into two ranges is at an end of both.
+// edgePrefixes returns the aggregates of the first and last IP of each range that an advertisement selects. These are
+// sufficient to find a common prefix: ranges are disjoint, so an aggregate that spans two of them contains an end of
+// each.
 func edgePrefixes(pools []model.Pool, a *model.BGPAdvertisement) map[netip.Prefix]bool {
 	out := map[netip.Prefix]bool{}
 	for i := range pools {

@@ -61,7 +61,7 @@ func selectedPods(obj *corev1.Service, pods []*corev1.Pod) []*corev1.Pod {
 	})
 }
 
-// podIPs returns the sorted IPs that belong to some Pods alone.
+// podIPs returns the sorted IPs of the given Pods, skipping Pods that do not have exclusive use of their IPs.
 func podIPs(pods []*corev1.Pod) []netip.Addr {
 	var out []netip.Addr
 	for _, p := range pods {

@@ -32,11 +32,11 @@ func serviceOf(s *discoveryv1.EndpointSlice) model.ServiceKey {
 	return model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
 }
 
-// EndpointsMatter reports whether a change of an EndpointSlice can change who announces a Service. before is nil for a
-// new slice, and after for a deleted one. service returns nil for an unknown Service.
+// EndpointsMatter reports whether a change to an EndpointSlice can affect how a Service is announced. before is nil for
+// a new slice, and after is nil for a deleted one. service returns nil for an unknown Service.
 //
-// Most slices of a cluster belong to no load balancer. And unless a Service has externalTrafficPolicy Local, it only
-// matters whether any endpoint is serving.
+// Most slices do not belong to a LoadBalancer Service. For those that do, every change matters with
+// externalTrafficPolicy Local. Otherwise it only matters whether the slice has any serving endpoint and any port.
 func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(model.ServiceKey) *corev1.Service) bool {
 	ofLoadBalancer := func(s *discoveryv1.EndpointSlice) bool {
 		return s != nil && isLoadBalancer(service(serviceOf(s)))
@@ -54,7 +54,7 @@ func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(mode
 	return anyServing(before) != anyServing(after) || hasPorts(before) != hasPorts(after)
 }
 
-// hasPorts reports whether a slice has a port. Kubernetes leaves out a named targetPort that the Pods do not have.
+// hasPorts reports whether a slice has a port. Kubernetes omits a named targetPort that the Pods do not have.
 func hasPorts(s *discoveryv1.EndpointSlice) bool { return len(s.Ports) > 0 }
 
 func isLoadBalancer(svc *corev1.Service) bool {
@@ -183,9 +183,10 @@ func (e endpoint) compare(other endpoint) int {
 	}
 }
 
-// perNode counts the serving endpoints of a Service by node. As in kube-proxy, the ready ones serve, and terminating
-// ones are terminating. If none is ready, the terminating ones count as ready. A Pod of a dual-stack Service is in a
-// slice of each family, and counts once. Endpoints outside the cluster count for the node with the empty name.
+// perNode counts the serving endpoints of a Service on each node, with separate counts for ready and terminating ones.
+// If no endpoint is ready anywhere, the terminating ones count as ready, because kube-proxy falls back on them. A
+// dual-stack Pod appears in one slice per family, but counts once. Endpoints outside the cluster are counted under the
+// empty node name.
 func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 	var all []endpoint
 	for _, s := range m[key] {
@@ -210,7 +211,8 @@ func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 	return countByNode(all)
 }
 
-// countByNode counts endpoints that are sorted by node and family. For each node it takes the family that has most.
+// countByNode counts endpoints that are sorted by node and family. A node's count is the larger of its two per-family
+// counts.
 func countByNode(sorted []endpoint) []model.NodeEndpoints {
 	var out []model.NodeEndpoints
 	var ofFamily model.NodeEndpoints // the counts of the current node and family so far

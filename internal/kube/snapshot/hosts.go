@@ -18,7 +18,8 @@ import (
 type HostIndex struct {
 	// byIP has the first node, by name, that uses each IP.
 	byIP map[netip.Addr]model.NodeName
-	// possible has the IPs that each node may be using: those in byIP, and its ExternalIPs while no speaker reports.
+	// possible lists the IPs that each node may be using: those that it is known to use, plus all its ExternalIPs as
+	// long as its speaker has not reported which of them are on an interface.
 	possible map[model.NodeName][]netip.Addr
 }
 
@@ -48,8 +49,10 @@ func NewHostIndex(o Objects) HostIndex {
 	return x
 }
 
-// Hosts returns the next value of Record.Hosts for a Service with the given IPs. A machine keeps its IP when its Node
-// object or its speaker is deleted, so a recorded host is forgotten only when it is known to have other IPs instead.
+// Hosts returns the new value of Record.Hosts for a Service with the given IPs.
+//
+// A recorded host is forgotten only when the node is known to have different IPs. Deleting a Node object, for example,
+// does not remove the IP from the machine, so another node that announced it would cause an address conflict.
 func (x HostIndex) Hosts(ips []netip.Addr, old Record) (hosts map[netip.Addr]model.NodeName) {
 	for _, ip := range ips {
 		host := x.byIP[ip]

@@ -85,10 +85,11 @@ func (b *builder) noteIneffective(s *model.Snapshot) {
 	}
 }
 
-// checkL2Nodes reports if no node has the labels, the interfaces or the privileges that an L2Advertisement needs.
+// checkL2Nodes records a problem if no node has the labels, interfaces or privileges that an L2Advertisement needs.
 //
-// A new node or a restarting speaker has not reported its interfaces, and is assumed to have any. That must not admit a
-// mistyped edit, so with needsProof only reported interfaces count.
+// A node that has not reported its interfaces is normally assumed to have the named ones, so that restarting a speaker
+// does not invalidate an advertisement. needsProof turns that assumption off for an edit of the interfaces. Otherwise a
+// typo such as "eht0" would become the accepted version whenever one speaker was down.
 func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts, needsProof bool) {
 	selected := v.selectedNodes(nodes, &ad.Scope)
 	notFound := len(selected) > 0 && ad.Interfaces != nil && !facts.hasInterface(selected, ad.Interfaces)

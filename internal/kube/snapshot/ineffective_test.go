@@ -112,7 +112,7 @@ func TestUnusableSecret(t *testing.T) {
 	}
 }
 
-// TestConcerning: an invalid peer or advertisement is a problem only of the nodes that it selects.
+// TestConcerning checks that an invalid peer or advertisement is a problem only of the nodes that it selects.
 func TestConcerning(t *testing.T) {
 	t.Parallel()
 	const zone = "nodeSelectors: [{matchLabels: {zone: a}}]"

@@ -12,9 +12,9 @@ import (
 
 // Misspelt is an annotation that has no effect, and what the user probably meant.
 type Misspelt struct {
-	// Name is the annotation. If its value is what is wrong, that follows after a colon.
+	// Name is the name of the annotation. If the mistake is in the value, Name has the form `name: "value"`.
 	Name string
-	// Meant is the right name, or the right values.
+	// Meant is the correct name, or a description of the valid values.
 	Meant string
 }
 
@@ -30,7 +30,7 @@ const (
 	maxCheckedAnnotations = 100
 )
 
-// MisspeltAnnotations returns the annotations that look like one that Herald reads, sorted by name. It leaves out other
+// MisspeltAnnotations returns the annotations that look like one that Herald reads, sorted by name. It omits other
 // unknown annotations, which may belong to other controllers.
 func MisspeltAnnotations(annotations map[string]string) []Misspelt {
 	if len(annotations) > maxCheckedAnnotations {

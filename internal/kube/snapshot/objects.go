@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package snapshot turns Kubernetes objects into model.Snapshot.
+// Package snapshot converts Kubernetes objects to a model.Snapshot.
 //
-// It is the edge where strings become types that cannot be wrong. A field that cannot be parsed, or that conflicts
-// with another object, becomes a Problem of exactly one object, and all others keep working. The package is pure: the
-// same objects, in any order, give the same result.
+// All parsing and validation happens here, so the planners work with well-formed, typed values. A field that cannot be
+// parsed, or that conflicts with another object, results in a Problem for exactly one object and does not affect the
+// others. The package is pure: the same objects, in any order, yield the same result.
 package snapshot
 
 import (
@@ -31,7 +31,7 @@ type Objects struct {
 	EndpointSlices []*discoveryv1.EndpointSlice
 	Nodes          []*corev1.Node
 	Namespaces     []*corev1.Namespace
-	// APIServers are the endpoints of the Service default/kubernetes. Only the controller reads them and the
+	// APIServers are the endpoints of the default/kubernetes Service. Only the controller reads them and the
 	// ResourceQuotas.
 	APIServers     []*discoveryv1.EndpointSlice
 	ResourceQuotas []*corev1.ResourceQuota

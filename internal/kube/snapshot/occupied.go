@@ -18,8 +18,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// occupied returns the IPs in pools that are in use although Herald has not assigned them, and those that Services
-// merely list. A podCIDR is neither, because the CNI may ignore it: see checkPodCIDRs.
+// occupied returns the pool IPs that are in use although Herald did not assign them, such as node IPs and ClusterIPs.
+// It also returns the pool IPs that Services merely list in spec.externalIPs. A podCIDR counts as neither, because the
+// CNI may ignore it; see checkPodCIDRs.
 func occupied(o Objects, pools []model.Pool, opt Options) ([]model.Occupied, []model.Listing) {
 	var ranges netipx.IPSetBuilder
 	for i := range pools {
@@ -59,8 +60,9 @@ func (x *occupants) inPool(text string) (netip.Addr, bool) {
 	return ip, err == nil && x.pooled.Contains(ip)
 }
 
-// add records who uses an IP, and returns its entry, or nil if the IP is in no pool. An earlier occupant of another
-// kind stays. Among occupants of one kind the first by name stays, so that the order of objects does not matter.
+// add records the occupant of an IP and returns the IP's entry, or nil if no pool contains the IP. An existing occupant
+// of a different kind is kept. Among occupants of the same kind, the first by name wins, so that the result does not
+// depend on the order of the objects.
 func (x *occupants) add(text string, occupant model.Occupied) *model.Occupied {
 	ip, ok := x.inPool(text)
 	if !ok {
@@ -78,7 +80,7 @@ func (x *occupants) add(text string, occupant model.Occupied) *model.Occupied {
 	return &occupant
 }
 
-// Ports that nodes need, and that no object names.
+// Well-known ports that nodes need, but that do not appear in Node or EndpointSlice objects.
 const (
 	etcdClientPort = 2379
 	etcdPeerPort   = 2380

@@ -27,8 +27,7 @@ func nodeAt(name, podCIDR string, addresses ...corev1.NodeAddress) *corev1.Node 
 	return n
 }
 
-// TestOccupied: a snapshot names the IPs of the pools that the cluster uses, and no
-// others.
+// TestOccupied checks that a snapshot names the IPs of the pools that the cluster uses, and no others.
 func TestOccupied(t *testing.T) {
 	t.Parallel()
 	port := int32(6443)
@@ -158,7 +157,7 @@ func TestOccupiedByServices(t *testing.T) {
 	}
 }
 
-// TestResourceQuotas: the lowest limit of a namespace counts.
+// TestResourceQuotas checks that the lowest limit of a namespace counts.
 func TestResourceQuotas(t *testing.T) {
 	t.Parallel()
 	quota := func(namespace string, hard map[corev1.ResourceName]string) *corev1.ResourceQuota {

@@ -91,8 +91,9 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 // omittedPassword replaces spec.password in status.accepted.
 const omittedPassword = "(omitted)"
 
-// withCurrentCredentials completes an accepted spec whose inline password was omitted. It returns nil if the current
-// spec cannot be decoded, because a node must not connect without credentials.
+// withCurrentCredentials returns the accepted spec with the credentials of the current one, because status.accepted
+// never contains an inline password. It returns nil if the current spec cannot be decoded, so that nodes do not connect
+// without credentials.
 func withCurrentCredentials(accepted v1beta1.BGPPeerSpec, obj *v1beta2.BGPPeer) *v1beta1.BGPPeerSpec {
 	if obj.SpecError != "" {
 		return nil
@@ -165,7 +166,8 @@ func (v *validator) checkPeerAddresses(spec *v1beta1.BGPPeerSpec, p *model.Peer)
 
 func (v *validator) defaultGateways(spec *v1beta1.DefaultGateways) model.Gateways {
 	g := model.Gateways{Within: v.subnets("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
-	// Every interface is in the link-local subnet, even that of a Pod which sends router advertisements.
+	// A link-local subnet does not restrict anything, because every interface is in it. Without a list of interfaces, a
+	// Pod could become a BGP peer by sending router advertisements.
 	linkLocal := netip.MustParsePrefix("fe80::/10")
 	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, linkLocal.Overlaps) {
 		v.fail(reason.BadField, "spec.defaultGateways.interfaces", "",

@@ -134,7 +134,7 @@ func TestPeer(t *testing.T) {
 	}
 }
 
-// TestSessionsOfOnePeer: a node sends a family to a BGPPeer if one of its established sessions does.
+// TestSessionsOfOnePeer checks that a node sends a family to a BGPPeer if one of its established sessions does.
 func TestSessionsOfOnePeer(t *testing.T) {
 	t.Parallel()
 	session := func(state v1alpha1.SessionState, unsent ...string) *v1alpha1.BGPSession {

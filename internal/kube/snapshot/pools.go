@@ -58,7 +58,7 @@ func isDynamic(obj *v1beta1.IPAddressPool) bool {
 type poolClaims struct {
 	leased rangeClaims // by DHCP
 	ranges rangeClaims // all others
-	// claimants are the pools that may have claims. It saves a search for all others.
+	// claimants are the pools that may have claims. It lets reset skip the linear search for all other pools.
 	claimants map[string]bool
 }
 

@@ -18,8 +18,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Record is what the controller must remember about a Service. Each fact is a condition, which tenants cannot write:
-// its type names the IP or node, and its reason is the state. No decision depends on a message. See
+// Record is the state that the controller persists for a Service. Each fact is stored as a condition, because tenants
+// cannot write conditions. The condition's type names the IP or node, and its reason is the state: for example, the
+// type ip.heraldlb.io/192.0.2.1 with the NeverAnnounced reason. Messages are never parsed. See
 // docs/development/decisions/0019-state-record.md.
 //
 // The zero Record means that nothing is known, as after a migration from MetalLB. The Service then keeps its IPs.
@@ -27,22 +28,25 @@ type Record struct {
 	// IPs are the LoadBalancer IPs that the Service had when the controller last wrote its allocation, in any order.
 	// The Record does not apply to an IP that another controller has written since.
 	IPs []netip.Addr
-	// Tentative are the IPs that no speaker has ever announced. None does while another host uses them.
+	// Tentative are the IPs that have never been announced. Speakers do not start to announce a tentative IP while
+	// another host on the network uses it.
 	Tentative []netip.Addr
 	// SharingDigest identifies the sharing properties under which the Service got or kept the IPs, if it had any.
 	SharingDigest string
-	// Announcer is who announced the Service last. It outlives a change of IP, as the speakers' reports do.
+	// Announcer is the node that last announced the Service. Like the speakers' reports, it survives a change of IP.
 	Announcer announce.Announcer
 	// AnnouncerByIP takes the place of Announcer if the IPs are announced separately.
 	AnnouncerByIP map[netip.Addr]announce.Announcer
 	// ExternalIPs are the IPs that the Service has because it listed them in spec.externalIPs.
 	ExternalIPs []netip.Addr
-	// Hosts has the node of each IP that is a node's own. See HostIndex.Hosts.
+	// Hosts maps each IP that is a node's own address to that node. See HostIndex.Hosts.
 	Hosts map[netip.Addr]model.NodeName
 }
 
-// AnnouncerOf returns who announced one IP of a Service last. Right after the IPs were separated, the Record still has
-// one Announcer, which applies to all but the new ones.
+// AnnouncerOf returns the last announcer of one IP of a Service.
+//
+// When a Service's IPs start to be announced separately, for example because it gains a second IPv4 address, the Record
+// still has a single Announcer. That applies to the existing IPs, but not to the new, tentative ones.
 func (r Record) AnnouncerOf(ip netip.Addr) announce.Announcer {
 	if len(r.AnnouncerByIP) > 0 || slices.Contains(r.Tentative, ip) {
 		return r.AnnouncerByIP[ip]
@@ -50,8 +54,8 @@ func (r Record) AnnouncerOf(ip netip.Addr) announce.Announcer {
 	return r.Announcer
 }
 
-// AnnouncerOfWhole returns who announced a Service with the given IPs last. Right after these were joined, the Record
-// still has an Announcer for each IP. The first one that names an owner then stands for all.
+// AnnouncerOfWhole returns the last announcer of a Service whose IPs are announced together. If they were announced
+// separately until now, the Record still has one Announcer per IP, and the first one with an owner is used.
 func (r Record) AnnouncerOfWhole(assigned []netip.Addr) announce.Announcer {
 	for _, ip := range assigned {
 		if a := r.AnnouncerByIP[ip]; a.LastOwner != "" {
@@ -142,8 +146,8 @@ func AnnouncerPrefix(base string, ip netip.Addr) string {
 // IPConditionType returns the type of the condition that records an IP.
 func IPConditionType(ip netip.Addr) string { return api.ConditionPrefixIP + IPName(ip) }
 
-// IPName formats an IP for the type of a condition. A type cannot contain a colon, and its parts cannot begin or end
-// with a dash.
+// IPName formats an IP for use in a condition type, which cannot contain colons and whose parts cannot begin or end
+// with a dash. For example, 2001:db8:: becomes 2001-db8--0.
 func IPName(ip netip.Addr) string {
 	text := ip.String()
 	if strings.HasPrefix(text, ":") {
@@ -161,8 +165,9 @@ func parseIPName(name string) (netip.Addr, bool) {
 	return ip, err == nil
 }
 
-// SpeakerConditions returns the parts of a Service's conditions that speakers use, sorted by type. The rest must not
-// wake them: with BGP, the named node changes on many Services whenever a node comes or goes.
+// SpeakerConditions returns the parts of a Service's conditions that speakers use, sorted by type. Dropping the rest
+// avoids needless reconciles. For example, when a node leaves, the bgp.heraldlb.io/NODE condition changes on many
+// Services, but no speaker's plan depends on it.
 func SpeakerConditions(svc *corev1.Service) []metav1.Condition {
 	shares := RecordOf(svc).SharingDigest != ""
 	var out []metav1.Condition
@@ -193,7 +198,7 @@ func (r Record) TentativeOf(assigned []netip.Addr) []netip.Addr {
 	return out
 }
 
-// Covers reports whether ip is one of the IPs that r is about.
+// Covers reports whether ip is one of the recorded IPs.
 func (r Record) Covers(ip netip.Addr) bool { return slices.Contains(r.IPs, ip) }
 
 // applyRecord fills in the fields of s that come from the Record of obj. s.Assigned must be set.

@@ -114,8 +114,8 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	return out
 }
 
-// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. It leaves out those
-// that have neither an interface nor a known reason.
+// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. It omits those that
+// have neither an interface nor a known reason.
 func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
 	out := make(map[model.Part][]announce.Report, len(statuses))
 	for _, s := range statuses {

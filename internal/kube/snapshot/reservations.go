@@ -56,7 +56,7 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 		IPv6:     int(ptr.Deref(obj.Spec.IPv6, 0)),
 		Services: sorted.Set(obj.Spec.Services),
 	}
-	for _, text := range obj.Spec.Addresses { // the CRD accepts nothing else
+	for _, text := range obj.Spec.Addresses { // the CRD has validated them
 		if a := addrOrZero(text); a.IsValid() && !slices.Contains(r.Addresses, a) {
 			r.Addresses = append(r.Addresses, a)
 		}

@@ -81,8 +81,8 @@ func rangeInPrefix(prefix netip.Prefix, suffixes model.Range) model.Range {
 	return model.Range{From: model.InPrefix(prefix, suffixes.From), To: model.InPrefix(prefix, suffixes.To)}
 }
 
-// dhcpSource converts a pool that leases its IPs by DHCP, and returns and claims one range for each lease. It leaves
-// out the IPs that older pools have leased.
+// dhcpSource converts a pool that leases its IPs by DHCP, and returns and claims one range for each lease. It omits the
+// IPs that older pools have leased.
 func (v *validator) dhcpSource(
 	spec *v1beta1.DHCP, observed *v1beta1.DHCPStatus, leased *rangeClaims,
 ) (*model.DHCPSource, []model.Range) {
@@ -110,8 +110,8 @@ func (v *validator) dhcpSource(
 	return source, ranges
 }
 
-// excludeLeased removes the IPs that other pools have leased from the ranges of a pool. The lease was there first,
-// because no pool accepts a lease in the range of another. So its Service keeps the IP.
+// excludeLeased removes the IPs that DHCP pools have leased from the ranges of p. A DHCP pool never accepts a lease
+// inside another pool, so in an overlap the lease must predate the range, and its Service keeps the IP.
 func (v *validator) excludeLeased(p *model.Pool, leased rangeClaims) {
 	var remaining []model.Range
 	for _, r := range p.Ranges {
@@ -131,7 +131,7 @@ func (v *validator) excludeLeased(p *model.Pool, leased rangeClaims) {
 	p.Ranges = remaining
 }
 
-// clusterID returns the UID of the namespace kube-system, which lasts as long as the cluster.
+// clusterID returns the UID of the kube-system namespace, which lasts as long as the cluster.
 func clusterID(namespaces []*corev1.Namespace) string {
 	for _, n := range namespaces {
 		if n.Name == metav1.NamespaceSystem {
@@ -143,8 +143,9 @@ func clusterID(namespaces []*corev1.Namespace) string {
 
 // SpeakerObservations returns the subnets, IPv6 prefixes and DHCP leases that each speaker reports, sorted by node.
 //
-// A node whose kubelet is lost, or whose speaker is known only from the reports of others, is listed as dead and
-// without observations. It still counts, so that the other node of a pair does not decide alone.
+// A node is listed as dead, without observations, if its kubelet is unreachable or if its speaker is known only from
+// other speakers' reports. It still counts towards the cluster's size, so that the survivor in a two-node cluster is
+// not mistaken for a single-node cluster.
 func SpeakerObservations(o Objects) []dynamic.NodeReport {
 	reports := Reports(Objects{ConfigurationStates: o.ConfigurationStates, Nodes: o.Nodes})
 	dead := reports.Dead()

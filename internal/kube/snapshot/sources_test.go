@@ -18,8 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// TestSources: the status gives the ranges. What the network decides never freezes another pool, not even a younger
-// one.
+// TestSources checks that the status gives the ranges. What the network decides never freezes another pool, not even a
+// younger one.
 func TestSources(t *testing.T) {
 	t.Parallel()
 	const follows = `ipv6Prefix: {suffixes: "::1-::9"}`
@@ -70,7 +70,7 @@ func TestSources(t *testing.T) {
 	}
 }
 
-// TestPoolOverlapsLeases: a range that comes later takes no leased IP, and says so.
+// TestPoolOverlapsLeases checks that a range that comes later takes no leased IP, and says so.
 func TestPoolOverlapsLeases(t *testing.T) {
 	t.Parallel()
 	leasing := pool(t, "a", 1, `dhcp: {}`)
@@ -102,8 +102,8 @@ func TestOneLeaseInTwoPools(t *testing.T) {
 	}
 }
 
-// TestNodeIPAdjacentToLease: a pool gives out the IP of a node only if it lists just that one, not if just that one is
-// left of a range.
+// TestNodeIPAdjacentToLease checks that a pool gives out the IP of a node only if it lists just that one, not if just
+// that one is left of a range.
 func TestNodeIPAdjacentToLease(t *testing.T) {
 	t.Parallel()
 	leasing := pool(t, "a", 1, `dhcp: {}`)

@@ -18,8 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Unreachable returns the reason code why clients cannot reach a Service: it has no IP, or no node announces it. The
-// result is empty if they can, or if nothing is known yet.
+// Unreachable returns the reason code for a Service that is unreachable because it has no IP or is not announced. It
+// returns "" if the Service is reachable, or if its state is not known yet.
 func Unreachable(svc *corev1.Service) string {
 	kind := api.ConditionAnnounced
 	if len(svc.Status.LoadBalancer.Ingress) == 0 {
@@ -31,15 +31,15 @@ func Unreachable(svc *corev1.Service) string {
 	return ""
 }
 
-// HasNewIP reports whether a Service with this Record was announced, and has got a new IP since. The reports of
-// speakers name no IPs unless these have separate owners, so for a moment they are still about the old one.
+// HasNewIP reports whether a Service has been assigned a new IP since it was last recorded as announced. Speakers'
+// reports usually identify only the Service and not the IP, so for a moment they may still refer to the old IP.
 func HasNewIP(r snapshot.Record) bool {
 	return r.Announcer.Active() && len(r.Tentative) > 0
 }
 
-// Announced returns the write that makes the condition heraldlb.io/Announced and the Record of a Service show an
-// outcome, and whether a write is needed. record is the current Record of svc. If the owner announces only some of
-// the IPs, inUse are the others, which other hosts use.
+// Announced returns the write that stores an outcome in the heraldlb.io/Announced condition and the Record of a
+// Service, and whether that write is needed. record is the current Record of svc. If the owner announces only some of
+// the IPs, inUse lists the ones that it skips because other hosts use them.
 func Announced(
 	svc *corev1.Service, record snapshot.Record, outcome announce.Outcome, now time.Time, inUse ...netip.Addr,
 ) (Write, bool) {
@@ -119,7 +119,7 @@ func announcementEvents(before *metav1.Condition, why reason.Reason) []Event {
 	return []Event{warning(api.EventAnnounceFailed, why.Text)}
 }
 
-// ClientsAnswered returns the write for the condition heraldlb.io/ClientsAnswered of a Service, and whether it is
+// ClientsAnswered returns the write for the heraldlb.io/ClientsAnswered condition of a Service, and whether it is
 // needed. The zero Reason removes the condition. Only a new condition comes with an event.
 func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
 	exists := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionClientsAnswered) != nil
@@ -139,7 +139,7 @@ func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Wri
 	return w, needed
 }
 
-// Rules returns the write for the condition heraldlb.io/Rules of a Service, and whether it is needed. The zero Reason
+// Rules returns the write for the heraldlb.io/Rules condition of a Service, and whether it is needed. The zero Reason
 // removes the condition.
 func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
 	if svc.DeletionTimestamp != nil {

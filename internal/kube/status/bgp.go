@@ -23,7 +23,7 @@ import (
 // BFD is the state of the BFD session with one peer.
 type BFD struct {
 	State v1alpha1.BFDState
-	// Problem says, for people, what keeps the session from coming up. It is empty if that is unknown.
+	// Problem is a human-readable explanation of why the session is not up, or empty if the cause is unknown.
 	Problem string
 }
 
@@ -36,13 +36,13 @@ type Sessions struct {
 	BFD    map[string]BFD // by session name
 	// Waiting are the Services whose routes are held back, sorted.
 	Waiting []model.ServiceKey
-	// Rough lets the number of sent prefixes be a tenth off. In a large cluster, one more route must not cause a write
-	// from every node.
+	// Rough allows the reported number of sent prefixes to be off by up to 10%. Otherwise each new Service in a large
+	// cluster would cause a write from every node.
 	Rough bool
 }
 
-// BGPStatuses returns the writes that leave this node with one ServiceBGPStatus for each Service that it announces to
-// a peer, and no others.
+// BGPStatuses returns the writes that leave this node with exactly one ServiceBGPStatus for each Service that it
+// advertises to a peer.
 func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
 	var desired []*v1beta1.ServiceBGPStatus
 	for i := range announced {

@@ -261,8 +261,8 @@ func TestSessionNames(t *testing.T) {
 	}
 }
 
-// TestGatewayReports: each default gateway has a BGPSession with a name that the API server accepts. All reports name
-// the BGPPeer.
+// TestGatewayReports checks that each default gateway has a BGPSession with a name that the API server accepts. All
+// reports name the BGPPeer.
 func TestGatewayReports(t *testing.T) {
 	t.Parallel()
 	names := []string{"tor/fe80::1%eth1", "tor/fe80::1%eth2"}

@@ -25,7 +25,7 @@ func converged(t *testing.T, services ...*corev1.Service) snapshot.Objects {
 	return apply(t, o, reconcile(o, opt))
 }
 
-// kube-proxy makes no rules for an IP with ipMode Proxy.
+// kube-proxy creates no rules for an IP with ipMode Proxy.
 func TestProxyIPModeIsRemoved(t *testing.T) {
 	t.Parallel()
 	o := converged(t, service("a"))

@@ -221,7 +221,7 @@ func TestServicePatch(t *testing.T) {
 	}
 }
 
-// TestSharingProperties: the sharing properties are written together with the IP, and go with the key.
+// TestSharingProperties checks that the sharing properties are written together with the IP, and go with the key.
 func TestSharingProperties(t *testing.T) {
 	t.Parallel()
 	key := func(value string) func(*corev1.Service) {

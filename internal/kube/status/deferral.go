@@ -30,17 +30,17 @@ func (f InFlight) targets(svc *corev1.Service) bool {
 	return f.UID == svc.UID && f.Version == svc.ResourceVersion
 }
 
-// deferAssignments removes from the decisions the IPs that cannot be assigned yet. The writes of a plan are applied in any order,
-// so an IP that moves from one Service to another would be on both for a moment, or for long if the first write
-// fails. So it is assigned only when a snapshot shows that it has been revoked.
+// deferAssignments removes the IPs that cannot safely be assigned yet from the decisions.
 //
-//	snapshot 1   a has .1, b waits      plan: a loses .1, b gets .1
-//	             written: a has nothing. b: AddressReleasing
-//	snapshot 2   a has nothing          plan: b gets .1
-//	             written: b has .1
+// The writes of a plan are sent concurrently. An IP that moves between two Services could therefore be on both for a
+// moment, or indefinitely if the revocation fails. So the move takes two reconciles:
 //
-// The same goes for an IP that a write in flight may assign to another Service, and for one that a quota has no room
-// for yet.
+//	snapshot             plan                   written
+//	a has .1, b waits    a loses .1, b gets .1  a has no IP; b reports AddressReleasing
+//	neither has an IP    b gets .1              b has .1
+//
+// An assignment is also deferred if a write in flight may give the IP to another Service, or if the namespace must
+// first release other IPs to stay within its quota.
 func deferAssignments(changes []change, inFlight []InFlight, limits *quotas) {
 	if !slices.ContainsFunc(changes, func(c change) bool { return len(c.Added) > 0 }) {
 		return
@@ -71,7 +71,7 @@ func findBusyIPs(changes []change, inFlight []InFlight) busyIPs {
 	return busy
 }
 
-// add records those of the IPs of a Service that its decision does not give it.
+// add marks the given IPs of a Service as busy, except for those that its decision assigns to it.
 func (busy busyIPs) add(d *ipam.Decision, ips []netip.Addr) {
 	for _, ip := range ips {
 		if !slices.Contains(d.Addresses, ip) && !slices.Contains(busy[ip], d.Key) {
@@ -80,7 +80,8 @@ func (busy busyIPs) add(d *ipam.Decision, ips []netip.Addr) {
 	}
 }
 
-// deferAdded replaces the decision of c by one that adds no IP that is busy with another Service, or blocked by a quota.
+// deferAdded withholds the new IPs of c that are still busy on another Service or blocked by a quota. It replaces
+// c.Decision with a copy, leaving the plan unmodified.
 func (busy busyIPs) deferAdded(c *change, limits *quotas) {
 	var deferred []netip.Addr
 	why := ""
@@ -103,7 +104,7 @@ func (busy busyIPs) deferAdded(c *change, limits *quotas) {
 	}
 }
 
-// withhold removes some of the IPs that a decision adds, and gives it the reason AddressReleasing with the text why.
+// withhold removes the deferred IPs from a decision, and sets its reason to AddressReleasing with the message why.
 func withhold(d *ipam.Decision, svc *corev1.Service, deferred []netip.Addr, why string) {
 	if p := svc.Spec.IPFamilyPolicy; p != nil && *p == corev1.IPFamilyPolicyRequireDualStack {
 		deferred = d.Added // both or nothing

@@ -189,8 +189,8 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// A Service that needs no write gets one if another write to it is in flight:
-// a new version keeps that one out.
+// An up-to-date Service is still written if another write to it is in flight, because the new resource version
+// invalidates that write.
 func TestInFlightForcesAWrite(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))

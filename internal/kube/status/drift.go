@@ -19,8 +19,8 @@ import (
 // useClass is the advice for a Service that two load balancers write to.
 const useClass = "set a loadBalancerClass for one of them"
 
-// Overwritten describes, for people, how another controller has changed what Herald wrote on a Service. The result is
-// empty if nothing was changed.
+// Overwritten returns a message that describes how another controller has changed what Herald wrote to a Service, or ""
+// if nothing was changed.
 func Overwritten(svc *corev1.Service) string {
 	if drift := ingressDrift(svc); drift != "" {
 		return drift
@@ -56,15 +56,15 @@ func ingressDrift(svc *corev1.Service) string {
 	return ""
 }
 
-// allocatedByHerald reports whether the condition heraldlb.io/Allocated says that the Service has IPs from a pool.
+// allocatedByHerald reports whether the heraldlb.io/Allocated condition says that the Service has IPs from a pool.
 func allocatedByHerald(svc *corev1.Service) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	return c != nil && (c.Reason == string(reason.AddressAssigned) || c.Reason == string(reason.LeaseNotRenewed))
 }
 
-// Emptied describes, for people, that a Service has lost its ingress list or its conditions, and now gets an IP that
-// it had before. Otherwise the result is empty. If that happens once, it may be a restore from a backup: only the
-// Writer can see that it happens again and again.
+// Emptied returns a message for Write.Drift if a Service has lost its ingress list or its Allocated condition, and d
+// assigns it an IP that it had before. Otherwise it returns "". A single occurrence may just be a restore from a
+// backup, so the Writer shows the message only if this happens repeatedly.
 func Emptied(svc *corev1.Service, d *ipam.Decision) string {
 	assignedAt := snapshot.AssignedAt(svc)
 	hadBefore := slices.ContainsFunc(d.Addresses, func(ip netip.Addr) bool {
@@ -80,7 +80,7 @@ func Emptied(svc *corev1.Service, d *ipam.Decision) string {
 }
 
 // needsVIPMode reports whether another load balancer has left ipMode Proxy on an IP from one of Herald's pools.
-// kube-proxy makes no rules for such an IP.
+// kube-proxy creates no rules for such an IP.
 func needsVIPMode(svc *corev1.Service, d *ipam.Decision) bool {
 	return len(d.Pools) > 0 && slices.ContainsFunc(svc.Status.LoadBalancer.Ingress, hasProxyMode)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// TestEachFactHasACondition: the types and reasons alone are enough to read a Record back.
+// TestEachFactHasACondition checks that the types and reasons alone are enough to read a Record back.
 func TestEachFactHasACondition(t *testing.T) {
 	t.Parallel()
 	tentative := []netip.Addr{netip.MustParseAddr("192.0.2.9")}

@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bond"
 )
 
-// Failover returns the field "failover" of a speaker's ConfigurationState.
+// Failover returns the failover field of a speaker's ConfigurationState.
 func Failover(deadInterval time.Duration, bonds []bond.Bond) *v1beta1.FailoverStatus {
 	out := &v1beta1.FailoverStatus{DeadInterval: metav1.Duration{Duration: deadInterval}}
 	for _, b := range bonds {

@@ -38,8 +38,8 @@ type ControllerOptions struct {
 	Accepted snapshot.Accepted
 }
 
-// Controller returns the writes that make the cluster show the plan and the problems: Services first, then
-// IPReservations, then configuration objects, then the controller's ConfigurationState.
+// Controller returns the writes that apply the plan and publish the problems. They are ordered by kind: Services,
+// IPReservations, configuration objects, and finally the controller's ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
 	changes := pendingChanges(o, plan.Services, len(opt.InFlight) > 0)
 	limits := newQuotas(o, plan, changes, opt)
@@ -168,7 +168,7 @@ func poolWrite(
 	return w, needed
 }
 
-// ineffectiveFields says which fields of a valid object have no effect. The result is empty or begins with a space.
+// ineffectiveFields explains which fields of a valid object have no effect. The result is empty or begins with a space.
 func ineffectiveFields(obj snapshot.Object) string {
 	switch x := obj.(type) {
 	case *v1beta1.BFDProfile:
@@ -184,7 +184,7 @@ func ineffectiveFields(obj snapshot.Object) string {
 	return ""
 }
 
-// occupiedRemark says which IPs a pool does not allocate, because they are in use elsewhere. The result is empty or
+// occupiedRemark explains which IPs a pool does not allocate, because they are in use elsewhere. The result is empty or
 // begins with a space.
 func occupiedRemark(occupied []model.Occupied) string {
 	const maxListed = 10
@@ -198,7 +198,7 @@ func occupiedRemark(occupied []model.Occupied) string {
 	return " These addresses are excluded because they are in use: " + prose.Join(parts, ", ", len(occupied)) + "."
 }
 
-// validity returns the reason of the condition Valid of an object. The remark is shown only if the object is valid.
+// validity returns the reason of the Valid condition of an object. The remark is shown only if the object is valid.
 func validity(problems []snapshot.Problem, remark string) reason.Reason {
 	if errs := errorsOnly(problems); len(errs) > 0 {
 		return reason.Reason{Code: errs[0].Reason.Code, Text: joinProblems(errs)}
@@ -220,7 +220,7 @@ func invalidEvents(before, after []metav1.Condition) []Event {
 	return []Event{warning(api.EventInvalid, valid.Message)}
 }
 
-// errorsOnly leaves out the problems that are only informational.
+// errorsOnly omits the problems that are only informational.
 func errorsOnly(problems []snapshot.Problem) []snapshot.Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p snapshot.Problem) bool { return p.Reason.Good() })
 }

@@ -78,7 +78,7 @@ func (s Speaker) reportMeta(generateName, namespace, name string) metav1.ObjectM
 	}
 }
 
-// sameOwner compares owner references by UID, because a Pod of the same name may be another one.
+// sameOwner compares owner references by UID, because an owner may have been recreated with the same name.
 func sameOwner(a, b []metav1.OwnerReference) bool {
 	return slices.EqualFunc(a, b, func(x, y metav1.OwnerReference) bool { return x.UID == y.UID })
 }

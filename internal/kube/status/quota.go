@@ -18,16 +18,19 @@ import (
 // awaitsQuota is the message for an IP that is withheld because of quotas.blocks.
 const awaitsQuota = "waiting for the namespace to release IPs that still count against its quota"
 
-// quotas counts an IP against a quota until it has left the status of a Service or IPReservation.
+// quotas enforces pool quotas while a plan is being written. An IP counts until it has actually been removed from the
+// status of its Service or IPReservation.
 //
-// A plan reuses the quota of the IPs that it takes away. But a tenant can make the write that removes them fail, by
-// restoring the object's spec first, and would then keep both the old IPs and the new ones.
+// The planner assumes that all its writes succeed. With a quota of 1, it may release the IP of reservation a and give a
+// different IP to Service b. A tenant who reverts the edit of a at the right moment makes the first write fail, and
+// would end up with both IPs. So b has to wait until the release is visible.
 type quotas struct {
 	pools      []*model.Pool // those that have quotas
 	namespaces map[string]model.Namespace
 	// planned are the IPs that count against each quota once the plan is written.
 	planned map[quotaID]sets.Set[netip.Addr]
-	// leaving are the other IPs that still count, each with the object that has it, or nil if several do.
+	// leaving are the IPs that the plan releases, but that still count against each quota. Each maps to the object that
+	// has it, or to nil if several do.
 	leaving map[quotaID]map[netip.Addr]snapshot.Object
 }
 

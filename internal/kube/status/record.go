@@ -101,8 +101,8 @@ func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
 	return reason.New(reason.IPEstablished, "the Service uses %s", ip)
 }
 
-// setSharing records the sharing properties. Those that the allocator has only passed through from the Record have no
-// description, and then the condition stays as it is.
+// setSharing records the sharing properties. If the allocator left the Service untouched, they are just the digest from
+// the existing Record, without a description, and the condition is left as it is.
 func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.Time) {
 	switch {
 	case sharing.Digest == "":
@@ -124,8 +124,8 @@ func setHosts(svc *corev1.Service, hosts map[netip.Addr]model.NodeName, now time
 	setFacts(svc, api.ConditionPrefixHost, desired, now)
 }
 
-// setFacts replaces the conditions whose types have a prefix, with or without an IP before it. They carry no
-// generation, because a new generation of the Service is not worth a write.
+// setFacts replaces all conditions whose type starts with prefix, optionally preceded by an IP. These conditions omit
+// observedGeneration, so that they need not be rewritten whenever the Service's spec changes.
 func setFacts(svc *corev1.Service, prefix string, desired facts, now time.Time) {
 	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {
 		_, stays := desired[c.Type]

@@ -15,8 +15,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/prose"
 )
 
-// reservationWrites returns the writes that make IPReservations show which IPs they hold. The allocator reads that
-// back, so that a reservation of a number of IPs keeps the same ones.
+// reservationWrites returns the writes that record the reserved IPs in the status of each IPReservation. The allocator
+// reads them back, so a reservation for a number of IPs keeps the same ones.
 func reservationWrites(objs []*v1alpha1.IPReservation, plan []ipam.Holding, limits *quotas, now time.Time) []Write {
 	byKey := make(map[model.ReservationKey]*v1alpha1.IPReservation, len(objs))
 	for _, o := range objs {

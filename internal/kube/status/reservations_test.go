@@ -64,8 +64,8 @@ func TestReservations(t *testing.T) {
 	})
 }
 
-// TestReservationWarnings: a warning when something is wrong, once; the status
-// of a pool counts what is reserved.
+// TestReservationWarnings checks that a warning when something is wrong, once; the status of a pool counts what is
+// reserved.
 func TestReservationWarnings(t *testing.T) {
 	t.Parallel()
 	nine := int32(9)
@@ -104,7 +104,7 @@ func TestReservationWarnings(t *testing.T) {
 	}
 }
 
-// TestAssignedAt: each IP keeps the time at which it was given.
+// TestAssignedAt checks that each IP keeps the time at which it was given.
 func TestAssignedAt(t *testing.T) {
 	t.Parallel()
 	at := func(o snapshot.Objects, want string) {

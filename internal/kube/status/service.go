@@ -53,7 +53,7 @@ func serviceWrites(changes []change, opt ControllerOptions) []Write {
 	return append(revoking, others...)
 }
 
-// pendingChanges pairs decisions with their Services. Unless all is set, it leaves out those that are up to date.
+// pendingChanges pairs decisions with their Services. Unless all is set, it omits those that are up to date.
 func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change {
 	byKey := make(map[model.ServiceKey]*corev1.Service, len(o.Services))
 	for _, svc := range o.Services {
@@ -76,8 +76,8 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 	return changes
 }
 
-// upToDate reports whether a Service already shows the decision. That is true for almost all Services in every
-// reconcile, and to compute an empty patch for each would take half as long as the plan itself.
+// upToDate reports whether a Service already reflects the decision. It is a fast path for the common case: computing an
+// empty patch forevery Service would take half as long as planning itself.
 func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	if c == nil || c.ObservedGeneration != svc.Generation {
@@ -93,15 +93,17 @@ func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) boo
 	return recordsDecision(record, d)
 }
 
-// serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
-// always needed: another write to this resource version is in flight, and a new version keeps it from being applied
-// later.
+// serviceWrite returns the write that applies a decision to a Service, and whether it is needed.
+//
+// force means that an earlier write to this resource version is still in flight. If there is nothing else to change,
+// serviceWrite then bumps a timestamp, because the new resource version prevents the earlier write from being applied.
 func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
 	svc := pending.svc
 	d := pending.Decision
 	revocation, revokes := revoke(svc, d)
 	if revokes || len(d.Added) > 0 {
-		// Users may remove annotations. That must not slow down a change of their IPs.
+		// Do not count a removed annotation as drift here. A user who replaces the Service's manifest removes it too,
+		// and the drift backoff would delay the change of IPs.
 		revocation.Drift = ingressDrift(svc)
 	} else {
 		revocation.Drift = Overwritten(svc)
@@ -166,10 +168,12 @@ type operation struct {
 	Value     any    `json:"value"`
 }
 
-// revoke returns the write that only removes the IPs that a Service may no longer have, and whether there are any.
-// Everything else waits for the next plan. The owner of the Service cannot keep this write from succeeding: not by
-// changing the Service again and again, because it has no resource version, and not by making the object as large as
-// the API server allows, because it adds nothing.
+// revoke returns a write that does nothing but remove the IPs that a Service has lost, and whether there are any.
+// Conditions and annotations are left to the next reconcile.
+//
+// The Service's owner must not be able to keep an IP by making this write fail. The patch has no resource version, so
+// constant edits cannot make it conflict. It also adds no data, so it succeeds even if the object has been padded to
+// the API server's size limit.
 func revoke(svc *corev1.Service, d *ipam.Decision) (Write, bool) {
 	const path = "/status/loadBalancer/ingress"
 	current := svc.Status.LoadBalancer.Ingress
@@ -194,7 +198,7 @@ func revoke(svc *corev1.Service, d *ipam.Decision) (Write, bool) {
 	}, true
 }
 
-// allocatedMessage is the message of the condition heraldlb.io/Allocated. It includes hints such as misspelt
+// allocatedMessage is the message of the heraldlb.io/Allocated condition. It includes hints such as misspelt
 // annotations, so that it changes when the user adds one, and an event follows.
 func allocatedMessage(svc *corev1.Service, d *ipam.Decision) string {
 	text := d.Reason.Text
@@ -216,7 +220,7 @@ func ExternalIPsHint(svc *corev1.Service, d *ipam.Decision) string {
 	return "Herald ignores spec.externalIPs that no pool can assign: to have one announced, add it to an IPAddressPool"
 }
 
-// setPools makes the annotation ip-allocated-from-pool name the pools. The first change also removes the annotation
+// setPools makes the ip-allocated-from-pool annotation name the pools. The first change also removes the annotation
 // with MetalLB's legacy prefix.
 func setPools(annotations map[string]string, pools []string) {
 	desired := strings.Join(pools, ",")
@@ -230,8 +234,8 @@ func setPools(annotations map[string]string, pools []string) {
 	}
 }
 
-// setAssignedAt makes the annotation assigned-at of next give the time of each IP that is new for svc. The times of
-// the other IPs stay.
+// setAssignedAt sets the assigned-at annotation on next. IPs that svc does not have yet get the current time, and the
+// others keep their recorded time.
 func setAssignedAt(next, svc *corev1.Service, desired []netip.Addr, now time.Time) {
 	times := snapshot.AssignedAt(svc)
 	var parts []string
@@ -268,7 +272,7 @@ func ingress(current []corev1.LoadBalancerIngress, desired []netip.Addr) []corev
 }
 
 // serviceEvents returns the events of one decision. newReason is true if it changes the reason or the message of the
-// condition heraldlb.io/Allocated: only then are problems reported.
+// heraldlb.io/Allocated condition: only then are problems reported.
 func serviceEvents(svc *corev1.Service, d *ipam.Decision, newReason bool) []Event {
 	var out []Event
 	if len(d.Added) > 0 {
@@ -346,8 +350,8 @@ func release(svc *corev1.Service) (Write, bool) {
 	return servicePatch(svc, next)
 }
 
-// Uninstalled returns the write that removes Herald's conditions from a Service, and whether it is needed. Its IP and
-// the annotation with its pool stay, so that MetalLB, or a new installation of Herald, can go on with them.
+// Uninstalled returns the write that removes Herald's conditions from a Service, and whether it is needed. The IPs and
+// the pool annotation remain, so that MetalLB or a new installation of Herald can adopt them.
 func Uninstalled(svc *corev1.Service) (Write, bool) {
 	anyVersion := *svc
 	anyVersion.ResourceVersion = ""

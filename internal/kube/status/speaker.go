@@ -25,13 +25,14 @@ type Speaker struct {
 	// Owners refers to the speaker's Pod, so that its ConfigurationState and BGPSessions are deleted with it. It is nil
 	// if they have no owner.
 	Owners []metav1.OwnerReference
-	// DaemonSet refers to the DaemonSet of the Pod. It owns the reports about Services, so that the next Pod on the node
-	// need not write them again.
+	// DaemonSet refers to the Pod's DaemonSet. It owns the per-Service reports, so that they need not be rewritten when
+	// the Pod is replaced.
 	DaemonSet []metav1.OwnerReference
 }
 
-// SharesNode reports whether a MetalLB speaker runs on this node, as it does during a migration. It deletes or rewrites
-// every ServiceL2Status and ServiceBGPStatus of the node, so Herald leaves those kinds to it until its Pod is gone.
+// SharesNode reports whether a MetalLB speaker also runs on this node, as happens during a migration. MetalLB deletes
+// or rewrites every ServiceL2Status and ServiceBGPStatus of its node, so Herald does not write those kinds until
+// MetalLB's Pod is gone.
 func (s Speaker) SharesNode(objs snapshot.Objects) bool {
 	return anyOfMetalLB(s, objs.ConfigurationStates) ||
 		anyOfMetalLB(s, objs.L2Statuses) ||
@@ -105,7 +106,8 @@ func SpeakerState(
 			api.LabelNodeName:      string(speaker.Node),
 		},
 	})
-	// MetalLB's object has the same name. It recreates the object if it is deleted, but leaves Herald's fields alone.
+	// MetalLB's speaker uses an object with the same name, and recreates it if it is deleted. It leaves Herald's fields
+	// alone, so the two can share the object.
 	shared := slices.ContainsFunc(obj.OwnerReferences, speaker.isMetalLB)
 	if !shared && !sameOwner(obj.OwnerReferences, speaker.Owners) {
 		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
@@ -129,13 +131,13 @@ func SpeakerState(
 
 // isDanglingAdvertisement reports whether the problem is that an advertisement names a missing pool or peer. The
 // speaker uses such an advertisement for those that exist, so its ConfigurationState stays Valid, as in MetalLB. The
-// condition Valid of the advertisement shows the problem.
+// Valid condition of the advertisement shows the problem.
 func isDanglingAdvertisement(p snapshot.Problem) bool {
 	isAdvertisement := p.Kind == snapshot.KindL2Advertisement || p.Kind == snapshot.KindBGPAdvertisement
 	return isAdvertisement && p.Reason.Code == reason.UnknownReference
 }
 
-// addsNode reports whether a list of nodes has got a new entry.
+// addsNode reports whether after contains a node that before does not.
 func addsNode(before, after []string) bool {
 	return slices.ContainsFunc(after, func(node string) bool { return !slices.Contains(before, node) })
 }

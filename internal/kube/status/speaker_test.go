@@ -224,7 +224,7 @@ func TestSpeakerL2Status(t *testing.T) {
 	}
 }
 
-// TestSpeakerStateResult: an advertisement that names a missing object does not make a speaker Invalid.
+// TestSpeakerStateResult checks that an advertisement that names a missing object does not make a speaker Invalid.
 func TestSpeakerStateResult(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -252,7 +252,7 @@ func TestSpeakerStateResult(t *testing.T) {
 	}
 }
 
-// TestSpeakerState: a speaker reports which peers are unreachable, once, and only if it knows.
+// TestSpeakerState checks that a speaker reports which peers are unreachable, once, and only if it knows.
 func TestSpeakerState(t *testing.T) {
 	t.Parallel()
 	var have []*v1beta1.ConfigurationState

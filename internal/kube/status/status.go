@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package status turns plans and problems into what the cluster should show: conditions, events, and the status of
-// objects.
+// Package status converts plans and problems to API writes: conditions, events, and the status of objects.
 //
-// It is pure. It compares the desired state with the objects as they were read, and returns only the differences, as
-// patches: in a converged cluster there are none. A patch touches nothing that somebody else writes.
+// The package is pure. It compares the desired state with the cached objects and returns the differences as patches, so
+// a converged cluster needs no writes. Patches leave the fields of other controllers alone.
 package status
 
 import (
@@ -36,9 +35,9 @@ type Write struct {
 	// Object, so that a decision made on a stale snapshot fails instead of undoing a newer change.
 	Patch     []byte
 	PatchType types.PatchType
-	// Complete reports whether a newly created object already has its status, so that the Patch can be skipped. That
-	// is so for kinds without a status subresource, unless MetalLB's CRD, which has one, is installed. If Complete is
-	// nil, the Patch is always sent.
+	// Complete reports whether a newly created object already has its status, in which case Patch is skipped. Herald's
+	// CRDs for per-Service reports have no status subresource, so one request is enough. MetalLB's CRDs have one, which
+	// makes the API server drop the status on creation. If Complete is nil, Patch is always sent.
 	Complete func(created snapshot.Object) bool
 	// Events are sent after the write has succeeded.
 	Events []Event
@@ -47,12 +46,13 @@ type Write struct {
 	// Revokes means that the write only removes IPs from a Service. It is sent first, and does not back off when
 	// other writes to the object have failed.
 	Revokes bool
-	// Fallback is sent instead of this write while earlier writes to the object fail. If it is nil, the write waits.
+	// Fallback, if set, is sent instead of this write after the API server has rejected a write to the object, or after
+	// repeated conflicts.
 	Fallback *Write
 	// Drift describes the change by another controller that this write reverts, or is empty. Repeated writes with
 	// Drift back off exponentially.
 	Drift string
-	// Urgent means that client traffic waits for the Patch. It is sent again if the response is late.
+	// Urgent means that restoring client traffic depends on this write. It is resent if the response is slow.
 	Urgent bool
 	// Minor means that the write only updates counters, and may be delayed for a moment.
 	Minor bool
@@ -163,15 +163,15 @@ func setReason(list *[]metav1.Condition, kind string, why reason.Reason, obj met
 	return setCondition(list, c, now)
 }
 
-// conditionChanged reports whether the condition of the given type, which must be in after, is new or has another
-// reason or message than before. That is worth an event.
+// conditionChanged reports whether the condition of the given type is new, or has a different reason or message.
+// Callers use it to decide whether to emit an event. The condition must exist in after.
 func conditionChanged(before, after []metav1.Condition, kind string) bool {
 	old := meta.FindStatusCondition(before, kind)
 	current := meta.FindStatusCondition(after, kind)
 	return old == nil || old.Reason != current.Reason || old.Message != current.Message
 }
 
-// truncate cuts a message to a length that a person still reads, well within the API's limit of 32768 bytes.
+// truncate shortens a message to a readable length, well within the API's limit of 32768 bytes.
 func truncate(s string) string {
 	const limit = 4096
 	if len(s) <= limit {
