@@ -155,7 +155,7 @@ func TestLostWatchKeepsTheContent(t *testing.T) {
 	})
 }
 
-// TestUnselectedKind checks that a read must not start an informer, for which Herald may have no permission.
+// TestUnselectedKind checks that a read does not start an informer, for which Herald may have no permission.
 func TestUnselectedKind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -244,8 +244,8 @@ func TestConditionsCauseNoPlan(t *testing.T) {
 	})
 }
 
-// TestIrrelevantEndpointsCauseNoReconcile checks that a large cluster has hundreds of changes of endpoints in a second,
-// and nearly none alters a plan.
+// TestIrrelevantEndpointsCauseNoReconcile checks the filter for EndpointSlices. In a large cluster they change hundreds
+// of times per second, and hardly any change affects a plan.
 func TestIrrelevantEndpointsCauseNoReconcile(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,8 +296,8 @@ func TestIrrelevantEndpointsCauseNoReconcile(t *testing.T) {
 	})
 }
 
-// TestAPIServerEndpoints checks that the controller sees each change of them, with their ports, although they belong to
-// no Service of type LoadBalancer.
+// TestAPIServerEndpoints checks that the controller sees every change to the API servers' endpoints, including their
+// ports, although they do not belong to a LoadBalancer Service.
 func TestAPIServerEndpoints(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -208,7 +208,7 @@ func TestStripOtherKinds(t *testing.T) {
 	}
 }
 
-// TestStripNodeAnnotations checks that a BGPPeer may take values from those of Herald.
+// TestStripNodeAnnotations checks that Herald's annotations are kept, because a BGPPeer may take values from them.
 func TestStripNodeAnnotations(t *testing.T) {
 	t.Parallel()
 	n := &corev1.Node{

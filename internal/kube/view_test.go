@@ -42,7 +42,7 @@ func testServer(t *testing.T, status int, answer string) (*rest.Config, *wire) {
 	return &rest.Config{Host: server.URL}, w
 }
 
-// TestResourceNames checks that the names of kinds in URLs are guessed.
+// TestResourceNames checks the resource names that are derived from kinds without discovery.
 func TestResourceNames(t *testing.T) {
 	t.Parallel()
 	want := strings.Fields(`bfdprofiles bgpadvertisements bgppeers bgpsessions communities configurationstates

@@ -64,8 +64,8 @@ func TestReservations(t *testing.T) {
 	})
 }
 
-// TestReservationWarnings checks that a warning when something is wrong, once; the status of a pool counts what is
-// reserved.
+// TestReservationWarnings checks that a problem causes exactly one warning, and that a pool's status counts the
+// reserved IPs.
 func TestReservationWarnings(t *testing.T) {
 	t.Parallel()
 	nine := int32(9)
