@@ -201,7 +201,7 @@ type fakeDefinitions struct {
 	asked bool
 }
 
-func (f *fakeDefinitions) Missing(context.Context, string) (time.Duration, error) {
+func (f *fakeDefinitions) RemainingGrace(context.Context, string) (time.Duration, error) {
 	f.asked = true
 	return f.back, f.err
 }
