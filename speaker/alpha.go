@@ -70,13 +70,13 @@ func (h *featureHost) addDHCPPools() {
 	})
 	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
 		state.Leases = map[string][]v1beta1.Lease{}
-		for pool, requested := range leases.Requested() { // into another map
+		for pool, requested := range leases.Requested() { // in any order
 			state.Leases[pool] = status.Leases(requested)
 		}
 	})
 }
 
-// onNewSnapshot returns a hook that calls set once for each snapshot of the cluster, however often that is planned.
+// onNewSnapshot returns a hook that calls set once per cluster snapshot, even if several plans are made from it.
 func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
 	var last *model.Snapshot
 	return func(p *planned) {

@@ -33,8 +33,8 @@ func (s *speaker) runAudit(ctx context.Context) error {
 	}
 }
 
-// updateAudit passes the current state to the audit log. It reads effects before their causes, so that the log finds
-// the reason for each withdrawal.
+// updateAudit passes the current state to the audit log. It reads the announcements first, and the interfaces and the
+// plan afterwards. That way, if a VIP has been withdrawn, the plan is recent enough to explain why.
 func (s *speaker) updateAudit() {
 	routed := s.drivers.router.State()
 	state := audit.State{

@@ -16,18 +16,18 @@ import (
 	"github.com/heraldlb/herald/speaker/routes"
 )
 
-// features are the points at which optional features attach to a speaker. No function may block.
+// features holds the hooks through which optional features attach to a speaker. Hooks must not block.
 type features struct {
 	// beforePlan may replace the snapshot from which the plan is made. afterPlan gets the finished plan.
 	beforePlan, afterPlan []func(*planned)
-	// dataPlane gets what forwards the node's Service traffic.
+	// dataPlane hooks are called with the node's data plane, such as kube-proxy or Cilium.
 	dataPlane []func(model.DataPlane)
 	// report adds to the node's ConfigurationState, and view to /debug/plan.
 	report []func(*v1beta1.ConfigurationStateStatus)
 	view   []func(map[string]any)
 }
 
-// featureHost is what an optional feature is built from. The feature adds its hooks and tasks to drivers.
+// featureHost provides the dependencies of the optional features. Each feature adds its hooks and tasks to drivers.
 type featureHost struct {
 	opts    Options
 	log     *slog.Logger

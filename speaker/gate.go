@@ -24,7 +24,8 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// unreportedDelay is the longest announce delay for which a speaker does not report that routes are waiting.
+// unreportedDelay keeps short waits out of the status: routes that are only waiting for --announce-delay are not
+// reported unless that delay is longer than this.
 const unreportedDelay = 500 * time.Millisecond
 
 // nodePorts polls kube-proxy's health check node ports (internal/driver/healthcheck).

@@ -29,9 +29,8 @@ type Options struct {
 	snapshot.Options
 	// NodeName is the node this speaker runs on. Required.
 	NodeName string
-	// PodName is the Pod this speaker runs in. It or its DaemonSet owns the status
-	// objects, so that they are garbage collected. Empty, or not among the Pods that
-	// GossipLabels selects: they have no owner.
+	// PodName is the Pod this speaker runs in. The Pod or its DaemonSet owns the status objects, so that they are
+	// garbage collected. They have no owner if PodName is empty, or if GossipLabels does not select the Pod.
 	PodName string
 
 	// Ports are for metrics, health checks and profiles.
@@ -64,13 +63,13 @@ type Options struct {
 	// L2AnswerPing makes the owner of a VIP answer ICMP echo requests for it. IPs from DHCP answer them anyway.
 	L2AnswerPing bool
 
-	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
-	// it, the options of connection handoff and ClusterNetworks are ignored.
+	// NetAdmin means that the speaker has the NET_ADMIN capability, and programs nftables and routing rules. Without
+	// it, the connection handoff options and ClusterNetworks are ignored.
 	NetAdmin bool
 	// ConnectionHandoffTimeout is how long a node keeps serving established connections to a VIP that it no longer
 	// announces; 0: no connection handoff.
 	ConnectionHandoffTimeout time.Duration
-	// ConnectionHandoffRate is the most packets per second that a node forwards to others for that.
+	// ConnectionHandoffRate limits how many packets per second a node forwards to other nodes for connection handoff.
 	ConnectionHandoffRate uint32
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
@@ -81,7 +80,8 @@ type Options struct {
 	BGPShutdownDelay time.Duration
 	// BGPConflictHoldDown is how long a BGP session is left to another program on the node after its last connection.
 	BGPConflictHoldDown time.Duration
-	// BGPStatusLimit is the largest product of nodes and BGP Services for which ServiceBGPStatus objects are written.
+	// BGPStatusLimit turns off ServiceBGPStatus objects in large clusters: they are only written while the number of
+	// nodes times the number of BGP Services is within this limit.
 	BGPStatusLimit int32
 	// NoBFD leaves the UDP ports of BFD to another process on the node.
 	NoBFD bool
@@ -89,7 +89,8 @@ type Options struct {
 	// SavedPlan is the file in which the speaker saves the input of its plan, for a restart while the API server is
 	// unreachable. Empty: it saves nothing.
 	SavedPlan string
-	// SavedPlanMaxAge is how long a saved plan is valid after the last contact with the API server; 0: not at all.
+	// SavedPlanMaxAge is how long a saved plan stays valid after the last contact with the API server. With 0, it is
+	// never used.
 	SavedPlanMaxAge time.Duration
 
 	// ExclusionsFile lists interfaces on which nothing is announced; see failover.LoadExclusions.

@@ -83,7 +83,7 @@ type planReconciler struct {
 type planned struct {
 	at    time.Time
 	input planInput
-	// snapshot is that of input, as features.beforePlan has left it.
+	// snapshot is input.Snapshot, with any changes made by the beforePlan hooks.
 	snapshot *model.Snapshot
 	// bgpSnapshot is the same, but still has this node after its Node object was deleted.
 	bgpSnapshot *model.Snapshot
@@ -159,8 +159,8 @@ func (r *planReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Re
 	return kube.Result(max(time.Until(p.nextExpiry), time.Nanosecond), err)
 }
 
-// followLeases plans again from the last input. DHCP leases also expire and are renewed while the API server is
-// unreachable.
+// followLeases recomputes the plan from the last input, because DHCP leases keep expiring and being renewed while the
+// API server is unreachable.
 func (r *planReconciler) followLeases() {
 	if p := r.planned.Load(); p != nil && len(p.leasedIPs) > 0 {
 		r.planAndApply(p.input, p.problems)

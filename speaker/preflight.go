@@ -29,7 +29,7 @@ const (
 	probesPerBatch = 4
 	// maxReportedAddresses keeps a report within the 4 KiB of a container's termination message.
 	maxReportedAddresses = 64
-	// maxReportedReplies does the same. A few conflicts are enough to reject a range.
+	// maxReportedReplies also limits the size of a report. A few conflicts are enough to reject a range.
 	maxReportedReplies = 8
 )
 

@@ -56,12 +56,12 @@ type savedHeader struct {
 type boot struct {
 	// Kernel is the boot ID of the kernel.
 	Kernel string
-	// Network is the cookie of the network namespace, or 0 before Linux 5.14. It tells the runs of a node apart that is
-	// a container, as with kind.
+	// Network is the network namespace cookie, or 0 before Linux 5.14. It detects the restart of a node that is a
+	// container, as in kind, where the kernel's boot ID stays the same.
 	Network uint64
 }
 
-// currentBoot returns the boot of this node. What the kernel does not report stays zero.
+// currentBoot identifies this node's current boot. Fields that the kernel does not report are left zero.
 func currentBoot() boot {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	b := boot{Kernel: string(bytes.TrimSpace(id))}
@@ -80,8 +80,8 @@ var errRebooted = errors.New("the node has rebooted since it was saved")
 // maxBootTime is how long a node may need from the start of its kernel to that of its speaker.
 const maxBootTime = 5 * time.Minute
 
-// isFirstSinceBoot reports whether this is the first speaker since the node has booted. The saved file tells, if there
-// is one. A new Pod has none, and goes by the uptime.
+// isFirstSinceBoot reports whether this is the first speaker since the node booted. It checks the boot that is recorded
+// in the saved plan. A new Pod has no saved plan, so it falls back to the uptime.
 func isFirstSinceBoot(savedPlan string, node model.NodeName, uptime time.Duration) bool {
 	f, err := os.Open(savedPlan)
 	if err != nil {
@@ -178,7 +178,7 @@ type saveReconciler struct {
 	planned *atomic.Pointer[planned]
 	// trigger is notified after each plan.
 	trigger latest.Signal
-	// saved is the plan that the file has. It is weak, so that an outdated plan can be collected.
+	// saved is the plan that was last written. The pointer is weak, so that an outdated plan can be garbage collected.
 	saved weak.Pointer[planned]
 	// failed means that the last write has failed.
 	failed bool

@@ -298,7 +298,7 @@ func newDrivers(
 	return d, nil
 }
 
-// forward returns a task that notifies all of to for each receive on from.
+// forward returns a task that relays each notification on from to all the given signals.
 func forward(from <-chan struct{}, to ...latest.Signal) task {
 	return func(ctx context.Context) error {
 		for {

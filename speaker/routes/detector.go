@@ -47,11 +47,9 @@ type detector struct {
 	peers map[bfd.Key][]string // the names of the BGP sessions that depend on each BFD session
 }
 
-// bfdStartDelay is how long BGP is established before BFD starts.
-//
-// FRR replaces its BFD session some milliseconds after BGP has come up, because only then does it know its own address.
-// If the first BFD session is up by then, it goes down, and ends the BGP session. A neighbour gets no sign that the
-// replacement is done.
+// bfdStartDelay is how long BGP must be established before BFD starts. FRR recreates its BFD session a few milliseconds
+// after BGP comes up, because it only learns its own address then. If the original BFD session were already up, it
+// would go down and take BGP with it. FRR does not signal when it is done, so the delay is fixed.
 const bfdStartDelay = time.Second
 
 // A router in BFD strict mode accepts no BGP session without BFD. That mode is assumed when the router has closed
@@ -135,11 +133,11 @@ func (d *detector) set(desired bgp.Desired, states []bgp.SessionState) {
 	d.sessions.Set(sessions)
 }
 
-// keyFor returns the key of the BFD session for a BGP session. It reports false if that uses no BFD, must not connect,
-// or is unnumbered and has not discovered its router yet.
+// keyFor returns the key of the BFD session for a BGP session. It reports false if the BGP session does not use BFD,
+// must not connect, or is unnumbered and has not discovered its router yet.
 //
-// A BGP session that is left to another program has no BFD session either. That would hold the UDP port that the other
-// program needs, and its packets would take down the router's BFD session with that program.
+// It also reports false if the BGP session is left to another program. Running BFD would occupy the UDP port that the
+// program needs, and would take down the program's own BFD session with the router.
 func (d *detector) keyFor(s *bgp.Session, state *bgp.SessionState) (bfd.Key, bool) {
 	router := cmp.Or(s.Key.Address, state.Address)
 	mustNotConnect := s.Problem != "" || state.Conflict

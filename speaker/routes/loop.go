@@ -18,13 +18,13 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// pollInterval is how often loop checks for what causes no event: problems that keep BFD down, and changed default
+// pollInterval is how often loop checks for changes that trigger no event: problems that keep BFD down, and new default
 // gateways.
 const pollInterval = 5 * time.Second
 
 // loop handles events until ctx ends. Each event that may change the desired state causes a full reconcile.
 func (r *Routes) loop(ctx context.Context) {
-	dueTimer := time.NewTimer(time.Hour) // fires when a route is due to be announced
+	dueTimer := time.NewTimer(time.Hour) // fires when a route is due to be advertised
 	defer dueTimer.Stop()
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
@@ -63,7 +63,7 @@ func (r *Routes) loop(ctx context.Context) {
 	}
 }
 
-// setPlan stores a new plan, and has the Secrets polled that it refers to.
+// setPlan stores a new plan, and starts polling the Secrets that it refers to.
 func (r *Routes) setPlan(p plan) {
 	r.plan = p
 	if names := secretsOf(p.snapshot); !slices.Equal(names, r.secretNames) {
@@ -138,7 +138,7 @@ func (r *Routes) pollGateways() bool {
 }
 
 // reconcile computes the desired state from the newest plan, and passes it to the drivers. It returns the time until
-// the next route is due to be announced, or 0 if none is.
+// the next route is due to be advertised, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
 	due, nextDue := r.dueAnnouncements()
 	if r.handoffGate.Starting() {
@@ -166,8 +166,8 @@ func (r *Routes) inputs() bgp.Inputs {
 	}
 }
 
-// dueAnnouncements returns those of the plan that need not wait for connection handoff, and the time until that
-// changes, or 0.
+// dueAnnouncements returns the plan's announcements that are not waiting for connection handoff, and the time until the
+// next waiting one times out, or 0 if none is waiting.
 func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 	if !r.cfg.ConnectionHandoff {
 		return r.plan.announcements, 0

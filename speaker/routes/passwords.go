@@ -96,7 +96,7 @@ func (s secrets) pollInterval() time.Duration {
 	return secretPollInterval
 }
 
-// run polls the Secrets until ctx ends. A new list of names is read at once.
+// run polls the Secrets until ctx ends. A new list of names is read immediately.
 func (p *passwords) run(ctx context.Context) error {
 	var names []string
 	var previous secrets
@@ -118,8 +118,8 @@ func (p *passwords) run(ctx context.Context) error {
 	}
 }
 
-// readOne reads a Secret. If the API server does not answer, or refuses because it is starting or the Role is being
-// replaced, a previous result with a password stays.
+// readOne reads a Secret. It keeps the previous password if the request fails with anything but NotFound, for example
+// because the API server is down, or the speakers' Role is being replaced.
 func (p *passwords) readOne(ctx context.Context, name string, previous secret) secret {
 	ctx, cancel := context.WithTimeout(ctx, secretReadTimeout)
 	defer cancel()

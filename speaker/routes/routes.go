@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package routes announces LoadBalancer IPs to routers with BGP.
+// Package routes advertises LoadBalancer IPs to routers with BGP.
 //
 //	readiness gate --Set----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
@@ -103,7 +103,7 @@ type Routes struct {
 	peers        *peers
 	handoffGate  bgp.HandoffGate
 	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
-	started      bool                  // the sessions have got a desired state
+	started      bool                  // the sessions have been given a desired state
 	plan         plan                  // the newest plan; its snapshot is nil before the first
 	secretNames  []string              // the Secrets that passwords polls
 	secrets      secrets               // their newest contents

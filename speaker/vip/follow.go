@@ -14,8 +14,9 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// Follow runs in the speaker, and polls speaker vip on the same node. It reports the speaker's BGP sessions there, and
-// calls changed with each new status, or with nil when there is none any more. It returns nil when ctx ends.
+// Follow runs in the speaker, and polls the "speaker vip" process on the same node. Each poll reports the speaker's BGP
+// sessions. Follow calls changed with each new status, and with nil once the process has been gone for
+// controlplane.Retention. It returns nil when ctx ends.
 func Follow(
 	ctx context.Context, sessions func() []controlplane.SpeakerSession, changed func(*controlplane.Status),
 ) error {
@@ -32,7 +33,7 @@ func follow(ctx context.Context, query func() (controlplane.Status, error), chan
 		status, err := query()
 		switch {
 		case err == nil:
-			status.Standby = 0 // the speaker does not report that number, so it is no change
+			status.Standby = 0 // the speaker does not report that number, so ignore changes to it
 			next = &status
 			answered = time.Now()
 		case time.Since(answered) >= controlplane.Retention:

@@ -21,7 +21,8 @@ import (
 const (
 	// renewInterval is the time after which the same state is written again, so that it does not expire.
 	renewInterval = 30 * time.Second
-	// routeLifetime is how long the local routes last after a write. They must expire before the nft.ARPTable does.
+	// routeLifetime is how long the local routes last after a write. They must expire before the nft.ARPTable, which
+	// keeps the kernel from answering ARP for them.
 	routeLifetime = nft.ControlPlaneLease - 10*time.Second
 )
 
@@ -37,7 +38,7 @@ type kernel struct {
 	reports latest.Value[controlplane.KernelState]
 }
 
-// probeKernel tries the features that some VIPs, sorted, can be served without.
+// probeKernel checks which optional kernel features are unavailable for the given VIPs, which must be sorted.
 func probeKernel(vips []netip.Addr) controlplane.Unsupported {
 	unsupported := nft.ProbeControlPlane(vips)
 	if vips[0].Is4() {
@@ -79,7 +80,8 @@ func (k *kernel) run(ctx context.Context) error {
 				k.reports.Put(setup.reconcile())
 			}
 		case <-k.disturbed:
-			// After a failure only the ticker tries again: each attempt signals disturbed.
+			// After a failed write, leave retries to the ticker. Each write signals disturbed itself, so retrying here
+			// would loop.
 			if setup != nil && setup.complete && !setup.present() {
 				k.reports.Put(setup.reconcile())
 			}
@@ -91,7 +93,7 @@ func (k *kernel) run(ctx context.Context) error {
 	}
 }
 
-// kernelSetup is all that the kernel needs for some translations.
+// kernelSetup holds the nftables tables and local routes that implement a set of translations.
 type kernelSetup struct {
 	translations []controlplane.Translation
 	table        *nft.ControlPlaneTable
@@ -120,7 +122,7 @@ func newKernelSetup(translations []controlplane.Translation, unsupported control
 	return s
 }
 
-// present reports whether the kernel still has all of it.
+// present reports whether all tables and routes are still in the kernel.
 func (s *kernelSetup) present() bool {
 	return s.table.Present() && s.arp.Present() && netlink.HasLocalRoutes(s.routes)
 }
@@ -138,8 +140,8 @@ func (s *kernelSetup) reconcile() controlplane.KernelState {
 	return state
 }
 
-// writeRoutes writes the local routes and the ARP table, in such an order that no IPv4 route is ever without the
-// table.
+// writeRoutes writes the local routes and the ARP table. It adds the table first and removes it last, because without
+// the table, an IPv4 local route makes the kernel answer ARP for the VIP.
 func (s *kernelSetup) writeRoutes() error {
 	if len(s.routes) == 0 {
 		if err := netlink.SetLocalRoutes(nil, 0); err != nil {

@@ -37,8 +37,8 @@ import (
 // intervals without a reply, so the outage after keepalived ends is below a second.
 const conflictProbeInterval = 250 * time.Millisecond
 
-// server is one attempt to serve, with one attachment and one set of secrets. Only the goroutine of loop uses the
-// machine.
+// server serves the VIPs with a fixed attachment and fixed secrets. The daemon replaces it when either changes, or
+// after an error. Only the goroutine that runs loop uses the machine.
 type server struct {
 	*daemon
 	attachment controlplane.Attachment
@@ -207,7 +207,8 @@ func (s *server) loop(ctx context.Context) error {
 	}
 }
 
-// updateInterfaces gives the machine the interfaces. It returns an error if the node has another attachment now.
+// updateInterfaces passes the current interfaces to the machine. If the node's own IPs have changed, it returns an
+// error, so that the daemon starts a new server.
 func (s *server) updateInterfaces() error {
 	interfaces := s.interfaces()
 	s.machine.SetInterfaces(interfaces)
@@ -247,7 +248,7 @@ func (s *server) execute(work controlplane.Work) {
 	}
 }
 
-// publish makes a status the present one, and logs what is new in it.
+// publish stores the current status, and logs what has changed.
 func (s *server) publish(next controlplane.Status) {
 	before := s.status.Swap(&next)
 	if before == nil {

@@ -38,13 +38,13 @@ const (
 	secretsInterval = time.Second
 	// kernelSyncInterval is how often the state of the kernel is read, and repaired if necessary.
 	kernelSyncInterval = time.Second
-	// minKeySize is the least number of bytes in a key. A shorter one could be guessed from a recorded hello.
+	// minKeySize is the minimum key length in bytes. A shorter key could be brute-forced from a captured hello.
 	minKeySize = 16
 )
 
 var errSecretsChanged = errors.New("the key or the password has changed")
 
-// daemon is the state that outlives each attempt to serve (server).
+// daemon holds the state that is kept when its server is restarted.
 type daemon struct {
 	cfg      controlplane.Config
 	hostname string
@@ -62,13 +62,13 @@ type secrets struct {
 	password []byte // for TCP-MD5 of BGP; may be empty
 }
 
-// Run works until ctx ends. It returns an error only for a Config that is not valid. Any other problem can be fixed
-// while it runs, so it shows that in its status, and tries again.
+// Run serves the VIPs until ctx ends. It only returns an error if the Config is invalid. Any other problem can be fixed
+// without a restart, so Run reports it in its status and retries.
 func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	hostname, _ := os.Hostname() // only people read it
+	hostname, _ := os.Hostname() // only used for display
 	d := &daemon{
 		cfg:             cfg,
 		hostname:        hostname,
@@ -94,7 +94,7 @@ func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 	return g.Wait()
 }
 
-// retry runs a task again and again until ctx ends, and logs each error that differs from the one before.
+// retry runs a task repeatedly until ctx ends. It logs errors, except for repeats of the previous one.
 func (d *daemon) retry(ctx context.Context, component string, task func() error) {
 	var logged string
 	for ctx.Err() == nil {
@@ -106,7 +106,7 @@ func (d *daemon) retry(ctx context.Context, component string, task func() error)
 	}
 }
 
-// publishError makes the error that has ended an attempt to serve the status. err may be nil.
+// publishError updates the status with the error that stopped the server. It does nothing if err is nil.
 func (d *daemon) publishError(err error) {
 	switch {
 	case errors.Is(err, errSecretsChanged):
@@ -155,8 +155,8 @@ func (d *daemon) readSecrets() (secrets, error) {
 	return secrets{key: key, password: bytes.TrimSpace(password)}, nil
 }
 
-// watchSecrets returns errSecretsChanged when the files have other secrets than those in use, and nil when ctx ends.
-// Files that cannot be read change nothing.
+// watchSecrets returns errSecretsChanged when the secrets on disk differ from those in use, and nil when ctx ends. It
+// ignores read errors.
 func (d *daemon) watchSecrets(ctx context.Context, inUse secrets) error {
 	for {
 		if !sleep.For(ctx, secretsInterval) {

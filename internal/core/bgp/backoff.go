@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// DefaultConnect is the longest time between two connection attempts, unless the BGPPeer sets connectTime. It is so
-// short that a session is reported as established within 30 seconds after its router has been repaired.
+// DefaultConnect is the longest time between two connection attempts, unless the BGPPeer sets connectTime. It is short
+// enough for a session to be reported as established within 30 seconds of its router being fixed.
 const DefaultConnect = 20 * time.Second
 
 // Timers of a Backoff.
@@ -20,7 +20,7 @@ const (
 	// is back within a second after the router is.
 	reconnectInterval = 850 * time.Millisecond
 	// inUseAttempts limits the frequent checks of a session that is InUse to an hour. Each costs CPU time, and the
-	// other session may stay for ever.
+	// other session may stay forever.
 	inUseAttempts = int(time.Hour / RetryInterval)
 	// heldDownInterval is the time between two checks of a session that is HeldDown.
 	heldDownInterval = 10 * time.Second
@@ -28,7 +28,7 @@ const (
 	dialTimeout = 5 * time.Second
 	// minWait is the shortest wait after any failure.
 	minWait = 50 * time.Millisecond
-	// StableAfter dampens flapping: a session must be up for so long to reset the backoff, and an error is shown for so
+	// StableAfter dampens flapping. A session must stay up this long to reset the backoff, and an error is shown this
 	// long before another one replaces it.
 	StableAfter = 10 * time.Second
 )
@@ -44,15 +44,15 @@ const (
 	Refused
 	// Lost means that the session was established, and has ended.
 	Lost
-	// InUse means that there was no attempt, because the node has this session already. Herald wants it as soon as it
-	// is free, for example from the load balancer that it replaces.
+	// InUse means that no attempt was made, because the node already has a session with the router. Herald connects as
+	// soon as that session closes, for example when the load balancer that it replaces exits.
 	InUse
 	// HeldDown means that there was no attempt, because the session is left to another program (see Conflicts).
 	HeldDown
 )
 
 // Backoff computes the delays between the connection attempts of a session. The zero value is ready to use: the first
-// attempt is due at once.
+// attempt is due immediately.
 type Backoff struct {
 	// Connect is Timers.Connect.
 	Connect time.Duration

@@ -40,7 +40,7 @@ type ServicePeers struct {
 	Service model.ServiceKey
 	// Addresses are the Service's IPs that have a route on some session, sorted.
 	Addresses []netip.Addr
-	// Uncarried are its IPs that have none, for example because no session carries their family, sorted.
+	// Uncarried are the Service's IPs that have no route, for example because no session carries their family, sorted.
 	Uncarried []netip.Addr
 	// Peers are the names of the sessions with these routes, sorted. There may be none.
 	Peers []string
@@ -52,7 +52,7 @@ type Session struct {
 	Peer string
 	// Key holds the settings that cannot change while the session is up.
 	Key Key
-	// Timers can change without a reset. A new Hold applies to the next connection, the others at once.
+	// Timers can change without a reset. A new Hold applies to the next connection, the others immediately.
 	Timers Timers
 	// BFD is the BFD profile, or nil if the session does not use BFD.
 	BFD *model.BFDProfile
@@ -62,8 +62,8 @@ type Session struct {
 	Problem string
 	// Notice, if not empty, is a warning that does not prevent the connection (a missing BFDProfile, for example).
 	Notice string
-	// NextHop4 and NextHop6 are addresses of the Node. They are the next hops for a family of which the session's
-	// interface has no address. Either may be invalid.
+	// NextHop4 and NextHop6 are addresses from the Node object. Each is the fallback next hop if the session's
+	// interface has no address of that family. Either may be invalid.
 	NextHop4, NextHop6 netip.Addr
 	// Routes are the routes to advertise, sorted by Prefix.
 	Routes []Route
@@ -101,7 +101,7 @@ type Endpoint struct {
 	Password Password
 }
 
-// Name identifies the router by address and port, or by the interface if it is unnumbered. It is the label "peer" of
+// Name identifies the router by address and port, or by the interface if it is unnumbered. It is the "peer" label of
 // the metrics, so an IPv6 address has no brackets, as with MetalLB.
 func (e Endpoint) Name() string {
 	if !e.Address.IsValid() {
@@ -170,7 +170,7 @@ func (a Attributes) compare(b Attributes) int {
 
 // Well-known numbers.
 const (
-	// GracefulShutdown is the community GRACEFUL_SHUTDOWN of RFC 8326.
+	// GracefulShutdown is the GRACEFUL_SHUTDOWN community of RFC 8326.
 	GracefulShutdown uint32 = 65535 << 16
 	// TransAS is AS_TRANS of RFC 6793. It stands for AS numbers that do not fit into two bytes.
 	TransAS = 23456
@@ -204,7 +204,8 @@ type SessionState struct {
 	Router string
 	// LastError tells users why the session was last closed or cannot be opened. It is empty if it has never failed.
 	LastError string
-	// Conflict means that the node does not connect, because the session is somebody else's (see Conflicts).
+	// Conflict means that the node does not connect, because the session with the router is already taken (see
+	// Conflicts).
 	Conflict bool
 	// Notice is a warning about an established session, or empty.
 	Notice string

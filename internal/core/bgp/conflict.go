@@ -24,14 +24,14 @@ const (
 	keepaliveLength = 19
 )
 
-// Adjacency is the two ends of a session, as far as a router can tell sessions apart. It accepts one session for each
-// Adjacency.
+// Adjacency identifies a session from the router's point of view. A router accepts only one session per Adjacency.
 type Adjacency struct {
 	// Local is the node's IP, without a zone.
 	Local netip.Addr `json:"local"`
 	// Router is the router's IP, without a zone, and the port at which it listens.
 	Router netip.AddrPort `json:"router"`
-	// Scope is where the IPs are unique: the interface if they are link-local, or else the VRF. Empty: the default VRF.
+	// Scope disambiguates the IPs. It is the interface for link-local IPs, and the VRF otherwise. It is empty for the
+	// default VRF.
 	Scope string `json:"scope,omitempty"`
 }
 
@@ -52,12 +52,12 @@ type Socket struct {
 	Herald bool
 }
 
-// UsedBy reports whether a socket has, or has tried to get, the session of an Adjacency. Either side may have
-// connected.
+// UsedBy reports whether a socket carries, or has tried to open, the Adjacency's session. Either side may have
+// initiated the connection.
 //
-// A socket counts only if it has connected, and has sent enough for an OPEN. That leaves out the connections that a BGP
-// daemon on the node turns away because the router is none of its neighbors. It does not prove that the program speaks
-// BGP: curl sends as much.
+// A socket only counts if it is connected and has sent enough bytes for an OPEN. This excludes connections that a local
+// BGP daemon rejects because the router is not one of its neighbors. It does not prove that the program speaks BGP: an
+// HTTP request from curl is long enough too.
 func (a Adjacency) UsedBy(s Socket) bool {
 	if !a.hasIPsOf(s) || !s.Connected || s.Sent < minOpenLength {
 		return false
@@ -93,7 +93,7 @@ func (a Adjacency) hasIPsOf(s Socket) bool {
 type Conflict struct {
 	// Outcome is InUse or HeldDown.
 	Outcome Outcome
-	// Text is the reason for users, and what they can do.
+	// Text explains the conflict to users, and how to resolve it.
 	Text string
 }
 
@@ -101,10 +101,10 @@ type Conflict struct {
 func (c *Conflict) Error() string { return c.Text }
 
 // Conflicts decides which sessions Herald leaves to other programs on the node, such as the CNI
-// (docs/development/decisions/0021). With graceful restart, a router takes a second connection for a restart of its
-// neighbor, and drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
+// (docs/development/decisions/0021). Even a connection attempt can do harm: with graceful restart, a router interprets
+// a second connection as a restart of its neighbor, and drops the first session and its routes (RFC 4724, section 4.2).
 //
-// It only applies before Herald dials. Herald never gives up an established session.
+// The check only applies before Herald dials. Herald never gives up an established session.
 type Conflicts struct {
 	// HoldDown is how long a session is left to another program after Check last saw it connected or connecting. That
 	// program may be restarting, or waiting to connect again.

@@ -13,18 +13,19 @@ import (
 // usually waits for the others at its start.
 const HandoffGateLimit = 5 * time.Second
 
-// HandoffGate holds back the route to a VIP until this node takes part in its connection handoff. A new route makes
-// routers hash anew. Without its rules, the node would reset the connections that it gets from the other nodes.
+// HandoffGate delays the route to a VIP until this node has its connection handoff rules for that VIP. A new route
+// makes routers rehash, so some established connections move to this node. Without the rules, it would reset them
+// instead of forwarding them to their original nodes.
 //
-// A route that has passed is never held back again. The zero value is ready to use.
+// Once a route has passed the gate, it is never held back again. The zero value is ready to use.
 type HandoffGate struct {
-	// waitingSince has each VIP of the last Step, with the time since when it waits, or the zero time if it has passed.
+	// waitingSince maps each VIP of the last Step to when it started waiting, or to the zero time if it has passed.
 	waitingSince map[netip.Addr]time.Time
 	firstStep    time.Time
 }
 
-// Step returns those of the desired announcements that are due, and the time until the next one is at the latest. That
-// time is 0 if all are due. ready is handoffchain.Ready.Announceable. Step does not modify its arguments.
+// Step returns the announcements that may be advertised now, and the time until the next waiting one times out, or 0 if
+// none is waiting. ready is handoffchain.Ready.Announceable. Step does not modify its arguments.
 func (g *HandoffGate) Step(
 	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
 ) (due []announce.Announcement, next time.Duration) {
@@ -52,8 +53,8 @@ func (g *HandoffGate) Step(
 	return due, next
 }
 
-// Starting reports whether a route of the first Step still waits. No session should start until then: a router with
-// graceful restart would drop the routes that it has kept from the last speaker.
+// Starting reports whether any route from the first Step is still waiting. No session should start while one is: a
+// router with graceful restart would drop the copy of that route that it has kept from the previous speaker.
 func (g *HandoffGate) Starting() bool {
 	for _, since := range g.waitingSince { // in any order
 		if since.Equal(g.firstStep) {

@@ -28,7 +28,8 @@ type Config struct {
 	Session
 	Local Local
 	// DelayOpen lets the router send its OPEN first (RFC 4271, section 8.1.1), so that the reply can use the same
-	// format. FRR with extended-optional-parameters accepts only that of RFC 9072, which older routers reject.
+	// format. No single format works everywhere: FRR with extended-optional-parameters requires the RFC 9072 format,
+	// which older routers reject.
 	DelayOpen bool
 	// WasUp means that this process has had a session with the router before, so it must not claim to have restarted.
 	// A router that is restarting itself would not wait for this node's routes before it deletes the stale ones.
@@ -59,7 +60,7 @@ type End struct {
 	Send *Notification
 	// Text is the reason for users. It is empty if the speaker closed the session on purpose.
 	Text string
-	// Persistent means that the router has named a cause that stays until an operator acts.
+	// Persistent means that the router reported a cause that needs an operator to fix it, such as a wrong AS number.
 	Persistent bool
 	// Uncertain means that the cause in Text is only a guess.
 	Uncertain bool
@@ -144,7 +145,7 @@ func (m *Machine) SetLocal(local Local, node4, node6 netip.Addr) {
 	}
 }
 
-// SetTimers updates the timers. A new keepalive interval applies at once; a negotiated hold time does not change.
+// SetTimers updates the timers. A new keepalive interval applies immediately; a negotiated hold time does not change.
 func (m *Machine) SetTimers(t Timers) { m.cfg.Timers = t }
 
 // Close ends the session. n may be nil, and text is the reason for users. Only the first call has an effect.

@@ -20,9 +20,9 @@ type Local struct {
 	Floating bool
 }
 
-// IsFloating reports whether a looks like a floating IP: among the addresses of an interface, it is a /32 or /128 that
-// lies within a subnet of that interface. Such an IP can become the source of a connection, because of two IPv6
-// addresses in one subnet, Linux uses the newer one.
+// IsFloating reports whether a looks like a floating IP: a /32 or /128 that lies within another subnet of the same
+// interface. Such an IP can end up as the source of a connection, because Linux prefers the newest IPv6 address in a
+// subnet.
 func IsFloating(addresses []netip.Prefix, a netip.Addr) bool {
 	return slices.Contains(addresses, netip.PrefixFrom(a, a.BitLen())) &&
 		slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(a) })

@@ -36,7 +36,7 @@ const (
 	subBFDDown       = 10 // RFC 9384
 )
 
-// Shutdown returns the NOTIFICATION "Administrative Shutdown", with a message for the router's operator (RFC 9003). The
+// Shutdown returns the "Administrative Shutdown" NOTIFICATION, with a message for the router's operator (RFC 9003). The
 // message is cut to 255 bytes.
 func Shutdown(text string) *Notification {
 	const limit = 255 // RFC 9003, section 2
@@ -104,7 +104,7 @@ func explain(n Notification, localAS uint32) string {
 	return fmt.Sprintf("router closed the session with NOTIFICATION %d/%d", n.Code, n.Subcode)
 }
 
-// explainBadPeerAS describes the NOTIFICATION "Bad Peer AS", with the AS that the router expects if its data has that.
+// explainBadPeerAS describes the "Bad Peer AS" NOTIFICATION, with the AS that the router expects if its data has that.
 func explainBadPeerAS(data []byte, localAS uint32) string {
 	text := fmt.Sprintf("router rejected our AS %d", localAS)
 	if as := asIn(data); as != 0 && as != localAS && as != TransAS {

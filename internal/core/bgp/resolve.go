@@ -77,10 +77,8 @@ type Resolver struct {
 }
 
 // Resolve returns a copy of the snapshot with only the peers that select the node, each with a concrete address and AS
-// numbers. A BGPPeer with spec.defaultGateways becomes one peer per gateway.
-//
-// routes returns the node's default routes, and is called only if a peer needs them. states are the sessions that came
-// of the previous result.
+// numbers. A BGPPeer with spec.defaultGateways becomes one peer per gateway. routes returns the node's default routes,
+// and is only called if a peer needs them. states are the current states of the sessions from the previous call.
 func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []SessionState) *model.Snapshot {
 	node := findNode(s, r.Node)
 	if node == nil {
@@ -156,8 +154,9 @@ func (r *Resolver) expand(result *resolution, peer model.Peer, routes []Gateway,
 	}
 }
 
-// admitCandidates adds the sessions with new gateways to the peers. A session whose router is in use already gets a
-// Problem, so it never displaces an existing one. The oldest BGPPeer goes first, because in a new Pod all are new.
+// admitCandidates adds the sessions with new gateways to the peers. If another peer already connects to the same
+// router, the new session gets a Problem instead of displacing it. In a new speaker Pod, every gateway is new, so the
+// oldest BGPPeer wins.
 func (res *resolution) admitCandidates() {
 	slices.SortStableFunc(res.candidates, func(a, b model.Peer) int { return a.Created.Compare(b.Created) })
 	for _, session := range res.candidates {
@@ -209,11 +208,11 @@ func distinctSources(a, b *model.Peer) bool {
 	return a.SourceAddress.IsValid() && b.SourceAddress.IsValid() && a.SourceAddress != b.SourceAddress
 }
 
-// gateways returns the gateways that a peer has sessions with. The known ones come first, so a new route never
+// gateways returns the gateways that a peer has sessions with. Known gateways come first, so a new route never
 // displaces a session.
 //
-// A gateway is forgotten when all of this is true: its route is gone, its session is down, and another route has taken
-// its place. Until then, the session of a broken uplink shows that it is broken.
+// A gateway is only forgotten once its route is gone, its session is down, and another route has replaced it. This way,
+// a failed uplink shows up as a session that is down, instead of silently disappearing.
 func (r *Resolver) gateways(peer *model.Peer, routes []Gateway, states []SessionState) []Gateway {
 	routes = slices.DeleteFunc(slices.Clone(routes), func(g Gateway) bool { return !allowsGateway(peer, g) })
 	var out []Gateway

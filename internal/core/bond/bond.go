@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// MaxRecoveryTime is the longest time that Herald waits for a bond. Clients wait as long after each real failure of
-	// the node, and most of them have timed out by then.
+	// MaxRecoveryTime is the longest that Herald waits for a bond to recover. The wait also delays failover when the
+	// node has really failed, and most clients time out if it is any longer.
 	MaxRecoveryTime = 5 * time.Second
 
-	// arpIntervalsToRecover is how many ARP intervals pass at most until another member is active. With the default
-	// arp_missed_max of 2, a member has failed after 2.5 silent intervals, and the monitor runs once in each.
+	// arpIntervalsToRecover is the maximum number of ARP intervals until another member becomes active. With the
+	// default arp_missed_max of 2, a member fails after 2.5 silent intervals, and the monitor runs once per interval.
 	arpIntervalsToRecover = 4
-	// fastLACPTimeout is the short timeout of LACP (IEEE 802.1AX-2008 section 5.4.4), and three ticks of the kernel's
-	// state machines to stop using the member.
+	// fastLACPTimeout is LACP's short timeout of 3 s (IEEE 802.1AX-2008 section 5.4.4), plus three 100 ms ticks for the
+	// kernel's state machines to stop using the member.
 	fastLACPTimeout = 3300 * time.Millisecond
 )
 
@@ -49,7 +49,7 @@ type Bond struct {
 	DownDelay time.Duration
 	// ARPInterval is the time between two probes of the ARP monitor, or 0 if that is off.
 	ARPInterval time.Duration
-	// FastLACP means lacp_rate fast. It matters only in the mode LACP.
+	// FastLACP means lacp_rate fast. It only applies in LACP mode.
 	FastLACP bool
 }
 
@@ -112,8 +112,8 @@ func (b Bond) Settings() string {
 	return strings.Join(settings, ", ")
 }
 
-// Warning says for which failure of a member the bond is too slow to wait for, and what to change. It is empty if there
-// is none.
+// Warning returns a message, including a fix, if the bond recovers from some member failures more slowly than Herald is
+// willing to wait. Otherwise, it returns "".
 func (b Bond) Warning() string {
 	const consequence = "Herald does not wait that long, so the VIPs may move and their connections break"
 	switch {

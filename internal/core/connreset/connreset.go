@@ -26,12 +26,12 @@ func compareConnections(a, b model.Connection) int {
 	return cmp.Or(a.Client.Compare(b.Client), a.Server.Compare(b.Server))
 }
 
-// Action says what to do about the connections that one node has for one VIP. The zero value leaves them alone.
+// Action specifies what to do with one node's connections to one VIP. The zero value leaves them alone.
 type Action struct {
 	// Tickle sends their clients a series of tickle ACKs, which lasts up to SeriesDuration.
 	Tickle bool
-	// Forget drops the connections when that time is over, whether or not this node has tickled them. If the node
-	// reports more of them afterwards, a new series begins. Without Forget, there is only one series.
+	// Forget drops the connections at the end of the series, whether or not Tickle is set. If the node later reports
+	// more connections, a new series starts. Without Forget, the series runs only once.
 	Forget bool
 }
 

@@ -5,17 +5,18 @@ package connreset
 import "github.com/heraldlb/herald/internal/core/model"
 
 const (
-	// meanPageSize is how many connections a page has on average, at most.
+	// meanPageSize is the target for the average number of connections per page.
 	meanPageSize = 14
-	// MaxPageSize is the most connections that a page has. So many fit into a datagram, also with IPv6.
+	// MaxPageSize is the maximum number of connections in a page. A full page fits in one datagram, even with IPv6.
 	MaxPageSize = 26
 	// paginateAttempts bounds how often paginate tries again with more pages.
 	paginateAttempts = 10
 )
 
-// Page is a part of the connections of a node: all those whose client port modulo Count is Index. A page replaces
-// exactly that part at the receiver, so pages of different times and counts can be mixed, reordered and lost. The zero
-// value changes nothing.
+// Page is a subset of a node's connections: those whose client port modulo Count equals Index. The receiver replaces
+// exactly that subset. For example, a page with Index 1 and Count 3 replaces the connections from ports 1, 4, 7 and so
+// on. Each page is therefore usable on its own, even if other pages are lost, reordered or have a different Count. The
+// zero value changes nothing.
 type Page struct {
 	Index, Count int
 	Connections  []model.Connection

@@ -10,11 +10,12 @@ const (
 	// firstPause is the time between the first two tickle ACKs: Linux answers only two such packets a second. Each
 	// further pause is twice as long as the one before.
 	firstPause = 600 * time.Millisecond
-	// SeriesDuration bounds a series of tickle ACKs. By then routers have noticed a dead node, too.
+	// SeriesDuration is the maximum duration of a series of tickle ACKs. It is long enough for routers to notice a dead
+	// node.
 	SeriesDuration = 20 * time.Second
 )
 
-// series is the timetable for repeating a tickle ACK, with exponential backoff.
+// series is the schedule for repeating a tickle ACK, with exponential backoff.
 type series struct {
 	started time.Time
 	next    time.Time     // when the next tickle ACK is due

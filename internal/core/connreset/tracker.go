@@ -21,7 +21,7 @@ type Tracker struct {
 	localByVIP connectionTable    // the same connections, for tickling
 	peers      map[model.NodeName]*peer
 
-	// unsent is the rest of the present round of pages. A round reports all local connections once.
+	// unsent is the rest of the current round of pages. A round reports all local connections once.
 	unsent []Page
 }
 
@@ -42,7 +42,7 @@ func NewTracker(self model.NodeName, retention time.Duration) *Tracker {
 	}
 }
 
-// SetLocal gives all connections that pass this node. The caller must not change the slice afterwards.
+// SetLocal replaces the list of connections that go through this node. The caller must not modify the slice afterwards.
 func (t *Tracker) SetLocal(connections []model.Connection) {
 	t.local = connections
 	t.localByVIP.deleteFunc(func(model.Connection) bool { return true })
@@ -91,17 +91,17 @@ func (t *Tracker) Step(now time.Time, policy Policy) []model.Connection {
 	return slices.Compact(due)
 }
 
-// RestartSeries makes every series of tickle ACKs begin again with the next Step, also those that have finished.
+// RestartSeries restarts every series of tickle ACKs at the next Step, including those that have finished.
 func (t *Tracker) RestartSeries() {
 	t.localByVIP.cancelSeries()
-	for _, p := range t.peers { // each by itself
+	for _, p := range t.peers { // in any order
 		p.connections.cancelSeries()
 	}
 }
 
 // Standby counts the connections that other nodes have reported.
 func (t *Tracker) Standby() (n int) {
-	for _, p := range t.peers { // a sum
+	for _, p := range t.peers { // in any order
 		for _, v := range p.connections {
 			n += len(v.connections)
 		}
@@ -128,13 +128,13 @@ func (t connectionTable) add(c model.Connection) {
 
 // deleteFunc deletes the connections that match. A series that is in progress goes on.
 func (t connectionTable) deleteFunc(matches func(model.Connection) bool) {
-	for _, v := range t { // each by itself
+	for _, v := range t { // in any order
 		maps.DeleteFunc(v.connections, func(c model.Connection, _ bool) bool { return matches(c) })
 	}
 }
 
 func (t connectionTable) cancelSeries() {
-	for _, v := range t { // each by itself
+	for _, v := range t { // in any order
 		v.series = nil
 	}
 }

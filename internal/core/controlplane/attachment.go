@@ -33,7 +33,7 @@ func (i CandidateNIC) hasIP(ip netip.Addr) bool {
 // Attachment is the interface on which a node serves the VIPs, with the node's own IPs there.
 type Attachment struct {
 	Interface string
-	// Own has, for each VIP of Config.Sorted, the node's IP to which it is translated.
+	// Own lists the node's own IPs that the VIPs are translated to (DNAT), in the order of Config.Sorted.
 	Own []netip.Prefix
 }
 
@@ -60,9 +60,9 @@ func (a Attachment) allNodes() netip.Addr {
 	return broadcast(a.Own[0])
 }
 
-// Locate finds the Attachment of a node with these interfaces. It takes Config.Interface, or else the first interface
-// in the subnet of the first VIP. With BGP it takes the one in the subnet of the first router, or else one with a
-// default route. The error tells the user what to correct.
+// Locate returns the Attachment of a node with the given interfaces. It uses Config.Interface if that is set.
+// Otherwise, it picks the first interface in the subnet of the first VIP. With BGP, it picks the interface in the
+// subnet of the first router instead, and falls back to one with a default route. The error tells the user what to fix.
 func (c *Config) Locate(interfaces []CandidateNIC) (Attachment, error) {
 	chosen, err := c.chooseInterface(interfaces)
 	if err != nil {
@@ -135,7 +135,8 @@ func (c *Config) ownIP(iface CandidateNIC, target netip.Addr) (own netip.Prefix,
 	return best, true
 }
 
-// ownIPRank is lowest for the IPs that most likely belong to the node permanently. Floating IPs have no subnet.
+// ownIPRank is lowest for the IPs that most likely belong to the node permanently. A /32 or /128 ranks last, because
+// that is how floating IPs are usually configured.
 func ownIPRank(p netip.Prefix, target netip.Addr) int {
 	switch {
 	case p.Contains(target):

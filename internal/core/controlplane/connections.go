@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// MaxClients is how many connections of each IP family a node records. Further ones are not reset after a failover.
+	// MaxClients is the maximum number of connections that a node records per IP family. Connections beyond this limit
+	// are not reset after a failover.
 	MaxClients = 4096
 	// pagesPerPeer is how many pages of connections a serving node sends to each peer in a HelloInterval.
 	pagesPerPeer = 12
 )
 
-// connectionResets is the state for resetting stale connections (rule 4).
+// connectionResets is the state for resetting stale connections (rule 4 in the package comment).
 type connectionResets struct {
 	tracker *connreset.Tracker
 	// servers are the reachable nodes that serve, including this one. changed is when that list last changed.
@@ -26,7 +27,8 @@ type connectionResets struct {
 	changed time.Time
 }
 
-// dueTickles returns the connections to tickle now. Each change of the serving nodes begins a new series.
+// dueTickles returns the connections whose clients should get a tickle ACK now. The series of tickle ACKs restarts
+// whenever the set of serving nodes changes.
 func (m *Machine) dueTickles(now time.Time, reachable []*peer) []model.Connection {
 	var servers []netip.Addr
 	for _, p := range reachable {
@@ -50,8 +52,8 @@ func (m *Machine) dueTickles(now time.Time, reachable []*peer) []model.Connectio
 	})
 }
 
-// resetAction decides about the connections that pass a node. Where it is not known whether they still work, they are
-// tickled: that costs the client of a working connection one packet.
+// resetAction decides what to do with the connections that go through the given node. When in doubt, it tickles them:
+// if a connection still works, a tickle ACK only costs its client one packet.
 func (m *Machine) resetAction(now time.Time, node model.NodeName) connreset.Action {
 	servers := m.resets.servers
 	justChanged := now.Sub(m.resets.changed) <= connreset.SeriesDuration

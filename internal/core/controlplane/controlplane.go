@@ -49,7 +49,7 @@ const (
 // DefaultNodePorts returns the default of the API server's --service-node-port-range.
 func DefaultNodePorts() model.PortRange { return model.PortRange{First: 30000, Last: 32767} }
 
-// Config is the same on all nodes of a control plane. The errors of Validate name its fields by their flags.
+// Config must be the same on all control-plane nodes. Validate's errors refer to its fields by their flag names.
 type Config struct {
 	// Addresses are the VIPs: at most one of each IP family. Required.
 	Addresses []netip.Addr
@@ -61,7 +61,7 @@ type Config struct {
 	Port uint16
 	// APIPort is the port of the API servers. Required.
 	APIPort uint16
-	// NodePorts are the TCP and UDP ports on which the VIP stands for the node's own IP. It may be empty.
+	// NodePorts are the TCP and UDP ports on which the VIP is translated to the node's own IP. The range may be empty.
 	NodePorts model.PortRange
 	// KeyFile is the path of the key that authenticates all messages. Required.
 	KeyFile string
@@ -81,11 +81,12 @@ type Config struct {
 
 // Credentials are the paths of the files with which a node authenticates at /readyz. All are optional.
 type Credentials struct {
-	// CertFile and KeyFile have a client certificate and its private key, as PEM.
+	// CertFile and KeyFile contain a PEM-encoded client certificate and its private key.
 	CertFile, KeyFile string
-	// TokenFile has a bearer token. It needs CAFile.
+	// TokenFile contains a bearer token. It requires CAFile.
 	TokenFile string
-	// CAFile has the certificates of the CAs, as PEM. The credentials are sent only to a server that they verify.
+	// CAFile contains PEM-encoded CA certificates. If it is set, credentials are only sent to a server whose
+	// certificate one of these CAs has signed.
 	CAFile string
 }
 

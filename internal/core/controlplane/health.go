@@ -17,9 +17,10 @@ const (
 	NotListening Health = iota
 	// NotResponding means that there is no response.
 	NotResponding
-	// Responding means any status but 200. Where requests without Credentials get 401, all API servers are equal.
+	// Responding means any HTTP status other than 200. If the cluster rejects anonymous requests and no Credentials are
+	// configured, every running API server gets this rating, whether or not it is ready.
 	Responding
-	// Ready means the status 200.
+	// Ready means HTTP status 200.
 	Ready
 )
 
@@ -44,15 +45,18 @@ func (h *Health) UnmarshalText(text []byte) error {
 // ProbeResult is the result of one health check of an API server.
 type ProbeResult struct {
 	Health Health
-	// Denied means the status 401 or 403. The server is Responding, and does not tell whether it is ready.
+	// Denied means HTTP status 401 or 403: the server is Responding, but its readiness is unknown.
 	Denied bool
-	// CredentialsProblem tells people why the check is Denied although the node has Credentials. It has no secret.
+	// CredentialsProblem explains why the check was denied even though Credentials are configured. It is shown to
+	// users, and never contains a secret.
 	CredentialsProblem string
 }
 
-// healthHistory has the recent results of checking an API server. Servers that become unhealthy together do not do so
-// in the same moment, and the one with the VIP has the most load. So the serving node is rated by its best result in
-// the Window, and the others by their worst.
+// healthHistory records the recent health check results of an API server.
+//
+// The serving node is rated by its best result in the last Window, and the other nodes by their worst. This keeps the
+// VIP in place when all API servers degrade together. For example, when etcd is slow, the API server behind the VIP
+// tends to fail first, because it has the most load. Moving the VIP would only break connections.
 type healthHistory struct {
 	lastSeen     [Ready + 1]time.Time // when each Health was last observed
 	lastResponse time.Time
@@ -60,8 +64,8 @@ type healthHistory struct {
 	refused      bool      // the last connection was refused
 }
 
-// newHealthHistory returns a history whose best is Ready and whose worst is NotResponding. A node that knows nothing
-// yet thus neither loses the VIP nor gets it.
+// newHealthHistory returns a history whose best result is Ready and whose worst is NotResponding, so that a node that
+// has just started neither loses nor gains the VIP before it has real results.
 func newHealthHistory(now time.Time) healthHistory {
 	return healthHistory{lastSeen: [...]time.Time{NotResponding: now, Ready: now}, lastResponse: now}
 }
@@ -69,7 +73,7 @@ func newHealthHistory(now time.Time) healthHistory {
 // add records the result of a health check.
 func (h *healthHistory) add(now time.Time, result ProbeResult) {
 	if result.Health == NotListening {
-		// The process has certainly ended, so its history says nothing about the next one.
+		// The API server has exited. Discard its history, which does not apply to the next process.
 		*h = healthHistory{lastResponse: now, refused: true}
 		return
 	}

@@ -12,15 +12,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Hello is the message by which nodes discover each other and report their state (rule 1).
+// Hello is the message that nodes use to discover each other and report their state (rule 1 in the package comment).
 type Hello struct {
 	Node
 	// Addresses are the sender's VIPs, sorted. Only nodes with the same VIPs are peers.
 	Addresses []netip.Addr
-	// Clock is the time at the sender, in nanoseconds. Echo is the last Clock that it got from the receiver, or 0. A
-	// hello counts only if Echo is recent, which defeats replay.
+	// Clock is the sender's time in nanoseconds. Echo is the last Clock that the sender received from the recipient, or
+	// 0. To prevent replay attacks, the recipient only accepts a hello that echoes a recent value of its own clock.
 	Clock, Echo int64
-	// Page has some of the sender's connections, while it serves (rule 4).
+	// Page carries a subset of the sender's connections while the sender serves the VIP (rule 4).
 	Page connreset.Page
 }
 
@@ -37,7 +37,8 @@ type peer struct {
 	id        model.NodeName // its name in the election
 	clock     int64          // Hello.Clock of its last hello
 	lastHello time.Time
-	// blockedSince is since when its hellos arrive although the failover engine cannot reach it. It is zero otherwise.
+	// blockedSince is when the failover engine lost contact with the peer even though its hellos kept arriving, which
+	// suggests that a firewall blocks Config.Port. It is zero if that is not the case.
 	blockedSince time.Time
 	// lastAPIFailure is when it was last unreachable, or reported that its API server does not respond.
 	lastAPIFailure time.Time
@@ -50,13 +51,13 @@ type helloSender struct {
 	lastState     Node // of this node, as last sent to the reachable peers
 	lastSent      time.Time
 	lastDiscovery time.Time
-	// replies has the nodes whose hellos lacked a recent Echo, with their Clock. They get a reply that echoes it.
-	// The highest Clock counts, so that replayed hellos do not displace a new one.
+	// replies maps each node whose hello lacked a recent Echo to that hello's Clock. The node is sent a reply that
+	// echoes it. Only the highest Clock is kept, so that a replayed hello cannot displace a fresh one.
 	replies     map[netip.Addr]int64
 	lastReplies time.Time
 }
 
-// Receive takes a hello. authenticated means that it was sent with the key of this node.
+// Receive handles a hello. authenticated reports whether the sender used the same key as this node.
 func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 	if !hello.Addr.IsValid() || hello.Addr == m.self.Addr {
 		return
@@ -79,7 +80,7 @@ func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 		m.peers[hello.Addr] = p
 	}
 	if !reachable {
-		m.hellos.lastSent = time.Time{} // it gets a hello at once
+		m.hellos.lastSent = time.Time{} // it gets a hello immediately
 	}
 	p.Node = hello.Node
 	p.clock = hello.Clock

@@ -18,15 +18,16 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Translation says how the kernel treats one VIP (rule 3).
+// Translation describes the kernel's DNAT rules for one VIP (rule 3 in the package comment).
 type Translation struct {
 	// From is the VIP, and To is the node's own IP.
 	From, To netip.Addr
 	// APIPort and NodePorts are the ports that are translated, as in Config.
 	APIPort   uint16
 	NodePorts model.PortRange
-	// Interface is where the packets of clients arrive. Those for APIPort are always translated. On a bridge, their
-	// destination must be MAC: it also shows the kernel frames that only pass through. The zero MAC matches all frames.
+	// Interface is where client packets arrive. Packets for APIPort are translated even if the node is not serving. On
+	// a bridge, netfilter can also see frames that are only passing through, so a frame must be addressed to MAC. The
+	// zero MAC matches all frames.
 	Interface string
 	MAC       l2.MAC
 	Local     LocalTraffic
@@ -48,13 +49,14 @@ const (
 	ToSelfTemporarily
 )
 
-// Work is the result of one Step. Send and Tickle are to be done once; the other fields are the whole desired state.
+// Work is the result of one Step. Send and Tickle are one-time actions; the other fields are the complete desired
+// state.
 type Work struct {
 	// Plan is for the failover engine. It is nil if it has not changed, and always with BGP.
 	Plan *election.Plan
-	// BGP has the sessions that are not left to the speaker.
+	// BGP contains the sessions that this process runs itself, as opposed to those that it yields to the speaker.
 	BGP bgp.Desired
-	// Rules is nil while the node does not know who serves. The rules of the previous process then stay.
+	// Rules is nil until the node knows who is serving. Until then, the previous process's rules stay in place.
 	Rules []Translation
 	// Send are the hellos to send.
 	Send []Envelope
@@ -81,7 +83,8 @@ type Machine struct {
 	vips       []netip.Addr // Config.Sorted
 	attachment Attachment
 	mac        l2.MAC // of the attachment's interface
-	// recoveryTime is that of the attachment's interface. The bonds of the other nodes are assumed to be alike.
+	// recoveryTime is the CandidateNIC.RecoveryTime of the attachment's interface. The other nodes are assumed to have
+	// similar bonds.
 	recoveryTime time.Duration
 	password     string // Host.Password
 	started      time.Time
@@ -126,8 +129,8 @@ func New(now time.Time, cfg Config, host Host) *Machine {
 	return m
 }
 
-// Name returns the name that the node with an IP has in the election. Host names would not do: they may be missing,
-// or the same on cloned hosts.
+// Name returns the name that identifies the node with the given IP in the election. Host names are unsuitable, because
+// they may be unset, or identical on cloned hosts.
 func Name(addr netip.Addr) model.NodeName { return model.NodeName(addr.String()) }
 
 // Probed takes the result of a health check of this node's API server.
@@ -167,8 +170,9 @@ func (m *Machine) sortedPeers() []*peer {
 	return slices.SortedFunc(maps.Values(m.peers), func(a, b *peer) int { return a.Addr.Compare(b.Addr) })
 }
 
-// bestCase returns the Health that another node must exceed to take the VIP from this one. An API server that denies
-// the health check may well be ready. So the VIP does not move just because other nodes get their credentials first.
+// bestCase returns the Health that another node must exceed to take the VIP from this one. If this node has the VIP and
+// its API server denies the health check, the server is assumed to be ready. Otherwise, rolling out credentials node by
+// node would move the VIP to the first node that gets them.
 func (m *Machine) bestCase(now time.Time) Health {
 	hasVIP := m.self.Serving || m.self.PreviousOwner
 	if hasVIP && m.self.Best == Responding && now.Sub(m.health.lastDenied) < Window {
@@ -177,7 +181,7 @@ func (m *Machine) bestCase(now time.Time) Health {
 	return m.self.Best
 }
 
-// decide fills in the fields BGP, Plan and Rules of work.
+// decide fills in work.BGP, work.Plan and work.Rules.
 func (m *Machine) decide(now time.Time, peers, reachable []*peer, work *Work) {
 	if m.cfg.usesBGP() {
 		m.self.Serving = m.shouldAnnounce(now, reachable)
@@ -208,7 +212,7 @@ func (m *Machine) rules(othersServe bool) []Translation {
 	var local LocalTraffic
 	switch {
 	case m.problems.vipOnInterface != "":
-		// A process that listens on the VIP itself, such as haproxy, must go on getting its clients.
+		// Remove all rules, so that they do not divert clients from a process that listens on the VIP, such as HAProxy.
 		return []Translation{}
 	case m.self.Serving:
 		local = ToSelf
@@ -246,10 +250,11 @@ func (m *Machine) changedPlan(now time.Time, peers []*peer) *election.Plan {
 
 // plan gives each node a score for its health (rule 2). The election moves a VIP only to a higher score.
 func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
-	// The VIPs stay tentative for ever: after a power cut, no state is left to prove that they are this cluster's.
+	// The VIPs are always tentative, that is, subject to duplicate address detection. After a power failure, no state
+	// is left to prove that they belong to this cluster.
 	group := announce.Group{Key: m.vips[0], Addresses: m.vips, Tentative: m.vips, IDs: []uint64{1}}
-	// The engine takes the VIP from an owner whose process and API server are both silent (rule 2). That helps nobody
-	// if this node's API server is silent too.
+	// The failover engine takes the VIP from an owner if neither its speaker vip nor its API server responds (rule 2).
+	// That is pointless if this node's API server does not respond either.
 	group.NoHealthChecks = m.self.Best < Responding
 	plan := &election.Plan{Speakers: map[model.NodeName]netip.AddrPort{}}
 	add := func(n *Node, health Health) {

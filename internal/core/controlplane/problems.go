@@ -15,24 +15,28 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// problems are the conditions that keep a node from serving. Each text is for people, and empty while all is well.
+// problems records the faults that prevent or impair serving the VIP. Each string is a message for users, and is empty
+// if there is no such fault.
 type problems struct {
 	// conflict is set while another host answers ARP or NDP for the VIP.
 	conflict string
-	// vipOnInterface is set while other software has the VIP on an interface of this node. No probe would find that.
+	// vipOnInterface is set while another program, such as keepalived, has the VIP configured on one of this node's
+	// interfaces. ARP and NDP probes cannot detect that, because they only find other hosts.
 	vipOnInterface string
 	// rulesError is set while the nftables rules cannot be written.
 	rulesError string
-	// routesError is set while the local routes cannot be set. The node serves all the same: the API port needs none.
+	// routesError is set while the local routes cannot be added. The node still serves, because the API port works
+	// without them.
 	routesError string
-	// servingRoutesError is the routesError from when the node last served, or else from its start. Only a serving node
-	// has local routes, so without it the VIP would go round for ever among nodes that all have the fault.
+	// servingRoutesError is the routesError from when the node last served, or the result of the startup check if it
+	// has not served yet. It must be remembered, because only a serving node adds local routes: routesError clears as
+	// soon as the VIP leaves. If all nodes had the fault, they would otherwise pass the VIP around forever.
 	servingRoutesError string
 	// routesLastGood is the last time at which servingRoutesError was empty.
 	routesLastGood time.Time
-	// credentials is the last ProbeResult.CredentialsProblem. The node serves all the same.
+	// credentials is the last ProbeResult.CredentialsProblem. It does not prevent serving.
 	credentials string
-	// noResets is set if the kernel cannot reset stale connections. The node serves all the same.
+	// noResets is set if the kernel cannot reset stale connections. It does not prevent serving.
 	noResets string
 
 	// missingIPs are those of Attachment.Own that the interface has lost.
@@ -40,15 +44,17 @@ type problems struct {
 	// engine tells which nodes and API servers the failover engine cannot reach.
 	engine election.Status
 
-	// Foreign nodes share a VIP with this one, but have another key or further VIPs. They may have been there first,
-	// and must be left alone also while their owner restarts. Anybody can pose as one, so they count only until a node
-	// with the right key has served.
+	// A foreign node is configured with one of this node's VIPs, but with a different key or list of VIPs. For example,
+	// a new node with the wrong key sees the existing control plane as foreign. It must not take the VIP, even while
+	// the foreign owner restarts. However, anyone can forge a foreign hello, so they are ignored once this node or one
+	// of its peers has served.
 	foreignOwner     netip.Addr // a foreign node that has served
 	lastForeignHello time.Time  // from any foreign node
 	groupHasServed   bool       // this node or a peer has served since this process started
 }
 
-// Unsupported has, for each feature that a node can serve without, why its kernel does not support it, or nil.
+// Unsupported lists the optional kernel features. Each field is the reason why the feature is unavailable, or nil if it
+// works. A node can serve the VIP without any of them.
 type Unsupported struct {
 	// LocalReset resets the connections of the node's own processes when the VIP comes or goes.
 	LocalReset error
@@ -58,7 +64,7 @@ type Unsupported struct {
 	LocalRoutes error
 }
 
-// problems returns those with which a node starts.
+// problems returns the node's initial problems.
 func (u Unsupported) problems() problems {
 	var noResets []string
 	if u.LocalReset != nil {
@@ -78,7 +84,7 @@ func describeRoutesError(err error) string {
 	return "hostPorts and host processes are not reachable at the VIP: " + err.Error()
 }
 
-// SetL2 gives the state of the ARP and NDP responder: whether it answers for the VIP, and any conflict.
+// SetL2 records the state of the ARP and NDP responder: whether it answers for the VIP, and any conflict.
 func (m *Machine) SetL2(state l2.State) {
 	m.self.Serving = slices.ContainsFunc(state.Addresses, func(v l2.VIPState) bool { return len(v.Interfaces) > 0 })
 	m.problems.conflict = ""
@@ -91,7 +97,7 @@ func (m *Machine) SetL2(state l2.State) {
 	}
 }
 
-// SetInterfaces gives the network interfaces of this node.
+// SetInterfaces records this node's network interfaces.
 func (m *Machine) SetInterfaces(interfaces []CandidateNIC) {
 	m.problems.missingIPs = m.attachment.missing(interfaces)
 	m.problems.vipOnInterface = ""
@@ -110,10 +116,10 @@ func (m *Machine) SetInterfaces(interfaces []CandidateNIC) {
 	}
 }
 
-// SetEngineStatus gives the status of the failover engine.
+// SetEngineStatus records the status of the failover engine.
 func (m *Machine) SetEngineStatus(status election.Status) { m.problems.engine = status }
 
-// KernelState is the result of one attempt to give the kernel Work.Rules.
+// KernelState is the result of one attempt to program Work.Rules into the kernel.
 type KernelState struct {
 	// Connections are the open connections to the API port of the VIPs that pass this node.
 	Connections []model.Connection
@@ -123,7 +129,7 @@ type KernelState struct {
 	Serving bool
 }
 
-// SetKernel gives the state of the kernel.
+// SetKernel records the result of programming the kernel.
 func (m *Machine) SetKernel(state KernelState) {
 	m.resets.tracker.SetLocal(state.Connections)
 	m.problems.rulesError = ""
@@ -138,7 +144,7 @@ func (m *Machine) SetKernel(state KernelState) {
 
 func (m *Machine) isVIP(ip netip.Addr) bool { return slices.Contains(m.vips, ip) }
 
-// receiveForeign takes a hello that has another key or other VIPs.
+// receiveForeign handles a hello from a node with a different key or a different list of VIPs.
 func (m *Machine) receiveForeign(now time.Time, hello *Hello) {
 	if m.cfg.usesBGP() || !slices.ContainsFunc(hello.Addresses, m.isVIP) {
 		return
@@ -154,8 +160,8 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	p := &m.problems
 	foreign := m.checkForeignOwner(now, reachable)
 
-	// Without its first IP, the node reaches no other node, so it cannot switch over. Without the second one, it is
-	// still better than nothing.
+	// Nodes communicate over their first IP, so a node that loses it is isolated. A dual-stack node that loses only its
+	// second IP can still serve one family, and remains a last resort.
 	isolated := slices.Contains(p.missingIPs, m.attachment.Own[0])
 	var missing string
 	maxHealth := Ready
@@ -191,13 +197,13 @@ func (m *Machine) checkLocalRoutes(now time.Time) (problem string) {
 	return p.routesError
 }
 
-// checkForeignOwner describes the foreign node that has the VIP, if there is one that still counts.
+// checkForeignOwner returns a message if this node must leave the VIP to a foreign node.
 func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem string) {
 	p := &m.problems
 	if m.self.Serving || slices.ContainsFunc(reachable, isServing) {
 		p.groupHasServed = true
 	}
-	// A node without an API server has nothing to offer in the place of the foreign nodes, so it goes on waiting.
+	// Only replace foreign nodes that have gone silent if this node has an API server to offer.
 	mayReplace := now.Sub(p.lastForeignHello) >= 2*DeadInterval && m.self.Best > NotListening
 	if p.groupHasServed || mayReplace {
 		p.foreignOwner = netip.Addr{}
@@ -209,8 +215,8 @@ func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem s
 		"and use the same --address", p.foreignOwner, m.cfg.KeyFile)
 }
 
-// checkBlockedPeers describes a peer that a firewall hides from the failover engine, if there is one. The VIP would
-// not follow the health of the two nodes.
+// checkBlockedPeers returns a message if a peer's hellos arrive but the failover engine cannot reach it, which suggests
+// a firewall. In that state, the VIP cannot move to the healthier of the two nodes.
 func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 	for _, p := range m.sortedPeers() {
 		if p.Unreachable || !slices.Contains(m.problems.engine.Unreachable, p.id) {
@@ -229,8 +235,8 @@ func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
 	return problem
 }
 
-// checkBlockedAPIServers describes a peer whose API server responds on its own node, but not to this one, if there is
-// one. The VIP does not move for that, because the firewall may as well be on this node.
+// checkBlockedAPIServers returns a message if a peer reports a working API server that this node cannot reach. This
+// does not move the VIP, because the firewall could just as well be on this node.
 func (m *Machine) checkBlockedAPIServers(now time.Time) (problem string) {
 	for _, p := range m.sortedPeers() {
 		if p.Unreachable || p.Worst < Responding {

@@ -31,8 +31,8 @@ func (s SpeakerSession) carries(vip netip.Addr) bool {
 	return s.V6
 }
 
-// SpeakerSessions returns those sessions of a speaker that no other process on its node could have at the same time.
-// The result is never nil.
+// SpeakerSessions returns the speaker's sessions that could collide with those of speaker vip. It omits unnumbered
+// sessions, sessions in a VRF, and sessions that the speaker will not open. The result is never nil.
 func SpeakerSessions(desired bgp.Desired, states []bgp.SessionState) []SpeakerSession {
 	out := []SpeakerSession{}
 	for i := range desired.Sessions {
@@ -61,11 +61,16 @@ type Router struct {
 	Speaker bool `json:"speaker,omitempty"`
 	// Up means that the session is established, whoever has it.
 	Up bool `json:"up,omitempty"`
-	// Error tells people why the router does not get the VIP.
+	// Error explains to users why the VIP is not advertised to the router.
 	Error string `json:"error,omitempty"`
 }
 
-// routerSession decides whether this process or the speaker has the session with one router (rule 5).
+// routerSession decides whether this process or the speaker runs the BGP session with one router (rule 5 in the package
+// comment).
+//
+// The speaker cannot connect while this process holds the session. So when the speaker asks for it, this process closes
+// its own session for a trial period (trialTime). If the speaker fails to connect, for example because its BGPPeer has
+// the wrong AS number, this process reconnects, and offers another trial after trialPause.
 type routerSession struct {
 	Router
 	own bgp.SessionState // the session of this process
@@ -78,8 +83,8 @@ type routerSession struct {
 	nextTrial  time.Time // zero if none is planned
 }
 
-// SetSpeakerSessions gives the sessions that the speaker of this node wants. A speaker that is starting or stopping
-// reports nothing.
+// SetSpeakerSessions records the sessions that this node's speaker wants. A speaker reports nothing while it is
+// starting or stopping.
 func (m *Machine) SetSpeakerSessions(now time.Time, sessions []SpeakerSession) {
 	for i := range m.routers {
 		m.routers[i].setSpeaker(now, sessions)
@@ -102,12 +107,13 @@ func (r *routerSession) setSpeaker(now time.Time, sessions []SpeakerSession) {
 	case r.speaker.Up:
 		r.yieldUntil = now.Add(DeadInterval) // if the speaker loses the session, it may reconnect first
 	case r.yieldUntil.Sub(now) > trialTime:
-		// The speaker runs, so this is no restart: its BGPPeer may be gone, or wrong.
+		// The speaker is running but has no session, so stop waiting for a graceful restart. Its BGPPeer may have been
+		// deleted or misconfigured.
 		r.yieldUntil = now.Add(trialTime)
 	}
 }
 
-// SetSessions gives the states of the sessions in Work.BGP.
+// SetSessions records the states of the sessions in Work.BGP.
 func (m *Machine) SetSessions(states []bgp.SessionState) {
 	for i := range m.routers {
 		r := &m.routers[i]
@@ -118,9 +124,10 @@ func (m *Machine) SetSessions(states []bgp.SessionState) {
 	}
 }
 
-// shouldAnnounce reports whether routers should send clients to this node. Each route that comes or goes breaks
-// connections. So a node begins when it is surely as healthy as those that serve, and stops when another one is surely
-// healthier (rule 2).
+// shouldAnnounce reports whether this node should advertise the VIP. Adding or withdrawing a route makes routers
+// rehash, which breaks connections, so the decision has hysteresis (rule 2). A node starts advertising when its worst
+// recent health matches the best of every serving node. It stops when its API server is not listening, or when another
+// node's worst recent health exceeds its own best.
 func (m *Machine) shouldAnnounce(now time.Time, reachable []*peer) bool {
 	best := m.self.score(m.bestCase(now))
 	worst := m.self.score(m.self.Worst)
@@ -175,7 +182,8 @@ func (m *Machine) bgpPeer(router netip.Addr) model.Peer {
 	}
 }
 
-// step decides who has the session. The first trial for a speaker begins after firstTrialDelay.
+// step decides which process runs the session. The speaker's first trial starts after firstTrialDelay. That delay
+// differs between nodes, so that they do not all withdraw the VIP at the same time.
 func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
 	speakerWants := now.Sub(r.speakerReported) < speakerReportTTL
 	ownUp := r.own.State == bgp.Established

@@ -11,7 +11,7 @@ import (
 
 // Node is the state that a node reports of itself, in its hellos and in its Status.
 type Node struct {
-	// Name is the host name. Only people read it.
+	// Name is the host name. It is only used for display.
 	Name string `json:"name"`
 	// Addr is the node's own IP, which identifies it. It is not valid if the node cannot take part.
 	Addr netip.Addr `json:"addr"`
@@ -30,7 +30,7 @@ type Node struct {
 	NoLocalRoutes bool `json:"noLocalRoutes,omitempty"`
 	// Interface is the name of the interface on which the node serves.
 	Interface string `json:"interface,omitempty"`
-	// Problem tells people what is wrong, and how to fix it.
+	// Problem tells users what is wrong and how to fix it.
 	Problem string `json:"problem,omitempty"`
 	// Unreachable means that the node's hellos have stopped, so the other fields are from its last one. The receiver
 	// sets it: it is not part of a hello.
@@ -57,7 +57,7 @@ type Status struct {
 	Standby int `json:"standby"`
 }
 
-// Problem tells people what is wrong on the node of this status. It is empty if nothing is.
+// Problem returns a message that describes what is wrong on the reporting node, or "" if it is healthy.
 func (s *Status) Problem() string {
 	if problem := s.Nodes[0].Problem; problem != "" {
 		return problem
@@ -80,7 +80,7 @@ func (s *Status) Backups() (n int) {
 	return n
 }
 
-// Routes returns the VIPs that the node of this status announces with BGP, and to which routers. s may be nil.
+// Routes returns the VIPs that the reporting node advertises with BGP, and the routers that get them. s may be nil.
 func (s *Status) Routes() bgp.ControlPlane {
 	if s == nil || !s.Nodes[0].Serving || len(s.Routers) == 0 {
 		return bgp.ControlPlane{}

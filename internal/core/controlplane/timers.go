@@ -37,8 +37,8 @@ const (
 	Window = 8 * ProbeInterval
 )
 
-// startupDelay is how long a node that starts decides nothing. Meanwhile it learns about its neighbors and its API
-// server.
+// startupDelay is how long a node waits after startup before it makes any decision. This gives it time to discover its
+// neighbors and check its API server.
 const startupDelay = DiscoveryInterval + ProbeInterval
 
 // localRoutesTimeout is how long adding the local routes must fail before a node sets NoLocalRoutes. It spans several
@@ -51,15 +51,17 @@ const connectRetryTime = time.Second
 
 // The timers for sharing a BGP session with the speaker (rule 5).
 const (
-	// speakerReportTTL is how long a speaker's request for a session counts. It spans many of its reports.
+	// speakerReportTTL is how long the speaker's request for a session stays valid. The speaker repeats the request
+	// every HelloInterval.
 	speakerReportTTL = 5 * time.Second
-	// trialTime is how long a session is left to a speaker that does not establish it. It is short, because the router
-	// has no route from this node meanwhile.
+	// trialTime is how long the speaker gets to establish a session before this process takes it back. It is short,
+	// because the router has no route from this node in the meantime.
 	trialTime = 5 * time.Second
 	// trialPause is the time until the speaker's next trial, if its session did not come up, as with a wrong BGPPeer.
 	// The nodes take turns, so that the routers always have a route.
 	trialPause = 2 * time.Minute
-	// restartTime is how long a session with graceful restart is left to a speaker that has ended. The router keeps its
-	// routes for so long, and another session would remove those of the Services.
+	// restartTime is how long a session with graceful restart stays reserved for a speaker that has exited. The router
+	// keeps the speaker's routes for this long. If this process connected sooner, the router would drop the routes to
+	// the Services.
 	restartTime = 2 * time.Minute
 )

@@ -27,7 +27,7 @@ type Directory interface {
 	ServicesAt(vip netip.Addr) []*model.Service
 }
 
-// Traffic is what has arrived on the NICs of this node. It may include SYNs for other IPs than VIPs.
+// Traffic is a batch of SYNs that arrived on this node's NICs. It may include SYNs for IPs that are not VIPs.
 type Traffic struct {
 	SYNs []SYN
 	// Skipped is the number of SYNs that are missing, because they arrived too fast.

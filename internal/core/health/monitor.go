@@ -16,7 +16,8 @@ import (
 const (
 	// maxAttempts bounds the memory that a SYN flood can take. Further attempts are skipped.
 	maxAttempts = 10_000
-	// minAttempts is how many answered attempts, or how many unanswered ones, a window needs for a result.
+	// minAttempts is the minimum sample size: a window needs this many answered attempts, or this many unanswered ones,
+	// to produce a result.
 	minAttempts = 3
 	// Anybody can send SYNs that get no answer, and each change of the report causes API writes. So changes are rate
 	// limited: a burst of reportBurst, and then one per reportInterval. One token of the budget is a second.
@@ -55,7 +56,8 @@ type attemptID struct {
 // attempt is a recent attempt to connect.
 type attempt struct {
 	service model.ServiceKey
-	// nic is where its first SYN was seen. The same packet also passes the VLAN or the bridge above that NIC.
+	// nic is the interface on which the first SYN was seen. Copies on other interfaces are not retransmissions: one
+	// packet can appear on both a NIC and the VLAN or bridge on top of it.
 	nic           int
 	lastSYN       time.Time
 	retransmitted bool
@@ -110,7 +112,7 @@ func (m *Monitor) Step(now time.Time, traffic Traffic) (changed bool) {
 // change the result.
 func (m *Monitor) Unanswered() []Port { return m.reported }
 
-// Counts returns the counts of the Services that have had a client on this node, sorted by Service, in new memory.
+// Counts returns a copy of the counts of all Services that have had a client on this node, sorted by Service.
 func (m *Monitor) Counts() (all []Counts) {
 	for _, service := range slices.SortedFunc(maps.Keys(m.counts), model.ServiceKey.Compare) {
 		all = append(all, *m.counts[service])
@@ -153,8 +155,9 @@ func (m *Monitor) receive(syn *SYN) {
 	m.attempts[id] = a
 }
 
-// extendFailure is called for each retransmission to a port. While SYNs are being skipped, unanswered attempts can
-// count as answered, so the windows cannot show that a failure has ended. It then lasts while clients retransmit.
+// extendFailure keeps a failed port marked as failed under overload. It is called for each retransmitted SYN. When SYNs
+// are being skipped, an attempt whose retransmission was missed looks answered, so the port could wrongly appear to
+// recover. In that case, the failure lasts for as long as any client retransmits.
 func (m *Monitor) extendFailure(port Port) {
 	_, failed := m.failedAt[port]
 	if failed && m.now.Sub(m.lastSkip) < answerTime {

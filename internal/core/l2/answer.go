@@ -37,7 +37,8 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	return m.answer(now, t, t.Interface, &in)
 }
 
-// answer returns the reply to a request that has arrived on an interface: that of the target, or a shim of it.
+// answer returns the reply to a request that arrived on nic, which is either the target's interface or one of its
+// macvlan shims (see Shim).
 func (m *Machine) answer(now time.Time, t *target, nic Interface, in *Packet) (Packet, bool) {
 	if in.Kind == ARPRequest {
 		return m.answerARP(now, t, nic, in)

@@ -13,17 +13,20 @@ import (
 // counted separately.
 
 const (
-	// MinLimit is the lowest useful Config.Limit. A third of it is what detecting one failed node takes.
+	// MinLimit is the lowest useful Config.Limit. Liveness probes get a third of the limit, and need that many packets
+	// to detect one failed node.
 	MinLimit = 15
 
-	// quietRate is the number of packets in a second beyond which only urgent ones are sent, while few VIPs
-	// are new. It leaves room below MinLimit for what the kernel sends, and for replies to clients.
+	// quietRate is a soft limit in packets per second: above it, only urgent packets are sent. It is well below
+	// MinLimit, to leave room for the kernel's own ARP traffic and for replies to clients.
 	quietRate = 8
-	// packetsPerNewVIP raises quietRate for a node with more than five new VIPs.
+	// packetsPerNewVIP scales the soft limit on a node with more than five new VIPs. For example, a node that takes
+	// over 20 VIPs may send 30 packets per second instead of quietRate.
 	packetsPerNewVIP = 1.5
-	// quietRefreshRate is quietRate for periodic refreshes. It leaves room for a failover right after them.
+	// quietRefreshRate is the soft limit for periodic refreshes. It is lower than quietRate, to leave room for a
+	// failover in the same second.
 	quietRefreshRate = 4
-	// packetsPerRefresh is an announcement and a conflict check.
+	// packetsPerRefresh is the cost of refreshing one VIP: an announcement and a conflict check.
 	packetsPerRefresh = 2
 
 	// budgetRetry is how long a target waits after it has found the budget exhausted.
@@ -72,7 +75,8 @@ type budget struct {
 	livenessProbes window
 	replies        window // only with Config.Limit
 
-	// vips is the number of targets, and newVIPs that of those which are probed or in their burst.
+	// vips is the number of targets. newVIPs counts those that are still being probed, or are sending their initial
+	// burst of announcements.
 	vips, newVIPs int
 }
 
@@ -84,7 +88,8 @@ func (m *Machine) budgetFor(ip netip.Addr) *budget {
 	return &m.ndp
 }
 
-// countVIPs updates the numbers of VIPs in the budgets, unless it has just done so: there may be thousands.
+// countVIPs updates the VIP counts in the budgets. There may be thousands of VIPs, so it does this at most once per
+// budgetRetry.
 func (m *Machine) countVIPs(now time.Time) {
 	if now.Sub(m.countedAt) < budgetRetry {
 		return
@@ -112,7 +117,7 @@ func (cfg *Config) share() int {
 	return cfg.Limit / 3
 }
 
-// allows reports whether the budget has room for some packets about an IP.
+// allows reports whether the given number of packets may be sent at priority p. ip selects the ARP or NDP budget.
 func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) bool {
 	b := m.budgetFor(ip)
 	announcements := b.announcements.count(now) + packets
@@ -128,10 +133,11 @@ func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) 
 		rate /= 2
 	case refreshPriority:
 		rate = max(rate/20, packetsPerRefresh)
-		// Refreshes are not spread evenly, so they get twice their average.
+		// Refreshes are not spread perfectly evenly, so allow twice their average rate.
 		quiet = max(quietRefreshRate, int(2*packetsPerRefresh*time.Duration(b.vips)*time.Second/m.cfg.Refresh))
 	}
-	// Where the network drops NDP, liveness probes never pause. They must not hold everything else back for ever.
+	// The first announcement in each second is exempt from the soft limit. Otherwise, continuous liveness probes, as on
+	// a network that drops NDP, would starve the announcements.
 	firstInSecond := announcements == packets
 	isQuiet := announcements+b.livenessProbes.count(now) <= quiet
 	return announcements <= rate && (isQuiet || firstInSecond)

@@ -104,9 +104,10 @@ func (t *target) blocksProbing(in *Packet, fromPeer bool) bool {
 	return t.Probe != ProbeNodes
 }
 
-// handleRivalProbe handles another host's probe for a VIP that this node is probing, too. RFC 5227 section 2.1.1 and
-// RFC 4862 section 5.4.3 let both hosts give up. Here the lower MAC continues, so speakers that cannot gossip with each
-// other still choose one owner. Any other host gives up when it receives the probes of this node.
+// handleRivalProbe handles another host's probe for a VIP that this node is also probing. Under RFC 5227 section 2.1.1
+// and RFC 4862 section 5.4.3, both hosts would give up. Herald lets the lower MAC continue instead, so that two
+// speakers that cannot gossip still end up with one owner. A host that follows the RFCs gives up when it sees this
+// node's probes.
 func (m *Machine) handleRivalProbe(now time.Time, t *target, mac MAC) {
 	if t.state != probing || !m.isRemote(mac) {
 		return

@@ -61,7 +61,7 @@ type ProbeMode uint8
 
 // The probe modes, from the least to the most cautious.
 const (
-	NoProbe    ProbeMode = iota // announce at once
+	NoProbe    ProbeMode = iota // announce immediately
 	ProbeNodes                  // do not announce while another node of the cluster replies for the VIP
 	ProbeAll                    // do not announce while any host replies for it
 )
@@ -70,17 +70,19 @@ const (
 type VIP struct {
 	IP        netip.Addr
 	Interface Interface
-	// Probe selects whose reply keeps the node from announcing the VIP. A change from NoProbe makes the node probe a
-	// VIP that it announces already; other changes have no effect on such a VIP.
+	// Probe selects which hosts can block the VIP by replying to a probe. If the VIP is already announced, changing
+	// Probe from NoProbe makes the node probe it again, and any other change has no effect.
 	Probe ProbeMode
-	// PreviouslyAnnounced means that a node of the cluster has announced the VIP before. Such a VIP is probed even if
-	// Config.Probe is 0, and a node must answer a unicast probe to keep it.
+	// PreviouslyAnnounced means that a node in the cluster has announced the VIP before. Such a VIP is probed even if
+	// Config.Probe is 0. Switches may still answer for it from their caches, so another node only blocks it by replying
+	// to a unicast probe.
 	PreviouslyAnnounced bool
 	// Held keeps a VIP with Probe from being announced, even after its probes have ended or if Config.Probe is 0. It
 	// has no effect on a VIP that is announced already.
 	Held bool
-	// SolicitFrom is an IPv6 address of the interface. If it is valid, an ordinary neighbour solicitation from it
-	// accompanies each probe. MetalLB answers those, but no duplicate address detection. So does a node that proxies.
+	// SolicitFrom is an IPv6 address of the interface. If it is valid, each probe is accompanied by an ordinary
+	// neighbour solicitation from this address. That detects MetalLB and nodes that do proxy NDP, which answer ordinary
+	// solicitations but ignore duplicate address detection.
 	SolicitFrom netip.Addr
 	// ProxyFor is the MAC of an owner whose speaker is down. If it is set, this node announces nothing, and answers
 	// requests with that MAC (proxy ARP/NDP). It stops when a third node claims the VIP.
@@ -103,14 +105,14 @@ type Desired struct {
 	// VIPs has no duplicates, and entries with the same IP are adjacent. State keeps this order.
 	VIPs []VIP
 	// LocalMACs are the MACs of all interfaces of this node, including those without a VIP. Two interfaces on one L2
-	// segment receive each other's packets, which is no conflict.
+	// segment receive each other's packets, which is not a conflict.
 	LocalMACs []MAC
 	// Shims are the macvlan interfaces of this node. They must be among ProbeInterfaces.
 	Shims []Shim
 	// PeerMACs are the MACs of the other nodes of the cluster. They may claim a VIP of this node while it moves.
 	PeerMACs []MAC
-	// Gateways has the IP of a router for the indices of the interfaces that have one. That router's replies for VIPs
-	// are taken for proxy ARP or NDP, and are no conflict.
+	// Gateways maps interface indices to the IPs of their routers. If such a router replies for a VIP, the reply is
+	// treated as proxy ARP or NDP rather than as a conflict.
 	Gateways map[int]netip.Addr
 	// ProbeInterfaces are the indices of the interfaces on which this node sends liveness probes (see NewRequest). The
 	// driver must receive replies there, even if they have no VIP.
@@ -156,7 +158,8 @@ type Config struct {
 	Check time.Duration
 	// Refresh is the interval at which each VIP is announced after the burst. 0 disables it.
 	Refresh time.Duration
-	// Confirm is how long another host must keep claiming a VIP until that is a conflict. With 0, it is one at once.
+	// Confirm is how long another host must keep claiming a VIP before a conflict is reported. With 0, it is reported
+	// immediately.
 	Confirm time.Duration
 	// Probe is how long a VIP is probed before it is announced, if VIP.Probe is set. With 0, only a PreviouslyAnnounced
 	// VIP is probed, for the default time, and only replies from nodes of the cluster count.
@@ -166,16 +169,17 @@ type Config struct {
 	MaxProbeBackoff time.Duration
 	// Defend is the shortest time between two announcements that defend a VIP (RFC 5227 section 2.4). 0 disables them.
 	Defend time.Duration
-	// Recheck is the interval of the conflict checks while another host claims a VIP, and a fifth of that interval once
-	// the conflict is confirmed. A claim expires after three checks without a reply. With 0, no such checks are sent,
-	// and a claim lasts as long as the VIP is desired.
+	// Recheck is the interval between conflict checks while another host claims a VIP. Once the conflict is confirmed,
+	// the interval is five times as long. A claim expires after three unanswered checks. With 0, no such checks are
+	// sent, and a claim lasts as long as the VIP is desired.
 	Recheck time.Duration
-	// Rate limits announcements, VIP probes and conflict checks, in packets in any second, for ARP and for NDP. First
-	// announcements and probes can use all of it, repeats half, and refreshes a twentieth. While few VIPs are new, only
-	// the former two exceed eight packets in a second. 0 turns all of that off.
+	// Rate limits announcements, VIP probes and conflict checks, in packets per second, separately for ARP and NDP.
+	// First announcements and probes may use all of it, repeats half, and refreshes a twentieth. Repeats and refreshes
+	// are also subject to a lower limit that scales with the number of VIPs (see quietRate). 0 disables these limits.
 	Rate int
-	// Limit caps all ARP packets in any second. Announcements, liveness probes and replies get a third each. NDP
-	// announcements get the same share. It is 0, which never drops a reply or a liveness probe, or at least MinLimit.
+	// Limit is a hard cap on ARP packets per second. Announcements, liveness probes and replies each get a third of it,
+	// and NDP announcements are capped at a third as well. It must be 0 or at least MinLimit. With 0, replies and
+	// liveness probes are never dropped.
 	Limit int
 }
 

@@ -59,8 +59,8 @@ type target struct {
 	defendedAt   time.Time  // when the VIP was last announced because of such a claim
 	// previousOwnerReplaced means that a third node has claimed the VIP, which ends VIP.ProxyWhileProbing.
 	previousOwnerReplaced bool
-	// namedNode is the MAC of a node that a reply to the current probes has named, or zero. namedNodeProbed means that
-	// it has been sent a unicast probe since. See target.needsConfirmation.
+	// namedNode is the MAC of the cluster node that has the VIP according to a reply to the current probes, or zero.
+	// namedNodeProbed is set once that node has been sent a unicast probe to confirm it. See target.needsConfirmation.
 	namedNode       MAC
 	namedNodeProbed bool
 
@@ -139,7 +139,7 @@ func (t *target) mustBeReplaced(vip VIP) bool {
 		return true
 	}
 	passedProbing := t.state == announcing && t.Probe != NoProbe
-	// Probes that no host has answered also show that no node has.
+	// Relaxing ProbeAll to ProbeNodes needs no restart: if no host has replied so far, no node has either.
 	probesStillCount := t.state == probing && t.failedProbes == 0 && vip.Probe == ProbeNodes
 	return t.Probe != vip.Probe && !passedProbing && !probesStillCount
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A router with proxy ARP (RFC 1027) or proxy NDP (RFC 4861 section 7.2.8) answers for IPs that it does not use, so
-// its replies are no conflict. The Machine takes a host for that router if it also answers for the gateway's IP.
+// A router with proxy ARP (RFC 1027) or proxy NDP (RFC 4861 section 7.2.8) answers for IPs that it does not use, so its
+// replies are not conflicts. The Machine recognises the router as the host that also answers for the gateway's IP.
 
 // router is the gateway of one interface.
 type router struct {
@@ -31,8 +31,8 @@ func (m *Machine) setRouters(gateways map[int]netip.Addr) {
 	m.routers = routers
 }
 
-// learnRouter records the MAC of the gateway if a packet shows it. The earlier claims of that host are void, so the
-// VIPs that it has contested are probed again.
+// learnRouter records the gateway's MAC if the packet reveals it. Earlier claims from that MAC are then assumed to be
+// proxy replies, so they are dropped, and the VIPs that they blocked are probed again.
 func (m *Machine) learnRouter(now time.Time, in *Packet) {
 	ip, mac := in.Claim()
 	r := m.routers[in.Interface]

@@ -78,7 +78,7 @@ func nextRefresh(now time.Time, ip netip.Addr, interval time.Duration) time.Time
 	return now.Add(interval - sinceLast)
 }
 
-// hash is the deterministic source of jitter.
+// hash provides deterministic jitter.
 func hash(ip netip.Addr, mac MAC, n byte) uint64 {
 	h := fnv.New64a()
 	b := ip.As16()

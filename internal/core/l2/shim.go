@@ -17,11 +17,11 @@ const (
 )
 
 // Shim is a macvlan interface of this node. Pods with a macvlan on the same NIC cannot exchange packets with the NIC
-// itself, so they reach their node only through a shim.
+// itself, so they can only reach their node through a shim.
 //
-// A shim gets the broadcasts of the LAN too, but those clients should not learn a MAC address that may disappear. The
-// kernel delivers their requests on the NIC first. So the node answers on a shim only the hosts that it has not just
-// heard on the NIC, and announces nothing there.
+// A shim also receives the LAN's broadcasts, but clients on the LAN should not learn its MAC address, which may
+// disappear. The kernel delivers their requests on the NIC first, and then on the shim. So the node only answers a
+// request on a shim if it has not just seen one from the same host on the NIC. It never sends announcements on a shim.
 type Shim struct {
 	Interface Interface
 	// Parent is the index of the NIC.
@@ -34,7 +34,7 @@ type recentSenders struct {
 	next    int
 }
 
-// sender is the host that has sent a request, and when that arrived.
+// sender records the source MAC and arrival time of a request.
 type sender struct {
 	mac MAC
 	at  time.Time

@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Observation is what happened to one connection from the node to a ClusterIP. It is zero if that failed.
+// Observation describes how the node handled one test connection to a ClusterIP. It is zero if the connection failed.
 type Observation struct {
 	Connected bool
 	// Redirected means that the socket itself was connected to another address, which only an eBPF program does.

@@ -34,13 +34,14 @@ const (
 	// noAnswerTimeout is how long it waits for a port that does not answer. kube-proxy syncs once a second
 	// (minSyncPeriod), and some of its replacements have no such ports.
 	noAnswerTimeout = time.Second
-	// staleTime is how long a port may still count an endpoint that is gone: one sync period, and the sync itself.
+	// staleTime is how long a health check node port may keep reporting a deleted endpoint: one kube-proxy sync period,
+	// plus the duration of the sync.
 	staleTime = 2 * time.Second
 
 	// coverInterval is how often a VIP that waits for Cilium checks that another node still serves it.
 	coverInterval = time.Second
 
-	// overdueTime is how long a VIP waits until it counts for State.Overdue. An ordinary wait is shorter.
+	// overdueTime is how long a VIP must wait before State.Overdue reports it. Normal waits are shorter.
 	overdueTime = 2 * time.Second
 	// faultDelay is how long kube-proxy may be broken before that is reported. A restart of kube-proxy takes less.
 	faultDelay = 10 * time.Second
@@ -107,7 +108,7 @@ const (
 type State struct {
 	// Open has the VIPs that the node may announce.
 	Open map[netip.Addr]bool
-	// Waiting has the other VIPs, each with what it waits for.
+	// Waiting maps each remaining VIP to the condition that it is waiting for.
 	Waiting map[netip.Addr]Condition
 	// Overdue has the conditions that have held a VIP back for unusually long, sorted.
 	Overdue []Condition
@@ -132,15 +133,16 @@ type Gate struct {
 
 	// started is the time of the first Step.
 	started time.Time
-	// vips has those of the last Step. It is nil before the first one.
+	// vips is the state of each VIP as of the last Step. It is nil before the first Step.
 	vips map[netip.Addr]vipState
 	// rulesAt is when the wait for ServiceRules has ended, or will time out.
 	rulesAt time.Time
-	// staleUntil has the VIPs that have just left the node. A health check node port does not tell which endpoints it
-	// means, so until then its answer may be about the old ones. Waiting for that is harmless only while another node
-	// serves the VIP, so the entry lasts no longer.
+	// staleUntil records, for each VIP that has just left the node, until when its health check node port cannot be
+	// trusted. The port only reports a number of endpoints. If the last local Pod is replaced right away, the port may
+	// still count the old Pod, although kube-proxy has no rules for the new one yet. Waiting is only harmless while
+	// another node can serve the VIP, so the entry is dropped as soon as none can.
 	staleUntil map[netip.Addr]time.Time
-	// brokenSince is since when kube-proxy has been broken. It is zero if it is not.
+	// brokenSince is when kube-proxy was first seen to be broken, or zero if it is not broken.
 	brokenSince time.Time
 }
 

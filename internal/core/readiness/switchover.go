@@ -16,7 +16,7 @@ type Switchover struct {
 	// Port returns the best of the successors' last answers at a health check node port.
 	Port func(port uint16) PortState
 
-	// since has the VIPs that the last Step kept, each with the start of its wait.
+	// since maps each VIP that the last Step kept to the time when it started waiting.
 	since map[netip.Addr]time.Time
 }
 

@@ -141,10 +141,10 @@ func (d *Driver) socketFor(p *l2.Packet) *socket {
 }
 
 // Lease allows the driver to answer and announce until the given time. Call it again to renew the lease. Before the
-// first call there is no limit.
+// first call, there is no limit.
 //
-// After a pause of the process, another node may own its VIPs. Without a lease, the requests that were queued in the
-// sockets would be answered before anybody can call Set.
+// The lease protects against a paused process, whose VIPs may have failed over in the meantime. Without it, the driver
+// would resume by answering the requests queued in its sockets, before Set could remove those VIPs.
 func (d *Driver) Lease(until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

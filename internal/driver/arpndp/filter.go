@@ -102,8 +102,8 @@ func assemble(protocol int, interfaces []int, spans []span) ([]bpf.RawInstructio
 	return filter, nil
 }
 
-// onlyInterfaces returns instructions that drop packets from all other interfaces. Those of Pods are among them, and a
-// Pod that sends many packets must not fill the buffer of the socket.
+// onlyInterfaces returns instructions that drop packets from all but the given interfaces. This keeps a Pod that floods
+// its veth from filling the socket's buffer.
 func onlyInterfaces(indices []int) []bpf.Instruction {
 	if len(indices) > maxInterfaces {
 		return nil // core/l2 ignores packets from other interfaces, too

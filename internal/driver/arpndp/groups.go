@@ -120,7 +120,7 @@ func (g *groups) join(grp group) error {
 func (g *groups) leaveAllExcept(desired map[group]bool) {
 	for grp, fd := range g.joined {
 		if !desired[grp] {
-			_ = grp.setMembership(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is no member
+			_ = grp.setMembership(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is not a member
 			delete(g.joined, grp)
 			g.sockets[fd]--
 		}

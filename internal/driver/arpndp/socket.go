@@ -70,7 +70,7 @@ func (s *socket) prepare() error {
 	if err := s.setFilter(nil, []span{}); err != nil {
 		return err
 	}
-	// After a takeover, all clients send requests at once. Getting a smaller buffer is no error.
+	// After a takeover, all clients send requests at the same time. A smaller buffer still works, so ignore errors.
 	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, readBuffer)
 	if err := unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: networkOrder(s.protocol)}); err != nil {
 		return err

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// readyzTimeout limits one check. It is long, because a slow response still shows that the server lives.
+	// readyzTimeout limits one check. It is generous, because even a slow response shows that the server is alive.
 	readyzTimeout = 10 * time.Second
 	// maxReadyzBody is how many bytes of a response are read.
 	maxReadyzBody = 64 << 10
-	// apiServerName is in the certificate of every API server. The node's IP need not be.
+	// apiServerName is the name to verify. Every API server certificate includes it, but may lack the node's IP.
 	apiServerName = "kubernetes.default.svc"
 )
 
@@ -77,7 +77,8 @@ func (a *APIServer) Run(ctx context.Context) error {
 	return nil
 }
 
-// check asks with the credentials. If they do not work, it asks without, so they never make a server look worse.
+// check queries /readyz with the credentials, and retries anonymously if that fails. Bad credentials therefore never
+// make a server look less healthy than no credentials would.
 func (a *APIServer) check(ctx context.Context) controlplane.ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, readyzTimeout)
 	defer cancel()
@@ -96,7 +97,7 @@ func (a *APIServer) check(ctx context.Context) controlplane.ProbeResult {
 	return result
 }
 
-// getAuthenticated sends one request with the credentials that the files have now. No error has a secret in it.
+// getAuthenticated rereads the credential files and sends one request. Its errors never contain a secret.
 func (a *APIServer) getAuthenticated(ctx context.Context) (status int, err error) {
 	current, err := readCredentials(a.files)
 	if err != nil {
@@ -117,8 +118,8 @@ func (a *APIServer) getAuthenticated(ctx context.Context) (status int, err error
 	return status, withoutChangingDetails(err)
 }
 
-// withoutChangingDetails removes the present time and the source port from the error of a request. Each new text is
-// logged, and written to the API server.
+// withoutChangingDetails strips the current time and the source port from a request error. Otherwise, every failed
+// check would produce a different message, and each one would be logged and written to the API server.
 func withoutChangingDetails(err error) error {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return errors.New("its certificate has expired, or the CA has not signed it for " + apiServerName)
@@ -180,8 +181,8 @@ func newAnonymousClient() *readyzClient {
 	return &readyzClient{transport: &http.Transport{TLSClientConfig: config, TLSHandshakeTimeout: readyzTimeout}}
 }
 
-// newAuthenticatedClient returns a client that verifies the server if there is a CA or a token. A client certificate
-// needs no CA, because a server cannot use what it learns of it.
+// newAuthenticatedClient returns a client that verifies the server if a CA or a token is configured. A client
+// certificate is safe without verification, because unlike a token, it cannot be reused by an impostor server.
 func newAuthenticatedClient(c credentials) (*readyzClient, error) {
 	client := newAnonymousClient()
 	client.credentials = c

@@ -97,7 +97,8 @@ func (d *DataPlane) Run(ctx context.Context) error {
 			d.state.Put(node)
 			checksLeft = 0
 		}
-		// The gate has its answer by now, so it does not wait for an unreachable API server.
+		// Identify the data plane only after publishing the state, so that the readiness gate does not have to wait for
+		// a connection to an unreachable API server.
 		if checksLeft <= 0 && (first || node.HasRules) {
 			seen := d.observe(ctx)
 			last.DataPlane = node.Identify(seen)
@@ -125,7 +126,7 @@ func (d *DataPlane) Inspect(ctx context.Context) readiness.Node {
 	return node
 }
 
-// check returns the present state of the node. What has been seen once is not asked again.
+// check updates the node's previous state. HasRules and ProxyMode are not checked again once they are set.
 func (d *DataPlane) check(ctx context.Context, node readiness.Node) readiness.Node {
 	node.KubeProxy = d.askKubeProxy(ctx)
 	healthy := node.KubeProxy == readiness.KubeProxyHealthy

@@ -61,8 +61,8 @@ func NewNodePorts() *NodePorts {
 	}
 }
 
-// Set gives the ports to poll, each with the nodes to ask. The best answer counts. Set forgets the results of all other
-// ports, and does not block.
+// Set replaces the ports to poll, each with the nodes to query. A port's result is the best answer from any of its
+// nodes. Set discards the results of all other ports, and does not block.
 func (n *NodePorts) Set(ports map[uint16][]NodeIPs) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -23,9 +23,10 @@ const (
 	inodeColumn = 9
 )
 
-// observe connects to the API server's ClusterIP, and finds out what has led the connection to a backend.
+// observe connects to the API server's ClusterIP, and determines whether eBPF or DNAT directed the connection to a
+// backend.
 func (d *DataPlane) observe(ctx context.Context) readiness.Observation {
-	// The kernel is asked for the peer only through /proc: eBPF data planes also rewrite getpeername(2).
+	// The real peer has to be read from /proc, because eBPF data planes also rewrite the result of getpeername(2).
 	var server netip.AddrPort
 	var socket string
 	dialer := net.Dialer{Timeout: dataPlaneInterval / 2, FallbackDelay: -1} // one attempt at a time

@@ -37,7 +37,8 @@ func NewPodPorts() *PodPorts {
 	}
 }
 
-// Set gives all ports to probe, from the next round on. The caller must not change them afterwards. It does not block.
+// Set replaces the ports to probe, starting with the next round. The caller must not modify the slice afterwards. Set
+// does not block.
 func (p *PodPorts) Set(ports []netip.AddrPort) { p.ports.Put(ports) }
 
 // Failed receives a port whenever it has not accepted a connection. It has one reader.

@@ -30,7 +30,8 @@ const (
 // Answer is how far a Probe got.
 type Answer uint8
 
-// A kernel refuses or accepts a connection without the help of a process.
+// The possible answers, from worst to best. KernelRefused and KernelAccepted do not prove that any process is running,
+// because the kernel handles the TCP handshake on its own.
 const (
 	NoAnswer Answer = iota
 	KernelRefused

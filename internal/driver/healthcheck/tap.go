@@ -67,7 +67,7 @@ func NewTap(log *slog.Logger) *Tap {
 	return &Tap{log: log, configs: latest.New[TapConfig](), sockets: map[int]*tapSocket{}}
 }
 
-// Set gives the whole desired state, which must not change afterwards. It does not block.
+// Set replaces the desired state, which the caller must not modify afterwards. It does not block.
 func (t *Tap) Set(cfg TapConfig) { t.configs.Put(cfg) }
 
 // Take returns what has been seen since the last call.

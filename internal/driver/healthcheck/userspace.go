@@ -36,7 +36,8 @@ type UserSpaceResult struct {
 	Result liveness.UserSpaceResult
 }
 
-// UserSpace finds out whether any process runs on another node, and whether the node serves its clients.
+// UserSpace detects hung nodes, whose kernel still responds although their processes do not. It also checks whether a
+// node's kube-proxy is able to serve clients.
 type UserSpace struct {
 	daemons []Daemon
 	checks  chan userSpaceCheck
@@ -88,8 +89,8 @@ func (u *UserSpace) Run(ctx context.Context) error {
 	}
 }
 
-// check returns the best result of all daemons of a node. A quick kubelet must not hide a slow kube-proxy, because only
-// that can show that the node serves.
+// check returns the best result from a node's daemons. It keeps waiting for kube-proxy after the kubelet has responded,
+// because only kube-proxy's response can show that the node forwards Service traffic.
 func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
 	ctx, cancel := context.WithTimeout(ctx, liveness.UserSpaceTimeout)
 	var requests sync.WaitGroup

@@ -43,7 +43,7 @@ const (
 // The kernel tracks a connection for two minutes after its end. VisitConnections calls shouldDelete with each of
 // those, and deletes the entry if that returns true.
 //
-// It needs CAP_NET_ADMIN and the kernel module nf_conntrack_netlink.
+// It needs CAP_NET_ADMIN and the nf_conntrack_netlink module.
 func VisitConnections(visit func(model.Connection), shouldDelete func(model.Connection) bool) error {
 	_, err := deleteFlowsFunc(func(flow attributes) bool {
 		tcpState := flow.find(nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE)
@@ -72,7 +72,7 @@ func VisitConnections(visit func(model.Connection), shouldDelete func(model.Conn
 // DeleteFlows deletes the conntrack entries for which isStale returns true. It reports false if there were too many for
 // one call.
 //
-// It needs CAP_NET_ADMIN and the kernel module nf_conntrack_netlink.
+// It needs CAP_NET_ADMIN and the nf_conntrack_netlink module.
 func DeleteFlows(isStale func(ruleset.Flow) bool) (complete bool, err error) {
 	deleted, err := deleteFlowsFunc(func(flow attributes) bool {
 		original := flow.find(nl.CTA_TUPLE_ORIG)
@@ -115,8 +115,8 @@ func Translated(client, server netip.AddrPort) bool {
 	return connectionOf(flow.find(nl.CTA_TUPLE_REPLY)).Client != server
 }
 
-// deleteFlowsFunc calls shouldDelete with each conntrack entry, and deletes up to maxDeletedFlows of those for which
-// it returns true. It returns how many these were.
+// deleteFlowsFunc calls shouldDelete for each conntrack entry, and deletes up to maxDeletedFlows of the entries for
+// which it returns true. It returns the number of entries that it tried to delete.
 func deleteFlowsFunc(shouldDelete func(flow attributes) bool) (int, error) {
 	var toDelete [][]byte
 	allFamilies := []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0} // struct nfgenmsg

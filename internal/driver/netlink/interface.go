@@ -41,7 +41,7 @@ type Device struct {
 	// Bond is the bond that carries the interface's packets: the interface itself, or one below it. It is zero if there
 	// is none.
 	Bond bond.Bond
-	// MemberMACs are the further MAC addresses from which that bond sends, as balance-tlb and balance-alb do.
+	// MemberMACs are the additional source MAC addresses that the bond uses in balance-tlb and balance-alb mode.
 	MemberMACs []l2.MAC
 }
 

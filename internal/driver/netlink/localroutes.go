@@ -18,17 +18,18 @@ import (
 )
 
 const (
-	// localRouteMetric tells Herald's local routes from those of the kernel and of other programs.
+	// localRouteMetric distinguishes Herald's local routes from those of the kernel and other programs.
 	localRouteMetric = 0x4852
 	// loopbackIndex is the ifindex of "lo" in every network namespace.
 	loopbackIndex = 1
-	// expiryDevice makes IPv4 routes expire, which they cannot do by themselves: the kernel deletes the routes of a
-	// device together with its last address, and an address can have a lifetime. It is a bridge without ports, because
-	// more kernels have that than dummy devices. It stays down.
+	// expiryDevice is the device that makes Herald's IPv4 routes expire. IPv4 routes have no lifetime, but addresses
+	// do, and the kernel deletes a device's routes along with its last address. The device stays down. It is a bridge
+	// without ports, because more kernels support bridges than dummy devices.
 	expiryDevice = "herald0"
 )
 
-// expiryAddress returns the only address of expiryDevice. No program takes a loopback address for that of the node.
+// expiryAddress returns the only address of expiryDevice. It is a loopback address, so that no program mistakes it for
+// the node's IP.
 func expiryAddress() *net.IPNet { return rtnl.NewIPNet(net.IPv4(127, 72, 82, 1)) }
 
 // LocalRoute makes the kernel treat an IP as its own, although no interface has it.

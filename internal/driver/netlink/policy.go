@@ -86,7 +86,7 @@ func ProbePolicyRoutes(family model.Family) error {
 	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) {
 		return fmt.Errorf("the kernel has no routing rules, which need %s", option)
 	}
-	return nil // any other failure may pass, and SetPolicyRoutes reports it
+	return nil // any other failure may be transient, and SetPolicyRoutes reports it
 }
 
 // HasPolicyRoutes reports whether the kernel routes marked packets through the gateways, as SetPolicyRoutes has set

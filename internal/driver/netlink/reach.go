@@ -2,7 +2,7 @@
 
 package netlink
 
-// Reach says to which IPv4 hosts the routes of a node lead through one interface. The values are ordered.
+// Reach describes which IPv4 hosts a node can route to through one interface. Higher values reach farther.
 type Reach uint8
 
 const (

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routeKey identifies the routes of which the kernel uses only the one with the lowest metric.
+// routeKey identifies a set of competing routes. The kernel only uses the one with the lowest metric.
 type routeKey struct {
 	table       int
 	destination string
 }
 
-// IPv4Reach returns the Reach of the interfaces, by index, as reverse path filtering sees it. All tables count but
-// those of SetPolicyRoutes: only replies have their marks. It is expensive on a node with many routes.
+// IPv4Reach returns the Reach of each interface, by index, as reverse path filtering sees it. It ignores the tables of
+// SetPolicyRoutes, because only replies carry the marks that select them. It is expensive on a node with many routes.
 func IPv4Reach() (map[int]Reach, error) {
 	anyTable := &rtnl.Route{Table: unix.RT_TABLE_UNSPEC}
 	routes, err := rtnl.RouteListFiltered(rtnl.FAMILY_V4, anyTable, rtnl.RT_FILTER_TABLE)

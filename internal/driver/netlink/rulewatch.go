@@ -139,8 +139,8 @@ func exceptMainRoutes() []bpf.Instruction {
 // passMessage ends a filter, and keeps the whole message.
 func passMessage() bpf.Instruction { return bpf.RetConstant{Val: nl.RECEIVE_BUFFER_SIZE} }
 
-// asLoaded returns what a filter reads from a 16-bit field with a value. Filters read big-endian numbers, and netlink
-// has the byte order of the host.
+// asLoaded returns the number that a BPF filter sees when it loads a 16-bit netlink field with the given value. BPF
+// loads are big-endian, whereas netlink uses host byte order.
 func asLoaded(value uint16) uint32 {
 	return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, value)))
 }

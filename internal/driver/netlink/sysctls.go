@@ -12,12 +12,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Sysctls are the settings of the kernel that can keep the traffic of a VIP from its Pods. Reading them needs no
-// capability. One that cannot be read counts as harmless.
+// Sysctls are the kernel settings that can prevent a VIP's traffic from reaching its Pods. Reading them requires no
+// capability. A setting that cannot be read is assumed to be harmless.
 type Sysctls struct {
 	// Interfaces has the settings of some interfaces, by name.
 	Interfaces map[string]InterfaceSysctls
-	// ConntrackFull means that the conntrack table is full, or within a hundredth of that.
+	// ConntrackFull means that the conntrack table is at least 99% full.
 	ConntrackFull bool
 }
 
@@ -72,7 +72,8 @@ func (t sysctlTree) read(interfaces []string) Sysctls {
 	return s
 }
 
-// ipv4ForwardingOff returns the sysctl to set, or "". Only the interface's own counts; ip_forward sets all of these.
+// ipv4ForwardingOff returns the sysctl that would enable IPv4 forwarding on an interface, or "" if it is enabled. The
+// kernel only checks the per-interface setting, but writing ip_forward updates that for all interfaces.
 func (t sysctlTree) ipv4ForwardingOff(name string) string {
 	switch {
 	case t.value("ipv4/conf/"+name+"/forwarding") != 0:
@@ -88,7 +89,8 @@ func IPv4Sysctl(iface, setting string) string {
 	return "net.ipv4.conf." + strings.ReplaceAll(iface, ".", "/") + "." + setting
 }
 
-// ipv6ForwardingOff returns the sysctl to set, or "". Only the global one counts, and force_forwarding of Linux 6.17.
+// ipv6ForwardingOff returns the sysctl that would enable IPv6 forwarding on an interface, or "" if it is enabled. The
+// kernel checks the global setting and, since Linux 6.17, the interface's force_forwarding.
 func (t sysctlTree) ipv6ForwardingOff(name string) string {
 	if t.value("ipv6/conf/all/forwarding") != 0 || t.value("ipv6/conf/"+name+"/force_forwarding") == 1 {
 		return ""

@@ -218,16 +218,15 @@ func prefixesByIndex(addrs []rtnl.Addr) (all, deprecated map[int][]netip.Prefix)
 	return all, deprecated
 }
 
-// GatewayOf returns the Interface.Gateway of the interface with that index.
+// GatewayOf returns the Device.Gateway of the interface with the given index.
 func GatewayOf(index int) netip.Addr {
 	interfaces := []Device{{Index: index}}
 	addGateways(interfaces)
 	return interfaces[0].Gateway
 }
 
-// addGateways sets Interface.Gateway. For each family it looks up the route to an unused address, because listing
-// all routes would take long on a node with a full table. A change of the route is only noticed with the next change of
-// an interface.
+// addGateways sets Device.Gateway. For each family, it looks up the route to an unused address, because listing all
+// routes is slow on a node with a full routing table. A route change is only noticed when an interface next changes.
 func addGateways(interfaces []Device) {
 	for _, unused := range []string{unusedIPv6, unusedIPv4} {
 		routes, _ := rtnl.RouteGet(net.ParseIP(unused)) // it fails if there is no route
@@ -240,7 +239,7 @@ func addGateways(interfaces []Device) {
 	}
 }
 
-// addDefaultRoutes sets Interface.DefaultRoute, with the same limits as addGateways.
+// addDefaultRoutes sets Device.DefaultRoute, with the same limitations as addGateways.
 func addDefaultRoutes(interfaces []Device) {
 	wholeRoute := &rtnl.RouteGetOptions{FIBMatch: true} // with all paths, not only the one that this address takes
 	for family, unused := range [2]string{model.IPv4: unusedIPv4, model.IPv6: unusedIPv6} {
@@ -265,7 +264,8 @@ func isUp(attrs *rtnl.LinkAttrs) bool {
 	return attrs.RawFlags&all == all
 }
 
-// isPort reports whether an interface is a port of a bridge or a bond. A member of a VRF has a master too, but is none.
+// isPort reports whether an interface is a port of a bridge or a bond. A VRF member also has a master, but is not a
+// port.
 func isPort(attrs *rtnl.LinkAttrs) bool {
 	_, inVRF := attrs.Slave.(*rtnl.VrfSlave)
 	return attrs.MasterIndex != 0 && !inVRF
