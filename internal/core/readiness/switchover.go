@@ -9,8 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// Switchover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic. A
-// successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Switchover waits
+// Switchover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic.
+// A successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Switchover waits
 // for the same health check node port, with the same limits. It is not safe for concurrent use.
 type Switchover struct {
 	// Port returns the best of the successors' last answers at a health check node port.
@@ -22,17 +22,17 @@ type Switchover struct {
 
 // Step takes the VIPs that the node still advertises although its endpoints are terminating, each with its health check
 // node port. It returns those to keep, and when the first of them times out, or the zero time.
-func (h *Switchover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[netip.Addr]bool, next time.Time) {
-	before := h.since
-	h.since = map[netip.Addr]time.Time{}
+func (s *Switchover) Step(now time.Time, vips map[netip.Addr]uint16) (keep map[netip.Addr]bool, next time.Time) {
+	before := s.since
+	s.since = map[netip.Addr]time.Time{}
 	keep = map[netip.Addr]bool{}
 	for vip, port := range vips { // in any order
 		since, known := before[vip]
 		if !known {
 			since = now
 		}
-		if until := since.Add(switchoverTimeout(h.Port(port))); now.Before(until) {
-			h.since[vip] = since
+		if until := since.Add(switchoverTimeout(s.Port(port))); now.Before(until) {
+			s.since[vip] = since
 			keep[vip] = true
 			next = pace.Earlier(next, until)
 		}
