@@ -9,7 +9,6 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
@@ -35,7 +34,6 @@ type featureHost struct {
 	key     []byte // the speakers' shared secret
 	drivers *drivers
 
-	gossip    *gossip.Driver
 	watcher   *netlink.Watcher
 	routes    *routes.Routes
 	dataPlane *healthcheck.DataPlane

@@ -5,7 +5,6 @@
 package speaker
 
 import (
-	"cmp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,7 +22,7 @@ type ownNode struct {
 // update records the Node of a snapshot. It forgets a deleted Node once Kubernetes has garbage collected its speaker
 // Pod: on a retired node, there may be no kubelet left to stop the speaker.
 func (o *ownNode) update(s *model.Snapshot, speakers []*corev1.Pod, self model.NodeName) {
-	if i, found := searchNode(s, self); found {
+	if i, found := s.SearchNode(self); found {
 		o.last = new(s.Nodes[i])
 		return
 	}
@@ -37,18 +36,11 @@ func (o *ownNode) restore(s *model.Snapshot) (_ *model.Snapshot, restored bool) 
 	if o.last == nil {
 		return s, false
 	}
-	i, found := searchNode(s, o.last.Name)
+	i, found := s.SearchNode(o.last.Name)
 	if found {
 		return s, false
 	}
 	withNode := *s
 	withNode.Nodes = slices.Insert(slices.Clone(s.Nodes), i, *o.last)
 	return &withNode, true
-}
-
-// searchNode returns the index that a node has in a snapshot, or would have.
-func searchNode(s *model.Snapshot, name model.NodeName) (i int, found bool) {
-	return slices.BinarySearchFunc(s.Nodes, name, func(n model.Node, want model.NodeName) int {
-		return cmp.Compare(n.Name, want)
-	})
 }

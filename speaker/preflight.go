@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
@@ -23,8 +24,6 @@ import (
 )
 
 const (
-	// ipvsInterface is where kube-proxy adds the IPs of all Services in IPVS mode.
-	ipvsInterface = "kube-ipvs0"
 	// probesPerBatch gives 8 ARP requests per second. Dynamic ARP Inspection disables a port at 15 by default.
 	probesPerBatch = 4
 	// maxReportedAddresses keeps a report within the 4 KiB of a container's termination message.
@@ -42,7 +41,7 @@ func Preflight(ctx context.Context, apiServer string, probes []netip.Addr) (pref
 	if err != nil {
 		return report, err
 	}
-	hasIPVS := slices.ContainsFunc(nics, func(nic net.Interface) bool { return nic.Name == ipvsInterface })
+	hasIPVS := slices.ContainsFunc(nics, func(nic net.Interface) bool { return nic.Name == model.IPVSInterface })
 	usesIPVS := node.ProxyMode == "ipvs" || (node.ProxyMode == "" && hasIPVS)
 	var probeNIC net.Interface
 	for _, nic := range nics {
@@ -67,7 +66,7 @@ func hasStrictARP(nic string) bool {
 
 // addressesOf returns the global addresses of an Ethernet NIC, including a VIP that Talos or kube-vip has added.
 func addressesOf(nic net.Interface) (addresses []netip.Prefix) {
-	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 || nic.Name == ipvsInterface {
+	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 || nic.Name == model.IPVSInterface {
 		return nil
 	}
 	all, _ := nic.Addrs() // none, if the NIC was just removed

@@ -273,7 +273,6 @@ func newDrivers(
 		notify:           notify,
 		key:              key,
 		drivers:          &d,
-		gossip:           transport,
 		watcher:          watcher,
 		routes:           routers,
 		dataPlane:        dataPlane,

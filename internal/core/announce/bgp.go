@@ -3,7 +3,6 @@
 package announce
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
@@ -171,9 +170,7 @@ func (r *Result) bgpAdsOf(svc *model.Service, node *model.Node) []int {
 
 // eligibleNode returns the named node if it may announce VIPs at all, and otherwise nil and the reason.
 func (r *Result) eligibleNode(name model.NodeName) (*model.Node, reason.Reason) {
-	i, ok := slices.BinarySearchFunc(r.snapshot.Nodes, name, func(n model.Node, want model.NodeName) int {
-		return cmp.Compare(n.Name, want)
-	})
+	i, ok := r.snapshot.SearchNode(name)
 	if !ok {
 		return nil, reason.New(reason.NodeNotSelected, "node %q does not exist", name)
 	}

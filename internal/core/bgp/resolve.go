@@ -3,7 +3,6 @@
 package bgp
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -110,9 +109,7 @@ func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []
 
 // findNode returns the node of that name in a snapshot, or nil.
 func findNode(s *model.Snapshot, name model.NodeName) *model.Node {
-	i, found := slices.BinarySearchFunc(s.Nodes, name, func(n model.Node, name model.NodeName) int {
-		return cmp.Compare(n.Name, name)
-	})
+	i, found := s.SearchNode(name)
 	if !found {
 		return nil
 	}

@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 )
@@ -10,6 +11,11 @@ import (
 // HasIP reports whether ip is one of the node's internal or external IPs.
 func (n *Node) HasIP(ip netip.Addr) bool {
 	return slices.Contains(n.Addresses, ip) || slices.Contains(n.ExternalAddresses, ip)
+}
+
+// SearchNode returns the index of the named node in s.Nodes, or the index at which it would be inserted.
+func (s *Snapshot) SearchNode(name NodeName) (i int, found bool) {
+	return slices.BinarySearchFunc(s.Nodes, name, func(n Node, want NodeName) int { return cmp.Compare(n.Name, want) })
 }
 
 // IsNodeIP reports whether a range consists of a single IP that belongs to a node.

@@ -18,11 +18,11 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 const (
@@ -206,10 +206,8 @@ func (g *Gate) Step(now time.Time, vips map[netip.Addr]uint16, node Node) (s Sta
 			s.Overdue = append(s.Overdue, w.condition)
 		}
 	}
-	slices.Sort(s.Ports)
-	s.Ports = slices.Compact(s.Ports)
-	slices.Sort(s.Overdue)
-	s.Overdue = slices.Compact(s.Overdue)
+	s.Ports = sorted.Set(s.Ports)
+	s.Overdue = sorted.Set(s.Overdue)
 	g.recordDepartures(now, vips)
 	g.vips = states
 	return s, next

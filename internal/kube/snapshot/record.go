@@ -65,9 +65,6 @@ func (r Record) AnnouncerOfWhole(assigned []netip.Addr) announce.Announcer {
 	return r.Announcer
 }
 
-// Announced reports whether a node announces at least one IP of the Service.
-func (r Record) Announced() bool { return announce.AnyActive(r.Announcer, r.AnnouncerByIP) }
-
 // RecordOf returns the Record of a Service.
 func RecordOf(svc *corev1.Service) Record {
 	var r Record
