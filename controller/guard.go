@@ -49,7 +49,7 @@ type guard struct {
 
 // definitions tells from a CRD why its objects are missing. kube.Definitions implements it.
 type definitions interface {
-	// Missing returns how long missing objects may still come back, or 0 if a user has deleted them.
+	// RemainingGrace returns how long missing objects may still be restored, or 0 if a user has deleted them.
 	RemainingGrace(ctx context.Context, definition string) (time.Duration, error)
 }
 
