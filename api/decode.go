@@ -12,9 +12,9 @@ import (
 // leaves such a part empty and sets the error here. The kinds embed it with the tag json:"-", so it is never sent to or
 // read from the API server.
 type DecodeErrors struct {
-	// SpecError is why the spec is missing. Empty: it was decoded.
+	// SpecError is the error from decoding the spec, or empty if there was none.
 	SpecError string `json:"spec,omitempty"`
-	// StatusError is why the status is missing. Empty: it was decoded.
+	// StatusError is the error from decoding the status, or empty if there was none.
 	StatusError string `json:"status,omitempty"`
 }
 
@@ -39,7 +39,8 @@ func SetDecodeErrorsOf(obj any, errs DecodeErrors) {
 	}
 }
 
-// Descriptions returns one phrase for people for each part that is missing, such as "status: parsing time ...".
+// Descriptions returns a human-readable error for each part that could not be decoded, such as "status: parsing time
+// ...".
 func (e *DecodeErrors) Descriptions() []string {
 	var out []string
 	if e.SpecError != "" {

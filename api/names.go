@@ -78,9 +78,8 @@ const (
 	AnnotationAllocatedFromPool       = Prefix + "ip-allocated-from-pool"
 	AnnotationAllocatedFromPoolLegacy = PrefixLegacy + "ip-allocated-from-pool"
 
-	// AnnotationAssignedAt says since when the Service has each address:
-	// ADDRESS=TIME, separated by commas. An address that it had before Herald
-	// came is left out.
+	// AnnotationAssignedAt records when each IP was assigned to the Service, as comma-separated ADDRESS=TIME pairs. IPs
+	// that were assigned before Herald was installed are omitted.
 	AnnotationAssignedAt = GroupHerald + "/assigned-at"
 )
 
@@ -107,7 +106,7 @@ const (
 	LabelChartValueHash = GroupHerald + "/chart-value-hash"
 )
 
-// LeaseController is the Lease, in Herald's namespace, of the controller that leads.
+// LeaseController is the name of the Lease, in Herald's namespace, that the controllers use for leader election.
 const LeaseController = "herald-controller"
 
 // LabelExcludeNode is the well-known label that keeps a node from announcing.

@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BGPSession reports a node's session with a router.
+// BGPSession reports the state of the BGP session between one node and one router. The node's speaker creates and
+// updates it.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -22,25 +23,25 @@ import (
 // +kubebuilder:printcolumn:name="Last Error",type=string,JSONPath=`.status.lastError`,priority=1
 type BGPSession struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// status is the observed state.
+	// status is the state of the session, as observed by the speaker.
 	// +optional
 	Status BGPSessionStatus `json:"status,omitempty"`
 }
 
-// SessionState is a state of RFC 4271, section 8.2.2.
+// SessionState is a state of the BGP finite state machine (RFC 4271, section 8.2.2).
 // +kubebuilder:validation:Enum=Idle;Connect;Active;OpenSent;OpenConfirm;Established
 type SessionState string
 
 // SessionEstablished is the state of a session that is up.
 const SessionEstablished SessionState = "Established"
 
-// BFDState is a state of RFC 5880, section 4.1, or empty without BFD.
+// BFDState is the state of a BFD session (RFC 5880, section 4.1). It is empty if BFD is not used.
 // +kubebuilder:validation:Enum="";AdminDown;Down;Init;Up
 type BFDState string
 
@@ -49,52 +50,57 @@ func (s BFDState) Connecting() bool { return s == "Down" || s == "Init" }
 
 // BGPSessionStatus is the state of a session.
 type BGPSessionStatus struct {
-	// node is the name of the node.
+	// node is the name of the node at the local end of the session.
 	// +optional
 	Node string `json:"node,omitempty"`
 
-	// peer is the BGPPeer's name.
+	// peer is the name of the BGPPeer that configures the session.
 	// +optional
 	Peer string `json:"peer,omitempty"`
 
-	// gateway is the peer as ADDRESS%INTERFACE, with defaultGateways.
+	// gateway is the default gateway that the node peers with, in the form ADDRESS%INTERFACE. It is set only if the
+	// BGPPeer uses defaultGateways.
 	// +optional
 	Gateway string `json:"gateway,omitempty"`
 
-	// peerAddress is the router's address.
+	// peerAddress is the IP address of the router. It is empty until the address is known.
 	// +optional
 	PeerAddress string `json:"peerAddress,omitempty"`
 
-	// state is the state of the session.
+	// state is the BGP state of the session, as defined in RFC 4271. The session is up if the state is Established.
 	// +optional
 	State SessionState `json:"state,omitempty"`
 
-	// since is the last up or down transition.
+	// since is the time at which the session last came up or went down.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 
-	// lastError is why the session closed or failed.
+	// lastError describes the current problem with the session or, if there is none, why the session last closed or
+	// failed to connect.
 	// +optional
 	LastError string `json:"lastError,omitempty"`
 
-	// prefixesSent counts advertised prefixes, to within 10% above speaker.bgpStatusLimit.
+	// prefixesSent is the number of prefixes advertised to the router. In clusters that exceed the
+	// speaker.bgpStatusLimit chart value, it is updated only when it changes by more than 10%.
 	// +optional
 	PrefixesSent int32 `json:"prefixesSent"`
 
-	// unsentFamilies lists families that were not negotiated or lack a next hop.
+	// unsentFamilies lists the IP families whose routes cannot be sent on this session, because the router did not
+	// negotiate the family or the node has no suitable next hop.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	UnsentFamilies []string `json:"unsentFamilies,omitempty"`
 
-	// waiting lists Services whose routes await kube-proxy.
+	// waiting lists the Services, as namespace/name, whose routes are held back until kube-proxy can forward their
+	// traffic on this node. At most 1000 are listed.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	Waiting []string `json:"waiting,omitempty"`
 
-	// bfdState is empty without BFD.
+	// bfdState is the state of the BFD session with the router, as defined in RFC 5880. It is empty if BFD is not used.
 	// +optional
 	BFDState BFDState `json:"bfdState,omitempty"`
 }
@@ -104,7 +110,7 @@ type BGPSessionStatus struct {
 // +kubebuilder:object:root=true
 type BGPSessionList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

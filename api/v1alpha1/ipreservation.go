@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
-// IPReservation holds addresses for Services in its namespace, whether or not they exist.
+// IPReservation reserves IP addresses for Services in its namespace. The addresses stay reserved while those Services
+// do not exist, and are not assigned to any other Service.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -24,17 +25,17 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 type IPReservation struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines which addresses to reserve, and which Services may use them.
 	// +required
 	Spec IPReservationSpec `json:"spec"`
 
-	// status is the observed state.
+	// status lists the reserved addresses and the Services that use them.
 	// +optional
 	Status IPReservationStatus `json:"status,omitempty"`
 }
@@ -46,7 +47,8 @@ type IPReservation struct {
 // +kubebuilder:validation:XValidation:rule="has(self.pool) == (has(self.ipv4) || has(self.ipv6))",fieldPath=".pool",message="pool must be set together with ipv4, ipv6 or both: the number of addresses of each family to reserve"
 // +kubebuilder:validation:XValidation:rule="!(has(self.ipv4) || has(self.ipv6)) || (has(self.ipv4) ? self.ipv4 : 0) + (has(self.ipv6) ? self.ipv6 : 0) > 0",message="ipv4 and ipv6 are both 0: request at least one address"
 type IPReservationSpec struct {
-	// addresses lists individual IPs from pools available to the namespace.
+	// addresses lists the IP addresses to reserve, without prefix lengths. Each must be in a pool that the namespace
+	// may use. Exactly one of addresses and pool must be set.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
@@ -55,32 +57,35 @@ type IPReservationSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",messageExpression="'addresses: \"' + self + '\" is not an IP address: use the form 192.0.2.10 or 2001:db8::10, without a prefix length'"
 	Addresses []string `json:"addresses,omitempty"`
 
-	// pool is the IPAddressPool to reserve from.
+	// pool is the name of the IPAddressPool from which Herald picks the addresses to reserve. It requires ipv4, ipv6 or
+	// both.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Pool string `json:"pool,omitempty"`
 
-	// ipv4 is the number of IPv4 addresses.
+	// ipv4 is the number of IPv4 addresses to reserve from the pool. Defaults to 0.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=256
 	IPv4 *int32 `json:"ipv4,omitempty"`
 
-	// ipv6 is the number of IPv6 addresses.
+	// ipv6 is the number of IPv6 addresses to reserve from the pool. Defaults to 0.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=256
 	IPv6 *int32 `json:"ipv6,omitempty"`
 
-	// services names the eligible Services.
+	// services lists the names of the Services that may use the reserved addresses. If both services and
+	// serviceSelectors are empty, every Service in the namespace may use them.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=63
 	Services []string `json:"services,omitempty"`
 
-	// serviceSelectors adds Services by label. If both are empty, the whole namespace is eligible.
+	// serviceSelectors selects the Services that may use the reserved addresses by label, in addition to those listed
+	// in services. A Service must match at least one selector.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -93,36 +98,38 @@ type ReservedState string
 
 // The states of a reserved address.
 const (
-	// ReservedFree: ready for a Service of the reservation.
+	// ReservedFree means that the address is available to the reservation's Services.
 	ReservedFree ReservedState = "Free"
-	// ReservedInUse: a Service of the reservation has it.
+	// ReservedInUse means that the address is assigned to one of the reservation's Services.
 	ReservedInUse ReservedState = "InUse"
-	// ReservedWaiting: another Service had it before, and keeps it as long as
-	// it wants it. Nobody else gets it afterwards.
+	// ReservedWaiting means that the address was already assigned to another Service. That Service keeps it, and the
+	// reservation takes effect when it is released.
 	ReservedWaiting ReservedState = "Waiting"
 )
 
-// IPReservationStatus says what the reservation holds.
+// IPReservationStatus is the observed state of an IPReservation.
 type IPReservationStatus struct {
-	// held is "reserved/requested".
+	// held is the number of reserved addresses out of the number requested, such as "2/3".
 	// +optional
 	Held string `json:"held,omitempty"`
 
-	// inUse counts addresses in use.
+	// inUse is the number of reserved addresses that the reservation's Services use.
 	// +optional
 	InUse int32 `json:"inUse"`
 
-	// addressList is a summary for kubectl get.
+	// addressList is a short list of the reserved addresses, for display by kubectl get.
 	// +optional
 	AddressList string `json:"addressList,omitempty"`
 
-	// addresses lists the reserved IPs. Clearing it may change them.
+	// addresses lists the reserved addresses and their states. This is Herald's record of the addresses that it picked
+	// from the pool; if it is cleared, Herald may pick different ones.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
 	Addresses []ReservedAddress `json:"addresses,omitempty"`
 
-	// conditions contains Valid.
+	// conditions contains the Valid condition, which reports whether the requested addresses are reserved and, if not,
+	// why.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -131,25 +138,27 @@ type IPReservationStatus struct {
 
 // ReservedAddress is an address that a reservation holds.
 type ReservedAddress struct {
-	// address is the reserved IP.
+	// address is the reserved IP address.
 	// +required
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address"`
 
-	// pool is empty if no valid pool contains the address.
+	// pool is the name of the IPAddressPool that contains the address. It is empty if no valid pool does.
 	// +optional
 	Pool string `json:"pool,omitempty"`
 
-	// state is Free, InUse or Waiting (for another Service to release it).
+	// state is the state of the address: Free if no Service uses it, InUse if one of the reservation's Services does,
+	// or Waiting if another Service has yet to release it.
 	// +optional
 	State ReservedState `json:"state,omitempty"`
 
-	// usedBy lists Services as namespace/name.
+	// usedBy lists the Services that use the address, as namespace/name.
 	// +optional
 	// +listType=atomic
 	UsedBy []string `json:"usedBy,omitempty"`
 
-	// lastUsedBy lists Services that regain the address if recreated.
+	// lastUsedBy lists the Services that most recently used the address. If they are recreated, they get the same
+	// address again.
 	// +optional
 	// +listType=atomic
 	LastUsedBy []string `json:"lastUsedBy,omitempty"`
@@ -160,7 +169,7 @@ type ReservedAddress struct {
 // +kubebuilder:object:root=true
 type IPReservationList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

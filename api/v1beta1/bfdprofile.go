@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BFDProfile holds BFD settings (RFC 5880) for BGPPeers.
+// BFDProfile is a set of Bidirectional Forwarding Detection (BFD, RFC 5880) settings. A BGPPeer refers to a profile to
+// detect failures faster than the BGP hold timer can.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -21,60 +22,66 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 type BFDProfile struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines the settings of the BFD sessions that use this profile.
 	// +optional
 	Spec BFDProfileSpec `json:"spec,omitempty"`
 
-	// status is the observed state.
+	// status reports whether the profile is valid.
 	// +optional
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
 
 // BFDProfileSpec holds the settings of a BFD session.
 type BFDProfileSpec struct {
-	// receiveInterval is the minimum receive interval in milliseconds.
+	// receiveInterval is the shortest interval at which the node is willing to receive BFD control packets, in
+	// milliseconds. Defaults to 300.
 	// +optional
 	// +kubebuilder:default=300
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	ReceiveInterval *int32 `json:"receiveInterval,omitempty"`
 
-	// transmitInterval is the minimum transmit interval in milliseconds.
+	// transmitInterval is the shortest interval at which the node sends BFD control packets, in milliseconds. The
+	// router can negotiate a longer one. Defaults to 300.
 	// +optional
 	// +kubebuilder:default=300
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	TransmitInterval *int32 `json:"transmitInterval,omitempty"`
 
-	// detectMultiplier is how many lost packets end the session.
+	// detectMultiplier is the number of consecutive packets from the node that must be lost before the router declares
+	// the session down. Defaults to 3.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=2
 	// +kubebuilder:validation:Maximum=255
 	DetectMultiplier *int32 `json:"detectMultiplier,omitempty"`
 
-	// echoInterval is ignored: BFD echo is unsupported.
+	// echoInterval is the interval between BFD echo packets, in milliseconds. It is accepted for compatibility with
+	// MetalLB and has no effect, because Herald does not support BFD echo. Defaults to 50.
 	// +optional
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=60000
 	EchoInterval *int32 `json:"echoInterval,omitempty"`
 
-	// echoMode is ignored: BFD echo is unsupported.
+	// echoMode requests the BFD echo function. It is accepted for compatibility with MetalLB and has no effect, because
+	// Herald does not support BFD echo.
 	// +optional
 	EchoMode *bool `json:"echoMode,omitempty"`
 
-	// passiveMode waits for the router to send first.
+	// passiveMode makes the node wait for a BFD packet from the router before it sends any. Defaults to false.
 	// +optional
 	PassiveMode *bool `json:"passiveMode,omitempty"`
 
-	// minimumTtl is the lowest TTL accepted on multihop sessions.
+	// minimumTtl is the lowest TTL that an incoming BFD packet may have. It applies only to multihop sessions. Defaults
+	// to 254.
 	// +optional
 	// +kubebuilder:default=254
 	// +kubebuilder:validation:Minimum=1
@@ -87,7 +94,7 @@ type BFDProfileSpec struct {
 // +kubebuilder:object:root=true
 type BFDProfileList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

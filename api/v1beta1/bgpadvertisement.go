@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// BGPAdvertisement advertises LoadBalancer IPs over BGP.
+// BGPAdvertisement advertises the LoadBalancer IPs from selected pools to BGP peers, and sets the attributes of their
+// routes.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -21,17 +22,17 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=10
 type BGPAdvertisement struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines which IPs are advertised, from which nodes, to which peers, and with which attributes.
 	// +optional
 	Spec BGPAdvertisementSpec `json:"spec,omitempty"`
 
-	// status is the observed state.
+	// status reports whether the advertisement is valid.
 	// +optional
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
@@ -41,41 +42,49 @@ type BGPAdvertisement struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLength) || self.aggregationLength == 32",fieldPath=".aggregationLength",messageExpression="'aggregationLength ' + '0123456789'.substring(self.aggregationLength / 10 % 10, self.aggregationLength / 10 % 10 + (self.aggregationLength < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLength % 10, self.aggregationLength % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 32, or remove serviceSelectors'"
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128",fieldPath=".aggregationLengthV6",messageExpression="'aggregationLengthV6 ' + '0123456789'.substring(self.aggregationLengthV6 / 100 % 10, self.aggregationLengthV6 / 100 % 10 + (self.aggregationLengthV6 < 100 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 / 10 % 10, self.aggregationLengthV6 / 10 % 10 + (self.aggregationLengthV6 < 10 ? 0 : 1)) + '0123456789'.substring(self.aggregationLengthV6 % 10, self.aggregationLengthV6 % 10 + 1) + ' advertises addresses of Services that serviceSelectors does not select: use 128, or remove serviceSelectors'"
 type BGPAdvertisementSpec struct {
-	// aggregationLength is the advertised IPv4 prefix length. The minimum is that of each range's enclosing CIDR.
+	// aggregationLength is the prefix length of the advertised IPv4 routes. For example, 24 advertises one route for
+	// all IPs in the same /24. A route must not be wider than the smallest CIDR that contains the pool's range.
+	// Defaults to 32, which advertises one route per IP.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	AggregationLength *int32 `json:"aggregationLength,omitempty"`
 
-	// aggregationLengthV6 is the advertised IPv6 prefix length. The minimum is that of each range's enclosing CIDR.
+	// aggregationLengthV6 is the prefix length of the advertised IPv6 routes. A route must not be wider than the
+	// smallest CIDR that contains the pool's range. Defaults to 128, which advertises one route per IP.
 	// +optional
 	// +kubebuilder:default=128
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=128
 	AggregationLengthV6 *int32 `json:"aggregationLengthV6,omitempty"`
 
-	// localPref is LOCAL_PREF for iBGP peers. Defaults to 100. Among advertisements, the highest wins.
+	// localPref is the LOCAL_PREF attribute of the routes, which is sent only to iBGP peers. Routers prefer higher
+	// values. If several advertisements apply to a route, the highest value is used. Defaults to 100.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalPref *uint32 `json:"localPref,omitempty"`
 
-	// asPathPrepend is how often to repeat the local ASN for eBGP peers. Among advertisements, the highest wins.
+	// asPathPrepend is the number of extra times that the local AS number is added to the AS path, which makes the
+	// routes less preferred. It applies only to eBGP peers. If several advertisements apply to a route, the highest
+	// value is used. Defaults to 0.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=32
 	ASPathPrepend int32 `json:"asPathPrepend,omitempty"`
 
-	// med is MULTI_EXIT_DISC; 0 omits it. Among advertisements, the highest wins.
+	// med is the MULTI_EXIT_DISC attribute of the routes. Routers prefer lower values. If several advertisements apply
+	// to a route, the highest value is used. Defaults to 0, which omits the attribute.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	MED uint32 `json:"med,omitempty"`
 
-	// communities are standard (64512:100), large (large:64512:1:2), well-known (no-export) or Community aliases.
+	// communities lists the BGP communities to attach to the routes. Each is a standard community (64512:100), a large
+	// community (large:64512:1:2), a well-known name (no-export), or an alias defined in a Community object.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=250
@@ -84,26 +93,29 @@ type BGPAdvertisementSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="!self.matches('^(large:)?[0-9:]+$') || (self.matches('^[0-9]{1,9}:[0-9]{1,9}$') && self.split(':').all(n, int(n) <= 65535)) || (self.matches('^large(:[0-9]{1,10}){3}$') && self.substring(6).split(':').all(n, int(n) <= 4294967295))",messageExpression="'communities: \"' + self + '\" is not a valid community: use n:n with numbers up to 65535, large:n:n:n with numbers up to 4294967295, or the name of an alias'"
 	Communities []string `json:"communities,omitempty"`
 
-	// ipAddressPools names pools, in addition to ipAddressPoolSelectors. If both are empty, all pools match.
+	// ipAddressPools lists the names of the IPAddressPools that this advertisement applies to. If both ipAddressPools
+	// and ipAddressPoolSelectors are empty, it applies to all pools.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
 	IPAddressPools []string `json:"ipAddressPools,omitempty"`
 
-	// ipAddressPoolSelectors select pools by their labels.
+	// ipAddressPoolSelectors selects IPAddressPools by label, in addition to those listed in ipAddressPools. A pool
+	// must match at least one selector.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	IPAddressPoolSelectors []LabelSelector `json:"ipAddressPoolSelectors,omitempty"`
 
-	// nodeSelectors selects nodes matching any selector. Empty means all.
+	// nodeSelectors selects the nodes that advertise the routes. A node must match at least one selector. If empty, all
+	// nodes are selected.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// peers names BGPPeers. Empty means all.
+	// peers lists the names of the BGPPeers that receive the routes. If empty, all peers receive them.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
@@ -111,23 +123,25 @@ type BGPAdvertisementSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",messageExpression="'peers: \"' + self + '\" is not a valid BGPPeer name: use its metadata.name (lower case letters, digits, - and .)'"
 	Peers []string `json:"peers,omitempty"`
 
-	// serviceSelectors selects Services matching any selector. Empty means all. Incompatible with aggregation.
+	// serviceSelectors limits the advertisement to Services that match at least one selector. If empty, all Services
+	// are selected. It cannot be combined with route aggregation.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	ServiceSelectors []LabelSelector `json:"serviceSelectors,omitempty"`
 
-	// weighted set to endpoints adds a link bandwidth community proportional to the node's ready endpoints, for
-	// externalTrafficPolicy Local.
+	// weighted controls how routers divide traffic among nodes. If set to "endpoints", each route carries a link
+	// bandwidth community proportional to the number of ready endpoints on the node. It applies only to Services with
+	// externalTrafficPolicy Local. By default, routes are not weighted.
 	// +optional
 	Weighted BGPWeighting `json:"weighted,omitempty"`
 }
 
-// BGPWeighting says what the share of a node depends on.
+// BGPWeighting determines how routers divide a Service's traffic among nodes.
 // +kubebuilder:validation:Enum="";endpoints
 type BGPWeighting string
 
-// BGPWeightedEndpoints gives a node its share by its ready endpoints.
+// BGPWeightedEndpoints weights each node by its number of ready endpoints.
 const BGPWeightedEndpoints BGPWeighting = "endpoints"
 
 // BGPAdvertisementList is a list of BGPAdvertisement.
@@ -135,7 +149,7 @@ const BGPWeightedEndpoints BGPWeighting = "endpoints"
 // +kubebuilder:object:root=true
 type BGPAdvertisementList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

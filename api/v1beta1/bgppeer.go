@@ -4,7 +4,8 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// BGPPeer is a router that nodes peer with. It is stored as v1beta2, which has the same fields.
+// BGPPeer configures the BGP sessions between the nodes and a router. This version is deprecated; use v1beta2, which
+// has the same fields.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -18,21 +19,21 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 type BGPPeer struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is the desired state.
+	// spec defines the router and the settings of the BGP sessions with it.
 	// +required
 	Spec BGPPeerSpec `json:"spec"`
 
-	// status is the observed state.
+	// status reports whether the peer's configuration is valid. BGPSession objects report the state of its sessions.
 	// +optional
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
 
-// DynamicASN says what AS number to accept from a peer: internal is only the
-// local one, external is any but the local one.
+// DynamicASN determines which AS numbers are accepted from a peer: only the local one (internal), or any other
+// (external).
 // +kubebuilder:validation:Enum=internal;external
 type DynamicASN string
 
@@ -53,57 +54,65 @@ type DynamicASN string
 // +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true requires an eBGP peer, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or change peerASN"
 // +kubebuilder:validation:XValidation:rule="!has(self.keepaliveTime) || !self.keepaliveTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') || (has(self.holdTime) && !self.holdTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')) || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime) : duration('90s'))",fieldPath=".keepaliveTime",messageExpression="'keepaliveTime ' + self.keepaliveTime + ' is longer than holdTime ' + (has(self.holdTime) ? self.holdTime : '90s') + ': make it a third of holdTime, or remove it'"
 type BGPPeerSpec struct {
-	// myASN is the local ASN. Required unless fromNode.myASN is set.
+	// myASN is the AS number of the local end of the session. It is required unless fromNode.myASN is set.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967295
 	MyASN uint32 `json:"myASN,omitempty"`
 
-	// peerASN is the router's ASN. Alternatives: dynamicASN, fromNode.peerASN.
+	// peerASN is the AS number that the router is expected to use. Exactly one of peerASN, dynamicASN and
+	// fromNode.peerASN must be set.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	PeerASN uint32 `json:"peerASN,omitempty"`
 
-	// dynamicASN accepts myASN (internal) or any other ASN (external).
+	// dynamicASN accepts the router's AS number without specifying it in peerASN. With "internal", it must equal the
+	// local AS number (iBGP). With "external", it must differ (eBGP).
 	// +optional
 	DynamicASN DynamicASN `json:"dynamicASN,omitempty"`
 
-	// localASN replaces myASN, including in the AS path.
+	// localASN is an AS number to present to this router in place of myASN, both when opening the session and in the AS
+	// path. By default, myASN is used.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalASN uint32 `json:"localASN,omitempty"`
 
-	// peerAddress is the router's IP. Alternatives: interface, defaultGateways, fromNode.peerAddress.
+	// peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
+	// fromNode.peerAddress must be set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address use interface'"
 	PeerAddress string `json:"peerAddress,omitempty"`
 
-	// interface is the node's interface for unnumbered BGP.
+	// interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
+	// link-local address of the router that it discovers there.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Interface string `json:"interface,omitempty"`
 
-	// defaultGateways peers with each default gateway. Sessions outlive the default route.
+	// defaultGateways makes each node peer with its own default gateways instead of a fixed peerAddress. An existing
+	// session stays up if its default route is removed.
 	// +optional
 	DefaultGateways *DefaultGateways `json:"defaultGateways,omitempty"`
 
-	// fromNode reads settings from node labels or annotations.
+	// fromNode reads addresses and AS numbers from each node's labels or annotations, so that one BGPPeer can describe
+	// a different session for each node or rack.
 	// +optional
 	FromNode *PeerFromNode `json:"fromNode,omitempty"`
 
-	// sourceAddress is the local IP.
+	// sourceAddress is the local IP address from which the node connects to the router. By default, the kernel chooses
+	// it.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'sourceAddress \"' + self + '\" is not an IP address: use a value such as 192.0.2.1 or 2001:db8::1'"
 	SourceAddress string `json:"sourceAddress,omitempty"`
 
-	// peerPort is the router's TCP port.
+	// peerPort is the TCP port on which the router accepts BGP connections. Defaults to 179.
 	// +optional
 	// +kubebuilder:default=179
 	// +kubebuilder:validation:Format=int32
@@ -111,74 +120,85 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:Maximum=16384
 	PeerPort uint16 `json:"peerPort,omitempty"`
 
-	// holdTime is 0s (disabled) or at least 3s, in whole seconds. Defaults to 90s.
+	// holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
+	// the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && (duration(self) == duration('0s') || (duration(self) >= duration('3s') && duration(self) < duration('65536s')))",messageExpression="'holdTime \"' + self + '\" is invalid: use 0s (never), or 3s to 65535s, such as 90s'"
 	HoldTime *metav1.Duration `json:"holdTime,omitempty"`
 
-	// keepaliveTime is at most holdTime. Defaults to a third of it.
+	// keepaliveTime is the interval between BGP KEEPALIVE messages, as a duration such as 30s. It must not exceed
+	// holdTime. Defaults to a third of the hold time.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')",messageExpression="'keepaliveTime \"' + self + '\" is not a duration: use a value such as 30s'"
 	KeepaliveTime *metav1.Duration `json:"keepaliveTime,omitempty"`
 
-	// connectTime is the connect retry interval: 1s to 65535s, in whole seconds.
+	// connectTime is the interval between attempts to connect to the router. It is a duration from 1s to 65535s, in
+	// whole seconds. By default, Herald retries with an exponential backoff of up to 20s.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && duration(self) >= duration('1s') && duration(self) <= duration('65535s') && duration(self).getMilliseconds() % 1000 == 0",messageExpression="'connectTime \"' + self + '\" is invalid: use whole seconds from 1s to 65535s, such as 10s'"
 	ConnectTime *metav1.Duration `json:"connectTime,omitempty"`
 
-	// routerID is an IPv4 address. Defaults to the node's first, or a hash of its name.
+	// routerID is the BGP identifier that the node sends to the router, written as an IPv4 address. Defaults to the
+	// node's first IPv4 address or, if it has none, a hash of the node's name.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || (isIP(self) && ip(self).family() == 4)",messageExpression="'routerID \"' + self + '\" is not an IPv4 address: use a value such as 192.0.2.1, or remove routerID'"
 	RouterID string `json:"routerID,omitempty"`
 
-	// nodeSelectors selects nodes matching any selector. Empty means all.
+	// nodeSelectors selects the nodes that peer with the router. A node must match at least one selector. If empty, all
+	// nodes are selected.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// password is the TCP MD5 password. Incompatible with passwordSecret.
+	// password is the password for TCP MD5 authentication (RFC 2385), in plain text. It cannot be combined with
+	// passwordSecret. If neither is set, the session is not authenticated.
 	// +optional
 	// +kubebuilder:validation:MaxLength=1024
 	Password string `json:"password,omitempty"`
 
-	// passwordSecret names a kubernetes.io/basic-auth Secret with a "password" key.
+	// passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
+	// Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
 	// +optional
 	PasswordSecret SecretReference `json:"passwordSecret,omitzero"`
 
-	// bfdProfile names a BFDProfile. Empty disables BFD.
+	// bfdProfile is the name of the BFDProfile to use for the session. If empty, BFD is disabled.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	BFDProfile string `json:"bfdProfile,omitempty"`
 
-	// enableGracefulRestart keeps routes during speaker restarts (RFC 4724). Immutable.
+	// enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). This field
+	// is immutable. Defaults to false.
 	// +optional
 	// +kubebuilder:default=false
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",messageExpression="(oldSelf ? 'enableGracefulRestart cannot change from true to false, since' : 'enableGracefulRestart cannot change from false to true, since') + ' it is negotiated when the session opens: delete and recreate the BGPPeer'"
 	EnableGracefulRestart bool `json:"enableGracefulRestart,omitempty"`
 
-	// ebgpMultiHop allows an eBGP peer that is not directly connected.
+	// ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+	// Defaults to false.
 	// +optional
 	EBGPMultiHop bool `json:"ebgpMultiHop,omitempty"`
 
-	// vrf is the VRF device.
+	// vrf is the name of the VRF device on the node to which the session is bound. If empty, the default VRF is used.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	VRF string `json:"vrf,omitempty"`
 
-	// dualStackAddressFamily advertises both IP families, not only peerAddress's.
+	// dualStackAddressFamily advertises both IPv4 and IPv6 routes on the session. Defaults to false, which advertises
+	// only the family of the router's address. Unnumbered sessions always carry both families.
 	// +optional
 	// +kubebuilder:default=false
 	DualStackAddressFamily bool `json:"dualStackAddressFamily,omitempty"`
 
-	// disableMP has no effect any more.
+	// disableMP is a deprecated MetalLB setting that has no effect. Use dualStackAddressFamily to choose the address
+	// families. Defaults to false.
 	// +optional
 	// +kubebuilder:default=false
 	DisableMP bool `json:"disableMP,omitempty"`
@@ -186,11 +206,13 @@ type BGPPeerSpec struct {
 
 // DefaultGateways selects the default gateways in a node's main routing table to peer with.
 type DefaultGateways struct {
-	// within lists allowed CIDRs of one family; fe80::/64 for link-local gateways.
+	// within lists CIDRs, all of the same IP family. The node peers only with gateways inside one of them. Use
+	// fe80::/64 for link-local gateways.
 	// +required
 	Within Networks `json:"within"`
 
-	// interfaces lists the uplinks. Empty means all. Required for link-local gateways.
+	// interfaces limits peering to gateways on the named interfaces. If empty, all interfaces are allowed. It is
+	// required for link-local gateways.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -211,32 +233,36 @@ type Networks []string
 // PeerFromNode names the labels or annotations of a node that provide values for fields of the
 // BGPPeer. A kubelet can label its own node, so each value is restricted to a range.
 type PeerFromNode struct {
-	// peerAddress is the address of the router.
+	// peerAddress specifies the node label or annotation that contains the router's IP address. It replaces
+	// spec.peerAddress.
 	// +optional
 	PeerAddress *AddressFromNode `json:"peerAddress,omitempty"`
 
-	// sourceAddress is the local IP.
+	// sourceAddress specifies the node label or annotation that contains the local IP address. It replaces
+	// spec.sourceAddress.
 	// +optional
 	SourceAddress *AddressFromNode `json:"sourceAddress,omitempty"`
 
-	// myASN is the local ASN.
+	// myASN specifies the node label or annotation that contains the local AS number. It replaces spec.myASN.
 	// +optional
 	MyASN *ASNFromNode `json:"myASN,omitempty"`
 
-	// peerASN is the router's ASN.
+	// peerASN specifies the node label or annotation that contains the router's AS number. It replaces spec.peerASN.
 	// +optional
 	PeerASN *ASNFromNode `json:"peerASN,omitempty"`
 }
 
 // AddressFromNode is an address in a label or an annotation of a node.
 type AddressFromNode struct {
-	// key names a label, or a heraldlb.io/ annotation, which takes precedence. IPv6 requires an annotation.
+	// key is the key of the node label or annotation that contains the address. An annotation is read only if the key
+	// starts with heraldlb.io/, and takes precedence over a label. IPv6 addresses require an annotation, because label
+	// values cannot contain colons.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	Key string `json:"key"`
 
-	// within lists allowed CIDRs of one family.
+	// within lists CIDRs, all of the same IP family. A node's value is rejected unless it is inside one of them.
 	// +required
 	Within Networks `json:"within"`
 }
@@ -244,20 +270,21 @@ type AddressFromNode struct {
 // ASNFromNode is an AS number in a label or an annotation of a node.
 // +kubebuilder:validation:XValidation:rule="self.min <= self.max",fieldPath=".max",message="max is less than min: swap them"
 type ASNFromNode struct {
-	// key names a label, or a heraldlb.io/ annotation, which takes precedence.
+	// key is the key of the node label or annotation that contains the AS number. An annotation is read only if the key
+	// starts with heraldlb.io/, and takes precedence over a label.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	Key string `json:"key"`
 
-	// min is the lowest allowed ASN.
+	// min is the lowest AS number that a node may specify.
 	// +required
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967295
 	Min uint32 `json:"min"`
 
-	// max is the highest allowed ASN.
+	// max is the highest AS number that a node may specify.
 	// +required
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
@@ -273,7 +300,8 @@ type SecretReference struct {
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
 
-	// namespace must be Herald's namespace.
+	// namespace is the namespace of the Secret. Herald reads Secrets only from its own namespace, so this field can be
+	// omitted.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Namespace string `json:"namespace,omitempty"`
@@ -284,7 +312,7 @@ type SecretReference struct {
 // +kubebuilder:object:root=true
 type BGPPeerList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

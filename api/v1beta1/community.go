@@ -8,7 +8,7 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// Community defines aliases for BGP communities.
+// Community defines names for BGP communities, which BGPAdvertisements can use in place of the numeric values.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -18,24 +18,24 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 type Community struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines the community aliases.
 	// +optional
 	Spec CommunitySpec `json:"spec,omitempty"`
 
-	// status is the observed state.
+	// status reports whether the aliases are valid.
 	// +optional
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
 
 // CommunitySpec holds the aliases.
 type CommunitySpec struct {
-	// communities lists aliases, unique across all Community objects.
+	// communities lists the aliases. Each name must be unique across all Community objects.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=200
@@ -50,12 +50,12 @@ type CommunitySpec struct {
 // +kubebuilder:validation:XValidation:rule="has(self.name) && size(self.name) > 0",fieldPath=".name",message="name is missing: set the alias that BGPAdvertisements will use"
 // +kubebuilder:validation:XValidation:rule="has(self.value)",fieldPath=".value",message="value is missing: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295"
 type CommunityAlias struct {
-	// name is the alias.
+	// name is the name by which BGPAdvertisements refer to the community. It must be set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	Name string `json:"name,omitempty"`
 
-	// value is standard (64512:100) or large (large:64512:1:2).
+	// value is the BGP community, in standard (64512:100) or large (large:64512:1:2) format. It must be set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="(self.matches('^[0-9]{1,9}:[0-9]{1,9}$') && self.split(':').all(n, int(n) <= 65535)) || (self.matches('^large(:[0-9]{1,10}){3}$') && self.substring(6).split(':').all(n, int(n) <= 4294967295))",messageExpression="'value \"' + self + '\" is not a valid community: use n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295'"
@@ -67,7 +67,7 @@ type CommunityAlias struct {
 // +kubebuilder:object:root=true
 type CommunityList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// L2Advertisement announces LoadBalancer IPs with ARP and NDP.
+// L2Advertisement announces the LoadBalancer IPs from selected pools on the local network. For each IP, one elected
+// node answers ARP (IPv4) or NDP (IPv6) requests.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -21,17 +22,17 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=10
 type L2Advertisement struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines which IPs are announced, from which nodes, and on which interfaces.
 	// +optional
 	Spec L2AdvertisementSpec `json:"spec,omitempty"`
 
-	// status is the observed state.
+	// status reports whether the advertisement is valid.
 	// +optional
 	Status ConfigurationStatus `json:"status,omitempty"`
 }
@@ -39,50 +40,60 @@ type L2Advertisement struct {
 // L2AdvertisementSpec selects the addresses to announce, and the nodes that
 // announce them.
 type L2AdvertisementSpec struct {
-	// ipAddressPools names pools, in addition to ipAddressPoolSelectors. If both are empty, all pools match.
+	// ipAddressPools lists the names of the IPAddressPools that this advertisement applies to. If both ipAddressPools
+	// and ipAddressPoolSelectors are empty, it applies to all pools.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
 	IPAddressPools []string `json:"ipAddressPools,omitempty"`
 
-	// ipAddressPoolSelectors select pools by their labels.
+	// ipAddressPoolSelectors selects IPAddressPools by label, in addition to those listed in ipAddressPools. A pool
+	// must match at least one selector.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	IPAddressPoolSelectors []LabelSelector `json:"ipAddressPoolSelectors,omitempty"`
 
-	// nodeSelectors selects nodes matching any selector. Empty means all.
+	// nodeSelectors selects the nodes that may announce the IPs. A node must match at least one selector. If empty, all
+	// nodes are selected.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// interfaces lists interfaces to answer on; at least one must be up. Defaults to those on the IP's subnet, or
-	// else all.
+	// interfaces lists the names of the network interfaces on which the IPs are announced. A node is eligible only if
+	// at least one of them is up. If empty, a node uses its interfaces in the IP's subnet or, if it has none there, all
+	// usable interfaces.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
 	Interfaces []string `json:"interfaces,omitempty"`
 
-	// gateway is the next hop for IPv4 replies, overriding the default route. Requires speaker.netAdmin.
+	// gateway is the IPv4 address of the router through which replies from the announced IPs are sent, instead of the
+	// node's default route. It requires the speaker.netAdmin chart value. By default, replies follow the node's routing
+	// table.
 	// +optional
 	// +kubebuilder:validation:Format=ipv4
 	Gateway string `json:"gateway,omitempty"`
 
-	// gatewayV6 is gateway for IPv6. It may be link-local.
+	// gatewayV6 is the IPv6 address of the router through which replies from the announced IPs are sent, instead of the
+	// node's default route. It may be link-local, and requires the speaker.netAdmin chart value. By default, replies
+	// follow the node's routing table.
 	// +optional
 	// +kubebuilder:validation:Format=ipv6
 	GatewayV6 string `json:"gatewayV6,omitempty"`
 
-	// serviceSelectors selects Services matching any selector. Empty means all.
+	// serviceSelectors limits the advertisement to Services that match at least one selector. If empty, all Services
+	// are selected.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	ServiceSelectors []LabelSelector `json:"serviceSelectors,omitempty"`
 
-	// preferredNodeSelectors prefers the node with the highest total weight.
+	// preferredNodeSelectors ranks the eligible nodes. Each node scores the sum of the weights of the entries that it
+	// matches, and the nodes with the highest score are preferred. The others remain available for failover.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
@@ -91,13 +102,13 @@ type L2AdvertisementSpec struct {
 
 // PreferredNodeSelector gives a weight to the nodes that it selects.
 type PreferredNodeSelector struct {
-	// weight is added to matching nodes.
+	// weight is the amount added to the score of each matching node, from 1 to 100.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	Weight int32 `json:"weight"`
 
-	// preference selects nodes by their labels.
+	// preference is the label selector that a node must match to receive the weight.
 	// +required
 	Preference LabelSelector `json:"preference"`
 }
@@ -107,7 +118,7 @@ type PreferredNodeSelector struct {
 // +kubebuilder:object:root=true
 type L2AdvertisementList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

@@ -15,12 +15,12 @@ import (
 //
 // +structType=atomic
 type LabelSelector struct {
-	// matchLabels holds the labels and values an object must have.
+	// matchLabels is a map of label keys to values. An object must have all of these labels.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	MatchLabels map[string]string `json:"matchLabels,omitempty"`
 
-	// matchExpressions holds requirements on single labels.
+	// matchExpressions is a list of label requirements. An object must meet all of them.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -32,19 +32,20 @@ type LabelSelector struct {
 // +kubebuilder:validation:XValidation:rule="!(self.operator in ['In', 'NotIn']) || (has(self.values) && size(self.values) > 0)",fieldPath=".values",messageExpression="'values is empty, but operator ' + self.operator + ' of key ' + self.key + ' requires values: list at least one, or use Exists or DoesNotExist'"
 // +kubebuilder:validation:XValidation:rule="!(self.operator in ['Exists', 'DoesNotExist']) || !has(self.values) || size(self.values) == 0",fieldPath=".values",messageExpression="'values is set, but operator ' + self.operator + ' of key ' + self.key + ' takes none: remove values, or use In or NotIn'"
 type LabelSelectorRequirement struct {
-	// key is the label key.
+	// key is the label key that the requirement applies to.
 	// +required
 	// +kubebuilder:validation:MaxLength=317
 	// +kubebuilder:validation:Pattern=`^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$`
 	Key string `json:"key"`
 
-	// operator is In or NotIn (the label's value is, or is not, one of
-	// values), Exists or DoesNotExist (no values).
+	// operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+	// check whether it is present.
 	// +required
 	// +kubebuilder:validation:Enum=In;NotIn;Exists;DoesNotExist
 	Operator metav1.LabelSelectorOperator `json:"operator"`
 
-	// values are the values In and NotIn compare with.
+	// values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+	// DoesNotExist.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1024
@@ -53,13 +54,12 @@ type LabelSelectorRequirement struct {
 	Values []string `json:"values,omitempty"`
 }
 
-// Selector returns the selector in the form that matches label sets. The error
-// says which key, operator or value is not possible.
+// Selector converts s to a labels.Selector. It returns an error if a key, operator or value is invalid.
 func (s *LabelSelector) Selector() (labels.Selector, error) {
 	return metav1.LabelSelectorAsSelector(s.Meta())
 }
 
-// Meta returns the selector as the type of the Kubernetes libraries.
+// Meta converts s to a metav1.LabelSelector.
 func (s *LabelSelector) Meta() *metav1.LabelSelector {
 	if s == nil {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// ServiceL2Status reports which node announces a Service in L2 mode, or why it cannot.
+// ServiceL2Status reports that a node announces a Service with ARP or NDP, or why the elected node cannot. The node's
+// speaker creates and updates it.
 // ---
 // It has no status subresource, so that one request creates the whole object.
 //
@@ -20,17 +21,17 @@ import (
 // +kubebuilder:printcolumn:name="Address",type=string,JSONPath=`.status.address`,priority=1
 type ServiceL2Status struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is empty.
+	// spec is always empty, because this kind only reports status.
 	// +optional
 	Spec EmptySpec `json:"spec,omitzero"`
 
-	// status is the observed state.
+	// status identifies the Service, and the node and interfaces that announce it.
 	// +optional
 	Status ServiceL2StatusStatus `json:"status,omitempty"`
 }
@@ -40,7 +41,7 @@ type EmptySpec struct{}
 
 // ServiceL2StatusStatus names a Service and the node that announces it with ARP and NDP.
 type ServiceL2StatusStatus struct {
-	// node is the announcing node.
+	// node is the name of the node that was elected to announce the Service.
 	// +optional
 	Node string `json:"node,omitempty"`
 
@@ -52,30 +53,33 @@ type ServiceL2StatusStatus struct {
 	// +optional
 	ServiceNamespace string `json:"serviceNamespace,omitempty"`
 
-	// address is the IP that this status is about, if the Service's IPs have separate owners. Empty means all of them.
+	// address is the IP address that this object describes. It is set only if the Service's IPs are announced
+	// separately, possibly by different nodes. If empty, the object describes all of them.
 	// +optional
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address,omitempty"`
 
-	// interfaces lists the announcing interfaces. If empty, see reason.
+	// interfaces lists the network interfaces on which the node answers ARP and NDP requests for the Service. If it is
+	// empty, the node does not announce the Service, and reason explains why.
 	// +optional
 	// +listType=atomic
 	Interfaces []InterfaceInfo `json:"interfaces,omitempty"`
 
-	// reason is AddressConflict, ReversePathFilter or empty.
+	// reason identifies a problem with the announcement: AddressConflict if another host uses the IP, or
+	// ReversePathFilter if rp_filter drops the clients' requests. It is empty if there is no known problem.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// message explains reason.
+	// message is a human-readable description of the problem and how to fix it. It is set together with reason.
 	// +optional
 	Message string `json:"message,omitempty"`
 
-	// conflictingNodes lists other nodes answering for the IP.
+	// conflictingNodes lists the other nodes in the cluster that also answer ARP or NDP requests for the IP.
 	// +optional
 	// +listType=atomic
 	ConflictingNodes []string `json:"conflictingNodes,omitempty"`
 
-	// conflicts lists IPs withheld because another host uses them.
+	// conflicts lists the Service's IPs that the node does not announce because another host uses them.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
@@ -106,7 +110,7 @@ type InterfaceInfo struct {
 // +kubebuilder:object:root=true
 type ServiceL2StatusList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 
@@ -114,8 +118,9 @@ type ServiceL2StatusList struct {
 	Items []ServiceL2Status `json:"items"`
 }
 
-// ServiceBGPStatus reports the peers that a node advertises a Service to. It is informational, and not written
-// above speaker.bgpStatusLimit.
+// ServiceBGPStatus reports the BGP peers to which a node advertises a Service. The node's speaker creates it for
+// information only, unless the number of nodes times the number of BGP Services exceeds the speaker.bgpStatusLimit
+// chart value.
 // ---
 // It has no status subresource, like ServiceL2Status.
 //
@@ -126,24 +131,24 @@ type ServiceL2StatusList struct {
 // +kubebuilder:printcolumn:name="Peers",type=string,JSONPath=`.status.peers`,priority=1
 type ServiceBGPStatus struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is empty.
+	// spec is always empty, because this kind only reports status.
 	// +optional
 	Spec EmptySpec `json:"spec,omitzero"`
 
-	// status is the observed state.
+	// status identifies the Service, the node that advertises it, and the peers.
 	// +optional
 	Status ServiceBGPStatusStatus `json:"status,omitempty"`
 }
 
 // ServiceBGPStatusStatus names a Service, a node that advertises it, and the BGP peers.
 type ServiceBGPStatusStatus struct {
-	// node is the node that announces.
+	// node is the name of the node that advertises the Service.
 	// +optional
 	Node string `json:"node,omitempty"`
 
@@ -155,12 +160,14 @@ type ServiceBGPStatusStatus struct {
 	// +optional
 	ServiceNamespace string `json:"serviceNamespace,omitempty"`
 
-	// peers names BGPPeers. See BGPSession for their state.
+	// peers lists the names of the BGPPeers to which the node is configured to advertise the Service. BGPSession
+	// objects report whether those sessions are up.
 	// +optional
 	// +listType=atomic
 	Peers []string `json:"peers,omitempty"`
 
-	// message lists IPs that no session carries.
+	// message identifies the Service's IPs that are not advertised because no BGP session carries their IP family. It
+	// is empty if there are none.
 	// +optional
 	Message string `json:"message,omitempty"`
 }
@@ -170,7 +177,7 @@ type ServiceBGPStatusStatus struct {
 // +kubebuilder:object:root=true
 type ServiceBGPStatusList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

@@ -4,22 +4,25 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// IPv6Prefix is a range of suffixes in the IPv6 prefix that the nodes have.
+// IPv6Prefix defines a pool as a range of suffixes within the nodes' current IPv6 prefix.
 type IPv6Prefix struct {
-	// suffixes are the last 64 bits, as a range (::1:1-::1:ff) or prefix (::1:0/120).
+	// suffixes defines the last 64 bits of the pool's addresses, as a range (::1:1-::1:ff) or a CIDR (::1:0/120). The
+	// first 64 bits come from the nodes' prefix.
 	// +required
 	// +kubebuilder:validation:MaxLength=90
 	// +kubebuilder:validation:XValidation:rule="self.startsWith('::')",message="suffixes are the last 64 bits of addresses: use a range such as ::1:1-::1:ff"
 	Suffixes string `json:"suffixes"`
 
-	// within restricts the prefix, for example to your ISP's allocation.
+	// within is a CIDR that must contain the nodes' prefix, such as your ISP's allocation. Other prefixes are ignored.
+	// Defaults to 2000::/3, which covers all global unicast addresses.
 	// +optional
 	// +kubebuilder:default="2000::/3"
 	// +kubebuilder:validation:MaxLength=45
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 6 && cidr(self).prefixLength() <= 64",message="must be an IPv6 prefix of at most 64 bits, such as 2001:db8::/32"
 	Within string `json:"within,omitempty"`
 
-	// keepOldFor limits how long old addresses outlive a prefix change.
+	// keepOldFor is the maximum time for which Services keep their old addresses, in addition to the new ones, after
+	// the prefix changes. It is a duration such as 30m. Defaults to 2h.
 	// +optional
 	// +kubebuilder:default="2h"
 	// +kubebuilder:validation:Type=string
@@ -30,33 +33,34 @@ type IPv6Prefix struct {
 
 // IPv6PrefixStatus shows the current and the previous IPv6 prefix of a pool.
 type IPv6PrefixStatus struct {
-	// current is the active prefix.
+	// current is the /64 prefix from which the pool assigns addresses. It is empty until a prefix has been found.
 	// +optional
 	Current string `json:"current,omitempty"`
 
-	// old is the previous prefix, while in use.
+	// old is the previous prefix. It is set after a prefix change, while Services may keep their addresses in it.
 	// +optional
 	Old string `json:"old,omitempty"`
 
-	// oldUntil is when it expires at the latest.
+	// oldUntil is the latest time at which Services lose their addresses in the old prefix.
 	// +optional
 	OldUntil *metav1.Time `json:"oldUntil,omitempty"`
 
-	// unused lists the nodes' other prefixes.
+	// unused lists the other prefixes that the nodes have, from which the pool assigns no addresses.
 	// +optional
 	// +listType=atomic
 	Unused []string `json:"unused,omitempty"`
 }
 
-// DHCP says where a pool leases IPv4 addresses.
+// DHCP configures how a pool leases IPv4 addresses from a DHCP server.
 type DHCP struct {
-	// subnet is the node CIDR to lease from. Defaults to the default route's interface.
+	// subnet is the IPv4 subnet in which to request leases, as a CIDR. Nodes send their requests on the interface that
+	// has an address in it. By default, they use the interface of the default route.
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="must be an IPv4 subnet such as 192.168.2.0/24"
 	Subnet string `json:"subnet,omitempty"`
 
-	// maxLeases limits the number of leases.
+	// maxLeases is the maximum number of leases that the pool may have, including pending ones. Defaults to 32.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
@@ -66,12 +70,13 @@ type DHCP struct {
 
 // DHCPStatus lists the leases of a pool.
 type DHCPStatus struct {
-	// clients lists up to three requesting nodes. Two must agree.
+	// clients lists the nodes, at most three, that send DHCP requests for the pool. If there are several, a lease is
+	// used only after two of them have reported the same address.
 	// +optional
 	// +listType=atomic
 	Clients []string `json:"clients,omitempty"`
 
-	// leases lists granted and pending leases.
+	// leases lists the pool's leases, both granted and pending.
 	// +optional
 	// +listType=atomic
 	Leases []Lease `json:"leases,omitempty"`
@@ -79,35 +84,37 @@ type DHCPStatus struct {
 
 // Lease is the DHCP lease of one Service, granted or pending.
 type Lease struct {
-	// service is namespace/name.
+	// service is the Service for which the lease is requested, as namespace/name.
 	// +required
 	Service string `json:"service"`
 
-	// mac is the generated MAC address, for static leases.
+	// mac is the MAC address that Herald generates to identify the Service to the DHCP server. Use it to configure a
+	// static lease on the server.
 	// +required
 	MAC string `json:"mac"`
 
-	// address is empty until granted.
+	// address is the leased IP address. It is empty until the lease is granted.
 	// +optional
 	Address string `json:"address,omitempty"`
 
-	// server is the DHCP server's IP.
+	// server is the IP address of the DHCP server that granted the lease.
 	// +optional
 	Server string `json:"server,omitempty"`
 
-	// since is the last grant or renewal.
+	// since is the time at which the lease was last granted or renewed.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 
-	// until is the expiry time.
+	// until is the time at which the lease expires unless it is renewed.
 	// +optional
 	Until *metav1.Time `json:"until,omitempty"`
 
-	// unconfirmed is an address awaiting a second node's confirmation.
+	// unconfirmed is an address that one node has obtained and a second node has yet to confirm. It is set only in the
+	// status of an IPAddressPool.
 	// +optional
 	Unconfirmed string `json:"unconfirmed,omitempty"`
 
-	// problem is the last error.
+	// problem describes why the last DHCP request failed. It is empty if the request succeeded.
 	// +optional
 	Problem string `json:"problem,omitempty"`
 }

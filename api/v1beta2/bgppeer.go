@@ -9,7 +9,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
-// BGPPeer is a router that nodes peer with.
+// BGPPeer configures the BGP sessions between the nodes and a router.
 // ---
 // It has the same fields as v1beta1. There is no conversion webhook, so both versions must be able to hold the
 // same object.
@@ -26,17 +26,17 @@ import (
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 type BGPPeer struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of an object.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// DecodeErrors is set by Herald's client. It is not part of the API.
 	api.DecodeErrors `json:"-"`
 
-	// spec is the desired state.
+	// spec defines the router and the settings of the BGP sessions with it.
 	// +required
 	Spec v1beta1.BGPPeerSpec `json:"spec"`
 
-	// status is the observed state.
+	// status reports whether the peer's configuration is valid. BGPSession objects report the state of its sessions.
 	// +optional
 	Status v1beta1.ConfigurationStatus `json:"status,omitempty"`
 }
@@ -46,7 +46,7 @@ type BGPPeer struct {
 // +kubebuilder:object:root=true
 type BGPPeerList struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the standard metadata of a list.
+	// metadata is the standard list metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
 

@@ -74,7 +74,7 @@ func fields(b *strings.Builder, path string, s apiextensions.JSONSchemaProps) {
 		field := s.Properties[name]
 		at := path + "." + name
 		meaning := describe(name, field.Description)
-		if field.Default != nil {
+		if field.Default != nil && !strings.Contains(meaning, "Defaults to ") {
 			meaning += fmt.Sprintf(" Default: `%s`.", strings.Trim(string(field.Default.Raw), `"`))
 		}
 		if slices.Contains(s.Required, name) {

@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// overlapLimit is up to how many ranges of one pool are compared with each
-// other. Comparing all pairs is quadratic, and the API server stops a rule
-// that does more than a million steps; this many take about two thirds of
-// that. Larger pools are checked by the controller (condition Valid).
+// overlapLimit is the largest number of ranges in a pool that the CEL rule checks for overlaps. Comparing all pairs is
+// quadratic, and the API server aborts a rule that costs more than a million steps; this many ranges use about two
+// thirds of that budget. The controller checks larger pools, and reports overlaps in the Valid condition.
 const overlapLimit = 150
 
 // The rules of spec.addresses of IPAddressPool. CEL has no order on addresses

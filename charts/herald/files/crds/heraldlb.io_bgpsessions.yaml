@@ -46,7 +46,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: BGPSession reports a node's session with a router.
+        description: |-
+          BGPSession reports the state of the BGP session between one node and one router. The node's speaker creates and
+          updates it.
         properties:
           apiVersion:
             description: |-
@@ -66,10 +68,11 @@ spec:
           metadata:
             type: object
           status:
-            description: status is the observed state.
+            description: status is the state of the session, as observed by the speaker.
             properties:
               bfdState:
-                description: bfdState is empty without BFD.
+                description: bfdState is the state of the BFD session with the router,
+                  as defined in RFC 5880. It is empty if BFD is not used.
                 enum:
                 - ""
                 - AdminDown
@@ -78,31 +81,40 @@ spec:
                 - Up
                 type: string
               gateway:
-                description: gateway is the peer as ADDRESS%INTERFACE, with defaultGateways.
+                description: |-
+                  gateway is the default gateway that the node peers with, in the form ADDRESS%INTERFACE. It is set only if the
+                  BGPPeer uses defaultGateways.
                 type: string
               lastError:
-                description: lastError is why the session closed or failed.
+                description: |-
+                  lastError describes the current problem with the session or, if there is none, why the session last closed or
+                  failed to connect.
                 type: string
               node:
-                description: node is the name of the node.
+                description: node is the name of the node at the local end of the
+                  session.
                 type: string
               peer:
-                description: peer is the BGPPeer's name.
+                description: peer is the name of the BGPPeer that configures the session.
                 type: string
               peerAddress:
-                description: peerAddress is the router's address.
+                description: peerAddress is the IP address of the router. It is empty
+                  until the address is known.
                 type: string
               prefixesSent:
-                description: prefixesSent counts advertised prefixes, to within 10%
-                  above speaker.bgpStatusLimit.
+                description: |-
+                  prefixesSent is the number of prefixes advertised to the router. In clusters that exceed the
+                  speaker.bgpStatusLimit chart value, it is updated only when it changes by more than 10%.
                 format: int32
                 type: integer
               since:
-                description: since is the last up or down transition.
+                description: since is the time at which the session last came up or
+                  went down.
                 format: date-time
                 type: string
               state:
-                description: state is the state of the session.
+                description: state is the BGP state of the session, as defined in
+                  RFC 4271. The session is up if the state is Established.
                 enum:
                 - Idle
                 - Connect
@@ -112,8 +124,9 @@ spec:
                 - Established
                 type: string
               unsentFamilies:
-                description: unsentFamilies lists families that were not negotiated
-                  or lack a next hop.
+                description: |-
+                  unsentFamilies lists the IP families whose routes cannot be sent on this session, because the router did not
+                  negotiate the family or the node has no suitable next hop.
                 items:
                   enum:
                   - IPv4
@@ -123,7 +136,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               waiting:
-                description: waiting lists Services whose routes await kube-proxy.
+                description: |-
+                  waiting lists the Services, as namespace/name, whose routes are held back until kube-proxy can forward their
+                  traffic on this node. At most 1000 are listed.
                 items:
                   type: string
                 maxItems: 1000

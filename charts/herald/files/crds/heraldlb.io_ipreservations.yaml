@@ -49,8 +49,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: IPReservation holds addresses for Services in its namespace,
-          whether or not they exist.
+        description: |-
+          IPReservation reserves IP addresses for Services in its namespace. The addresses stay reserved while those Services
+          do not exist, and are not assigned to any other Service.
         properties:
           apiVersion:
             description: |-
@@ -70,11 +71,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines which addresses to reserve, and which Services
+              may use them.
             properties:
               addresses:
-                description: addresses lists individual IPs from pools available to
-                  the namespace.
+                description: |-
+                  addresses lists the IP addresses to reserve, without prefix lengths. Each must be in a pool that the namespace
+                  may use. Exactly one of addresses and pool must be set.
                 items:
                   maxLength: 45
                   type: string
@@ -88,45 +91,52 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               ipv4:
-                description: ipv4 is the number of IPv4 addresses.
+                description: ipv4 is the number of IPv4 addresses to reserve from
+                  the pool. Defaults to 0.
                 format: int32
                 maximum: 256
                 minimum: 0
                 type: integer
               ipv6:
-                description: ipv6 is the number of IPv6 addresses.
+                description: ipv6 is the number of IPv6 addresses to reserve from
+                  the pool. Defaults to 0.
                 format: int32
                 maximum: 256
                 minimum: 0
                 type: integer
               pool:
-                description: pool is the IPAddressPool to reserve from.
+                description: |-
+                  pool is the name of the IPAddressPool from which Herald picks the addresses to reserve. It requires ipv4, ipv6 or
+                  both.
                 maxLength: 253
                 minLength: 1
                 type: string
               serviceSelectors:
-                description: serviceSelectors adds Services by label. If both are
-                  empty, the whole namespace is eligible.
+                description: |-
+                  serviceSelectors selects the Services that may use the reserved addresses by label, in addition to those listed
+                  in services. A Service must match at least one selector.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -134,8 +144,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -166,8 +177,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -176,7 +187,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               services:
-                description: services names the eligible Services.
+                description: |-
+                  services lists the names of the Services that may use the reserved addresses. If both services and
+                  serviceSelectors are empty, every Service in the namespace may use them.
                 items:
                   maxLength: 63
                   type: string
@@ -196,41 +209,48 @@ spec:
               rule: '!(has(self.ipv4) || has(self.ipv6)) || (has(self.ipv4) ? self.ipv4
                 : 0) + (has(self.ipv6) ? self.ipv6 : 0) > 0'
           status:
-            description: status is the observed state.
+            description: status lists the reserved addresses and the Services that
+              use them.
             properties:
               addressList:
-                description: addressList is a summary for kubectl get.
+                description: addressList is a short list of the reserved addresses,
+                  for display by kubectl get.
                 type: string
               addresses:
-                description: addresses lists the reserved IPs. Clearing it may change
-                  them.
+                description: |-
+                  addresses lists the reserved addresses and their states. This is Herald's record of the addresses that it picked
+                  from the pool; if it is cleared, Herald may pick different ones.
                 items:
                   description: ReservedAddress is an address that a reservation holds.
                   properties:
                     address:
-                      description: address is the reserved IP.
+                      description: address is the reserved IP address.
                       maxLength: 45
                       type: string
                     lastUsedBy:
-                      description: lastUsedBy lists Services that regain the address
-                        if recreated.
+                      description: |-
+                        lastUsedBy lists the Services that most recently used the address. If they are recreated, they get the same
+                        address again.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: atomic
                     pool:
-                      description: pool is empty if no valid pool contains the address.
+                      description: pool is the name of the IPAddressPool that contains
+                        the address. It is empty if no valid pool does.
                       type: string
                     state:
-                      description: state is Free, InUse or Waiting (for another Service
-                        to release it).
+                      description: |-
+                        state is the state of the address: Free if no Service uses it, InUse if one of the reservation's Services does,
+                        or Waiting if another Service has yet to release it.
                       enum:
                       - Free
                       - InUse
                       - Waiting
                       type: string
                     usedBy:
-                      description: usedBy lists Services as namespace/name.
+                      description: usedBy lists the Services that use the address,
+                        as namespace/name.
                       items:
                         type: string
                       type: array
@@ -243,7 +263,9 @@ spec:
                 - address
                 x-kubernetes-list-type: map
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether the requested addresses are reserved and, if not,
+                  why.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -303,10 +325,12 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               held:
-                description: held is "reserved/requested".
+                description: held is the number of reserved addresses out of the number
+                  requested, such as "2/3".
                 type: string
               inUse:
-                description: inUse counts addresses in use.
+                description: inUse is the number of reserved addresses that the reservation's
+                  Services use.
                 format: int32
                 type: integer
             type: object

@@ -42,7 +42,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: BFDProfile holds BFD settings (RFC 5880) for BGPPeers.
+        description: |-
+          BFDProfile is a set of Bidirectional Forwarding Detection (BFD, RFC 5880) settings. A BGPPeer refers to a profile to
+          detect failures faster than the BGP hold timer can.
         properties:
           apiVersion:
             description: |-
@@ -62,61 +64,76 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines the settings of the BFD sessions that use this
+              profile.
             properties:
               detectMultiplier:
                 default: 3
-                description: detectMultiplier is how many lost packets end the session.
+                description: |-
+                  detectMultiplier is the number of consecutive packets from the node that must be lost before the router declares
+                  the session down. Defaults to 3.
                 format: int32
                 maximum: 255
                 minimum: 2
                 type: integer
               echoInterval:
                 default: 50
-                description: 'echoInterval is ignored: BFD echo is unsupported.'
+                description: |-
+                  echoInterval is the interval between BFD echo packets, in milliseconds. It is accepted for compatibility with
+                  MetalLB and has no effect, because Herald does not support BFD echo. Defaults to 50.
                 format: int32
                 maximum: 60000
                 minimum: 10
                 type: integer
               echoMode:
-                description: 'echoMode is ignored: BFD echo is unsupported.'
+                description: |-
+                  echoMode requests the BFD echo function. It is accepted for compatibility with MetalLB and has no effect, because
+                  Herald does not support BFD echo.
                 type: boolean
               minimumTtl:
                 default: 254
-                description: minimumTtl is the lowest TTL accepted on multihop sessions.
+                description: |-
+                  minimumTtl is the lowest TTL that an incoming BFD packet may have. It applies only to multihop sessions. Defaults
+                  to 254.
                 format: int32
                 maximum: 254
                 minimum: 1
                 type: integer
               passiveMode:
-                description: passiveMode waits for the router to send first.
+                description: passiveMode makes the node wait for a BFD packet from
+                  the router before it sends any. Defaults to false.
                 type: boolean
               receiveInterval:
                 default: 300
-                description: receiveInterval is the minimum receive interval in milliseconds.
+                description: |-
+                  receiveInterval is the shortest interval at which the node is willing to receive BFD control packets, in
+                  milliseconds. Defaults to 300.
                 format: int32
                 maximum: 60000
                 minimum: 10
                 type: integer
               transmitInterval:
                 default: 300
-                description: transmitInterval is the minimum transmit interval in
-                  milliseconds.
+                description: |-
+                  transmitInterval is the shortest interval at which the node sends BFD control packets, in milliseconds. The
+                  router can negotiate a longer one. Defaults to 300.
                 format: int32
                 maximum: 60000
                 minimum: 10
                 type: integer
             type: object
           status:
-            description: status is the observed state.
+            description: status reports whether the profile is valid.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -126,12 +143,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

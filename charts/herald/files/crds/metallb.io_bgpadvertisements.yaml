@@ -43,7 +43,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: BGPAdvertisement advertises LoadBalancer IPs over BGP.
+        description: |-
+          BGPAdvertisement advertises the LoadBalancer IPs from selected pools to BGP peers, and sets the attributes of their
+          routes.
         properties:
           apiVersion:
             description: |-
@@ -63,34 +65,41 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines which IPs are advertised, from which nodes,
+              to which peers, and with which attributes.
             properties:
               aggregationLength:
                 default: 32
-                description: aggregationLength is the advertised IPv4 prefix length.
-                  The minimum is that of each range's enclosing CIDR.
+                description: |-
+                  aggregationLength is the prefix length of the advertised IPv4 routes. For example, 24 advertises one route for
+                  all IPs in the same /24. A route must not be wider than the smallest CIDR that contains the pool's range.
+                  Defaults to 32, which advertises one route per IP.
                 format: int32
                 maximum: 32
                 minimum: 1
                 type: integer
               aggregationLengthV6:
                 default: 128
-                description: aggregationLengthV6 is the advertised IPv6 prefix length.
-                  The minimum is that of each range's enclosing CIDR.
+                description: |-
+                  aggregationLengthV6 is the prefix length of the advertised IPv6 routes. A route must not be wider than the
+                  smallest CIDR that contains the pool's range. Defaults to 128, which advertises one route per IP.
                 format: int32
                 maximum: 128
                 minimum: 1
                 type: integer
               asPathPrepend:
-                description: asPathPrepend is how often to repeat the local ASN for
-                  eBGP peers. Among advertisements, the highest wins.
+                description: |-
+                  asPathPrepend is the number of extra times that the local AS number is added to the AS path, which makes the
+                  routes less preferred. It applies only to eBGP peers. If several advertisements apply to a route, the highest
+                  value is used. Defaults to 0.
                 format: int32
                 maximum: 32
                 minimum: 0
                 type: integer
               communities:
-                description: communities are standard (64512:100), large (large:64512:1:2),
-                  well-known (no-export) or Community aliases.
+                description: |-
+                  communities lists the BGP communities to attach to the routes. Each is a standard community (64512:100), a large
+                  community (large:64512:1:2), a well-known name (no-export), or an alias defined in a Community object.
                 items:
                   maxLength: 253
                   minLength: 1
@@ -106,27 +115,31 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPoolSelectors:
-                description: ipAddressPoolSelectors select pools by their labels.
+                description: |-
+                  ipAddressPoolSelectors selects IPAddressPools by label, in addition to those listed in ipAddressPools. A pool
+                  must match at least one selector.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -134,8 +147,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -166,8 +180,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -176,8 +190,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPools:
-                description: ipAddressPools names pools, in addition to ipAddressPoolSelectors.
-                  If both are empty, all pools match.
+                description: |-
+                  ipAddressPools lists the names of the IPAddressPools that this advertisement applies to. If both ipAddressPools
+                  and ipAddressPoolSelectors are empty, it applies to all pools.
                 items:
                   maxLength: 253
                   type: string
@@ -185,42 +200,47 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               localPref:
-                description: localPref is LOCAL_PREF for iBGP peers. Defaults to 100.
-                  Among advertisements, the highest wins.
+                description: |-
+                  localPref is the LOCAL_PREF attribute of the routes, which is sent only to iBGP peers. Routers prefer higher
+                  values. If several advertisements apply to a route, the highest value is used. Defaults to 100.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               med:
-                description: med is MULTI_EXIT_DISC; 0 omits it. Among advertisements,
-                  the highest wins.
+                description: |-
+                  med is the MULTI_EXIT_DISC attribute of the routes. Routers prefer lower values. If several advertisements apply
+                  to a route, the highest value is used. Defaults to 0, which omits the attribute.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               nodeSelectors:
-                description: nodeSelectors selects nodes matching any selector. Empty
-                  means all.
+                description: |-
+                  nodeSelectors selects the nodes that advertise the routes. A node must match at least one selector. If empty, all
+                  nodes are selected.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -228,8 +248,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -260,8 +281,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -270,7 +291,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               peers:
-                description: peers names BGPPeers. Empty means all.
+                description: peers lists the names of the BGPPeers that receive the
+                  routes. If empty, all peers receive them.
                 items:
                   maxLength: 253
                   type: string
@@ -283,28 +305,31 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               serviceSelectors:
-                description: serviceSelectors selects Services matching any selector.
-                  Empty means all. Incompatible with aggregation.
+                description: |-
+                  serviceSelectors limits the advertisement to Services that match at least one selector. If empty, all Services
+                  are selected. It cannot be combined with route aggregation.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -312,8 +337,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -344,8 +370,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -355,8 +381,9 @@ spec:
                 x-kubernetes-list-type: atomic
               weighted:
                 description: |-
-                  weighted set to endpoints adds a link bandwidth community proportional to the node's ready endpoints, for
-                  externalTrafficPolicy Local.
+                  weighted controls how routers divide traffic among nodes. If set to "endpoints", each route carries a link
+                  bandwidth community proportional to the number of ready endpoints on the node. It applies only to Services with
+                  externalTrafficPolicy Local. By default, routes are not weighted.
                 enum:
                 - ""
                 - endpoints
@@ -385,15 +412,17 @@ spec:
                 0 || !has(self.aggregationLengthV6) || self.aggregationLengthV6 ==
                 128'
           status:
-            description: status is the observed state.
+            description: status reports whether the advertisement is valid.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -403,12 +432,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

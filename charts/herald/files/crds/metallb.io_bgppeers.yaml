@@ -45,8 +45,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: BGPPeer is a router that nodes peer with. It is stored as v1beta2,
-          which has the same fields.
+        description: |-
+          BGPPeer configures the BGP sessions between the nodes and a router. This version is deprecated; use v1beta2, which
+          has the same fields.
         properties:
           apiVersion:
             description: |-
@@ -66,15 +67,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines the router and the settings of the BGP sessions
+              with it.
             properties:
               bfdProfile:
-                description: bfdProfile names a BFDProfile. Empty disables BFD.
+                description: bfdProfile is the name of the BFDProfile to use for the
+                  session. If empty, BFD is disabled.
                 maxLength: 253
                 type: string
               connectTime:
-                description: 'connectTime is the connect retry interval: 1s to 65535s,
-                  in whole seconds.'
+                description: |-
+                  connectTime is the interval between attempts to connect to the router. It is a duration from 1s to 65535s, in
+                  whole seconds. By default, Herald retries with an exponential backoff of up to 20s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -84,12 +88,14 @@ spec:
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
               defaultGateways:
-                description: defaultGateways peers with each default gateway. Sessions
-                  outlive the default route.
+                description: |-
+                  defaultGateways makes each node peer with its own default gateways instead of a fixed peerAddress. An existing
+                  session stays up if its default route is removed.
                 properties:
                   interfaces:
-                    description: interfaces lists the uplinks. Empty means all. Required
-                      for link-local gateways.
+                    description: |-
+                      interfaces limits peering to gateways on the named interfaces. If empty, all interfaces are allowed. It is
+                      required for link-local gateways.
                     items:
                       maxLength: 15
                       minLength: 1
@@ -98,8 +104,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   within:
-                    description: within lists allowed CIDRs of one family; fe80::/64
-                      for link-local gateways.
+                    description: |-
+                      within lists CIDRs, all of the same IP family. The node peers only with gateways inside one of them. Use
+                      fe80::/64 for link-local gateways.
                     items:
                       maxLength: 64
                       type: string
@@ -121,28 +128,34 @@ spec:
                 type: object
               disableMP:
                 default: false
-                description: disableMP has no effect any more.
+                description: |-
+                  disableMP is a deprecated MetalLB setting that has no effect. Use dualStackAddressFamily to choose the address
+                  families. Defaults to false.
                 type: boolean
               dualStackAddressFamily:
                 default: false
-                description: dualStackAddressFamily advertises both IP families, not
-                  only peerAddress's.
+                description: |-
+                  dualStackAddressFamily advertises both IPv4 and IPv6 routes on the session. Defaults to false, which advertises
+                  only the family of the router's address. Unnumbered sessions always carry both families.
                 type: boolean
               dynamicASN:
-                description: dynamicASN accepts myASN (internal) or any other ASN
-                  (external).
+                description: |-
+                  dynamicASN accepts the router's AS number without specifying it in peerASN. With "internal", it must equal the
+                  local AS number (iBGP). With "external", it must differ (eBGP).
                 enum:
                 - internal
                 - external
                 type: string
               ebgpMultiHop:
-                description: ebgpMultiHop allows an eBGP peer that is not directly
-                  connected.
+                description: |-
+                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+                  Defaults to false.
                 type: boolean
               enableGracefulRestart:
                 default: false
-                description: enableGracefulRestart keeps routes during speaker restarts
-                  (RFC 4724). Immutable.
+                description: |-
+                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). This field
+                  is immutable. Defaults to false.
                 type: boolean
                 x-kubernetes-validations:
                 - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
@@ -151,25 +164,30 @@ spec:
                     opens: delete and recreate the BGPPeer'''
                   rule: self == oldSelf
               fromNode:
-                description: fromNode reads settings from node labels or annotations.
+                description: |-
+                  fromNode reads addresses and AS numbers from each node's labels or annotations, so that one BGPPeer can describe
+                  a different session for each node or rack.
                 properties:
                   myASN:
-                    description: myASN is the local ASN.
+                    description: myASN specifies the node label or annotation that
+                      contains the local AS number. It replaces spec.myASN.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence.
+                        description: |-
+                          key is the key of the node label or annotation that contains the AS number. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest allowed ASN.
+                        description: max is the highest AS number that a node may
+                          specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest allowed ASN.
+                        description: min is the lowest AS number that a node may specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -184,22 +202,25 @@ spec:
                       message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerASN:
-                    description: peerASN is the router's ASN.
+                    description: peerASN specifies the node label or annotation that
+                      contains the router's AS number. It replaces spec.peerASN.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence.
+                        description: |-
+                          key is the key of the node label or annotation that contains the AS number. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest allowed ASN.
+                        description: max is the highest AS number that a node may
+                          specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest allowed ASN.
+                        description: min is the lowest AS number that a node may specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -214,16 +235,21 @@ spec:
                       message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerAddress:
-                    description: peerAddress is the address of the router.
+                    description: |-
+                      peerAddress specifies the node label or annotation that contains the router's IP address. It replaces
+                      spec.peerAddress.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence. IPv6 requires an annotation.
+                        description: |-
+                          key is the key of the node label or annotation that contains the address. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label. IPv6 addresses require an annotation, because label
+                          values cannot contain colons.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists allowed CIDRs of one family.
+                        description: within lists CIDRs, all of the same IP family.
+                          A node's value is rejected unless it is inside one of them.
                         items:
                           maxLength: 64
                           type: string
@@ -245,16 +271,21 @@ spec:
                     - within
                     type: object
                   sourceAddress:
-                    description: sourceAddress is the local IP.
+                    description: |-
+                      sourceAddress specifies the node label or annotation that contains the local IP address. It replaces
+                      spec.sourceAddress.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence. IPv6 requires an annotation.
+                        description: |-
+                          key is the key of the node label or annotation that contains the address. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label. IPv6 addresses require an annotation, because label
+                          values cannot contain colons.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists allowed CIDRs of one family.
+                        description: within lists CIDRs, all of the same IP family.
+                          A node's value is rejected unless it is inside one of them.
                         items:
                           maxLength: 64
                           type: string
@@ -277,8 +308,9 @@ spec:
                     type: object
                 type: object
               holdTime:
-                description: holdTime is 0s (disabled) or at least 3s, in whole seconds.
-                  Defaults to 90s.
+                description: |-
+                  holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
+                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -288,12 +320,15 @@ spec:
                     && (duration(self) == duration('0s') || (duration(self) >= duration('3s')
                     && duration(self) < duration('65536s')))
               interface:
-                description: interface is the node's interface for unnumbered BGP.
+                description: |-
+                  interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
+                  link-local address of the router that it discovers there.
                 maxLength: 64
                 type: string
               keepaliveTime:
-                description: keepaliveTime is at most holdTime. Defaults to a third
-                  of it.
+                description: |-
+                  keepaliveTime is the interval between BGP KEEPALIVE messages, as a duration such as 30s. It must not exceed
+                  holdTime. Defaults to a third of the hold time.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -301,41 +336,46 @@ spec:
                     use a value such as 30s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
               localASN:
-                description: localASN replaces myASN, including in the AS path.
+                description: |-
+                  localASN is an AS number to present to this router in place of myASN, both when opening the session and in the AS
+                  path. By default, myASN is used.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the local ASN. Required unless fromNode.myASN
-                  is set.
+                description: myASN is the AS number of the local end of the session.
+                  It is required unless fromNode.myASN is set.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
                 type: integer
               nodeSelectors:
-                description: nodeSelectors selects nodes matching any selector. Empty
-                  means all.
+                description: |-
+                  nodeSelectors selects the nodes that peer with the router. A node must match at least one selector. If empty, all
+                  nodes are selected.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -343,8 +383,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -375,8 +416,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -385,33 +426,40 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               password:
-                description: password is the TCP MD5 password. Incompatible with passwordSecret.
+                description: |-
+                  password is the password for TCP MD5 authentication (RFC 2385), in plain text. It cannot be combined with
+                  passwordSecret. If neither is set, the session is not authenticated.
                 maxLength: 1024
                 type: string
               passwordSecret:
-                description: passwordSecret names a kubernetes.io/basic-auth Secret
-                  with a "password" key.
+                description: |-
+                  passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
+                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
                 properties:
                   name:
                     description: name is the name of the Secret.
                     maxLength: 253
                     type: string
                   namespace:
-                    description: namespace must be Herald's namespace.
+                    description: |-
+                      namespace is the namespace of the Secret. Herald reads Secrets only from its own namespace, so this field can be
+                      omitted.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: 'peerASN is the router''s ASN. Alternatives: dynamicASN,
-                  fromNode.peerASN.'
+                description: |-
+                  peerASN is the AS number that the router is expected to use. Exactly one of peerASN, dynamicASN and
+                  fromNode.peerASN must be set.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
-                description: 'peerAddress is the router''s IP. Alternatives: interface,
-                  defaultGateways, fromNode.peerAddress.'
+                description: |-
+                  peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
+                  fromNode.peerAddress must be set.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -421,14 +469,16 @@ spec:
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
-                description: peerPort is the router's TCP port.
+                description: peerPort is the TCP port on which the router accepts
+                  BGP connections. Defaults to 179.
                 format: int32
                 maximum: 16384
                 minimum: 1
                 type: integer
               routerID:
-                description: routerID is an IPv4 address. Defaults to the node's first,
-                  or a hash of its name.
+                description: |-
+                  routerID is the BGP identifier that the node sends to the router, written as an IPv4 address. Defaults to the
+                  node's first IPv4 address or, if it has none, a hash of the node's name.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -436,7 +486,9 @@ spec:
                     use a value such as 192.0.2.1, or remove routerID'''
                   rule: size(self) == 0 || (isIP(self) && ip(self).family() == 4)
               sourceAddress:
-                description: sourceAddress is the local IP.
+                description: |-
+                  sourceAddress is the local IP address from which the node connects to the router. By default, the kernel chooses
+                  it.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -444,7 +496,8 @@ spec:
                     address: use a value such as 192.0.2.1 or 2001:db8::1'''
                   rule: size(self) == 0 || isIP(self)
               vrf:
-                description: vrf is the VRF device.
+                description: vrf is the name of the VRF device on the node to which
+                  the session is bound. If empty, the default VRF is used.
                 maxLength: 64
                 type: string
             type: object
@@ -520,15 +573,18 @@ spec:
                 || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime)
                 : duration(''90s''))'
           status:
-            description: status is the observed state.
+            description: status reports whether the peer's configuration is valid.
+              BGPSession objects report the state of its sessions.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -538,12 +594,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -636,7 +695,7 @@ spec:
     name: v1beta2
     schema:
       openAPIV3Schema:
-        description: BGPPeer is a router that nodes peer with.
+        description: BGPPeer configures the BGP sessions between the nodes and a router.
         properties:
           apiVersion:
             description: |-
@@ -656,15 +715,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines the router and the settings of the BGP sessions
+              with it.
             properties:
               bfdProfile:
-                description: bfdProfile names a BFDProfile. Empty disables BFD.
+                description: bfdProfile is the name of the BFDProfile to use for the
+                  session. If empty, BFD is disabled.
                 maxLength: 253
                 type: string
               connectTime:
-                description: 'connectTime is the connect retry interval: 1s to 65535s,
-                  in whole seconds.'
+                description: |-
+                  connectTime is the interval between attempts to connect to the router. It is a duration from 1s to 65535s, in
+                  whole seconds. By default, Herald retries with an exponential backoff of up to 20s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -674,12 +736,14 @@ spec:
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
               defaultGateways:
-                description: defaultGateways peers with each default gateway. Sessions
-                  outlive the default route.
+                description: |-
+                  defaultGateways makes each node peer with its own default gateways instead of a fixed peerAddress. An existing
+                  session stays up if its default route is removed.
                 properties:
                   interfaces:
-                    description: interfaces lists the uplinks. Empty means all. Required
-                      for link-local gateways.
+                    description: |-
+                      interfaces limits peering to gateways on the named interfaces. If empty, all interfaces are allowed. It is
+                      required for link-local gateways.
                     items:
                       maxLength: 15
                       minLength: 1
@@ -688,8 +752,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   within:
-                    description: within lists allowed CIDRs of one family; fe80::/64
-                      for link-local gateways.
+                    description: |-
+                      within lists CIDRs, all of the same IP family. The node peers only with gateways inside one of them. Use
+                      fe80::/64 for link-local gateways.
                     items:
                       maxLength: 64
                       type: string
@@ -711,28 +776,34 @@ spec:
                 type: object
               disableMP:
                 default: false
-                description: disableMP has no effect any more.
+                description: |-
+                  disableMP is a deprecated MetalLB setting that has no effect. Use dualStackAddressFamily to choose the address
+                  families. Defaults to false.
                 type: boolean
               dualStackAddressFamily:
                 default: false
-                description: dualStackAddressFamily advertises both IP families, not
-                  only peerAddress's.
+                description: |-
+                  dualStackAddressFamily advertises both IPv4 and IPv6 routes on the session. Defaults to false, which advertises
+                  only the family of the router's address. Unnumbered sessions always carry both families.
                 type: boolean
               dynamicASN:
-                description: dynamicASN accepts myASN (internal) or any other ASN
-                  (external).
+                description: |-
+                  dynamicASN accepts the router's AS number without specifying it in peerASN. With "internal", it must equal the
+                  local AS number (iBGP). With "external", it must differ (eBGP).
                 enum:
                 - internal
                 - external
                 type: string
               ebgpMultiHop:
-                description: ebgpMultiHop allows an eBGP peer that is not directly
-                  connected.
+                description: |-
+                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+                  Defaults to false.
                 type: boolean
               enableGracefulRestart:
                 default: false
-                description: enableGracefulRestart keeps routes during speaker restarts
-                  (RFC 4724). Immutable.
+                description: |-
+                  enableGracefulRestart asks the router to keep a node's routes while its speaker restarts (RFC 4724). This field
+                  is immutable. Defaults to false.
                 type: boolean
                 x-kubernetes-validations:
                 - messageExpression: '(oldSelf ? ''enableGracefulRestart cannot change
@@ -741,25 +812,30 @@ spec:
                     opens: delete and recreate the BGPPeer'''
                   rule: self == oldSelf
               fromNode:
-                description: fromNode reads settings from node labels or annotations.
+                description: |-
+                  fromNode reads addresses and AS numbers from each node's labels or annotations, so that one BGPPeer can describe
+                  a different session for each node or rack.
                 properties:
                   myASN:
-                    description: myASN is the local ASN.
+                    description: myASN specifies the node label or annotation that
+                      contains the local AS number. It replaces spec.myASN.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence.
+                        description: |-
+                          key is the key of the node label or annotation that contains the AS number. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest allowed ASN.
+                        description: max is the highest AS number that a node may
+                          specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest allowed ASN.
+                        description: min is the lowest AS number that a node may specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -774,22 +850,25 @@ spec:
                       message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerASN:
-                    description: peerASN is the router's ASN.
+                    description: peerASN specifies the node label or annotation that
+                      contains the router's AS number. It replaces spec.peerASN.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence.
+                        description: |-
+                          key is the key of the node label or annotation that contains the AS number. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label.
                         maxLength: 317
                         minLength: 1
                         type: string
                       max:
-                        description: max is the highest allowed ASN.
+                        description: max is the highest AS number that a node may
+                          specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
                         type: integer
                       min:
-                        description: min is the lowest allowed ASN.
+                        description: min is the lowest AS number that a node may specify.
                         format: int64
                         maximum: 4294967295
                         minimum: 1
@@ -804,16 +883,21 @@ spec:
                       message: 'max is less than min: swap them'
                       rule: self.min <= self.max
                   peerAddress:
-                    description: peerAddress is the address of the router.
+                    description: |-
+                      peerAddress specifies the node label or annotation that contains the router's IP address. It replaces
+                      spec.peerAddress.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence. IPv6 requires an annotation.
+                        description: |-
+                          key is the key of the node label or annotation that contains the address. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label. IPv6 addresses require an annotation, because label
+                          values cannot contain colons.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists allowed CIDRs of one family.
+                        description: within lists CIDRs, all of the same IP family.
+                          A node's value is rejected unless it is inside one of them.
                         items:
                           maxLength: 64
                           type: string
@@ -835,16 +919,21 @@ spec:
                     - within
                     type: object
                   sourceAddress:
-                    description: sourceAddress is the local IP.
+                    description: |-
+                      sourceAddress specifies the node label or annotation that contains the local IP address. It replaces
+                      spec.sourceAddress.
                     properties:
                       key:
-                        description: key names a label, or a heraldlb.io/ annotation,
-                          which takes precedence. IPv6 requires an annotation.
+                        description: |-
+                          key is the key of the node label or annotation that contains the address. An annotation is read only if the key
+                          starts with heraldlb.io/, and takes precedence over a label. IPv6 addresses require an annotation, because label
+                          values cannot contain colons.
                         maxLength: 317
                         minLength: 1
                         type: string
                       within:
-                        description: within lists allowed CIDRs of one family.
+                        description: within lists CIDRs, all of the same IP family.
+                          A node's value is rejected unless it is inside one of them.
                         items:
                           maxLength: 64
                           type: string
@@ -867,8 +956,9 @@ spec:
                     type: object
                 type: object
               holdTime:
-                description: holdTime is 0s (disabled) or at least 3s, in whole seconds.
-                  Defaults to 90s.
+                description: |-
+                  holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
+                  the session. It is a duration from 3s to 65535s, in whole seconds, or 0s to disable the timer. Defaults to 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -878,12 +968,15 @@ spec:
                     && (duration(self) == duration('0s') || (duration(self) >= duration('3s')
                     && duration(self) < duration('65536s')))
               interface:
-                description: interface is the node's interface for unnumbered BGP.
+                description: |-
+                  interface is the name of the node's network interface to use for unnumbered BGP. The node peers with the IPv6
+                  link-local address of the router that it discovers there.
                 maxLength: 64
                 type: string
               keepaliveTime:
-                description: keepaliveTime is at most holdTime. Defaults to a third
-                  of it.
+                description: |-
+                  keepaliveTime is the interval between BGP KEEPALIVE messages, as a duration such as 30s. It must not exceed
+                  holdTime. Defaults to a third of the hold time.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -891,41 +984,46 @@ spec:
                     use a value such as 30s'''
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
               localASN:
-                description: localASN replaces myASN, including in the AS path.
+                description: |-
+                  localASN is an AS number to present to this router in place of myASN, both when opening the session and in the AS
+                  path. By default, myASN is used.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the local ASN. Required unless fromNode.myASN
-                  is set.
+                description: myASN is the AS number of the local end of the session.
+                  It is required unless fromNode.myASN is set.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
                 type: integer
               nodeSelectors:
-                description: nodeSelectors selects nodes matching any selector. Empty
-                  means all.
+                description: |-
+                  nodeSelectors selects the nodes that peer with the router. A node must match at least one selector. If empty, all
+                  nodes are selected.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -933,8 +1031,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -965,8 +1064,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -975,33 +1074,40 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               password:
-                description: password is the TCP MD5 password. Incompatible with passwordSecret.
+                description: |-
+                  password is the password for TCP MD5 authentication (RFC 2385), in plain text. It cannot be combined with
+                  passwordSecret. If neither is set, the session is not authenticated.
                 maxLength: 1024
                 type: string
               passwordSecret:
-                description: passwordSecret names a kubernetes.io/basic-auth Secret
-                  with a "password" key.
+                description: |-
+                  passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
+                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
                 properties:
                   name:
                     description: name is the name of the Secret.
                     maxLength: 253
                     type: string
                   namespace:
-                    description: namespace must be Herald's namespace.
+                    description: |-
+                      namespace is the namespace of the Secret. Herald reads Secrets only from its own namespace, so this field can be
+                      omitted.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: 'peerASN is the router''s ASN. Alternatives: dynamicASN,
-                  fromNode.peerASN.'
+                description: |-
+                  peerASN is the AS number that the router is expected to use. Exactly one of peerASN, dynamicASN and
+                  fromNode.peerASN must be set.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
-                description: 'peerAddress is the router''s IP. Alternatives: interface,
-                  defaultGateways, fromNode.peerAddress.'
+                description: |-
+                  peerAddress is the IP address of the router. Exactly one of peerAddress, interface, defaultGateways and
+                  fromNode.peerAddress must be set.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -1011,14 +1117,16 @@ spec:
                   rule: size(self) == 0 || isIP(self)
               peerPort:
                 default: 179
-                description: peerPort is the router's TCP port.
+                description: peerPort is the TCP port on which the router accepts
+                  BGP connections. Defaults to 179.
                 format: int32
                 maximum: 16384
                 minimum: 1
                 type: integer
               routerID:
-                description: routerID is an IPv4 address. Defaults to the node's first,
-                  or a hash of its name.
+                description: |-
+                  routerID is the BGP identifier that the node sends to the router, written as an IPv4 address. Defaults to the
+                  node's first IPv4 address or, if it has none, a hash of the node's name.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -1026,7 +1134,9 @@ spec:
                     use a value such as 192.0.2.1, or remove routerID'''
                   rule: size(self) == 0 || (isIP(self) && ip(self).family() == 4)
               sourceAddress:
-                description: sourceAddress is the local IP.
+                description: |-
+                  sourceAddress is the local IP address from which the node connects to the router. By default, the kernel chooses
+                  it.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -1034,7 +1144,8 @@ spec:
                     address: use a value such as 192.0.2.1 or 2001:db8::1'''
                   rule: size(self) == 0 || isIP(self)
               vrf:
-                description: vrf is the VRF device.
+                description: vrf is the name of the VRF device on the node to which
+                  the session is bound. If empty, the default VRF is used.
                 maxLength: 64
                 type: string
             type: object
@@ -1110,15 +1221,18 @@ spec:
                 || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime)
                 : duration(''90s''))'
           status:
-            description: status is the observed state.
+            description: status reports whether the peer's configuration is valid.
+              BGPSession objects report the state of its sessions.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -1128,12 +1242,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

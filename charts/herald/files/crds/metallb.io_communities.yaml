@@ -33,7 +33,8 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: Community defines aliases for BGP communities.
+        description: Community defines names for BGP communities, which BGPAdvertisements
+          can use in place of the numeric values.
         properties:
           apiVersion:
             description: |-
@@ -53,20 +54,22 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines the community aliases.
             properties:
               communities:
-                description: communities lists aliases, unique across all Community
-                  objects.
+                description: communities lists the aliases. Each name must be unique
+                  across all Community objects.
                 items:
                   description: CommunityAlias names one community.
                   properties:
                     name:
-                      description: name is the alias.
+                      description: name is the name by which BGPAdvertisements refer
+                        to the community. It must be set.
                       maxLength: 128
                       type: string
                     value:
-                      description: value is standard (64512:100) or large (large:64512:1:2).
+                      description: value is the BGP community, in standard (64512:100)
+                        or large (large:64512:1:2) format. It must be set.
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
@@ -97,15 +100,17 @@ spec:
                     && a.name == b.name))
             type: object
           status:
-            description: status is the observed state.
+            description: status reports whether the aliases are valid.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -115,12 +120,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -43,7 +43,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: L2Advertisement announces LoadBalancer IPs with ARP and NDP.
+        description: |-
+          L2Advertisement announces the LoadBalancer IPs from selected pools on the local network. For each IP, one elected
+          node answers ARP (IPv4) or NDP (IPv6) requests.
         properties:
           apiVersion:
             description: |-
@@ -63,21 +65,28 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the desired state.
+            description: spec defines which IPs are announced, from which nodes, and
+              on which interfaces.
             properties:
               gateway:
-                description: gateway is the next hop for IPv4 replies, overriding
-                  the default route. Requires speaker.netAdmin.
+                description: |-
+                  gateway is the IPv4 address of the router through which replies from the announced IPs are sent, instead of the
+                  node's default route. It requires the speaker.netAdmin chart value. By default, replies follow the node's routing
+                  table.
                 format: ipv4
                 type: string
               gatewayV6:
-                description: gatewayV6 is gateway for IPv6. It may be link-local.
+                description: |-
+                  gatewayV6 is the IPv6 address of the router through which replies from the announced IPs are sent, instead of the
+                  node's default route. It may be link-local, and requires the speaker.netAdmin chart value. By default, replies
+                  follow the node's routing table.
                 format: ipv6
                 type: string
               interfaces:
                 description: |-
-                  interfaces lists interfaces to answer on; at least one must be up. Defaults to those on the IP's subnet, or
-                  else all.
+                  interfaces lists the names of the network interfaces on which the IPs are announced. A node is eligible only if
+                  at least one of them is up. If empty, a node uses its interfaces in the IP's subnet or, if it has none there, all
+                  usable interfaces.
                 items:
                   maxLength: 253
                   type: string
@@ -85,27 +94,31 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPoolSelectors:
-                description: ipAddressPoolSelectors select pools by their labels.
+                description: |-
+                  ipAddressPoolSelectors selects IPAddressPools by label, in addition to those listed in ipAddressPools. A pool
+                  must match at least one selector.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -113,8 +126,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -145,8 +159,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -155,8 +169,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               ipAddressPools:
-                description: ipAddressPools names pools, in addition to ipAddressPoolSelectors.
-                  If both are empty, all pools match.
+                description: |-
+                  ipAddressPools lists the names of the IPAddressPools that this advertisement applies to. If both ipAddressPools
+                  and ipAddressPoolSelectors are empty, it applies to all pools.
                 items:
                   maxLength: 253
                   type: string
@@ -164,28 +179,31 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               nodeSelectors:
-                description: nodeSelectors selects nodes matching any selector. Empty
-                  means all.
+                description: |-
+                  nodeSelectors selects the nodes that may announce the IPs. A node must match at least one selector. If empty, all
+                  nodes are selected.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -193,8 +211,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -225,8 +244,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -235,31 +254,34 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               preferredNodeSelectors:
-                description: preferredNodeSelectors prefers the node with the highest
-                  total weight.
+                description: |-
+                  preferredNodeSelectors ranks the eligible nodes. Each node scores the sum of the weights of the entries that it
+                  matches, and the nodes with the highest score are preferred. The others remain available for failover.
                 items:
                   description: PreferredNodeSelector gives a weight to the nodes that
                     it selects.
                   properties:
                     preference:
-                      description: preference selects nodes by their labels.
+                      description: preference is the label selector that a node must
+                        match to receive the weight.
                       properties:
                         matchExpressions:
-                          description: matchExpressions holds requirements on single
-                            labels.
+                          description: matchExpressions is a list of label requirements.
+                            An object must meet all of them.
                           items:
                             description: LabelSelectorRequirement is a condition on
                               one label.
                             properties:
                               key:
-                                description: key is the label key.
+                                description: key is the label key that the requirement
+                                  applies to.
                                 maxLength: 317
                                 pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                                 type: string
                               operator:
                                 description: |-
-                                  operator is In or NotIn (the label's value is, or is not, one of
-                                  values), Exists or DoesNotExist (no values).
+                                  operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                                  check whether it is present.
                                 enum:
                                 - In
                                 - NotIn
@@ -267,8 +289,9 @@ spec:
                                 - DoesNotExist
                                 type: string
                               values:
-                                description: values are the values In and NotIn compare
-                                  with.
+                                description: |-
+                                  values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                                  DoesNotExist.
                                 items:
                                   maxLength: 63
                                   pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -300,14 +323,15 @@ spec:
                         matchLabels:
                           additionalProperties:
                             type: string
-                          description: matchLabels holds the labels and values an
-                            object must have.
+                          description: matchLabels is a map of label keys to values.
+                            An object must have all of these labels.
                           maxProperties: 64
                           type: object
                       type: object
                       x-kubernetes-map-type: atomic
                     weight:
-                      description: weight is added to matching nodes.
+                      description: weight is the amount added to the score of each
+                        matching node, from 1 to 100.
                       format: int32
                       maximum: 100
                       minimum: 1
@@ -320,28 +344,31 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               serviceSelectors:
-                description: serviceSelectors selects Services matching any selector.
-                  Empty means all.
+                description: |-
+                  serviceSelectors limits the advertisement to Services that match at least one selector. If empty, all Services
+                  are selected.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
                     everything.
                   properties:
                     matchExpressions:
-                      description: matchExpressions holds requirements on single labels.
+                      description: matchExpressions is a list of label requirements.
+                        An object must meet all of them.
                       items:
                         description: LabelSelectorRequirement is a condition on one
                           label.
                         properties:
                           key:
-                            description: key is the label key.
+                            description: key is the label key that the requirement
+                              applies to.
                             maxLength: 317
                             pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$
                             type: string
                           operator:
                             description: |-
-                              operator is In or NotIn (the label's value is, or is not, one of
-                              values), Exists or DoesNotExist (no values).
+                              operator is the test applied to the label. In and NotIn compare its value with values. Exists and DoesNotExist
+                              check whether it is present.
                             enum:
                             - In
                             - NotIn
@@ -349,8 +376,9 @@ spec:
                             - DoesNotExist
                             type: string
                           values:
-                            description: values are the values In and NotIn compare
-                              with.
+                            description: |-
+                              values lists the label values to compare with. It is required for In and NotIn, and must be empty for Exists and
+                              DoesNotExist.
                             items:
                               maxLength: 63
                               pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
@@ -381,8 +409,8 @@ spec:
                     matchLabels:
                       additionalProperties:
                         type: string
-                      description: matchLabels holds the labels and values an object
-                        must have.
+                      description: matchLabels is a map of label keys to values. An
+                        object must have all of these labels.
                       maxProperties: 64
                       type: object
                   type: object
@@ -392,15 +420,17 @@ spec:
                 x-kubernetes-list-type: atomic
             type: object
           status:
-            description: status is the observed state.
+            description: status reports whether the advertisement is valid.
             properties:
               accepted:
-                description: accepted is the version in effect. It stays in effect
-                  after an invalid edit.
+                description: |-
+                  accepted is the last valid version of the spec. If an edit makes the spec unusable, Herald keeps using this
+                  version.
                 properties:
                   aggregates:
-                    description: aggregates lists the prefixes within which a BGPAdvertisement
-                      aggregates routes.
+                    description: |-
+                      aggregates lists the prefixes within which this version aggregates routes. It is set only for a BGPAdvertisement
+                      that uses aggregation.
                     items:
                       type: string
                     type: array
@@ -410,12 +440,15 @@ spec:
                     format: int64
                     type: integer
                   spec:
-                    description: spec is the spec as JSON, with community aliases
-                      resolved and without any password.
+                    description: |-
+                      spec is the accepted spec, encoded as JSON. Community aliases are replaced by their values, and passwords are
+                      omitted.
                     type: string
                 type: object
               conditions:
-                description: conditions contains Valid.
+                description: |-
+                  conditions contains the Valid condition, which reports whether Herald can use the object and explains any problem
+                  with it.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -34,8 +34,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ServiceBGPStatus reports the peers that a node advertises a Service to. It is informational, and not written
-          above speaker.bgpStatusLimit.
+          ServiceBGPStatus reports the BGP peers to which a node advertises a Service. The node's speaker creates it for
+          information only, unless the number of nodes times the number of BGP Services exceeds the speaker.bgpStatusLimit
+          chart value.
         properties:
           apiVersion:
             description: |-
@@ -55,19 +56,24 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is empty.
+            description: spec is always empty, because this kind only reports status.
             type: object
           status:
-            description: status is the observed state.
+            description: status identifies the Service, the node that advertises it,
+              and the peers.
             properties:
               message:
-                description: message lists IPs that no session carries.
+                description: |-
+                  message identifies the Service's IPs that are not advertised because no BGP session carries their IP family. It
+                  is empty if there are none.
                 type: string
               node:
-                description: node is the node that announces.
+                description: node is the name of the node that advertises the Service.
                 type: string
               peers:
-                description: peers names BGPPeers. See BGPSession for their state.
+                description: |-
+                  peers lists the names of the BGPPeers to which the node is configured to advertise the Service. BGPSession
+                  objects report whether those sessions are up.
                 items:
                   type: string
                 type: array

@@ -36,8 +36,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: ServiceL2Status reports which node announces a Service in L2
-          mode, or why it cannot.
+        description: |-
+          ServiceL2Status reports that a node announces a Service with ARP or NDP, or why the elected node cannot. The node's
+          speaker creates and updates it.
         properties:
           apiVersion:
             description: |-
@@ -57,26 +58,28 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is empty.
+            description: spec is always empty, because this kind only reports status.
             type: object
           status:
-            description: status is the observed state.
+            description: status identifies the Service, and the node and interfaces
+              that announce it.
             properties:
               address:
-                description: address is the IP that this status is about, if the Service's
-                  IPs have separate owners. Empty means all of them.
+                description: |-
+                  address is the IP address that this object describes. It is set only if the Service's IPs are announced
+                  separately, possibly by different nodes. If empty, the object describes all of them.
                 maxLength: 45
                 type: string
               conflictingNodes:
-                description: conflictingNodes lists other nodes answering for the
-                  IP.
+                description: conflictingNodes lists the other nodes in the cluster
+                  that also answer ARP or NDP requests for the IP.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               conflicts:
-                description: conflicts lists IPs withheld because another host uses
-                  them.
+                description: conflicts lists the Service's IPs that the node does
+                  not announce because another host uses them.
                 items:
                   description: AddressConflict is an IP that another host on the L2
                     segment uses.
@@ -96,8 +99,9 @@ spec:
                 - address
                 x-kubernetes-list-type: map
               interfaces:
-                description: interfaces lists the announcing interfaces. If empty,
-                  see reason.
+                description: |-
+                  interfaces lists the network interfaces on which the node answers ARP and NDP requests for the Service. If it is
+                  empty, the node does not announce the Service, and reason explains why.
                 items:
                   description: InterfaceInfo is a network interface of a node.
                   properties:
@@ -108,13 +112,17 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               message:
-                description: message explains reason.
+                description: message is a human-readable description of the problem
+                  and how to fix it. It is set together with reason.
                 type: string
               node:
-                description: node is the announcing node.
+                description: node is the name of the node that was elected to announce
+                  the Service.
                 type: string
               reason:
-                description: reason is AddressConflict, ReversePathFilter or empty.
+                description: |-
+                  reason identifies a problem with the announcement: AddressConflict if another host uses the IP, or
+                  ReversePathFilter if rp_filter drops the clients' requests. It is empty if there is no known problem.
                 type: string
               serviceName:
                 description: serviceName is the name of the Service.
