@@ -67,13 +67,13 @@ func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Lo
 	cmd.CompletionOptions.DisableDefaultCmd = true
 	cmd.AddCommand(Version(cmd.Version))
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"),
-		"kubeconfig file, outside a Pod [KUBECONFIG]")
+		"path to a kubeconfig file, for running outside a Pod [KUBECONFIG]")
 	return cmd
 }
 
 // Logging sets up cmd as a command without arguments that has the flag --log-level, and calls run with the logger.
 func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) *cobra.Command {
-	logLevel := cmd.Flags().String("log-level", "info", "all, debug, info, warn, error or none")
+	logLevel := cmd.Flags().String("log-level", "info", "log level: all, debug, info, warn, error or none")
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		level, err := telemetry.ParseLevel(*logLevel)
@@ -117,7 +117,7 @@ func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
 	f.StringVar(&which.Namespace, "namespace", os.Getenv("METALLB_NAMESPACE"),
 		"Herald's namespace [METALLB_NAMESPACE]")
 	f.StringVar(&which.LBClass, "lb-class", "",
-		"loadBalancerClass to serve (default: no class)")
+		"serve only Services with this loadBalancerClass (default: Services without a class)")
 	f.Uint16Var(&o.Metrics, "port", 9120,
 		"port for /metrics and /debug/plan; 0 disables")
 	f.BoolVar(&o.Secure, "metrics-secure", false,
@@ -127,5 +127,5 @@ func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
 	f.Uint16Var(&o.Health, "health-probe-port", 17472,
 		"port for /healthz and /readyz; 0 disables")
 	f.StringVar(&o.Profiles, "pprof-bind-address", "",
-		"pprof address, such as 127.0.0.1:6060 (default: off)")
+		"address on which to serve pprof profiles, such as 127.0.0.1:6060 (default: off)")
 }

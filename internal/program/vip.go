@@ -22,9 +22,9 @@ func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 	f.Var(addresses{list: &c.Addresses}, "address",
 		"control-plane VIP, one per IP family")
 	f.StringVar(&c.Interface, "interface", "",
-		"client-facing interface (default: on the VIP's or router's subnet)")
+		"interface on which clients reach the VIP (default: the one in the VIP's or router's subnet)")
 	f.Var(addresses{list: &c.Peers}, "peer",
-		"control-plane node IPs, if broadcasts cannot reach them")
+		"IPs of the control-plane nodes; needed only if broadcasts cannot reach them")
 	f.Uint16Var(&c.APIPort, "api-port", controlplane.DefaultAPIPort,
 		"API server port")
 	c.NodePorts = controlplane.DefaultNodePorts()
@@ -37,19 +37,19 @@ func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 	f.StringVar(&c.Credentials.TokenFile, "readyz-token-file", "",
 		"bearer token, if /readyz requires authentication")
 	f.StringVar(&c.Credentials.CAFile, "readyz-ca-file", "",
-		"API server CA; required with --readyz-token-file")
+		"CA certificate that verifies the API server; required with --readyz-token-file")
 	f.Uint16Var(&c.Port, "port", controlplane.DefaultPort,
 		"node-to-node TCP and UDP port; also uses the next UDP port")
 	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile,
-		"key shared by all nodes")
+		"file with the shared key that the nodes use to authenticate each other")
 	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.MinDeadInterval,
-		"heartbeat dead interval, 250ms to 10s")
+		"how long a node may be silent before the VIP moves, 250ms to 10s")
 	f.Var(addresses{list: &c.Routers}, "bgp-router",
 		"routers to advertise the VIP to (default: L2 mode)")
 	f.Uint32Var(&c.MyASN, "bgp-my-asn", 0,
-		"local ASN")
+		"AS number of this node")
 	f.Uint32Var(&c.PeerASN, "bgp-peer-asn", 0,
-		"router ASN")
+		"AS number of the routers")
 	f.DurationVar(&c.HoldTime, "bgp-hold-time", controlplane.DefaultHoldTime,
 		"BGP hold time")
 	f.StringVar(&c.PasswordFile, "bgp-password-file", "",

@@ -34,17 +34,17 @@ func New(version string) *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.BoolVar(&o.IgnoreExcludeLB, "ignore-exclude-lb", false,
-		"must match the speakers' --ignore-exclude-lb")
+		"ignore the node.kubernetes.io/exclude-from-external-load-balancers label; must match the speakers")
 	f.BoolVar(&o.NoSpeakers, "no-speakers", false,
 		"only assign IPs, and expect another program, such as the CNI, to announce them")
 	f.StringVar(&o.MLSecretName, "ml-secret-name", os.Getenv("METALLB_ML_SECRET_NAME"),
-		"memberlist key Secret to create (default: none) [METALLB_ML_SECRET_NAME]")
+		"name of the Secret to create with the speakers' memberlist key (default: none) [METALLB_ML_SECRET_NAME]")
 	f.StringVar(&o.SpeakerSecretsRole, "speaker-secrets-role", "",
-		"Role to maintain so that speakers can read BGP passwords (default: none)")
+		"name of the Role that the controller updates so that speakers can read BGP passwords (default: none)")
 	f.DurationVar(&o.RememberAddresses, "remember-addresses", 10*time.Minute,
 		"how long a Service can get its IPs back after a deletion or a pool edit; 0 disables")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
-		"mark a dead node's LoadBalancer Pods not ready; requires patch on pods/status")
+		"mark LoadBalancer Services' Pods on dead nodes as not ready; requires permission to patch pods/status")
 	f.StringVar(&o.ChartObjects, "chart-objects", "",
 		"configuration objects to manage: the ipAddressPools, bgpPeers and related chart values, as JSON")
 	f.StringVar(&o.ChartValuesHash, "chart-values-hash", "",

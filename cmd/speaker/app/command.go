@@ -51,13 +51,13 @@ func New(version string) *cobra.Command {
 		"ignore the node.kubernetes.io/exclude-from-external-load-balancers label")
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	f.StringVar(&o.SavedPlan, "saved-plan", "",
-		"state file for restarting without the API server (default: none)")
+		"file in which to save state, so that the speaker can restart without the API server (default: none)")
 	f.DurationVar(&o.SavedPlanMaxAge, "saved-plan-max-age", 24*time.Hour,
-		"maximum age of a usable saved plan; 0 disables")
+		"ignore the --saved-plan file if it is older than this; 0 disables the file")
 	f.BoolVar(&o.HealthChecks, "health-checks", true,
-		"fail over from hung nodes, and report unanswered TCP clients; must match on all nodes")
+		"move VIPs away from hung nodes, and report unanswered TCP connections; must match on all nodes")
 	f.DurationVar(&o.AnnounceDelay, "announce-delay", 25*time.Millisecond,
-		"minimum wait for kube-proxy before announcing a new VIP")
+		"minimum time to wait for kube-proxy before announcing a new VIP")
 	addGossipFlags(f, &o)
 	addL2Flags(f, &o)
 	addDatapathFlags(f, &o)
@@ -68,11 +68,11 @@ func New(version string) *cobra.Command {
 // addGossipFlags adds the flags of the protocol between speakers.
 func addGossipFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.StringVar(&o.GossipBindAddr, "ml-bindaddr", os.Getenv("METALLB_ML_BIND_ADDR"),
-		"memberlist address, reachable by other speakers [METALLB_ML_BIND_ADDR]")
+		"IP address on which to listen for other speakers [METALLB_ML_BIND_ADDR]")
 	f.IntVar(&o.GossipBindPort, "ml-bindport", gossip.DefaultPort,
 		"memberlist TCP and UDP port; must match on all nodes [METALLB_ML_BIND_PORT]")
 	f.StringVar(&o.GossipLabels, "ml-labels", os.Getenv("METALLB_ML_LABELS"),
-		"label selector for speaker Pods (default: standalone) [METALLB_ML_LABELS]")
+		"label selector that finds the other speaker Pods (default: run alone) [METALLB_ML_LABELS]")
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"),
 		"mount path of the memberlist Secret [METALLB_ML_SECRET_KEY_PATH]")
 	f.DurationVar(&o.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
@@ -89,15 +89,15 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.L2.MaxProbeBackoff, "l2-probe-max-backoff", o.L2.MaxProbeBackoff,
 		"maximum interval between probes of a conflicting VIP")
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh,
-		"gratuitous ARP and NDP interval; 0 disables")
+		"interval at which to repeat gratuitous ARP and NDP announcements for each VIP; 0 disables")
 	f.IntVar(&o.L2.Limit, "l2-rate-limit", o.L2.Limit,
-		"maximum ARP packets per second, including replies; also paces NDP; 0 disables")
+		"maximum number of ARP packets sent per second, including replies; also limits NDP; 0 means no limit")
 	f.BoolVar(&o.L2AnswerPing, "l2-answer-ping", false,
-		"answer ping for all L2 VIPs, not only DHCP leases")
+		"answer ping requests for all L2 VIPs, not only for those leased by DHCP")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
-		"file of interface patterns to ignore (default: container interfaces)")
+		"file with regular expressions for interfaces to exclude from L2 mode (default: container interfaces)")
 }
 
 // addDatapathFlags adds the flags of the features that need NET_ADMIN.
@@ -107,8 +107,8 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.ConnectionHandoffTimeout, "connection-handoff-timeout", election.DefaultConnectionHandoffTimeout,
 		"how long to keep serving connections after a VIP moves; 0 disables handoff")
 	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultConnectionHandoffRate,
-		"maximum handoff packets forwarded per second")
-	const clusterNetworkHelp = "additional Pod CIDR for --net-admin; repeatable"
+		"maximum number of packets per second that connection handoff forwards to other nodes")
+	const clusterNetworkHelp = "Pod CIDR for --net-admin, in addition to the Nodes' podCIDRs; can be repeated"
 	f.Func("cluster-network", clusterNetworkHelp, func(text string) error {
 		p, err := netip.ParsePrefix(text)
 		o.ClusterNetworks = append(o.ClusterNetworks, p)
@@ -119,11 +119,11 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.BGPShutdownDelay, "bgp-shutdown-delay", 2*time.Second,
-		"graceful shutdown period before routes are withdrawn")
+		"how long to advertise routes with the GRACEFUL_SHUTDOWN community before withdrawing them")
 	f.DurationVar(&o.BGPConflictHoldDown, "bgp-conflict-hold-down", bgp.DefaultHoldDown,
-		"how long to wait before connecting after another local BGP daemon held the session; 0 takes any free session")
+		"how long to wait before peering after another BGP daemon on this node has held the session; 0 disables")
 	f.Int32Var(&o.BGPStatusLimit, "bgp-status-limit", 2000,
-		"skip ServiceBGPStatus objects when nodes times BGP Services exceeds this; 0 writes none")
+		"stop writing ServiceBGPStatus objects when nodes times BGP Services exceeds this number; 0 writes none")
 	f.BoolVar(&o.NoBFD, "no-bfd", false,
-		"disable BFD, leaving its ports free")
+		"disable BFD, so that another program on the node can use its UDP ports")
 }
