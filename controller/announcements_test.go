@@ -270,7 +270,7 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.objs.ConfigurationStates = onlyB
 	s.want("it is gone for good", s.after(time.Second))
 	s.want("for a while", s.after(announce.Debounce),
-		`False NoCandidate: no node answers for 192.0.2.1; node "a" answered last; `+
+		`False NoCandidate: no node answers for 192.0.2.1; the last owner was node "a"; `+
 			`no speaker on node "a" is reachable; node "b" is eligible to answer for 192.0.2.1, which has no owner yet`,
 		"announceFailed")
 	s.answers("b")

@@ -113,7 +113,7 @@ func (h *healthWatcher) observeServices(
 
 // failoverEvent returns the event about a move. It is Normal, so it is rate-limited when a thousand Services move.
 func failoverEvent(svc *corev1.Service, part model.Part, change ownerChange, fault announce.Fault) healthEvent {
-	message := fmt.Sprintf("moved to node %q, because node %q fails a health check (%s): see the events of that Node",
+	message := fmt.Sprintf("moved to node %q, because node %q failed a health check (%s): see that Node's events",
 		change.to, change.from, fault.Code)
 	if part.IP.IsValid() {
 		message = part.IP.String() + " " + message

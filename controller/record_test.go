@@ -275,7 +275,7 @@ func stateCases() map[string]stateCase {
 func TestMessagesDoNotAffectDecisions(t *testing.T) {
 	t.Parallel()
 	const misleading = `announcing from node "a" with protocol "layer2"; node "b" of this cluster; ` +
-		`node "a" answered last, ports TCP/80 TCP/81, 192.0.2.0, 192.0.2.1`
+		`the last owner was node "a", ports TCP/80 TCP/81, 192.0.2.0, 192.0.2.1`
 	for name, tt := range stateCases() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

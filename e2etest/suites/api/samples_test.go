@@ -60,7 +60,7 @@ const fromShared = "metallb.io/address-pool: shared"
 
 // checkSampleReservations checks that reservations hold IPs before their Services exist.
 func (c *cluster) checkSampleReservations(t *testing.T) {
-	c.waitForField(t, ipReservations, "shop", "shop-front", validCondition, `^True Valid holds 1 of 1`)
+	c.waitForField(t, ipReservations, "shop", "shop-front", validCondition, `^True Valid reserved 1 of 1 requested IPs`)
 	c.waitForField(t, pools, heraldNamespace, "shared", "{.status.usedIPv4} {.status.reservedIPv4}", `^0/32 3$`)
 	c.waitForOutput(t, "kubectl get ipreservations -n shop",
 		`^shop-front +1/1 +0 +192.168.2.170 +True +Valid`,

@@ -40,11 +40,12 @@ func (r *Outcomes) unreachableIP(id model.Part, answered bool) reason.Reason {
 	group, hasGroup := r.Group(id)
 	for _, ip := range svc.Assigned {
 		if svc.Unserved[model.FamilyOf(ip)] {
-			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
+			return reason.New(reason.NoEndpoints,
+				"but %s is unreachable: no serving endpoint has an address of that family", ip)
 		}
 		if svc.Portless {
 			return reason.New(reason.NoEndpoints,
-				"but no connection gets through: targetPort matches no port of the Pods")
+				"but connections fail: targetPort matches no port on the Pods")
 		}
 		inGroup := hasGroup && group.Has(ip)
 		if len(svc.Assigned) == 1 || (inGroup && answered) {
@@ -69,18 +70,19 @@ func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.
 	case slices.ContainsFunc(paths, sessionUp):
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
 		waiting := r.waitText(r.part(id).Service, node)
-		return reason.New(reason.ProxyNotReady, "but not %s: its routes are %s", ip, waiting)
+		return reason.New(reason.ProxyNotReady, "but %s is unreachable: its routes are %s", ip, waiting)
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
-		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
+		return reason.New(reason.NoSession,
+			"but %s is unreachable: no BGP session that carries it is up; see BGPSession objects", ip)
 	case inGroup:
-		return reason.New(r.nobodyAnswers(id, "").Reason.Code, "but not %s: no node answers for it", ip)
+		return reason.New(r.nobodyAnswers(id, "").Reason.Code, "but %s is unreachable: no node answers for it", ip)
 	case len(r.bgpAdsFor(ip, nil)) == 0:
-		return reason.New(reason.NoAdvertisement, "but not %s: no advertisement covers it", ip)
+		return reason.New(reason.NoAdvertisement, "but %s is unreachable: no advertisement covers it", ip)
 	case len(paths) == 0:
-		return reason.New(reason.NoCandidate, "but not %s: no eligible node has a BGPPeer", ip)
+		return reason.New(reason.NoCandidate, "but %s is unreachable: no eligible node has a BGPPeer", ip)
 	}
 	return reason.New(reason.NoSession,
-		"but not %s: no session with a router carries that family; see the BGPPeer's dualStackAddressFamily", ip)
+		"but %s is unreachable: no BGP session carries that IP family; see the BGPPeer's dualStackAddressFamily", ip)
 }
 
 // nobodyAnswers is the Outcome of a Service for which no node answers ARP and NDP. last is its last owner, if any.

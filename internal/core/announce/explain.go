@@ -103,14 +103,14 @@ func (r *Result) Explain(protocol string, id model.Part, name model.NodeName) re
 // explainL2 says why an eligible node is not a candidate for a part, or returns the zero Reason.
 func (r *Result) explainL2(p *part, node model.NodeName) reason.Reason {
 	if p.group == noGroup {
-		return notSelected(node, "an L2Advertisement")
+		return notSelected(node, "L2Advertisement")
 	}
 	if vip, found := r.ipOfOtherNode(&r.Groups[p.group], node); found {
 		return reason.New(reason.NodeLacksIP,
 			"node %q must not answer for %s, the IP of node %q", node, vip, r.hosts[vip][0])
 	}
 	if _, selected := findCandidate(p.selected, node); !selected {
-		return notSelected(node, "an L2Advertisement")
+		return notSelected(node, "L2Advertisement")
 	}
 	g := &r.Groups[p.group]
 	servesOnlySharers := g.HasNodeIP && !servesOn(p.Service, node)
@@ -124,7 +124,7 @@ func (r *Result) explainL2(p *part, node model.NodeName) reason.Reason {
 func (r *Result) explainBGP(svc *model.Service, node *model.Node) reason.Reason {
 	ads := r.bgpAdsOf(svc, node)
 	if len(ads) == 0 {
-		return notSelected(node.Name, "a BGPAdvertisement")
+		return notSelected(node.Name, "BGPAdvertisement")
 	}
 	if !r.hasPeer(ads, node) {
 		return reason.New(reason.NodeNoPeer,
@@ -137,8 +137,8 @@ func (r *Result) explainBGP(svc *model.Service, node *model.Node) reason.Reason 
 	return reason.Reason{}
 }
 
-func notSelected(node model.NodeName, advertisement string) reason.Reason {
-	return reason.New(reason.NodeNotSelected, "node %q is not selected by %s of the Service", node, advertisement)
+func notSelected(node model.NodeName, kind string) reason.Reason {
+	return reason.New(reason.NodeNotSelected, "node %q is not selected by any %s for this Service", node, kind)
 }
 
 // notServed explains that a selected node lacks the endpoints to announce a Service.

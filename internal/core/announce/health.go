@@ -38,7 +38,7 @@ func (f Fault) Harmful() bool { return f.Code == reason.NodeHung || f.Code == re
 
 // Recovered returns the reason for a node that no longer has a Fault.
 func Recovered(node model.NodeName) reason.Reason {
-	return reason.New(reason.NodeHealthy, "node %q no longer fails a health check", node)
+	return reason.New(reason.NodeHealthy, "node %q passes its health checks again", node)
 }
 
 // Faults returns the nodes that fail a health check. It ignores what dead speakers have reported.

@@ -73,7 +73,9 @@ func (o Outcome) withLastOwner(last model.NodeName) Outcome {
 	return o
 }
 
-func lastOwnerText(last model.NodeName) string { return fmt.Sprintf("node %q answered last", last) }
+func lastOwnerText(last model.NodeName) string {
+	return fmt.Sprintf("the last owner was node %q", last)
+}
 
 // partial returns the outcome with the reason why clients do not reach one of the IPs.
 func (o Outcome) partial(why reason.Reason) Outcome {
@@ -239,7 +241,7 @@ func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeNa
 	}
 	if other := r.reports.PartitionedPeer(owner); other != "" {
 		out.Reason = reason.New(reason.Announcing,
-			"%s; but its speaker and that of node %q cannot reach each other: %s",
+			"%s; but its speaker and the one on node %q cannot reach each other: %s",
 			out.Reason.Text, other, r.reports.OpenPortHint(other))
 		out.Delay = Debounce
 	} else if proxy := r.proxies[owner]; proxy != "" {

@@ -120,7 +120,7 @@ func checkTextAgrees(t *testing.T, out announce.Outcome) {
 		}
 	}
 	for _, node := range []model.NodeName{"a", "b"} {
-		if strings.Contains(text, fmt.Sprintf("node %q answered last", node)) {
+		if strings.Contains(text, fmt.Sprintf("the last owner was node %q", node)) {
 			want.LastOwner = node
 		}
 	}
@@ -254,7 +254,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{silent, l2("b", 9)},
 			none,
 			`Announcing: announcing from node "b" with protocol "layer2"; ` +
-				`but its speaker and that of node "a" cannot reach each other: open the`,
+				`but its speaker and the one on node "a" cannot reach each other: open the`,
 			false,
 		},
 		{
@@ -284,7 +284,8 @@ func TestOutcome(t *testing.T) {
 			},
 			[]announce.Report{l2("a", 1)},
 			answeredBy("a"),
-			`Announcing: announcing from node "a" with protocol "layer2"; but its speaker and that of node "b" cannot`,
+			`Announcing: announcing from node "a" with protocol "layer2"; ` +
+				`but its speaker and the one on node "b" cannot`,
 			false,
 		},
 		{
@@ -311,7 +312,7 @@ func TestOutcome(t *testing.T) {
 			connected,
 			[]announce.Report{found},
 			answeredBy("b"),
-			`AddressConflict: node "b" of this cluster; node "b" answered last`,
+			`AddressConflict: node "b" of this cluster; the last owner was node "b"`,
 			true,
 		},
 		{
@@ -330,7 +331,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{l2("a", 1)},
 			none,
 			`NoEndpoints: announcing from node "a" with protocol "layer2"; ` +
-				`but no connection gets through: targetPort matches no port`,
+				`but connections fail: targetPort matches no port`,
 			false,
 		},
 		{
@@ -343,7 +344,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{l2("a", 1)},
 			none,
 			`NoAdvertisement: announcing from node "a" with protocol "layer2"; ` +
-				`but not 2001:db8::1: no advertisement covers it`,
+				`but 2001:db8::1 is unreachable: no advertisement covers it`,
 			false,
 		},
 		{
@@ -374,11 +375,12 @@ func TestOutcome(t *testing.T) {
 			nil,
 			nil,
 			answeredBy("b"),
-			`NoSpeaker: no node answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is reachable`,
+			`NoSpeaker: no node answers for 192.0.2.1; the last owner was node "b"; ` +
+				`no speaker on node "a" is reachable`,
 			false,
 		},
 		{"and that is remembered", nil, connected, nil, announce.Announcer{LastOwner: "b"},
-			`NoCandidate: no node answers for 192.0.2.1; node "b" answered last; node "a" is eligible`, false},
+			`NoCandidate: no node answers for 192.0.2.1; the last owner was node "b"; node "a" is eligible`, false},
 		{
 			"no speaker runs",
 			nil,
@@ -462,7 +464,10 @@ func TestUnknownPeerEndsLastOwner(t *testing.T) {
 		Suppressed: true,
 		Problem:    reason.New(reason.AddressConflict, "another host is using it"),
 	}
-	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.Part][]announce.Report{key.Whole(): {backup}}}
+	all := &announce.Reports{
+		Speakers: speakers("a:"),
+		Services: map[model.Part][]announce.Report{key.Whole(): {backup}},
+	}
 	got := r.Outcomes(all).Outcome(key.Whole(), answeredBy("b"))
 	if got.Reason != backup.Problem || got.Announcer != none || got.Delay != 0 {
 		t.Errorf("got %+v", got)
@@ -508,7 +513,7 @@ func TestOutcomeBGP(t *testing.T) {
 		{"and one has answered before", func(s *model.Snapshot) {
 			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
 		},
-			up, up, answeredBy("b"), "Announcing: " + fromA + `; node "b" answered last`, announce.Debounce},
+			up, up, answeredBy("b"), "Announcing: " + fromA + `; the last owner was node "b"`, announce.Debounce},
 		{
 			"not all addresses",
 			func(s *model.Snapshot) {
@@ -518,11 +523,12 @@ func TestOutcomeBGP(t *testing.T) {
 			up,
 			up,
 			routedBy("a"),
-			"NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family",
+			"NoSession: " + fromA + "; but 2001:db8::1 is unreachable: no BGP session carries that IP family",
 			announce.Debounce,
 		},
 		{"the router of one family is down", bothFamilies, up, up, routedBy("a"),
-			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Debounce},
+			"NoSession: " + fromA + "; but 2001:db8::1 is unreachable: no BGP session that carries it is up",
+			announce.Debounce},
 		{"the router does not take the family", nil, unsent, unsent, routedBy("a"),
 			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Debounce},
 		{
@@ -531,7 +537,7 @@ func TestOutcomeBGP(t *testing.T) {
 			announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent},
 			unsent,
 			routedBy("a"),
-			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up",
+			"NoSession: " + fromA + "; but 192.0.2.1 is unreachable: no BGP session that carries it is up",
 			announce.Debounce,
 		},
 		{
@@ -540,7 +546,8 @@ func TestOutcomeBGP(t *testing.T) {
 			up,
 			announce.Sessions{Up: []string{"tor6"}},
 			routedBy("a"),
-			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family",
+			"NoEndpoints: " + fromA +
+				"; but 2001:db8::1 is unreachable: no serving endpoint has an address of that family",
 			announce.Debounce,
 		},
 		{
@@ -549,7 +556,7 @@ func TestOutcomeBGP(t *testing.T) {
 			up,
 			announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting},
 			routedBy("a"),
-			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes are waiting for kube-proxy",
+			"ProxyNotReady: " + fromA + "; but 2001:db8::1 is unreachable: its routes are waiting for kube-proxy",
 			announce.Debounce,
 		},
 		{

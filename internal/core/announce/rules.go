@@ -163,6 +163,6 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 	}
 	return reason.New(reason.PodNotOnOwner,
 		"only Pods on the node that owns %s can use it for egress, and the others cannot reach outside the cluster. "+
-			"On other nodes: %d, such as the %s",
+			"Affected Pods: %d, including the %s",
 		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
 }

@@ -192,7 +192,8 @@ func (m *Machine) checkLocalRoutes(now time.Time) (problem string) {
 	}
 	m.self.NoLocalRoutes = now.Sub(p.routesLastGood) >= localRoutesTimeout
 	if m.self.NoLocalRoutes && !m.self.Serving {
-		return "other nodes are preferred until speaker vip restarts, because on this one " + p.servingRoutesError
+		return "other nodes are preferred until speaker vip restarts, because this node has a routing error: " +
+			p.servingRoutesError
 	}
 	return p.routesError
 }

@@ -216,7 +216,7 @@ func (p *planner) needsKubelet() map[model.NodeName]bool {
 func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 	if dead := p.recentlyDead(); 3*len(dead) > len(p.Speakers) {
 		why := reason.New(reason.TooManyDeadNodes,
-			"Pods of the dead node stay ready: %d of %d nodes are or were recently dead: %v; "+
+			"Pods on the dead node stay ready: %d of %d nodes are or were recently dead: %v; "+
 				"more than a third suggests a network failure",
 			len(dead), len(p.Speakers), dead)
 		return Change{Node: node, Why: why, MassFailure: true}
@@ -227,7 +227,7 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 	pods := slices.DeleteFunc(slices.Clone(ready), func(pod Pod) bool { return p.lastReady[pod] })
 	kept := len(ready) - len(pods)
 	if len(pods) == 0 {
-		why := reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: "+
+		why := reason.New(reason.LastReadyPods, "%d Pods on the dead node stay ready: "+
 			"they are a Service's last endpoints", kept)
 		return Change{Node: node, Why: why}
 	}
@@ -237,7 +237,7 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 		evidence = "The node is hung: its kernel is running, but its speaker, kube-proxy and kubelet do not respond"
 	}
 	why := reason.New(reason.NodeDead,
-		"Pods marked not ready, so that Services send no connections there: %d. %s", len(pods), evidence)
+		"Pods marked not ready to stop new connections to this node: %d. %s", len(pods), evidence)
 	if kept > 0 {
 		why.Text += fmt.Sprintf(". %d Pods stay ready: they are a Service's last endpoints", kept)
 	}
@@ -248,13 +248,13 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 func (p *planner) reasonToWait(node model.NodeName) reason.Reason {
 	if p.Now.Sub(p.History[node].LastMassFailure) < massFailureGrace {
 		return reason.New(reason.TooManyDeadNodes,
-			"Pods of the dead node stay ready: other nodes are recovering, and this one may too")
+			"Pods on the dead node stay ready: other nodes are recovering, and this one may too")
 	}
 	confirmed := slices.DeleteFunc(p.reportersToProbe(node), func(n model.NodeName) bool { return !p.Reached[n] })
 	if len(confirmed) < minConfirmations {
 		return reason.New(reason.DeadNodeUnconfirmed,
-			"Pods of the dead node stay ready: the controller must reach %d of the nodes whose speakers "+
-				"report it as unreachable, and reaches %d: %v",
+			"Pods on the dead node stay ready: the controller must reach %d of the nodes whose speakers "+
+				"report it as unreachable, but reaches only %d: %v",
 			minConfirmations, len(confirmed), confirmed)
 	}
 	return reason.Reason{}

@@ -54,7 +54,7 @@ func (p *planner) reason(svc *service) reason.Reason {
 			"another load balancer assigned %s, and no pool matches the Service", list(svc.spec.Assigned))
 	case svc.untouched && len(svc.spec.Assigned) > 0:
 		return becausef(reason.AddressKept,
-			"keeps %s: there is no IPAddressPool to check against", list(svc.spec.Assigned))
+			"the Service keeps %s although no IPAddressPool exists", list(svc.spec.Assigned))
 	case svc.spec.Deleting && len(missing) > 0:
 		return because(reason.ServiceDeleting, "the Service is being deleted, so it gets no address"+svc.keepsSuffix())
 	case len(svc.families) == 0:
@@ -137,7 +137,7 @@ func (svc *service) describe() string {
 // mergedReason does that.
 func (svc *service) keepsSuffix() string {
 	if text := svc.describe(); text != "" && !svc.isSubrequest {
-		return "; keeps " + text
+		return "; the Service keeps " + text
 	}
 	return ""
 }

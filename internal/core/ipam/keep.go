@@ -151,7 +151,7 @@ func (s *slot) whyEvicted(svc *service) string {
 	case (svc.spec.Foreign || svc.superseded) && !svc.edited:
 		return fmt.Sprintf("Herald has assigned it to Service %s, which %s", c.with.spec.Key, c.why)
 	}
-	return fmt.Sprintf("the sharing properties have changed, and Service %s, which also uses it, %s",
+	return fmt.Sprintf("the Service's sharing settings have changed, and Service %s, which also uses it, %s",
 		c.with.spec.Key, c.why)
 }
 

@@ -98,7 +98,7 @@ func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason 
 
 func familyMismatch(ips []netip.Addr, families []model.Family) reason.Reason {
 	return becausef(reason.FamilyMismatch,
-		"requests %s, but the Service's IP families are %s", list(ips), list(families))
+		"the Service requests %s, but its IP families are %s", list(ips), list(families))
 }
 
 // checkRequestedIP explains why svc can never get ip. It returns the zero Reason if svc can. If requested is not nil,

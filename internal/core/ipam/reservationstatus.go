@@ -44,7 +44,7 @@ func (p *planner) reservationStatus(r *reservation) Holding {
 	if len(problems) > 0 {
 		code = problems[0].Code
 	}
-	text := fmt.Sprintf("holds %d of %d", len(r.ips), out.Desired)
+	text := fmt.Sprintf("reserved %d of %d requested IPs", len(r.ips), out.Desired)
 	for _, problem := range problems {
 		text += "; " + problem.Text
 	}

@@ -28,8 +28,8 @@ func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
 	for _, name := range svc.spec.AssignedPools {
 		if p := x.byName[name]; p.frozen() || p.empty() {
 			return becausef(reason.PoolNotRestored,
-				"had %s before it was restored, and is waiting for pool %q, which is missing, invalid or empty; "+
-					"to get another IP, remove the heraldlb.io/assigned-at annotation", svc.spec.RestoredIPs[i], name)
+				"the Service had %s before it was restored, and is waiting for pool %q, which is missing, "+
+					"invalid or empty; to get another IP, remove the heraldlb.io/assigned-at annotation", svc.spec.RestoredIPs[i], name)
 		}
 	}
 	return reason.Reason{}

@@ -55,7 +55,8 @@ func withExternalIPs(spec *model.Service, external []netip.Addr) *model.Service 
 		requested[ip] = true
 	}
 	if len(request.Addresses) > model.MaxRequestedIPs {
-		request.Invalid = fmt.Sprintf("requests %d IPs, including those in spec.externalIPs: request at most %d",
+		request.Invalid = fmt.Sprintf(
+			"the Service requests %d IPs, including those in spec.externalIPs: request at most %d",
 			len(request.Addresses), model.MaxRequestedIPs)
 	}
 	if request.Invalid != "" {

@@ -51,7 +51,7 @@ func (r Requirement) matches(labels map[string]string) bool {
 	case DoesNotExist:
 		return !ok
 	default:
-		panic("lb: selector with unknown operator " + string(r.Op))
+		panic("model: selector with unknown operator " + string(r.Op))
 	}
 }
 

@@ -97,7 +97,7 @@ func (r Reports) Free(ips model.Range, probes []netip.Addr, found Probed) Result
 	}
 	if len(users) == 0 && found.Proxied {
 		return Pass("only the gateway replied in %s (IPs probed: %d)\n"+
-			"Herald takes that for proxy ARP or NDP. Make sure that the gateway does not use these IPs itself.",
+			"Herald treats this as proxy ARP or NDP. Make sure that the gateway does not use these IPs itself.",
 			ips, len(probes))
 	}
 	if len(users) == 0 {

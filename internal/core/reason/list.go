@@ -159,7 +159,7 @@ func allocationReasons() []Info {
 	return []Info{
 		{
 			Code: AddressAssigned, Subject: Allocated, Good: true,
-			Meaning: "The Service has all its IPs.",
+			Meaning: "The Service has been assigned all the IPs that it needs.",
 		},
 		{
 			Code: AddressKept, Subject: Allocated, Good: true,
@@ -194,7 +194,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: PoolNotRestored, Subject: Allocated,
-			Meaning: "A restored or copied Service's pool is missing, invalid or empty.",
+			Meaning: "The Service was restored or copied, and the pool of its former IP is missing, invalid or empty.",
 			Fix:     "Restore the pool, or remove the heraldlb.io/assigned-at annotation to get a new IP.",
 		},
 		{
@@ -219,17 +219,17 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressReleasing, Subject: Allocated,
-			Meaning: "Waiting for another Service to release the IP or quota.",
+			Meaning: "The Service is waiting for another Service to release the IP, or to free up quota.",
 			Fix:     "If this persists, check the controller's log.",
 		},
 		{
 			Code: LeasePending, Subject: Allocated,
-			Meaning: "Waiting for a DHCP lease.",
+			Meaning: "The Service is waiting for a DHCP lease.",
 			Fix:     "Wait a few seconds.",
 		},
 		{
 			Code: LeaseFailed, Subject: Allocated,
-			Meaning: "No usable DHCP offer. Herald retries every 10 seconds.",
+			Meaning: "No DHCP server offered a usable address. Herald retries every 10 seconds.",
 			Fix:     "Search the DHCP server's log for the MAC address in the pool's status.dhcp.",
 		},
 		{
@@ -239,7 +239,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: SharingRefused, Subject: Allocated,
-			Meaning: "Sharing keys, ports or Pods conflict on the requested IP.",
+			Meaning: "The Service cannot share the IP with another Service, because their settings are incompatible.",
 			Fix:     "Make the Services compatible, or use separate IPs.",
 		},
 		{
@@ -254,7 +254,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: DualStackUnavailable, Subject: Allocated,
-			Meaning: "The pools cannot satisfy RequireDualStack.",
+			Meaning: "The Service uses RequireDualStack, but the pools cannot provide an IP of each family.",
 			Fix:     "Add addresses of the missing family, or use PreferDualStack.",
 		},
 		{
@@ -279,9 +279,8 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressOccupied, Subject: Allocated,
-			Meaning: "The cluster itself uses the requested IP or port, or another Service has the IP " +
-				"from another load balancer.",
-			Fix: "Request another IP, or change the reported port.",
+			Meaning: "The cluster itself uses the requested IP or port, or another load balancer has assigned the IP.",
+			Fix:     "Request another IP, or change the reported port.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,
@@ -302,7 +301,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: ExternalIP, Subject: Record, Good: true,
-			Meaning: "The Service has the IP because of spec.externalIPs. A change of that field replaces it.",
+			Meaning: "The IP was requested in spec.externalIPs, and is replaced if that field changes.",
 		},
 		{
 			Code: NodeIP, Subject: Record, Good: true,
@@ -310,8 +309,8 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,
-			Meaning: "Records the sharing key and ports at allocation. " +
-				"An incompatible change moves this Service to another IP.",
+			Meaning: "The Service allows IP sharing. If an edit makes it conflict with another Service, " +
+				"it loses the IP.",
 		},
 		{
 			Code: CurrentNode, Subject: Record, Good: true,
@@ -343,7 +342,7 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: NoEndpoints, Subject: Announced,
-			Meaning: "No ready endpoint matches the targetPort.",
+			Meaning: "The Service has no ready endpoint that can receive its traffic.",
 			Fix: "Check Pod readiness and the Service's selector and targetPort. If it needs no Pods, " +
 				"set the heraldlb.io/announce-without-endpoints annotation to \"true\".",
 		},
@@ -380,8 +379,9 @@ func announcementReasons() []Info {
 		},
 		{
 			Code: OwnerUnreachable, Subject: Announced,
-			Meaning: "The owner keeps the IP by answering ARP or NDP, but nothing shows that it serves clients.",
-			Fix:     "Check the node's firewall and routes, or power it off to force a failover.",
+			Meaning: "The owning node still answers ARP or NDP, " +
+				"but is otherwise unreachable and may not serve clients.",
+			Fix: "Check the node's firewall and routes, or power it off to force a failover.",
 		},
 	}
 }
@@ -391,8 +391,9 @@ func healthReasons() []Info {
 	return []Info{
 		{
 			Code: NodeHung, Subject: Announced,
-			Meaning: "The kernel responds, but the speaker, kubelet and kube-proxy do not. Also a Node event.",
-			Fix:     "Check the node's disk and memory, or reboot it.",
+			Meaning: "The node's kernel responds, but its speaker, kubelet and kube-proxy do not. " +
+				"This is also reported as an event on the Node.",
+			Fix: "Check the node's disk and memory, or reboot it.",
 		},
 		{
 			Code: ClientsUnanswered, Subject: ClientsAnswered,
@@ -489,7 +490,7 @@ func deadNodeReasons() []Info {
 		},
 		{
 			Code: TooManyDeadNodes, Subject: DeadNode,
-			Meaning: "Over a third of the nodes seem dead, so Pods stay ready.",
+			Meaning: "More than a third of the nodes appear dead, which suggests a network failure. Pods stay ready.",
 			Fix:     "Check the network and the nodes.",
 		},
 		{
@@ -520,21 +521,21 @@ func rulesReasons() []Info {
 		{
 			Code: RulesRefused, Subject: Rules,
 			Meaning: "The egress annotation is invalid or not allowed.",
-			Fix:     "Change the field or annotation reported by RulesRefused.",
+			Fix:     "Change the field or annotation named in the RulesRefused message.",
 		},
 		{
 			Code: RulesFailed, Subject: Rules,
-			Meaning: "The VIP's owner cannot program its rules.",
+			Meaning: "The node that owns the VIP cannot program its egress rules.",
 			Fix:     "Fix the reported error.",
 		},
 		{
 			Code: PodNotOnOwner, Subject: Rules,
-			Meaning: "A Pod is not on the VIP's owner, so its egress traffic is dropped.",
+			Meaning: "A Pod does not run on the node that owns the VIP, so its egress traffic is dropped.",
 			Fix:     "Run one replica, or co-locate them with podAffinity.",
 		},
 		{
 			Code: NetfilterBypassed, Subject: Rules,
-			Meaning: "An eBPF data plane disables egress IPs. Egress is neither translated nor blocked.",
+			Meaning: "The node's eBPF data plane bypasses Herald's rules, so egress is neither translated nor blocked.",
 			Fix:     "Remove the annotation, and use the suggested alternative.",
 		},
 		{
@@ -556,11 +557,11 @@ func objectReasons() []Info {
 	return []Info{
 		{
 			Code: ObjectValid, Subject: Object, Good: true,
-			Meaning: "The object is in use.",
+			Meaning: "The object is valid and in effect.",
 		},
 		{
 			Code: BadAddress, Subject: Object,
-			Meaning: "An addresses entry is malformed.",
+			Meaning: "An entry in spec.addresses is malformed.",
 			Fix:     "Use the form 192.0.2.0/24 or 192.0.2.10-192.0.2.20.",
 		},
 		{
@@ -585,7 +586,7 @@ func objectReasons() []Info {
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,
-			Meaning: "A community is invalid.",
+			Meaning: "A community is neither a valid value nor a known alias.",
 			Fix:     "Use n:n, large:n:n:n, a well-known name or an alias from a Community object.",
 		},
 		{
@@ -615,7 +616,7 @@ func objectReasons() []Info {
 		},
 		{
 			Code: NoInterfaceFound, Subject: Object,
-			Meaning: "No selected node has a listed interface up.",
+			Meaning: "None of the listed interfaces is up on any selected node.",
 			Fix:     "Fix or remove spec.interfaces.",
 		},
 		{
@@ -683,7 +684,7 @@ func objectReasons() []Info {
 		},
 		{
 			Code: ReservationPending, Subject: Object, Good: true,
-			Meaning: "Waiting for another Service to release the IP.",
+			Meaning: "The reservation is waiting for another Service to release the IP.",
 			Fix:     "Wait, or delete that Service.",
 		},
 	}

@@ -170,7 +170,7 @@ func TestCheckWithKnownFault(t *testing.T) {
 		"no reply from node2": func(c *cluster.State) {
 			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
 				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",
-				Message: `announcing from node "node2" with protocol "layer2"; but no connection gets through`,
+				Message: `announcing from node "node2" with protocol "layer2"; but connections fail`,
 			})
 		},
 	} {

@@ -74,7 +74,7 @@ func uncarriedMessage(p *bgp.ServicePeers) string {
 	if len(p.Uncarried) == 0 {
 		return ""
 	}
-	return "not " + strings.Join(ipStrings(p.Uncarried), ", ") + ": no session with a router carries that family"
+	return "cannot advertise " + strings.Join(ipStrings(p.Uncarried), ", ") + ": no BGP session carries that IP family"
 }
 
 // BGPSessions returns the writes that leave this node with one BGPSession for each configured session, and no others.

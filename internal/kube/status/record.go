@@ -64,7 +64,7 @@ func setRecord(svc *corev1.Service, r snapshot.Record, now time.Time) {
 
 	external := facts{}
 	for _, ip := range r.ExternalIPs {
-		why := reason.New(reason.ExternalIP, "spec.externalIPs has requested %s", ip)
+		why := reason.New(reason.ExternalIP, "spec.externalIPs requests %s", ip)
 		external[api.ConditionPrefixExternal+snapshot.IPName(ip)] = why
 	}
 	setFacts(svc, api.ConditionPrefixExternal, external, now)

@@ -76,7 +76,8 @@ func TestReservationWarnings(t *testing.T) {
 	}}
 	writes := reconcile(o, opt)
 	want := []string{
-		`many Warning Invalid: holds 4 of 9; pool "main" has no free IPv4 address (0 of 4 used, 4 reserved)`,
+		`many Warning Invalid: reserved 4 of 9 requested IPs; ` +
+			`pool "main" has no free IPv4 address (0 of 4 used, 4 reserved)`,
 	}
 	if diff := cmp.Diff(want, events(writes)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)

@@ -134,7 +134,7 @@ func leaseFailure(s *model.Snapshot, pending *ipam.PendingLease) (_ reason.Reaso
 			lease.Address, user.By), true
 	case lease.Address.IsValid():
 		return reason.New(reason.LeaseFailed,
-			"other Services use %s, the lease of this name: share it with them, or use another name",
+			"other Services use %s, which is leased for this Service: share it, or rename the Service",
 			lease.Address), true
 	}
 	return reason.Reason{}, false
