@@ -39,7 +39,7 @@ const (
 	// allocationInterval is the shortest time between two reconciles. It is short, so that a new Service hardly waits
 	// for the reconcile that the previous Service's writes have triggered.
 	allocationInterval = 20 * time.Millisecond
-	// burstWrites is the number of writes in one reconcile from which on the reconciler is throttled.
+	// burstWrites is the number of writes in one reconcile at which throttling starts.
 	burstWrites = 16
 )
 
@@ -83,7 +83,8 @@ type allocationReconciler struct {
 	memory   *memory
 	audit    *auditLog
 	contests contests
-	// missingReports keeps one speaker from deciding on a dynamic pool while the others restart.
+	// missingReports delays decisions about dynamic pools while speakers restart, so that the first one to report
+	// cannot decide alone.
 	missingReports dynamic.MissingReports
 	// resign ends the leadership, and with it the process.
 	resign context.CancelCauseFunc
@@ -209,8 +210,9 @@ func (r *allocationReconciler) takeOver(ctx context.Context) error {
 	return r.cache.CatchUp(ctx, allocationKinds())
 }
 
-// isTransient reports whether an error of read is likely to pass by itself, so that the user need not see it. That is
-// not so if a CRD is missing, or if a new leader cannot take over, for example because it lacks a permission.
+// isTransient reports whether an error from read is likely to resolve itself, in which case it is not shown in the
+// ConfigurationState. A missing CRD is not transient. Neither is a failed takeover by a new leader, which may lack a
+// permission.
 func (r *allocationReconciler) isTransient(err error) bool {
 	var notSynced *kube.NotSyncedError
 	if errors.As(err, &notSynced) {

@@ -38,13 +38,13 @@ const (
 	announcementsRest = 9
 )
 
-// The API server sends each write of a Service to all speakers. While many of them start, the explanation why nobody
-// announces a Service changes again and again, and those writes would keep the speakers from starting. So they share a
-// budget, in which a write costs one token for each node.
+// A rewording is an update to an Announced condition that stays False. While many speakers start, the explanation for
+// an unannounced Service changes repeatedly. The API server sends each such update to every speaker, which would slow
+// their startup further. Rewordings therefore share a token bucket, and each costs one token per node.
 const (
 	rewordingRate  = 100
 	rewordingBurst = 1000
-	// maxRewordingCost keeps the explanations moving in a very large cluster.
+	// maxRewordingCost caps that cost, so that a very large cluster still gets one update per second.
 	maxRewordingCost = 100
 )
 
@@ -67,7 +67,7 @@ type announcementReconciler struct {
 	client client.Client
 	cache  *kube.Cache
 	writer reportWriter
-	// events takes the events about the health of nodes. Those about conditions go with their writes.
+	// events records the events about node health. Events about conditions are sent by the writer.
 	events  record.EventRecorder
 	opts    Options
 	metrics *telemetry.Metrics
@@ -75,7 +75,7 @@ type announcementReconciler struct {
 	// observations carries the state of the debouncer from one reconcile to the next.
 	observations map[subject]observation
 	health       healthWatcher
-	// rewordings comes from newRewordingBudget.
+	// rewordings rate-limits updates to Announced conditions that stay False; see newRewordingBudget.
 	rewordings pace.TokenBucket
 }
 
@@ -197,7 +197,7 @@ func (p *conditionPlanner) nextWrite(svc *model.Service, obj *corev1.Service, no
 	return write, p.debounce.observe(id, why.Code, announce.Debounce)
 }
 
-// announcedWrite returns the write that updates a Service's condition heraldlb.io/Announced. It reports false if the
+// announcedWrite returns the write that updates a Service's heraldlb.io/Announced condition. It reports false if the
 // condition is up to date, or if the new state has not lasted long enough.
 func (p *conditionPlanner) announcedWrite(
 	key model.ServiceKey,
@@ -245,7 +245,8 @@ func (p *conditionPlanner) outcome(key model.ServiceKey, record snapshot.Record)
 	return announce.CombineOutcomes(parts, outcomes)
 }
 
-// mayReword takes one write from the budget of rewordings. If that is empty, it asks for another reconcile.
+// mayReword reports whether the rate limit allows updating a condition that stays False, and consumes the tokens if so.
+// Otherwise it schedules another reconcile.
 func (p *conditionPlanner) mayReword(now time.Time) bool {
 	if p.rewordings.Take(now, p.rewordingCost) {
 		return true
@@ -254,7 +255,7 @@ func (p *conditionPlanner) mayReword(now time.Time) bool {
 	return false
 }
 
-// clientsWrite is announcedWrite for the condition heraldlb.io/ClientsAnswered. The condition appears and disappears
+// clientsWrite is announcedWrite for the heraldlb.io/ClientsAnswered condition. The condition appears and disappears
 // without delay. A new message waits, so that the reports of many nodes cause one write.
 func (p *conditionPlanner) clientsWrite(key model.ServiceKey, obj *corev1.Service, now time.Time) (status.Write, bool) {
 	why := p.unanswered[key].Reason
@@ -269,9 +270,11 @@ func (p *conditionPlanner) clientsWrite(key model.ServiceKey, obj *corev1.Servic
 	return write, p.debounce.observe(id, why.Code, announce.Debounce)
 }
 
-// dropDeadNodes removes the dead nodes from reports. It returns the writes that delete their report objects, once they
-// have been dead for announce.Debounce. A node that creates a report again after that is alive, and only its packets
-// are lost, so its reports count.
+// dropDeadNodes removes the dead nodes from reports, and returns the writes that delete their status objects once they
+// have been dead for announce.Debounce.
+//
+// A node that recreates one of those objects afterwards is evidently alive and can reach the API server, even if the
+// other speakers cannot reach it. Its reports are kept.
 func dropDeadNodes(objs snapshot.Objects, reports *announce.Reports, debounce *debouncer) []status.Write {
 	var writes []status.Write
 	dead := reports.Dead()
@@ -320,7 +323,8 @@ func reporter(obj snapshot.Object) model.NodeName {
 	return model.NodeName(obj.GetLabels()[api.LabelNode])
 }
 
-// partialConflicts returns the IPs that foreign hosts use, for the Services whose owners announce their other IPs.
+// partialConflicts returns, for each Service that is only partly announced, the IPs that are withheld because another
+// host uses them. An example is a dual-stack Service whose IPv4 address has a conflict while its IPv6 address works.
 func partialConflicts(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]netip.Addr {
 	out := map[model.ServiceKey][]netip.Addr{}
 	for _, s := range statuses {

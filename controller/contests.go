@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// contestRevocations is how often Herald revokes another controller's IP from a Service before it backs off.
+	// contestRevocations is how many times Herald removes another controller's IP from a Service before it backs off.
 	contestRevocations = 3
 	// contestPause is how long Herald then waits after each revocation. Retrying is the only way to notice that the
 	// other controller is gone, as after a migration, so the Service may be unreachable for this long.
 	contestPause = 15 * time.Second
-	// contestMemory is how long Herald remembers a contest once it is free to act and has revoked nothing.
+	// contestMemory is how long a contest is remembered after its last revocation, or the pause that followed it.
 	contestMemory = 10 * time.Minute
 )
 

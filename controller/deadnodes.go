@@ -36,7 +36,7 @@ import (
 const (
 	// probeTimeout is how long a node has to answer a probe.
 	probeTimeout = 400 * time.Millisecond
-	// handshakeTime is added to it where the kubelet must respond, and not only the kernel.
+	// handshakeTime is added to probeTimeout if the probe requires a TLS response from the kubelet.
 	handshakeTime = 600 * time.Millisecond
 	// recheckInterval is the time between two reconciles while a node is dead, or seems to be.
 	recheckInterval = time.Second
@@ -89,7 +89,7 @@ func (r *deadNodeReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctr
 	started := time.Now()
 	plan, nodes, err := r.plan(ctx)
 	now := time.Now()
-	r.history.RecordSilent(plan.Silent, now) // also after an error: time without probes is not silence
+	r.history.RecordSilent(plan.Silent, now) // after an error, this resets the timers: nothing was probed
 	if err != nil {
 		return kube.Result(0, err)
 	}

@@ -24,8 +24,8 @@ type observation struct {
 	since time.Time
 }
 
-// debouncer tells states that have lasted from those that may pass in a moment. It serves one reconcile. A subject
-// that is not observed during a reconcile is forgotten, and starts from zero the next time.
+// debouncer distinguishes lasting states from transient ones. Each reconcile creates a new debouncer from the previous
+// one's observations. If a reconcile does not observe a subject, that subject's timer is reset.
 type debouncer struct {
 	now time.Time
 	// previous holds the observations of the previous reconcile, and current those of this one.

@@ -47,7 +47,7 @@ type guard struct {
 	graceUntil time.Time
 }
 
-// definitions tells from a CRD why its objects are missing. kube.Definitions implements it.
+// definitions inspects a CRD to determine why its objects are missing. kube.Definitions implements it.
 type definitions interface {
 	// RemainingGrace returns how long missing objects may still be restored, or 0 if a user has deleted them.
 	RemainingGrace(ctx context.Context, definition string) (time.Duration, error)
@@ -94,8 +94,9 @@ func (g *guard) observe(objs snapshot.Objects, now time.Time) {
 		created[name] = g.created[name]
 	}
 	poolDeleted := !isSubset(g.existing, existing)
-	// A new leader has not seen the deletion, and after all pools were gone, they return one by one. A new name in an
-	// annotation must not restart the grace period, because any user can write one.
+	// The grace period also starts when the first pools are seen: a new leader may have missed a deletion, and
+	// restored pools reappear one by one. A new missing name does not start it, because any tenant can write one
+	// into an annotation.
 	firstPools := len(g.existing) == 0
 	if poolDeleted || firstPools {
 		g.graceUntil = now.Add(deletionGrace)
@@ -115,10 +116,11 @@ func isSubset(a, b map[string]bool) bool {
 	return true
 }
 
-// missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists, it returns
-// none, because no IP is revoked then anyway.
+// missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists at all, it
+// returns none, because the planner revokes no IPs in that case.
 //
-// Users can write any names into the annotation. So the number of names that count depends on the Service's IPs.
+// The pool names come from an annotation that tenants can edit. To bound the work, only about as many names are read as
+// the Service has IPs.
 func missingPools(services []*corev1.Service, existing map[string]bool) map[string]bool {
 	missing := map[string]bool{}
 	if len(existing) == 0 {

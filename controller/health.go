@@ -38,10 +38,10 @@ type healthWatcher struct {
 	events []healthEvent
 }
 
-// ownerChange is the owner of a Service, and how it came to be that.
+// ownerChange records the most recent change of a Service's L2 owner.
 type ownerChange struct {
 	to model.NodeName
-	// from is the previous owner. It is empty if that is unknown, or if the move has had its event.
+	// from is the previous owner. It is empty if that is unknown, or if an event was already sent for the move.
 	from model.NodeName
 	at   time.Time
 }
@@ -52,7 +52,7 @@ type healthEvent struct {
 	status.Event
 }
 
-// observeNodes adds an event for each node that has got another fault, or has recovered.
+// observeNodes queues an event for each node that has a new or different fault, or has recovered.
 func (h *healthWatcher) observeNodes(nodes []*corev1.Node, reports *announce.Reports) {
 	h.faults = reports.Faults()
 	dead := reports.Dead()

@@ -42,7 +42,8 @@ type memory struct {
 	previous []holder
 }
 
-// holder is what memory needs to know of a Service with IPs. A whole Service would keep its whole list in memory.
+// holder is a copy of the fields that memory needs from a Service with IPs. A pointer to the Service would prevent the
+// entire list that contains it from being garbage-collected.
 type holder struct {
 	key         model.ServiceKey
 	uid         types.UID
@@ -98,7 +99,9 @@ func (m *memory) save() {
 	m.store.SetRemembered(kept[max(0, len(kept)-maxStoredMemos):])
 }
 
-// fairShare returns the limit, at least 1, at which to cap the ascending demands so that they fit into the capacity.
+// fairShare returns the largest per-consumer limit, at least 1, with which the demands fit into the capacity (max-min
+// fairness). The demands must be in ascending order. For example, demands of 10, 400 and 900 with a capacity of 500
+// give a limit of 245.
 func fairShare(demands []int, capacity int) int {
 	left := capacity
 	for i, demand := range demands {

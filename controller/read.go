@@ -45,7 +45,7 @@ func readinessKinds() []client.Object {
 	return append(allocationKinds(), &discoveryv1.EndpointSlice{})
 }
 
-// allKinds are allocationKinds, the endpoints, and what the speakers report.
+// allKinds returns allocationKinds plus the EndpointSlices and the speakers' status objects.
 func allKinds() []client.Object {
 	return append(readinessKinds(), &v1beta1.ServiceL2Status{}, &v1alpha1.BGPSession{})
 }

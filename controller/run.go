@@ -31,10 +31,11 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// leaseDuration is 2 s below the library's default, because a standby polls the Lease and needs about that long to
-// notice. So a leader that crashes is replaced after about 15 s. One that shuts down gracefully releases the Lease.
+// leaseDuration is 2 s shorter than controller-runtime's default, because a standby polls the Lease and takes about
+// that long to notice its expiry. A leader that crashes is therefore replaced after about 15 s. One that shuts down
+// gracefully releases the Lease.
 //
-// The rest is the default: the leader renews the Lease every 2 s, and exits if it cannot for 10 s.
+// The other timers keep their defaults: the leader renews the Lease every 2 s, and exits after failing for 10 s.
 const leaseDuration = 13 * time.Second
 
 // shutdownTimeout is how long running reconciles get to return. It is within the Pods' termination grace period.
@@ -163,7 +164,7 @@ func (r *replica) newChartObjectReconciler(wanted chartObjects, allocator sync.L
 	}
 }
 
-// newOtherReconcilers returns the further reconcilers that the options ask for.
+// newOtherReconcilers returns the remaining reconcilers, omitting those that the options disable.
 func (r *replica) newOtherReconcilers() []reconciler {
 	reconcilers := []reconciler{
 		&announcementReconciler{

@@ -5,7 +5,7 @@
 // The markers become the CustomResourceDefinitions in config/crd: structural
 // schema and CEL refuse what one object alone shows to be wrong. What needs a
 // second object to be seen (an overlap of two pools, a reference to nothing)
-// is reported in the condition Valid of the object.
+// is reported in the Valid condition of the object.
 //
 // An empty string, the number 0 where 0 is not a value, and an absent field
 // mean the same thing everywhere, because Go clients write the former.

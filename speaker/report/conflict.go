@@ -14,10 +14,11 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// describeConflict returns a message that names the other hosts that use a VIP, this node, and the likely fix.
+// describeConflict returns a message that names this node, the other hosts that use a VIP, and the likely fix.
 //
-// If the kernel of this node answers for the VIP, those of all nodes most likely do, also of nodes that run no speaker
-// and whose MAC addresses are therefore unknown.
+// If this node's own kernel answers for the VIP, as it does with IPVS and no strictARP, every node's kernel probably
+// does. That cause is reported even if the conflicting MAC address is unknown, because it may belong to a node without
+// a speaker.
 func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2.Conflict) string {
 	texts := make([]string, len(others))
 	remedy := "find the host with that MAC address, or remove the address from the pool"

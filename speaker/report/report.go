@@ -50,7 +50,7 @@ type Node struct {
 	Unanswered []health.Port
 	// HasKubeProxy means that kube-proxy runs on the node, or has run there.
 	HasKubeProxy bool
-	// KubeProxyFault is readiness.State.Fault.
+	// KubeProxyFault is the way in which kube-proxy has failed, or empty; see readiness.State.Fault.
 	KubeProxyFault readiness.KubeProxyState
 	// Sysctls are the settings of the kernel, and of the interfaces in State.
 	Sysctls netlink.Sysctls
@@ -135,8 +135,8 @@ func (n *Node) configured(ips []netip.Addr) (found []string) {
 	return found
 }
 
-// announcesNothing reports whether it is known that the node answers for no VIP, and that no router has its route to a
-// Service. The route of the control-plane VIP does not count.
+// announcesNothing reports whether the node is known to have released all L2 VIPs and withdrawn all Service routes. The
+// route of the control-plane VIP does not count.
 func (n *Node) announcesNothing() bool {
 	if !n.Synced || len(n.L2.Addresses) > 0 || len(n.Routes.Services) > 0 {
 		return false
@@ -149,8 +149,9 @@ func (n *Node) announcesNothing() bool {
 	return !slices.ContainsFunc(n.Sessions.States, withdrawing)
 }
 
-// unmonitoredInUse returns the unmonitored interfaces that matter, sorted: those of each VIP that the node announces on
-// no other interface. The rest are mostly interfaces of the CNI plugin, which lead to no other node.
+// unmonitoredInUse returns the unmonitored interfaces that put a VIP at risk, sorted. That is the case if all
+// interfaces on which the VIP is announced are unmonitored. The others are not worth reporting: most belong to the CNI
+// plugin, and have no other node on their link that could answer probes.
 func (n *Node) unmonitoredInUse() (names []string) {
 	monitored := func(name string) bool { return !slices.Contains(n.UnmonitoredInterfaces, name) }
 	for i := range n.L2.Addresses {
@@ -264,7 +265,8 @@ func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusS
 			}
 		}
 		nothingToReport := len(r.Interfaces) == 0 && r.Reason == ""
-		// With a verdict against it, the node announces the VIP only for other Services that share it.
+		// A Service that cannot be announced, for example because it has no endpoints, gets no status even if the
+		// node answers for its VIP on behalf of other Services that share it.
 		if nothingToReport || p.Plan.Verdict(announce.ProtocolL2, part).Code != "" {
 			series = series[:seriesBefore]
 			continue

@@ -21,9 +21,9 @@ func (n *Node) NeedsReach() bool {
 	return slices.ContainsFunc(n.L2.Addresses, func(s l2.VIPState) bool { return len(n.filteringInterfaces(&s)) > 0 })
 }
 
-// filteringInterfaces returns the interfaces on which an IPv4 VIP is announced, if all of them have rp_filter and no
-// IPv4 address. Otherwise it returns nil: clients may use the one that works. So it does without kube-proxy, whose
-// replacements take packets before the kernel filters them.
+// filteringInterfaces returns the interfaces on which an IPv4 VIP is announced, provided that all of them have
+// rp_filter enabled and no IPv4 address. Otherwise it returns nil, because clients may use an interface that works. It
+// also returns nil without kube-proxy, whose replacements handle packets before the kernel filters them.
 func (n *Node) filteringInterfaces(s *l2.VIPState) (filtering []*netlink.Device) {
 	if !s.IP.Is4() || !n.HasKubeProxy {
 		return nil

@@ -39,17 +39,17 @@ type Result struct {
 	TerminatingBGP []Announcement `json:",omitempty"`
 
 	snapshot *model.Snapshot
-	// parts has the parts of all Services, in the order of the snapshot. Throughout this package, an int that stands
-	// for a part is an index in it.
+	// parts contains the parts of all Services, in snapshot order. This package refers to a part by its index here.
 	parts []part
 	// byKey finds the first part of a Service.
 	byKey     map[model.ServiceKey]int
 	selection *selection
-	// users lists the parts that have each IP. The first one decides how the IP is announced.
+	// users lists the parts that use each IP, in the order of unchangedFirst. If an IP is shared, the advertisements
+	// that select the first part apply to all of them.
 	users map[netip.Addr][]int
 	// placing caches the result of placingService for each shared IP.
 	placing map[netip.Addr]*model.Service
-	// hosts has the VIPs that are IPs of nodes, each with the nodes that list it, or that listed it last.
+	// hosts maps each node's own IPs to that node; see model.Snapshot.Hosts.
 	hosts map[netip.Addr][]model.NodeName
 }
 
@@ -132,8 +132,9 @@ type Group struct {
 	Key netip.Addr
 	// Addresses are the group's VIPs: those IPs of its Services that an L2Advertisement covers, sorted.
 	Addresses []netip.Addr
-	// Siblings are the other IPs of the same family of the oldest Service that has any, sorted. They have groups of
-	// their own, and a new group prefers a node that owns none of them.
+	// Siblings lists the other IPs of a Service that has several in the same family, sorted. Each has its own group,
+	// and a new group prefers a node that owns none of them, which spreads the Service's IPs across nodes. If several
+	// Services in the group have siblings, those of the oldest are used.
 	Siblings []Sibling `json:",omitempty"`
 	// Parts are the parts that have the VIPs, oldest Service first.
 	Parts []model.Part
@@ -143,8 +144,8 @@ type Group struct {
 	IDs []uint64
 	// Tentative are the VIPs that were never announced for any of the Services.
 	Tentative []netip.Addr
-	// Owner is the last owner according to the Services' status, or empty. It counts only if the speakers know nothing
-	// better, as after all of them have restarted.
+	// Owner is the last owner recorded in the Services' status, or empty. It is only a fallback for when the speakers
+	// have no claim for the group, for example after all of them have restarted.
 	Owner model.NodeName
 	// Candidates are the nodes that may own the group, sorted by name. Groups may share this slice: do not change it.
 	Candidates []Candidate
@@ -152,7 +153,7 @@ type Group struct {
 	HasNodeIP bool `json:",omitempty"`
 	// Local means that only nodes with endpoints are candidates (externalTrafficPolicy Local).
 	Local bool
-	// HealthPort is the healthCheckNodePort of the Service whose endpoints these are, or 0.
+	// HealthPort is the healthCheckNodePort of the Service whose endpoints determine the candidates, or 0.
 	HealthPort uint16 `json:",omitempty"`
 	// Terminating are the nodes whose endpoints are all terminating but still serving, while other nodes have ready
 	// ones. They are not candidates. Sorted by name.
@@ -165,14 +166,14 @@ type Group struct {
 	// Move is the latest request to move the group to a certain node. It is zero if there is none, or if not all
 	// namespaces with Services in the group ask for the same node.
 	Move model.Move
-	// NoHealthChecks means that each namespace with Services in the group asks that it stays on a hung node.
+	// NoHealthChecks means that the group stays on a hung node. Every namespace in the group must request this.
 	NoHealthChecks bool `json:",omitempty"`
 }
 
-// Sibling is another IP of a Service with several.
+// Sibling is another IP in the same family as a group's VIP, and assigned to the same Service.
 type Sibling struct {
 	IP netip.Addr
-	// SamePool means that it is from the same pool as the IP whose sibling it is.
+	// SamePool means that IP is from the same pool as the group's VIP.
 	SamePool bool `json:",omitempty"`
 }
 

@@ -135,7 +135,8 @@ func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 	return svc == nil || servesOn(svc, node)
 }
 
-// placingAt returns the placingService of an IP, or nil.
+// placingAt returns the Service whose endpoints determine which nodes can announce an IP, or nil if the IP is not tied
+// to particular nodes. See placingService.
 func (r *Result) placingAt(ip netip.Addr) *model.Service {
 	svc, cached := r.placing[ip]
 	if !cached {
@@ -144,8 +145,8 @@ func (r *Result) placingAt(ip netip.Addr) *model.Service {
 	return svc
 }
 
-// bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. A nil node stands for
-// any. The first of the Services that have the IP decides for all.
+// bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. If node is nil, node
+// selectors are ignored. For a shared IP, the advertisements are matched against the first Service in r.users.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
 	svc := r.parts[r.users[ip][0]].Service
 	pools := r.selection.poolsOf(ip, svc)

@@ -187,7 +187,8 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 	return fmt.Sprintf("node %q does not advertise the Service yet: %s", p.Node, r.waitText(svc, p.Node))
 }
 
-// waitText says why a node holds back the routes of a Service. Its speaker reports the details only if that lasts.
+// waitText describes why a node is holding back a Service's routes. Speakers report the cause only for long waits, so
+// the fallback is a generic message.
 func (r *Outcomes) waitText(svc *model.Service, node model.NodeName) string {
 	speaker := r.reports.Speakers[node]
 	return cmp.Or(speaker.WaitText(svc.HealthPort), "waiting for "+speaker.ServiceProxy())

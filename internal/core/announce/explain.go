@@ -16,8 +16,8 @@ import (
 // maxListed bounds how many nodes, Services or pools one message names.
 const maxListed = 5
 
-// Verdict says why no node can announce a part with a protocol (ProtocolL2 or ProtocolBGP), according to the API
-// server. The zero Reason means that some node can.
+// Verdict returns the reason why no node can announce a part with a protocol (ProtocolL2 or ProtocolBGP). It considers
+// only the snapshot, and not which speakers are alive. The zero Reason means that at least one node can.
 func (r *Result) Verdict(protocol string, id model.Part) reason.Reason {
 	// With L2, the group's candidates already tell whether any node is eligible.
 	return r.verdict(protocol, id, protocol == ProtocolL2)
@@ -150,7 +150,7 @@ func notServed(svc *model.Service, node model.NodeName) reason.Reason {
 		"node %q has no serving endpoint, which externalTrafficPolicy Local requires", node)
 }
 
-// firstListed returns as many items as a message names.
+// firstListed returns the first maxListed items.
 func firstListed[T any](items []T) []T {
 	return slices.Clip(items[:min(len(items), maxListed)])
 }

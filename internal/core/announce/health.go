@@ -30,7 +30,7 @@ type Health struct {
 	ConntrackFull bool
 }
 
-// Fault is the most serious thing that the health checks have found wrong with a node. Its text begins with the node.
+// Fault is the most serious problem that the health checks have found on a node. Its text starts by naming the node.
 type Fault struct{ reason.Reason }
 
 // Harmful reports whether clients would not get through the node. Otherwise the fault is only a warning.
@@ -48,7 +48,7 @@ func (r *Reports) Faults() map[model.NodeName]Fault {
 	for node := range r.Dead() {
 		delete(live, node)
 	}
-	for node, speaker := range live { // a map does not depend on the order
+	for node, speaker := range live { // iteration order does not affect the result
 		if why := speaker.fault(node); why.Code != "" {
 			faults[node] = Fault{why}
 		}
@@ -117,7 +117,7 @@ func (r *Outcomes) Unanswered() map[model.ServiceKey]Unanswered {
 		}
 	}
 	out := make(map[model.ServiceKey]Unanswered, len(nodes))
-	for key := range nodes { // a map does not depend on the order
+	for key := range nodes { // iteration order does not affect the result
 		where := sorted.Set(nodes[key])
 		why := r.unansweredReason(sorted.SetFunc(targets[key], netip.AddrPort.Compare), where)
 		out[key] = Unanswered{Nodes: where, Reason: why}

@@ -48,7 +48,7 @@ func (r *Result) ipOfOtherNode(g *Group, node model.NodeName) (vip netip.Addr, f
 	return netip.Addr{}, false
 }
 
-// onlyHosts returns those of the candidates for which no VIP of the group is another node's IP.
+// onlyHosts filters out the candidates that would have to answer for another node's own IP if they owned the group.
 func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	return slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool {
 		_, found := r.ipOfOtherNode(g, c.Node)
@@ -56,7 +56,7 @@ func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	})
 }
 
-// explainHost is the verdict on a part whose group has a node's IP.
+// explainHost implements Verdict for a part whose group includes a node's own IP, which only that node may announce.
 func (r *Result) explainHost(p *part, g *Group) reason.Reason {
 	if len(g.Candidates) > 0 && servesOn(p.Service, g.Candidates[0].Node) {
 		return reason.Reason{}

@@ -46,7 +46,8 @@ func (a Announcer) nodeFor(protocol string) model.NodeName {
 	return a.Node
 }
 
-// AnyActive reports whether a node announces at least one IP of a Service, given its Announcer in both forms.
+// AnyActive reports whether a node announces at least one IP of a Service. Its arguments correspond to
+// Outcome.Announcer and Outcome.AnnouncerByIP.
 func AnyActive(whole Announcer, byIP map[netip.Addr]Announcer) bool {
 	return whole.Active() || slices.ContainsFunc(slices.Collect(maps.Values(byIP)), Announcer.Active)
 }
@@ -57,14 +58,15 @@ type Outcome struct {
 	// AnnouncerByIP takes the place of Announcer if the Service has several parts, and is nil otherwise. It leaves out
 	// the IPs that no node has announced.
 	AnnouncerByIP map[netip.Addr]Announcer
-	// Reason explains it to people. It is bad unless clients reach all IPs of the Service.
+	// Reason is the reason and message for the Announced condition. It is Good only if all IPs are reachable.
 	Reason reason.Reason
-	// Delay is how long the outcome must stay the same before it is certain. What a speaker has reported is certain
-	// at once. What follows from missing reports, or from two that contradict each other, may pass in a moment.
+	// Delay is how long the outcome must persist before it is written to the Service. It is 0 for what a speaker has
+	// reported directly. Conclusions drawn from missing or contradictory reports wait, because they are often
+	// transient.
 	Delay time.Duration
 }
 
-// withLastOwner returns the outcome with the node that has answered last, if there is one.
+// withLastOwner records the most recent L2 owner, if any, in the outcome and in its message.
 func (o Outcome) withLastOwner(last model.NodeName) Outcome {
 	if last != "" {
 		o.Announcer.LastOwner = last
@@ -77,7 +79,8 @@ func lastOwnerText(last model.NodeName) string {
 	return fmt.Sprintf("the last owner was node %q", last)
 }
 
-// partial returns the outcome with the reason why clients do not reach one of the IPs.
+// partial returns the outcome with a problem appended to its message, for a Service that is announced but not fully
+// reachable. The problem's code replaces the original one.
 func (o Outcome) partial(why reason.Reason) Outcome {
 	o.Reason = reason.New(why.Code, "%s; %s", o.Reason.Text, why.Text)
 	o.Delay = Debounce

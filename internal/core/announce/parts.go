@@ -26,8 +26,9 @@ type part struct {
 	sets []adSet
 	// selected are the nodes that the advertisements of the part's group select, with or without endpoints.
 	selected []Candidate
-	// changed means that the Service shares an IP and, since it got the IP, has changed something that the other
-	// Services rely on. The controller has yet to decide whether it may keep the IP.
+	// changed means that the Service shares an IP, and that its model.SharingProperties, such as its selector or
+	// traffic policy, were edited after the IP was assigned. Until the controller decides whether it may keep the IP,
+	// the edit must not affect the other Services.
 	changed bool
 }
 

@@ -69,7 +69,7 @@ func (r *Result) Paths(reports *Reports) map[model.Part][]Path {
 		return out
 	}
 	waitingNodes := map[model.ServiceKey][]model.NodeName{}
-	for node, sessions := range reports.Sessions { // the order does not reach the result
+	for node, sessions := range reports.Sessions { // iteration order does not affect the result
 		for _, key := range sessions.Waiting {
 			waitingNodes[key] = append(waitingNodes[key], node)
 		}

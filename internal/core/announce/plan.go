@@ -173,9 +173,12 @@ func (g *Group) addPart(p *part) {
 	}
 }
 
-// groupKey returns the IP that most Services of a component have. In a tie it prefers one that clients may already
-// use, and then the first one of the oldest Service. The owner of that IP owns the others too. So a Service that joins
-// does not move the IP of the others, and a dual-stack Service that replaces one IP does not move its other one.
+// groupKey returns the IP that identifies a component's group. The node that owns this IP also gets the group's other
+// IPs, so the choice must avoid moving an IP that clients are using.
+//
+// It is the IP that the most Services share. Ties go to an IP that has been announced before, and then to the first IP
+// of the oldest Service. For example, if a dual-stack Service gets a new IPv4 address, its existing IPv6 address
+// becomes the key and stays on its node.
 func (r *Result) groupKey(component []int) netip.Addr {
 	best := r.parts[component[0]].Assigned[0]
 	for _, i := range component {
@@ -227,8 +230,9 @@ func (r *Result) coveredIPs(component []int) []coverage {
 	return covered
 }
 
-// selectedNodes returns the nodes that are selected for all VIPs of a group. Changed Services do not restrict the
-// nodes of unchanged ones.
+// selectedNodes returns the nodes that the advertisements select for all VIPs of a group. VIPs that only recently
+// edited Services use (see part.changed) are ignored unless there are no others, so that editing one Service cannot
+// take nodes away from those that it shares an IP with.
 func (r *Result) selectedNodes(covered []coverage) []Candidate {
 	var ofUnchanged, ofChanged []adSet
 	for _, c := range covered {

@@ -27,10 +27,10 @@ func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Nod
 	return nil
 }
 
-// applyRules adjusts a group to the Rules of one of its Services, which must not be nil.
+// applyRules adjusts a group's candidates for a Service that requests an egress IP. svc.Rules must not be nil.
 //
-// With egress, a Pod may need outbound connections from the VIP to become ready. So while the group has no candidates,
-// the selected nodes that run one of the Service's Pods become candidates.
+// A Pod may need outbound connections from the VIP in order to become ready. While the group has no other candidates,
+// the selected nodes that run one of the Service's Pods therefore become candidates.
 func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) {
 	if len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
 		return
@@ -41,8 +41,9 @@ func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) 
 	})
 }
 
-// RestrictsEgress reports whether the Pods of a Service must use its IP for egress, or nothing. That holds while it
-// waits for an IP, too, but not if Rules says that egress is refused.
+// RestrictsEgress reports whether a Service's Pods may connect outside the cluster only from its LoadBalancer IP. The
+// restriction also applies while the Service waits for an IP, when those connections are dropped. It does not apply if
+// the egress request is refused.
 func (r *Result) RestrictsEgress(svc *model.Service) bool {
 	if !r.snapshot.HasEgress(svc) {
 		return false

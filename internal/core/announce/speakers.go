@@ -30,11 +30,11 @@ type Speaker struct {
 	Node model.NodeName
 	// Unreachable are the nodes whose speakers it cannot reach, sorted. See ReportedPeers.
 	Unreachable []model.NodeName
-	// Hung are the nodes whose kernels answer it while none of their processes does, sorted.
+	// Hung lists the nodes whose kernel responds to this speaker while their processes do not, sorted.
 	Hung []model.NodeName
 	// Health is what the health checks have found wrong on its node.
 	Health Health
-	// WaitingFor is what its readiness gate has been waiting for unusually long.
+	// WaitingFor lists the conditions for which the node's readiness gate has been waiting unusually long.
 	WaitingFor []readiness.Condition
 	// Proxying are the nodes for which it does proxy ARP and NDP, because their own speakers are down.
 	Proxying []model.NodeName
@@ -54,10 +54,10 @@ type Speaker struct {
 	NetAdmin bool
 	// RulesProblem says which of those rules do not work. It is empty if all do.
 	RulesProblem string
-	// Unsupported has the features that its kernel lacks, each with what it needs.
+	// Unsupported maps each feature that the node's kernel lacks to a description of what it requires.
 	Unsupported map[model.Feature]string
-	// Egress has the Services whose Pods on its node use their egress IP. The value says which of their connections
-	// are dropped all the same, or is empty.
+	// Egress has an entry for each Service whose Pods on this node use their egress IP. The value describes any
+	// connections that are dropped nevertheless, and is usually empty.
 	Egress map[model.ServiceKey]string
 }
 
@@ -114,18 +114,18 @@ type Reports struct {
 	Sessions map[model.NodeName]Sessions
 }
 
-// Dead returns the nodes whose speakers have stopped, although their reports are still there. The controller and
+// Dead returns the nodes whose speakers have stopped, although their status objects may still exist. The controller and
 // heraldctl both use this rule.
 //
-// A speaker is dead if another speaker reports it as unreachable, and it does not report the same of that one. Two
-// live speakers that cannot reach each other both say so. Both may then announce the same VIP, and both reports are
-// true.
+// Speaker A is dead if speaker B reports A as unreachable, and A does not report the same about B. If each reports the
+// other, both are alive but partitioned, and both may be announcing the same VIP.
 //
-// That proves nothing if both speakers stopped, one after the other, and only one is back. So if Kubernetes has lost
-// the kubelet of exactly one of the two nodes, only that node can be the dead one, whatever its last report says.
+// Stale reports can mislead. Suppose that B fails, A reports it, A fails too, and then B comes back and reports A: this
+// looks like a partition. Therefore, if Kubernetes has lost contact with exactly one of the two kubelets, only that
+// node can be the dead one, regardless of its last report.
 func (r *Reports) Dead() map[model.NodeName]bool {
 	dead := map[model.NodeName]bool{}
-	for _, reporter := range r.Speakers { // a set does not depend on the order
+	for _, reporter := range r.Speakers { // iteration order does not affect the result
 		for _, node := range reporter.Unreachable {
 			if isDead(r.Speakers[node], reporter) {
 				dead[node] = true
@@ -150,7 +150,7 @@ func isDead(suspect, reporter *Speaker) bool {
 // Proxies maps each node for which others do proxy ARP and NDP to the first of those others, by name.
 func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
 	proxies := map[model.NodeName]model.NodeName{}
-	for proxy, speaker := range r.Speakers { // the minimum does not depend on the order
+	for proxy, speaker := range r.Speakers { // iteration order does not affect the result
 		for _, node := range speaker.Proxying {
 			proxies[node] = min(cmp.Or(proxies[node], proxy), proxy)
 		}
@@ -162,7 +162,7 @@ func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
 // node reaches the API server, so only the traffic between the nodes is blocked.
 func (r *Reports) arpOnly() map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
-	for _, speaker := range r.Speakers { // a set does not depend on the order
+	for _, speaker := range r.Speakers { // iteration order does not affect the result
 		for _, node := range speaker.ARPOnly {
 			if r.Speakers[node] == nil {
 				nodes[node] = true
@@ -209,8 +209,9 @@ func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	}
 }
 
-// current returns the reports on a part that are not outdated. Only the latest one of each node counts. And among
-// nodes that reach each other only one owns a VIP, so there only the latest report counts too.
+// current returns the L2 reports about a part, without the stale ones. A report is stale if there is a newer one from
+// the same node, or from a node that it can reach: connected speakers agree on one owner, so the VIP must have moved.
+// During a partition, the reports from both sides are returned.
 func (r *Reports) current(id model.Part) []Report {
 	var latest []Report
 	for _, report := range r.Services[id] {

@@ -8,7 +8,7 @@
 //   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. Nobody waits for the others.
 //   - The controller's own probe of the node fails. If only the speaker is down, the probe succeeds. An answer of the
 //     kernel is enough, unless two of the reporters say that the node hangs: then its kubelet must respond.
-//   - All of its probes have failed for requiredSilence. A mark is not free even if it is undone: a stalled rollout
+//   - All of its probes have failed for requiredSilence. Marking a Pod can do lasting harm: a stalled rollout
 //     replaces Pods that are not ready.
 //   - The controller reaches at least two of the nodes that report it. Otherwise it is probably the controller that
 //     is isolated.
@@ -42,13 +42,14 @@ const (
 	// minReporters is how many speakers must report a node as unreachable, unless there are fewer. It is the number
 	// of speakers that exchange heartbeats with each node (package liveness).
 	minReporters = 4
-	// minConfirmations is how many of those reporters the controller must reach. It is also the number of reports
-	// against a speaker from which on its own reports are ignored, and that of the reports that make a node hung.
+	// minConfirmations is the number of nodes that must agree, so that a single one cannot mislead the controller. The
+	// controller must reach this many of a node's reporters. It also takes this many reports to treat a node as hung,
+	// or to disregard a speaker's own reports.
 	minConfirmations = 2
 	// maxProbedReporters bounds how many reporters of one node the controller probes.
 	maxProbedReporters = 5
-	// maxPodsPerNamespace bounds the Pods of one namespace and node in one plan. A real node has fewer, but whoever
-	// may write EndpointSlices can make up any number. The next plans have the rest.
+	// maxPodsPerNamespace limits how many Pods one plan marks per namespace and node; later plans handle the rest. A
+	// real node runs fewer, but a tenant who can write EndpointSlices can invent any number.
 	maxPodsPerNamespace = 256
 	// minSilence is the lower bound of requiredSilence.
 	minSilence = time.Second
@@ -70,7 +71,7 @@ func requiredSilence(s *announce.Speaker) time.Duration {
 	return min(max(s.DeadInterval*3/2, minSilence), MaxSilence)
 }
 
-// Pod identifies one Pod. The UID tells it from a later Pod of the same name.
+// Pod identifies one Pod. The UID distinguishes it from a later Pod with the same name.
 type Pod struct {
 	Namespace, Name, UID string
 }

@@ -45,7 +45,7 @@ func (h History) Record(c Change, versions map[Pod]string, now time.Time) {
 	h[c.Node] = node
 }
 
-// RecordSilent notes the Result.Silent of a plan. The silence of all other nodes ends.
+// RecordSilent starts or continues the silence timer of the nodes in Result.Silent, and resets it for all others.
 func (h History) RecordSilent(silent []model.NodeName, now time.Time) {
 	for name, node := range h { // the entries are independent
 		if !slices.Contains(silent, name) {

@@ -78,11 +78,12 @@ func newPlanner(s *Snapshot) *planner {
 	return p
 }
 
-// indexReports fills in trusted and reporters. A suspect stays trusted if it has something to report and only one
-// speaker reports it as unreachable: one stolen token must not be enough to silence the other speakers.
+// indexReports fills in trusted and reporters. A suspect's reports are normally ignored. They still count if only one
+// speaker accuses it, and it reports an unreachable node itself. Otherwise, an attacker with one speaker's token could
+// suppress all other reports by listing every node as unreachable.
 func (p *planner) indexReports() {
 	reportsAgainst := map[model.NodeName]int{}
-	for _, speaker := range p.Speakers { // sums do not depend on the order
+	for _, speaker := range p.Speakers { // iteration order does not affect the result
 		for _, peer := range speaker.Unreachable {
 			reportsAgainst[peer]++
 		}
@@ -134,8 +135,8 @@ func (p *planner) markablePodsByNode() map[model.NodeName][]Pod {
 	return out
 }
 
-// markablePods returns a node's ready Pods that back a served Service, whose connections survive a mark, and that were
-// not marked since the node failed. They are sorted.
+// markablePods returns a node's ready Pods that can be marked not ready, sorted. Such a Pod backs a Service that Herald
+// serves, keeps its established connections when marked, and has not been marked since the node failed.
 func (p *planner) markablePods(node model.NodeName) []Pod {
 	var pods []Pod
 	for _, e := range p.endpointsOn[node] {
@@ -200,7 +201,7 @@ func (p *planner) hung(node model.NodeName) bool {
 // succeed: the controller may be overloaded, or its network may lose the large packets of TLS.
 func (p *planner) needsKubelet() map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
-	for node := range p.suspects { // a set does not depend on the order
+	for node := range p.suspects { // iteration order does not affect the result
 		if !p.hung(node) {
 			continue
 		}
@@ -273,8 +274,8 @@ func limitPerNamespace(pods []Pod) []Pod {
 	return limited
 }
 
-// planRecovery decides which marked Pods of a recovered node become ready again. If Kubernetes has lost contact with
-// its kubelet, it considers them not ready too, and only the kubelet may change that.
+// planRecovery decides which marked Pods of a recovered node become ready again. None do if Kubernetes has lost contact
+// with the node's kubelet: Kubernetes then considers the Pods not ready too, and only the kubelet may restore them.
 func (p *planner) planRecovery(node model.NodeName) Change {
 	change := Change{
 		Node:  node,

@@ -142,8 +142,9 @@ func (p *Peer) Carries(f Family) bool {
 	return example.IsValid() && FamilyOf(example) == f
 }
 
-// FamilyExample returns an IP of the same family as a field that may be resolved only later, on each node.
-// That is an IP of the first list in within that is not empty, or else a, which may be the zero Addr.
+// FamilyExample returns an IP that represents the address family of a peer setting whose actual value may differ by
+// node. It returns an IP from the first non-empty list in within, or else a, which may be the zero Addr. For example, a
+// peer address that is read from a node label and must be within 10.0.0.0/16 is represented by 10.0.0.0.
 func FamilyExample(a netip.Addr, within ...[]netip.Prefix) netip.Addr {
 	for _, list := range within {
 		if len(list) > 0 {

@@ -48,7 +48,7 @@ func (d DataPlane) Prevents(feature Feature) string {
 		return fmt.Sprintf(format, "connection handoff", d, "use the CNI's DSR mode with Maglev hashing instead")
 	case Egress:
 		return fmt.Sprintf(format, "the egress IP", d, "use the CNI's egress gateway instead")
-	case PolicyRouting: // it works with rules by source
+	case PolicyRouting: // routing rules that match the source IP need no netfilter
 	}
 	return ""
 }

@@ -258,7 +258,7 @@ type Service struct {
 	// the same Pods if their keys are equal and not empty. It is empty without a selector, and
 	// for Services that are not Local and have no SharingKey.
 	BackendKey string
-	// SharingKey is the value of the annotation allow-shared-ip, or of Cilium's equivalent.
+	// SharingKey is the value of the allow-shared-ip annotation, or of Cilium's equivalent.
 	// Empty means that the Service does not share its IPs.
 	SharingKey string
 	// SharingProperties is what Snapshot.SharingProperties returned when the Service last got or kept
@@ -268,7 +268,7 @@ type Service struct {
 	// NoHealthChecks means that the Service's clients are not watched, and that its VIPs stay on a hung node
 	// (annotation health-checks).
 	NoHealthChecks bool `json:",omitempty"`
-	// SourceRanges are the Outermost of spec.loadBalancerSourceRanges. If there are none, all clients are admitted.
+	// SourceRanges is spec.loadBalancerSourceRanges, normalized by Outermost. If it is empty, all clients are allowed.
 	SourceRanges []netip.Prefix `json:",omitempty"`
 
 	Request Request
@@ -282,11 +282,11 @@ type Service struct {
 	// Foreign means that Herald has not recorded all of Assigned as its own allocation: another
 	// controller may have written some.
 	Foreign bool
-	// Records has what Herald has recorded about the assigned IPs, if anything.
+	// Records contains what Herald has recorded in the Service's status about each assigned IP.
 	Records []IPRecord `json:",omitempty"`
 	// Contested means that another controller keeps writing its own IPs to the status, so Herald leaves them alone.
 	Contested bool `json:",omitempty"`
-	// AssignedPools are the pools in the annotation ip-allocated-from-pool.
+	// AssignedPools are the pools in the ip-allocated-from-pool annotation.
 	AssignedPools []string
 	// RestoredIPs are the IPs that the Service had before it was restored from a backup. They are
 	// set only while Assigned is empty.
@@ -301,8 +301,8 @@ type Service struct {
 	// Endpoints counts the serving endpoints on each node, sorted by node. As in kube-proxy, these
 	// are the ready endpoints or, if the Service has none, the terminating ones that still serve.
 	Endpoints []NodeEndpoints
-	// TerminatingPorts has, for each node, TCP ports of the terminating endpoints that still serve there, sorted. It is
-	// set only with Local, and the controller does not know it.
+	// TerminatingPorts lists, for each node, the TCP ports of the terminating endpoints that still serve there, sorted.
+	// It is set only in speakers, and only if Local is true.
 	TerminatingPorts map[NodeName][]netip.AddrPort `json:",omitempty"`
 	// Unserved is set for a Family if the Service has an IP of that family, but all its serving
 	// endpoints are of the other one.

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Move is a request to hand a Service's VIPs over to a specific node. It is a one-time
-// command: once it has succeeded or failed, it has no further effect, even if its
-// annotation stays on the Service.
+// Move is a request for a switchover of a Service's VIPs to a specific node. It is carried out at most once, even if
+// its annotation stays on the Service.
 type Move struct {
 	To NodeName
 	At time.Time // when it was requested

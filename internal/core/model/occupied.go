@@ -26,8 +26,8 @@ const (
 	// APIAddress is an IP of the API server. The Service loses it, because otherwise the nodes
 	// could not reach the API server.
 	APIAddress
-	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
-	// Service loses it only if the IP is tentative.
+	// ControlPlaneAddress is the control-plane VIP. It is known only from the speakers' reports, which are less
+	// trustworthy, so the Service loses the IP only if it was never announced.
 	ControlPlaneAddress
 	// ServiceAddress is in the status of a Service that another load balancer serves. Services and
 	// IPReservations that have the IP keep it.

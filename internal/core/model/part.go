@@ -11,8 +11,8 @@ import (
 // MaxRequestedIPs is how many IPs one Service may request.
 const MaxRequestedIPs = 16
 
-// Part names those IPs of a Service that are announced together, and in L2 mode have one owner. Most Services have a
-// single part. One for which Snapshot.HasSeparateIPs holds has a part for each IP.
+// Part identifies the IPs of a Service that are announced together, and in L2 mode have the same owner. Most Services
+// have a single part. If Snapshot.HasSeparateIPs is true, a Service has one part for each IP.
 type Part struct {
 	Service ServiceKey
 	// IP is the only IP of the part. The zero Addr means all IPs of the Service.
@@ -45,12 +45,13 @@ func (s *Service) RecordOf(ip netip.Addr) IPRecord {
 	return IPRecord{}
 }
 
-// HasSeparateIPs reports whether each IP of a Service is announced on its own. That is so if the Service has or
-// requests several IPs of one family. When it is down to one IP per family, the two stay separate for as long as they
-// have different owners, because moving one of them would break its connections.
+// HasSeparateIPs reports whether each IP of a Service is announced independently, possibly by different nodes. This is
+// the case if the Service has or requests several IPs of one family. If it later shrinks to one IP per family, those
+// stay separate while they have different owners, because moving either would break its connections.
 //
-// The two IPs of a dual-stack Service that may share them are separate too. Otherwise, the nodes that can announce one
-// would limit those of the other, and so of all Services that share it.
+// The IPs of a dual-stack Service with a sharing key are also separate. Otherwise, if its IPv6 address could be
+// announced from only one node, that would also tie its IPv4 address to that node, along with every IPv4-only Service
+// that shares it.
 func (s *Snapshot) HasSeparateIPs(svc *Service) bool {
 	if len(svc.Assigned) < 2 {
 		return false
@@ -62,8 +63,8 @@ func (s *Snapshot) HasSeparateIPs(svc *Service) bool {
 	return SeveralOfOneFamily(current) || SeveralOfOneFamily(svc.Request.Addresses) || svc.hasSeveralOwners()
 }
 
-// sharesBothFamilies reports whether a Service has IPs of both families, and may share them. After its sharing key is
-// removed, it does so until the controller has updated its status.
+// sharesBothFamilies reports whether a Service has IPs of both families and allows sharing them. After its sharing key
+// is removed, this remains true until the controller updates its status.
 func (s *Service) sharesBothFamilies() bool {
 	mayShare := s.SharingKey != "" || s.SharingProperties.Digest != ""
 	dualStack := slices.ContainsFunc(s.Assigned, netip.Addr.Is4) && slices.ContainsFunc(s.Assigned, netip.Addr.Is6)

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Rules is the request of a Service that its Pods use its LoadBalancer IPs as their source IP (SNAT). That needs packet
-// filter rules on the nodes.
+// Rules describes a Service's request for an egress IP: its Pods use its LoadBalancer IPs as their source IPs (SNAT).
+// This requires nftables rules on the nodes.
 type Rules struct {
 	// Invalid, if not empty, says that the annotation is malformed.
 	Invalid string

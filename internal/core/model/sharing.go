@@ -55,8 +55,8 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	}
 }
 
-// singlesOut reports whether the advertisement has Service selectors, and they select svc. An advertisement for all
-// Services is not part of the sharing properties, because no Service can leave it.
+// singlesOut reports whether the advertisement has Service selectors that match svc. Advertisements without selectors
+// are not part of the sharing properties, because no edit to a Service's labels can change whether they apply.
 func (s *Scope) singlesOut(svc *Service) bool {
 	return len(s.ServiceSelectors) > 0 && s.SelectsService(svc.Labels)
 }

@@ -4,7 +4,7 @@ package reason
 
 import "slices"
 
-// Reasons of the Service condition heraldlb.io/Allocated.
+// Reasons of the heraldlb.io/Allocated condition.
 const (
 	AddressAssigned      Code = "AddressAssigned"
 	AddressKept          Code = "AddressKept"
@@ -46,7 +46,7 @@ const (
 	LastNode       Code = "LastNode"
 )
 
-// Reasons of the Service condition heraldlb.io/Announced.
+// Reasons of the heraldlb.io/Announced condition.
 const (
 	Announcing        Code = "Announcing"
 	NoAddress         Code = "NoAddress"
@@ -61,12 +61,12 @@ const (
 	OwnerUnreachable  Code = "OwnerUnreachable"
 )
 
-// The reason of the Service condition heraldlb.io/ClientsAnswered.
+// The reason of the heraldlb.io/ClientsAnswered condition.
 const (
 	ClientsUnanswered Code = "ClientsUnanswered"
 )
 
-// Reasons of the events about the health of a node. NodeHung is also a reason of the condition heraldlb.io/Announced.
+// Reasons of the events about the health of a node. NodeHung is also a reason of the heraldlb.io/Announced condition.
 const (
 	NodeHung      Code = "NodeHung"
 	NodeHealthy   Code = "NodeHealthy"
@@ -89,7 +89,7 @@ const (
 	NodeNoPeer             Code = "NoPeer"
 )
 
-// Reasons of the events about dead nodes. NodeDead is also the reason of the condition Ready of their Pods.
+// Reasons of the events about dead nodes. NodeDead is also the reason of the Ready condition of their Pods.
 const (
 	NodeDead            Code = "NodeDead"
 	NodeRecovered       Code = "NodeRecovered"
@@ -98,7 +98,7 @@ const (
 	LastReadyPods       Code = "LastReadyPods"
 )
 
-// Reasons of the Service condition heraldlb.io/Rules.
+// Reasons of the heraldlb.io/Rules condition.
 const (
 	RulesApplied  Code = "RulesApplied"
 	NeedsNetAdmin Code = "NeedsNetAdmin"
@@ -111,7 +111,7 @@ const (
 	DataPlaneUnknown  Code = "DataPlaneUnknown"
 )
 
-// Reasons of the condition Valid of configuration objects.
+// Reasons of the Valid condition of configuration objects.
 const (
 	ObjectValid        Code = "Valid"
 	BadAddress         Code = "BadAddress"
@@ -323,7 +323,7 @@ func allocationReasons() []Info {
 	}
 }
 
-// announcementReasons documents the condition heraldlb.io/Announced.
+// announcementReasons documents the heraldlb.io/Announced condition.
 func announcementReasons() []Info {
 	return []Info{
 		{
@@ -506,7 +506,7 @@ func deadNodeReasons() []Info {
 	}
 }
 
-// rulesReasons documents the condition heraldlb.io/Rules.
+// rulesReasons documents the heraldlb.io/Rules condition.
 func rulesReasons() []Info {
 	return []Info{
 		{
@@ -552,7 +552,7 @@ func rulesReasons() []Info {
 	}
 }
 
-// objectReasons documents the condition Valid of configuration objects.
+// objectReasons documents the Valid condition of configuration objects.
 func objectReasons() []Info {
 	return []Info{
 		{

@@ -10,7 +10,7 @@ package reason
 
 import "fmt"
 
-// Code names a reason. It is CamelCase, as Kubernetes wants of a condition.
+// Code identifies a reason. It is CamelCase, following the Kubernetes convention for condition reasons.
 type Code string
 
 // Reason explains one decision: a stable code for programs and alerts, and a text for people.
@@ -19,8 +19,7 @@ type Reason struct {
 	Text string
 }
 
-// New returns a Reason with a formatted text. It panics when code is not on
-// the list: the list is closed.
+// New returns a Reason with a formatted text. It panics if code is not documented in list.go.
 func New(code Code, format string, args ...any) Reason {
 	if _, ok := Lookup(code); !ok {
 		panic("reason: code not on the list: " + string(code))
@@ -82,7 +81,7 @@ func index(infos []Info) map[Code]Info {
 // All returns the list in the order of the documentation.
 func All() []Info { return list() }
 
-// Lookup finds a code on the list.
+// Lookup returns the documentation of a code, and whether the code exists.
 func Lookup(code Code) (Info, bool) {
 	i, ok := byCode[code]
 	return i, ok
