@@ -29,7 +29,8 @@ func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
 		if p := x.byName[name]; p.frozen() || p.empty() {
 			return becausef(reason.PoolNotRestored,
 				"the Service had %s before it was restored, and is waiting for pool %q, which is missing, "+
-					"invalid or empty; to get another IP, remove the heraldlb.io/assigned-at annotation", svc.spec.RestoredIPs[i], name)
+					"invalid or empty; to get another IP, remove the heraldlb.io/assigned-at annotation",
+				svc.spec.RestoredIPs[i], name)
 		}
 	}
 	return reason.Reason{}

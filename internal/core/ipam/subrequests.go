@@ -261,7 +261,7 @@ func mergedReason(subs []service, reasons []reason.Reason) reason.Reason {
 		return because(goodCode, has)
 	}
 	if has != "" {
-		problems = append(problems, "has "+has)
+		problems = append(problems, "the Service has "+has)
 	}
 	return because(cmp.Or(problemCode, goodCode), strings.Join(problems, "; "))
 }

@@ -117,7 +117,7 @@ func withhold(d *ipam.Decision, svc *corev1.Service, deferred []netip.Addr, why 
 			continue
 		}
 		remaining = append(remaining, ip)
-		why += "; has " + ip.String()
+		why += "; the Service has " + ip.String()
 		if onePoolPerIP && !slices.Contains(pools, d.Pools[i]) {
 			pools = append(pools, d.Pools[i])
 		}

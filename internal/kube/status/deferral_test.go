@@ -102,7 +102,8 @@ func TestHold(t *testing.T) {
 			},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [2001:db8::] main False AddressReleasing: waiting for 192.0.2.0 to be released by Service shop/a; has 2001:db8::`,
+				`b [2001:db8::] main False AddressReleasing: waiting for 192.0.2.0 to be released by Service shop/a; ` +
+					`the Service has 2001:db8::`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,

@@ -83,7 +83,7 @@ func explainLease(s *model.Snapshot, d *ipam.Decision) {
 		d.Reason.Text += "; one node has obtained a lease, waiting for a second node to confirm it"
 	}
 	for _, ip := range d.Addresses {
-		d.Reason.Text += "; has " + ip.String()
+		d.Reason.Text += "; the Service has " + ip.String()
 	}
 }
 
