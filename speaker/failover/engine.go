@@ -244,7 +244,8 @@ func (e *Engine) podPortFailed(port netip.AddrPort) {
 	if !slices.Contains(e.probedPorts, port) {
 		return // the result is late
 	}
-	e.cfg.Logger.Info("a terminating Pod no longer accepts connections: switching its VIPs over to other nodes", "endpoint", port)
+	e.cfg.Logger.Info("a terminating Pod no longer accepts connections: switching its VIPs over to other nodes",
+		"endpoint", port)
 	e.terminating.ProbeFailed(port)
 	e.planIsNew = true
 }

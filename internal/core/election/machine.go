@@ -182,9 +182,11 @@ func (m *Machine) housekeeping() {
 		return
 	}
 	m.scheduler.lastHousekeeping = m.now
-	if m.reporter.omitsLatePeer || m.peers.CorrelatedFailure() {
+	if m.peers.CorrelatedFailure() {
 		m.selectPeers()
 	}
+	// The status also depends on the age of heartbeats and health checks, which changes without an event.
+	m.reporter.update(&m.ready)
 	m.replicator.Expire()
 }
 

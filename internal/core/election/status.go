@@ -21,9 +21,6 @@ type statusReporter struct {
 	status Status
 	// failed are those of status.Unreachable that have not shut down in an orderly way.
 	failed []model.NodeName
-	// omitsLatePeer means that withoutLatePeers has removed a speaker from the status. No event occurs when that
-	// speaker stops counting as merely late, so housekeeping must recompute the status.
-	omitsLatePeer bool
 }
 
 // Status returns what this speaker reports. Callers must not change its slices.
@@ -32,7 +29,6 @@ func (m *Machine) Status() Status { return m.reporter.status }
 // update recomputes the status, and sets Ready.Changed and Ready.Alarm.
 func (r *statusReporter) update(ready *Ready) {
 	old := *r
-	r.omitsLatePeer = false
 	status := Status{
 		Synced:        r.sync.state != joining,
 		Unreachable:   old.status.Unreachable,
@@ -102,17 +98,12 @@ func (r *statusReporter) arpOnlyOwners() (owners []model.NodeName) {
 	return slices.Compact(owners)
 }
 
-// withoutLatePeers removes the speakers whose heartbeats are merely late, and notes if there are any. On a busy host
-// they are late all the time, and each report makes work for the API server and for all nodes.
+// withoutLatePeers removes the speakers whose heartbeats are merely late. On a busy host they are late all the time,
+// and each report makes work for the API server and for all nodes.
 func (r *statusReporter) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
-	count := len(nodes)
-	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
+	return slices.DeleteFunc(nodes, func(node model.NodeName) bool {
 		return r.peers.Late(node) && r.table.Record(node).Stage == replication.StageReady
 	})
-	if len(nodes) < count {
-		r.omitsLatePeer = true
-	}
-	return nodes
 }
 
 func (s *Status) equal(other *Status) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
@@ -210,5 +211,29 @@ func TestSpeakerReplacedLate(t *testing.T) {
 		w.wantServedFor(3*time.Second, w.vip)
 		w.Start(owner)
 		return nil
+	})
+}
+
+// The owner's heartbeats return just after it has answered a VIP probe. The first one may echo a time before that
+// answer, so that only the second one proves its recovery. No state changes then, but the ARPOnly report must end.
+func TestARPOnlyReportEnds(t *testing.T) {
+	t.Parallel()
+	cfg := defaults
+	cfg.ClosedPorts = []sim.Component{sim.KubeProxy, sim.Kubelet}
+	runWithSeeds(t, cfg, []int{3}, 16, func(w *world, owner model.NodeName) nodeList {
+		reports := func(n model.NodeName) bool { return slices.Contains(w.Status(n).ARPOnly, owner) }
+		wasReported := false
+		w.DropMessage = func(from, _ model.NodeName, _ *replication.Message) bool {
+			wasReported = wasReported || slices.ContainsFunc(w.allExcept(owner), reports)
+			return from == owner && !wasReported
+		}
+		w.Run(12 * time.Second)
+		if !wasReported {
+			t.Errorf("%s was never reported as ARPOnly", owner)
+		}
+		if slices.ContainsFunc(w.allExcept(owner), reports) {
+			t.Errorf("%s is still reported as ARPOnly", owner)
+		}
+		return anyMoves
 	})
 }
