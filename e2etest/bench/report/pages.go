@@ -41,7 +41,8 @@ func renderFiles(root string) (map[string]string, error) {
 	}
 	pages := map[string]map[string]string{
 		readmeFile: {
-			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout, SpeakerCPU, SpeakerMemory),
+			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout,
+				SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
 		},
 		benchmarksFile: {
 			"runs":        rs.runs(),
