@@ -89,8 +89,8 @@ type Options struct {
 	// SavedPlan is the file in which the speaker saves the input of its plan, for a restart while the API server is
 	// unreachable. Empty: it saves nothing.
 	SavedPlan string
-	// SavedPlanMaxAge is how long a saved plan stays valid after the last contact with the API server. With 0, it is
-	// never used.
+	// SavedPlanMaxAge is how long a saved plan stays valid after the speaker that read it from the API server has
+	// stopped. With 0, it is never used.
 	SavedPlanMaxAge time.Duration
 
 	// ExclusionsFile lists interfaces on which nothing is announced; see failover.LoadExclusions.

@@ -20,21 +20,21 @@ import (
 	"github.com/heraldlb/herald/internal/testing/fake"
 )
 
-// chainNode is a speaker with NET_ADMIN. It is the Rules of its own Engine.
-type chainNode struct {
+// handoffNode is a speaker with NET_ADMIN. It is the Rules of its own Engine.
+type handoffNode struct {
 	engine   *Engine
 	networks latest.Value[*election.Network]
 	chains   latest.Value[election.Extension]
 }
 
-func (n *chainNode) SetNetwork(network *election.Network) { n.networks.Put(network) }
-func (n *chainNode) Extension() <-chan election.Extension { return n.chains }
-func (*chainNode) SetAssignments(*election.Assignments)   {}
-func (*chainNode) Applied() <-chan uint64                 { return nil }
+func (n *handoffNode) SetNetwork(network *election.Network) { n.networks.Put(network) }
+func (n *handoffNode) Extension() <-chan election.Extension { return n.chains }
+func (*handoffNode) SetAssignments(*election.Assignments)   {}
+func (*handoffNode) Applied() <-chan uint64                 { return nil }
 
-func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *chainNode {
+func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *handoffNode {
 	name := nodes[index]
-	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[election.Extension]()}
+	n := &handoffNode{networks: latest.New[*election.Network](), chains: latest.New[election.Extension]()}
 	n.engine = New(Config{
 		Drivers: Drivers{
 			Responder:  &fake.Responder{},
@@ -60,14 +60,14 @@ func startChainNode(ctx context.Context, network *fake.Network, nodes []model.No
 }
 
 // A node learns the membership of a node that is no neighbour in the ring, and monitors it on request.
-func TestChains(t *testing.T) {
+func TestHandoffChains(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var network fake.Network
 		names := []model.NodeName{"a", "b", "c", "d", "e", "f"}
-		nodes := map[model.NodeName]*chainNode{}
+		nodes := map[model.NodeName]*handoffNode{}
 		for i, name := range names {
 			nodes[name] = startChainNode(ctx, &network, names, i)
 		}
