@@ -85,7 +85,7 @@ func (v *View) AnnouncedParts() map[model.Part]bool {
 // in AnnouncedParts. Since there may be thousands of Services, it does less than Explain, and trusts the condition
 // heraldlb.io/Announced.
 func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unreachable bool) {
-	d := v.Decision(svc.Key)
+	d := v.IPAM.DecisionOf(svc.Key)
 	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
 	}

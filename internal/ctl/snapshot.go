@@ -20,20 +20,13 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// buildSnapshot returns the planners' input, and the problems of invalid objects. services indexes c.Services.
-func buildSnapshot(
-	c *cluster.State,
-	services map[model.ServiceKey]*corev1.Service,
-) (model.Snapshot, []snapshot.Problem) {
+// buildSnapshot returns the planners' input, and the problems of invalid objects.
+func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
 	s, problems := snapshot.Build(objectsOf(c), options)
 	for _, m := range c.Remembered {
 		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		// The controller drops the entry of a deleted Service as soon as it has an IP again.
-		if svc := services[key]; m.Displaced || svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
-			s.Remembered = append(s.Remembered,
-				model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
-		}
+		s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses, Displaced: m.Displaced})
 	}
 	return s, problems
 }

@@ -69,7 +69,7 @@ type placement struct{ component, node string }
 func NewView(c *cluster.State) *View {
 	v := &View{Cluster: c, reportedOwners: ReportedOwners(c)}
 	v.buildIndexes()
-	v.Snapshot, v.Problems = buildSnapshot(c, v.Objects)
+	v.Snapshot, v.Problems = buildSnapshot(c)
 	v.IPAM = dynamic.Plan(v.Snapshot).Result
 	v.Announce = announce.Plan(&v.Snapshot, "")
 	v.addReports(snapshot.Reports(objectsOf(c)))
@@ -85,7 +85,7 @@ func NewView(c *cluster.State) *View {
 func (v *View) buildIndexes() {
 	v.Objects = map[model.ServiceKey]*corev1.Service{}
 	for _, s := range v.Cluster.Services {
-		v.Objects[KeyOf(s)] = s
+		v.Objects[cluster.KeyOf(s)] = s
 	}
 
 	v.Sessions = map[SessionID]*v1alpha1.BGPSession{}
@@ -135,11 +135,6 @@ func (v *View) addReports(reports announce.Reports) {
 		return v.WhyStale(node) != ""
 	})
 	v.BGPPaths = v.Announce.Paths(&reports)
-}
-
-// KeyOf returns the namespace and name of a Service.
-func KeyOf(s *corev1.Service) model.ServiceKey {
-	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }
 
 // Down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
@@ -243,16 +238,6 @@ func (v *View) HasNode(name string) bool {
 	return slices.ContainsFunc(v.Snapshot.Nodes, func(n model.Node) bool { return string(n.Name) == name })
 }
 
-// Decision returns the allocator's decision for a Service, or nil if Herald does not serve it.
-func (v *View) Decision(key model.ServiceKey) *ipam.Decision {
-	byKey := func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) }
-	i, ok := slices.BinarySearchFunc(v.IPAM.Services, key, byKey)
-	if !ok {
-		return nil
-	}
-	return &v.IPAM.Services[i]
-}
-
 // PoolOf names the pool of a Service's i-th IP: the one that the controller has recorded or, if that is ambiguous, the
 // one that contains the IP. It returns "" if the pool is unknown.
 func (v *View) PoolOf(svc *model.Service, i int) string {
@@ -281,7 +266,7 @@ func (v *View) NotFoundError(key model.ServiceKey) error {
 	var sameName []model.ServiceKey
 	for _, s := range v.Cluster.Services {
 		if s.Name == key.Name {
-			sameName = append(sameName, KeyOf(s))
+			sameName = append(sameName, cluster.KeyOf(s))
 		}
 	}
 	if len(sameName) > 0 {

@@ -21,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
@@ -118,7 +119,7 @@ func servicesToCheck(v *ctl.View, namespace string, key model.ServiceKey) ([]*mo
 	}
 	var out []*model.Service
 	for _, obj := range v.Cluster.Services {
-		if svc, served := v.Service(ctl.KeyOf(obj)); served && ctl.Matches(namespace, obj.Namespace) {
+		if svc, served := v.Service(cluster.KeyOf(obj)); served && ctl.Matches(namespace, obj.Namespace) {
 			out = append(out, svc)
 		}
 	}

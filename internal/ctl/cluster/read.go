@@ -175,8 +175,8 @@ func (r *reader) readServices(also model.ServiceKey) {
 	loadBalancers := map[model.ServiceKey]bool{}
 	for _, s := range byName(r.objs.Services) {
 		isLoadBalancer := s.Spec.Type == corev1.ServiceTypeLoadBalancer
-		loadBalancers[keyOf(s)] = isLoadBalancer
-		if isLoadBalancer || len(s.Spec.ExternalIPs) > 0 || keyOf(s) == also {
+		loadBalancers[KeyOf(s)] = isLoadBalancer
+		if isLoadBalancer || len(s.Spec.ExternalIPs) > 0 || KeyOf(s) == also {
 			c.Services = append(c.Services, s)
 		}
 	}
@@ -205,7 +205,7 @@ func (r *reader) readJournal() {
 	// controller ignores it.
 	hasIP := map[model.ServiceKey]bool{}
 	for _, s := range c.Services {
-		hasIP[keyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
+		hasIP[KeyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
 	}
 	for _, m := range journal.Memos(&stored) {
 		if m.Until.After(c.Taken.Time) && (m.Displaced || !hasIP[m.Key]) {
@@ -258,7 +258,7 @@ func (r *reader) addPod(p *corev1.Pod) {
 		Pod:            p.Name,
 		Node:           p.Spec.NodeName,
 		Ready:          PodReady(p),
-		Version:        imageTag(container.Image),
+		Version:        ImageTag(container.Image),
 		NoHealthChecks: !args.Bool("health-checks", true),
 	})
 	if class, ok := args.Value("lb-class"); ok {
@@ -279,8 +279,8 @@ func PodReady(p *corev1.Pod) bool {
 	})
 }
 
-// imageTag returns the tag of an image reference, or "" if it has only a digest.
-func imageTag(image string) string {
+// ImageTag returns the tag of an image reference, or "" if it has only a digest.
+func ImageTag(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	name := image[strings.LastIndex(image, "/")+1:]
 	_, tag, _ := strings.Cut(name, ":")
@@ -340,7 +340,8 @@ func (r *reader) getOptional(kind, namespace, name string, into client.Object, u
 	return err == nil
 }
 
-func keyOf(s *corev1.Service) model.ServiceKey {
+// KeyOf returns the namespace and name of a Service.
+func KeyOf(s *corev1.Service) model.ServiceKey {
 	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }
 

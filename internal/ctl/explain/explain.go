@@ -37,7 +37,7 @@ func Service(w io.Writer, v *ctl.View, key model.ServiceKey, clients []ClientRep
 	e := &explanation{view: v, obj: obj, key: key, clients: clients}
 	if svc, ok := v.Service(key); ok {
 		e.svc = svc
-		e.decision = v.Decision(key)
+		e.decision = v.IPAM.DecisionOf(key)
 		e.explainServed()
 	} else {
 		e.explainNotServed()

@@ -35,7 +35,7 @@ func TestExplainEveryAllocationFailure(t *testing.T) {
 		c := singleNode(t)
 		c.Services[0].Status = corev1.ServiceStatus{}
 		v := ctl.NewView(c)
-		*v.Decision(ctltest.Key("shop/web")) = ipam.Decision{Key: ctltest.Key("shop/web"), Reason: reason.New(info.Code, someCause)}
+		*v.IPAM.DecisionOf(ctltest.Key("shop/web")) = ipam.Decision{Key: ctltest.Key("shop/web"), Reason: reason.New(info.Code, someCause)}
 		checkDiagnosis(t, v, info, someCause)
 	}
 }

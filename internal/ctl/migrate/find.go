@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -258,7 +259,7 @@ func (f *Found) addSettings(o *object) {
 			continue
 		}
 		s := settingsOf(&c)
-		_, f.Version = splitImage(c.Image)
+		f.Version = cluster.ImageTag(c.Image)
 		f.LBClass, _ = s.args.Value("lb-class")
 		f.IgnoreExcludeLB = s.args.Bool("ignore-exclude-lb", false)
 		f.BGP = cmp.Or(s.env["METALLB_BGP_TYPE"], f.BGP)

@@ -3,7 +3,6 @@
 package migrate
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -38,11 +37,4 @@ func (s *settings) expand(text string) string {
 		pairs = append(pairs, "$("+name+")", value)
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
-}
-
-// splitImage returns the name of an image without registry and path, and its tag without the digest.
-func splitImage(image string) (name, tag string) {
-	name, _, _ = strings.Cut(path.Base(image), "@")
-	name, tag, _ = strings.Cut(name, ":")
-	return name, tag
 }

@@ -25,7 +25,7 @@ func CheckTakeover(v *ctl.View) error {
 	}
 	for i := range v.Snapshot.Services {
 		key := v.Snapshot.Services[i].Key
-		decision := v.Decision(key)
+		decision := v.IPAM.DecisionOf(key)
 		for _, c := range decision.Cleared {
 			if !slices.Contains(decision.Addresses, c.Address) {
 				errs = append(errs, fmt.Errorf("the %s Service would lose %s: %s", key, c.Address, c.Why))
@@ -40,7 +40,7 @@ func CheckTakeover(v *ctl.View) error {
 func TakeoverWarnings(v *ctl.View) (warnings []string) {
 	for i := range v.Snapshot.Services {
 		svc := &v.Snapshot.Services[i]
-		d := v.Decision(svc.Key)
+		d := v.IPAM.DecisionOf(svc.Key)
 		gainsIP := len(svc.Assigned) > 0 && len(d.Addresses) > len(svc.Assigned)
 		switch {
 		case gainsIP:

@@ -5,6 +5,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -111,10 +112,7 @@ func escapeControls(text, except string) string {
 
 // OrDash returns s, or "-" if it is empty, so that an empty cell of a table is visible.
 func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
+	return cmp.Or(s, "-")
 }
 
 // Abbreviate lists up to limit items and counts the rest, as in "a,b,+3".

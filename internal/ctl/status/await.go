@@ -138,7 +138,7 @@ func tenantCanCause(v *ctl.View, f Finding) bool {
 		return svc.Local // with the Cluster policy, the administrator has ruled out all nodes
 	}
 	overwritten := f.Text == kubestatus.Overwritten(v.Objects[id.Service])
-	return verdict != "" || overwritten || len(v.Decision(id.Service).Addresses) == 0
+	return verdict != "" || overwritten || len(v.IPAM.DecisionOf(id.Service).Addresses) == 0
 }
 
 // fixes returns the distinct advice for the findings.

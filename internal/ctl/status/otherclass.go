@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -34,7 +35,7 @@ func (s *Status) checkOtherClasses(v *ctl.View) {
 		if len(ips) == 0 {
 			continue
 		}
-		s.warning(named(kindService, ctl.KeyOf(svc).String()), "",
+		s.warning(named(kindService, cluster.KeyOf(svc).String()), "",
 			"it shows %s from Herald's pools, but has %s, so Herald does not announce it. "+
 				"Recreate the Service %s or, if another load balancer announces it, keep its IPs out of Herald's pools",
 			render.Enumerate(ips, 3), render.DescribeClass(class), render.WithClass(v.Cluster.LBClass))

@@ -381,7 +381,7 @@ func (s *Status) checkServices(v *ctl.View) {
 		if why := ctl.UnansweredClients(v.Objects[svc.Key]); why.Code != "" {
 			s.warning(about, why.Code, "%s", why.Text)
 		}
-		if why := v.Decision(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
+		if why := v.IPAM.DecisionOf(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem(about, why.Code, "%s", why.Text)
 		} else if ctl.NeedsAttention(why) && len(svc.Assigned) > 0 && !svc.Contested { // checkParts reports the others
 			s.warning(about, why.Code, "%s", why.Text)
