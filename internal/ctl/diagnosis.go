@@ -59,7 +59,8 @@ func gatewayField(ip netip.Addr) string {
 	return "gateway"
 }
 
-// NeedsAttention reports whether the list of reasons has advice for a reason. That includes some good ones.
+// NeedsAttention reports whether a reason comes with a fix. Besides failures, that includes warnings, for which Good
+// returns true.
 func NeedsAttention(why reason.Reason) bool { return FixOf(why.Code) != "" }
 
 // AnnouncedParts returns the set of parts that some node reports that it announces, with either protocol.
@@ -81,9 +82,9 @@ func (v *View) AnnouncedParts() map[model.Part]bool {
 	return out
 }
 
-// WhyUnreachable reports whether clients cannot reach a part, and why. The argument announced is the part's entry
-// in AnnouncedParts. Since there may be thousands of Services, it does less than Explain, and trusts the condition
-// heraldlb.io/Announced.
+// WhyUnreachable reports whether a part is unreachable, and why. announced is the part's entry in AnnouncedParts. It
+// may run for thousands of Services, so unlike heraldctl explain, it relies on the heraldlb.io/Announced condition
+// instead of examining each node.
 func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unreachable bool) {
 	d := v.IPAM.DecisionOf(svc.Key)
 	if d.Reason.Code == reason.OtherLoadBalancer {

@@ -13,7 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
-// FailoverTime says how long after the failure of some nodes their L2 VIPs are on other nodes, and why.
+// FailoverTime is how long L2 VIPs take to fail over when one of the listed nodes dies, and why.
 type FailoverTime struct {
 	Nodes []string `json:"nodes"`
 	// Seconds is rounded to a tenth.
@@ -41,8 +41,9 @@ func (v *View) FailoverTimes(nodes []model.NodeName) (times []FailoverTime) {
 	return times
 }
 
-// loadBalancingRecoveryTime returns the longest recovery time of any load-balancing bond. A backup on such a bond waits
-// for that long whichever node has failed, because one of its own members may be at fault.
+// loadBalancingRecoveryTime returns the longest recovery time of any load-balancing bond. A backup with such a bond
+// waits this long before any takeover, because it may be missing heartbeats only because one of its own links has
+// failed.
 func (v *View) loadBalancingRecoveryTime() (longest time.Duration) {
 	for _, state := range v.States {
 		if state.Failover == nil {

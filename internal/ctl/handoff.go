@@ -15,8 +15,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// WhyNoHandoffChain says why the nodes that announce a VIP with BGP do not pass its connections on to each other. It
-// returns "" if they do.
+// WhyNoHandoffChain explains why the nodes that advertise a VIP over BGP do not form a handoff chain, in which they
+// forward packets to the node that has the connection. It returns "" if they do.
 func (v *View) WhyNoHandoffChain(nodes []model.NodeName) string {
 	if why := FirstReason(nodes, v.WhyNoHandoff); why != "" {
 		return why
@@ -84,7 +84,7 @@ func (v *View) WhyNoHandoff(node model.NodeName) string {
 	return ""
 }
 
-// FirstReason returns the first result of why for some nodes that is not empty, or "".
+// FirstReason calls why for each node in turn, and returns the first non-empty result, or "".
 func FirstReason(nodes []model.NodeName, why func(model.NodeName) string) string {
 	for _, node := range nodes {
 		if text := why(node); text != "" {
@@ -94,7 +94,7 @@ func FirstReason(nodes []model.NodeName, why func(model.NodeName) string) string
 	return ""
 }
 
-// Announcers returns the nodes of the paths from which a router has a route.
+// Announcers returns the nodes in paths that advertise the route to at least one router.
 func Announcers(paths []announce.Path) (nodes []model.NodeName) {
 	for i := range paths {
 		if paths[i].Announces() {
@@ -163,7 +163,7 @@ func (v *View) ServiceProxy() string {
 	return common.Component()
 }
 
-// LimitProblems describes the limits of connection handoff that a node has met.
+// LimitProblems describes the connection handoff limits that a node has reached.
 func LimitProblems(rules *v1beta1.RulesStatus) (problems []string) {
 	for _, l := range rules.Limits {
 		problems = append(problems, l.Problem)

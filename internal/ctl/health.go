@@ -12,7 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// currentFaults returns the nodes that fail a health check, without what speakers that have ended said of their own.
+// currentFaults returns the nodes that fail a health check. It drops the faults of nodes whose speaker is down, because
+// these reports are stale. NodeHung is kept, because other nodes report it.
 func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]announce.Fault {
 	faults := reports.Faults()
 	maps.DeleteFunc(faults, func(node model.NodeName, fault announce.Fault) bool {
@@ -21,8 +22,8 @@ func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]annou
 	return faults
 }
 
-// HarmfulFault returns why the clients of a VIP group would not get through a node. It returns the zero Reason if no
-// health check says so, or if the group has turned them off. The group may be nil.
+// HarmfulFault returns the failed health check that keeps a node from serving the clients of a VIP group. It returns
+// the zero Reason if there is none, if the group has health checks disabled, or if the group is nil.
 func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
 	fault := v.Faults[node]
 	if g == nil || g.NoHealthChecks || !fault.Harmful() {
@@ -38,7 +39,7 @@ func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
 	return healthy && !v.inOtherNetwork(g, node)
 }
 
-// MostPreferred returns, of a VIP group's candidates that pass a filter, those with the highest preference.
+// MostPreferred filters the candidates of a VIP group, and returns those with the highest remaining preference.
 func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
 	var out []model.NodeName
 	best := 0

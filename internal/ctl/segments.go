@@ -52,8 +52,10 @@ func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
 	return segment
 }
 
-// subnetsBeside returns a node's subnets of a VIP's family on the interface that is in the VIP's subnet. The status
-// tells only which subnets share the interface of the default route. Each other one counts as an interface of its own.
+// subnetsBeside returns the subnets of the VIP's family that a node has on the same interface as the VIP's subnet. For
+// example, if eth0 has the default route, 10.0.1.0/24 and 10.0.2.0/24, it returns both for 10.0.1.5. Speakers report
+// only whether a subnet is on the default route's interface, so every other subnet is assumed to have an interface to
+// itself.
 func subnetsBeside(state *v1beta1.ConfigurationStateStatus, vip netip.Addr) (subnets []string) {
 	onDefaultInterface := AnyContains(state.Subnets, vip) && !AnyContains(state.SecondarySubnets, vip)
 	for _, text := range state.Subnets {

@@ -37,13 +37,13 @@ type View struct {
 	// What the speakers report.
 	BGPPaths map[model.Part][]announce.Path // the nodes that may announce each part with BGP
 	Speakers map[model.NodeName]*announce.Speaker
-	// Dead are the nodes that other speakers report as unreachable. Their last reports still exist.
+	// Dead is the set of nodes that other speakers report as unreachable. Their last reports still exist.
 	Dead map[model.NodeName]bool
 	// Proxies maps a node whose speaker is down to the node that answers ARP and NDP on its behalf.
 	Proxies map[model.NodeName]model.NodeName
-	// Faults has the nodes that fail a health check.
+	// Faults maps each node that fails a health check to that failure.
 	Faults map[model.NodeName]announce.Fault
-	// proxiedOwners has the owner of each part whose owner is a key of Proxies.
+	// proxiedOwners maps a part to its owner if that node's speaker is down and a proxy answers on its behalf.
 	proxiedOwners map[model.Part]model.NodeName
 	// outcomes returns what the controller derives from the reports. Few commands need it.
 	outcomes func() *announce.Outcomes
@@ -168,8 +168,8 @@ func (v *View) StatusLimit() (limit int32, exceeded bool) {
 	return 0, false
 }
 
-// Owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may change. During a
-// failover, the dead owner's report still exists beside the new owner's: then the dead owner is left out.
+// Owners returns the nodes that answer ARP and NDP for a part, in a slice that the caller may modify. Dead nodes are
+// omitted as long as a live owner exists: just after a failover, both the dead owner and its successor have a report.
 func (v *View) Owners(id model.Part) []Owner {
 	all := v.reportedOwners[id]
 	if node := v.proxiedOwners[id]; len(all) == 0 && node != "" {
@@ -202,7 +202,8 @@ func (v *View) Service(key model.ServiceKey) (*model.Service, bool) {
 	return &v.Snapshot.Services[i], true
 }
 
-// Part is a Service, limited to the IPs of one model.Part.
+// Part is a Service restricted to a set of IPs that are announced together. Most Services have a single part. A Service
+// with several IPs of one family has one part per IP.
 type Part struct {
 	*model.Service
 	ID model.Part
@@ -218,8 +219,9 @@ func (v *View) Parts(key model.ServiceKey) []Part {
 	return out
 }
 
-// AnnouncementFailure returns why clients do not reach a part according to the condition heraldlb.io/Announced, or the
-// zero Reason. For a Service with several parts, the reports of the speakers tell which of them the condition is about.
+// AnnouncementFailure returns why a part is unreachable according to the heraldlb.io/Announced condition, or the zero
+// Reason. The condition covers the whole Service, so if that has several parts, the speakers' reports determine which
+// ones are affected.
 func (v *View) AnnouncementFailure(id model.Part) reason.Reason {
 	obj := v.Objects[id.Service]
 	failure := failureOf(Condition(obj, api.ConditionAnnounced))

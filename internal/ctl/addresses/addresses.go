@@ -34,7 +34,7 @@ type Address struct {
 	Pool string `json:"pool,omitempty"`
 	// Since is when the controller assigned the IP to the Service, in RFC 3339. It is empty if that was not recorded.
 	Since string `json:"since,omitempty"`
-	// SinceAtLatest is set if Since is not: it is when the condition heraldlb.io/Allocated became True. The assignment
+	// SinceAtLatest is set if Since is not: it is when the heraldlb.io/Allocated condition became True. The assignment
 	// may be older.
 	SinceAtLatest string `json:"sinceAtLatest,omitempty"`
 	// Nodes announce the IP. With L2 that is one node, or two during a switchover. With BGP it is all that have sent a
@@ -49,7 +49,7 @@ type Address struct {
 	Reservation string `json:"reservation,omitempty"`
 	// Quota is the namespace's use of the pool in this family, as used/limit. It is empty if there is no limit.
 	Quota string `json:"quota,omitempty"`
-	// Announced is the reason of the condition heraldlb.io/Announced, as far as it is about this IP.
+	// Announced is the reason of the heraldlb.io/Announced condition, as far as it is about this IP.
 	Announced string `json:"announced,omitempty"`
 	// Separate means that the IP is announced independently of the Service's other IPs.
 	Separate bool `json:"separate,omitempty"`
@@ -183,7 +183,7 @@ func (l *lister) address(svc *model.Service, ip netip.Addr, pool string, routed 
 	return a
 }
 
-// sinceCell returns the text of the column SINCE. A leading "<" means that the assignment may be older.
+// sinceCell returns the text of the SINCE column. A leading "<" means that the assignment may be older.
 func (a *Address) sinceCell() string {
 	if a.Since == "" && a.SinceAtLatest != "" {
 		return "<" + a.SinceAtLatest

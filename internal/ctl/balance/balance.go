@@ -21,8 +21,8 @@ type Assignment struct {
 	Owner model.NodeName
 	// Candidates may own the group now, and have equal preference. The owner need not be among them.
 	Candidates []model.NodeName
-	// Siblings are the keys of the groups that should have other owners than this one. A group with siblings moves only
-	// to get away from them.
+	// Siblings are the keys of the groups that should not share a node with this one, such as the other IPs of the same
+	// Service. A group with siblings is moved only to separate it from them, never to even out the load.
 	Siblings []netip.Addr
 }
 

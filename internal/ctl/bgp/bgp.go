@@ -48,8 +48,8 @@ func (s *Session) Working() bool {
 	return s.State == string(v1alpha1.SessionEstablished) && s.Problem == ""
 }
 
-// BFDFailing reports whether an established session uses BFD, and that has started but is not up. LastError is
-// then a present problem. Before BFD starts, it may be the reason why BGP was last down.
+// BFDFailing reports whether BFD has started on an established session, but is not up. In that case LastError describes
+// a current problem. Before BFD starts, LastError may be left over from the last time BGP was down.
 func (s *Session) BFDFailing() bool {
 	return v1alpha1.BFDState(s.BFD).Connecting() && s.LastError != ""
 }
@@ -59,7 +59,7 @@ func (s *Session) canSend(p netip.Prefix) bool {
 	return !slices.Contains(s.Unsent, model.FamilyOf(p.Addr()).String())
 }
 
-// Route is a prefix that a node should announce to a router.
+// Route is a prefix that a node should advertise to a router.
 type Route struct {
 	Node        string       `json:"node"`
 	Peer        string       `json:"peer"`
@@ -214,7 +214,7 @@ func describeSession(v *ctl.View, node model.NodeName, desired *corebgp.Session)
 	return s
 }
 
-// Routes lists the routes that nodes should announce, sorted by node, peer and prefix. It returns an error if the
+// Routes lists the routes that nodes should advertise, sorted by node, peer and prefix. It returns an error if the
 // filter names an unknown object.
 func Routes(v *ctl.View, f Filter) ([]Route, error) {
 	if err := validateFilter(v, f); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
-// Connections says what happens to the established connections of a Service when a router hashes them anew.
+// Connections describes what happens to a Service's established connections when the set of next hops changes and a
+// router rehashes its flows.
 type Connections struct {
 	// Handoff means that the nodes forward TCP packets to the node that has their connection.
 	Handoff bool `json:"handoff"`
@@ -29,7 +30,7 @@ const (
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
-// describeConnections returns nil if no node announces the Service with BGP.
+// describeConnections returns nil if no node advertises the Service with BGP.
 func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	svc := p.Service
 	paths := v.BGPPaths[p.ID]
@@ -70,7 +71,7 @@ func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	return c
 }
 
-// handedOffConnections describes the connections of a Service whose announcing nodes all have connection handoff.
+// handedOffConnections describes the connections of a Service whose advertising nodes all have connection handoff.
 func handedOffConnections(v *ctl.View, svc *model.Service, nodes []model.NodeName) *Connections {
 	c := &Connections{Handoff: true}
 	text := fmt.Sprintf("Connection handoff keeps TCP connections when routes change. The Service is on %s.",
@@ -92,8 +93,8 @@ func handedOffConnections(v *ctl.View, svc *model.Service, nodes []model.NodeNam
 	return c
 }
 
-// ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have met, and for each
-// problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
+// ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have reached, and for
+// each problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
 func ruleWarnings(v *ctl.View, nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {

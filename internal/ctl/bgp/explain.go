@@ -18,9 +18,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Path says whether one node announces a Service to one router and, if not, why.
+// Path says whether one node advertises a Service to one router and, if not, why.
 type Path struct {
-	// Address is set if the IPs of the Service are announced separately. The Path is then about this one.
+	// Address is set if the IPs of the Service are advertised separately. The Path is then about this one.
 	Address netip.Addr `json:"address,omitzero"`
 	// Node is empty if the reason is the same for all nodes.
 	Node string `json:"node"`
@@ -33,7 +33,7 @@ type Path struct {
 	Fix       string      `json:"fix,omitempty"`
 }
 
-// Advice for a Service of which one IP family is not announced.
+// Advice for a Service of which one IP family is not advertised.
 const (
 	// unsentFamilyFix applies if the session is configured for the family, but cannot carry it.
 	unsentFamilyFix = "Activate the family for this neighbor on the router, " +
@@ -47,18 +47,18 @@ func newPath(node model.NodeName, peer string, why reason.Reason, fix string) Pa
 	return Path{Node: string(node), Peer: peer, Reason: why.Code, Text: why.Text, Fix: fix}
 }
 
-// Configured reports whether the configuration has the node announce the Service to the router, whether or not that
-// works now.
+// Configured reports whether the node is configured to advertise the Service to the router, even if it currently
+// cannot.
 func (p Path) Configured() bool {
 	temporary := []reason.Code{reason.NoSession, reason.ProxyNotReady}
 	return p.Announced || slices.Contains(temporary, p.Reason)
 }
 
-// Explanation says how a Service is announced with BGP.
+// Explanation says how a Service is advertised with BGP.
 type Explanation struct {
 	// Paths has an entry for each node and router that the filter selects.
 	Paths []Path `json:"paths"`
-	// Connections is about all nodes, whatever the filter. It is nil if no node announces the Service.
+	// Connections is about all nodes, whatever the filter. It is nil if no node advertises the Service.
 	Connections *Connections `json:"connections,omitempty"`
 }
 
@@ -108,7 +108,7 @@ func TracePaths(v *ctl.View, svc ctl.Part, f Filter) []Path {
 	return out
 }
 
-// bgpFix returns the advice for a reason that keeps all nodes from announcing a Service with BGP.
+// bgpFix returns the advice for a reason that keeps all nodes from advertising a Service with BGP.
 func bgpFix(v *ctl.View, id model.Part, code reason.Code) string {
 	if code != reason.NoAdvertisement {
 		return ctl.FixOf(code)
@@ -124,8 +124,9 @@ func bgpFix(v *ctl.View, id model.Part, code reason.Code) string {
 // maxPlanSize limits the product of nodes and Services for which one explanation plans routes.
 const maxPlanSize = 50_000
 
-// planningScope returns the snapshot from which each node's routes are planned. In a large cluster it has only the
-// Services that share an IP with svc. Then a router that has only some of its routes goes unnoticed.
+// planningScope returns the snapshot from which each node's routes are planned. Planning everything would be too slow
+// in a large cluster, so there it contains only the Services that share an IP with svc. The expected route count is
+// then too low to detect a router that is missing some of its routes.
 func planningScope(v *ctl.View, svc *model.Service, f Filter) *model.Snapshot {
 	if f.Node != "" || len(v.Snapshot.Nodes)*len(v.Snapshot.Services) <= maxPlanSize {
 		return &v.Snapshot
@@ -226,7 +227,7 @@ func explainSession(
 	return why, ""
 }
 
-// whyHeldBack says why a node whose session is up does not announce a Service yet.
+// whyHeldBack says why a node whose session is up does not advertise a Service yet.
 func whyHeldBack(v *ctl.View, node model.NodeName, svc *model.Service) (why reason.Reason, fix string) {
 	if text := v.Speakers[node].WaitText(svc.HealthPort); text != "" {
 		return reason.New(reason.ProxyNotReady, "the session is up; %s", text), ctl.FixOf(reason.ProxyNotReady)

@@ -225,7 +225,8 @@ func (c *checker) runsOnNode() bool {
 	return c.source == c.Address || slices.ContainsFunc(c.view.Snapshot.Nodes, hasSource)
 }
 
-// ownerIPsOnLink returns those IPs of the VIP's owner that this host reaches as it reaches the VIP.
+// ownerIPsOnLink returns the IPs of the VIP's owner for which this host uses the same interface and source IP as for
+// the VIP.
 func (c *checker) ownerIPsOnLink() (ips []netip.Addr) {
 	for _, n := range c.view.Snapshot.Nodes {
 		if n.Name != c.owner {

@@ -94,7 +94,7 @@ func printWarning(cmd *cobra.Command, warning string) {
 // followDrain prints the state of a drained node whenever that changes, until the drain is done.
 func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
 	deadline := time.Now().Add(withdrawalTimeout)
-	withdrawn := false // it stays true while a speaker that has restarted does not know yet
+	withdrawn := false // never reset: a restarted speaker may briefly report that it is not drained
 	printed := ""
 	for {
 		c, err := s.read(cmd, api, model.ServiceKey{})

@@ -37,7 +37,7 @@ type source struct {
 	lbClass         string
 	ignoreExcludeLB bool
 	from            string // the file of a dump, or "-" for standard input
-	operations      bool   // no flag: commands set it, see cluster.ReadOptions
+	operations      bool   // set by commands, not by a flag; see cluster.ReadOptions
 }
 
 func newSource(build charts.Build) *source {

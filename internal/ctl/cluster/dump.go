@@ -32,7 +32,7 @@ func Write(w io.Writer, c *State, format string) error {
 	return nil
 }
 
-// Load reads a dump in JSON or YAML. It returns an error if the dump has another format than Format.
+// Load reads a dump in JSON or YAML. It returns an error if the dump has a format other than Format.
 func Load(r io.Reader) (*State, error) {
 	data, err := io.ReadAll(r)
 	if err != nil {

@@ -168,8 +168,8 @@ func (r *reader) readLists() {
 	}
 }
 
-// readServices stores the Services of type LoadBalancer, their endpoints, and the endpoints of the API server. Of the
-// other Services it stores also, and those with externalIPs, because no pool assigns these IPs.
+// readServices stores the LoadBalancer Services, their endpoints, and the endpoints of the API server. In addition, it
+// stores the Service named by also, and any Service with externalIPs, because the allocator must avoid these IPs.
 func (r *reader) readServices(also model.ServiceKey) {
 	c := r.state
 	loadBalancers := map[model.ServiceKey]bool{}
@@ -323,8 +323,8 @@ func (r *reader) store(list client.ObjectList, err error) {
 	}
 }
 
-// getOptional reads one object, and reports whether that has succeeded. A missing object is no error. Neither is one
-// that the user may not read: then a note says what is unknown.
+// getOptional reads one object, and reports whether that has succeeded. A missing object is not an error. Neither is
+// one that the user may not read: then a note says what is unknown.
 func (r *reader) getOptional(kind, namespace, name string, into client.Object, unknown string) bool {
 	if r.err != nil {
 		return false

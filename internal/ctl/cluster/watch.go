@@ -14,11 +14,11 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// RefreshInterval is how often to call Watcher.Read although nothing has changed. That shows what is not watched, such
-// as the leader's Lease. It also limits each request for such an object.
+// RefreshInterval is how often to call Watcher.Read even without a change, to refresh objects that are not watched,
+// such as the leader's Lease. It is also the timeout for reading such an object.
 const RefreshInterval = 10 * time.Second
 
-// Watcher reads a cluster again and again. It lists from a cache, so that this costs the API server next to nothing. It
+// Watcher takes repeated snapshots of a cluster. It lists from a cache, so it puts almost no load on the API server. It
 // is not safe for concurrent use.
 type Watcher struct {
 	config  *rest.Config

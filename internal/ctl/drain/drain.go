@@ -45,7 +45,7 @@ func SetDrained(ctx context.Context, c client.Client, node string, drained bool)
 	return nil
 }
 
-// Drain judges whether one node can be taken out of service, and follows its progress. It changes nothing.
+// Drain checks whether one node can be taken out of service, and follows its progress. It changes nothing.
 type Drain struct {
 	view *ctl.View
 	node model.NodeName
@@ -137,7 +137,7 @@ func (d Drain) l2Switchovers() (out []switchover) {
 	return out
 }
 
-// canTakeOver reports whether clients would reach the VIPs of a group on a candidate, in place of their owner.
+// canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate.
 func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	if c.Node == d.node || d.view.Dead[c.Node] || !d.view.CanServe(g, c.Node) {
 		return false
@@ -189,8 +189,9 @@ type Progress struct {
 	Text string
 }
 
-// Progress returns the state of the node after SetDrained. With wait, it is done only when the node serves no
-// connection. It returns an error if the node is no longer drained, or if wait cannot be kept.
+// Progress returns the state of the node after SetDrained. With wait, the drain is done only when the node has no
+// connections left. It returns an error if the node is no longer drained, or if wait is set and connection handoff does
+// not work on the node.
 func (d Drain) Progress(wait bool) (Progress, error) {
 	node := string(d.node)
 	if !d.started() {
@@ -208,7 +209,7 @@ func (d Drain) Progress(wait bool) (Progress, error) {
 			node)
 		return Progress{Done: true, Text: text}, nil
 	}
-	// A report without drained may be older than the annotation, and then its idle means nothing.
+	// Until the report has Drained set, it may predate the annotation, so Rules.Idle cannot be trusted.
 	if !state.Drained || len(d.l2Switchovers()) > 0 {
 		return Progress{Text: fmt.Sprintf("Node %s is releasing its VIPs and routes.", node)}, nil
 	}

@@ -74,7 +74,7 @@ func (e partExplanation) reportedAnnouncement() announcement {
 	return a
 }
 
-// l2Announcement compares the L2 plan with the nodes' reports and with the condition heraldlb.io/Announced.
+// l2Announcement compares the L2 plan with the nodes' reports and with the heraldlb.io/Announced condition.
 func (e partExplanation) l2Announcement() announcement {
 	var a announcement
 	owners := e.view.Owners(e.part.ID)

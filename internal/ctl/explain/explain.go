@@ -63,7 +63,7 @@ type explanation struct {
 	// The parts of the output, in their order.
 	headline string
 	causes   []string // lines below the headline
-	fixes    []string // the section "What to do"
+	fixes    []string // the "What to do" section
 	details  strings.Builder
 }
 

@@ -36,7 +36,7 @@ type nodeGroup struct {
 // maxNodeGroups limits the lines that an explanation spends on nodes, for each protocol.
 const maxNodeGroups = 8
 
-// summarizeNodes returns one line for each group of nodes with the same reason, and the groups that have got a line.
+// summarizeNodes returns one line for each group of nodes with the same reason, and the groups that are listed.
 // Ineligible nodes are only counted, unless no node is eligible.
 func summarizeNodes(all []nodeLine) (lines []string, shown []nodeGroup) {
 	relevant := slices.DeleteFunc(slices.Clone(all), func(n nodeLine) bool { return !n.eligible })

@@ -117,7 +117,8 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	return p, in.stopOnFailure()
 }
 
-// explainRefusal looks for a cause of Helm's refusal to render the release for which there is better advice.
+// explainRefusal improves Helm's error if it has a known cause: an invalid range, or CRDs that belong to another load
+// balancer.
 func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error) error {
 	if values, ok := in.Helm.mergedValues(ctx); ok {
 		if _, _, err := parsePools(values); err != nil {

@@ -136,7 +136,7 @@ func daemonSetOf(pod *corev1.Pod) *appsv1.DaemonSet {
 	}
 }
 
-// collectReports adds the reports that have arrived. It is a condition for wait.
+// collectReports adds the reports that have arrived. It is a condition for poll.Until.
 func (c *Cluster) collectReports(ctx context.Context, set *appsv1.DaemonSet, into preflight.Reports) (string, error) {
 	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(set), set); err != nil {
 		return "", err
@@ -294,7 +294,7 @@ func outcome(pod *corev1.Pod) (message string, done bool, err error) {
 	return exit.Message, true, nil
 }
 
-// remove deletes a temporary object, also after Ctrl-C. If that fails, labelTemporary identifies what is left.
+// remove deletes a temporary object, even after Ctrl-C. If that fails, labelTemporary identifies what is left.
 func (c *Cluster) remove(ctx context.Context, object client.Object) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// renumbering is the effect of a change of pools on the Services that have an IP. It has their names.
+// renumbering lists Services by how a change to the pools affects their assigned IPs.
 type renumbering struct {
 	// Kept are the Services whose IPs all remain in a pool.
 	Kept []string

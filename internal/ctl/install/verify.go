@@ -73,7 +73,7 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host check.Network, di
 	return err
 }
 
-// CheckStatus ends an installation or upgrade with the check of heraldctl status, and prints the outcome. It returns
+// CheckStatus ends an installation or upgrade with the heraldctl status checks, and prints the outcome. It returns
 // status.ErrUnhealthy if there are new problems.
 func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
 	isNew := status.NewSince(p.live)

@@ -168,7 +168,8 @@ func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, n
 	return err
 }
 
-// requestMove annotates the Services of a move. It returns those that it has annotated, also with an error.
+// requestMove annotates the Services of a move. Even if it fails, it returns those that it has annotated, so that the
+// caller can clean up.
 func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
 	var annotated []model.ServiceKey
 	request := m.To + " " + now.UTC().Format(time.RFC3339)
@@ -236,7 +237,8 @@ func readOwners(ctx context.Context, from client.Client, namespace string, id mo
 }
 
 // Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
-// only to one of its most preferred nodes. The IPs of a Service with several are spread among themselves.
+// only to one of its most preferred nodes. If a Service has several IPs of one family, they are placed on different
+// nodes where possible.
 func Balance(v *ctl.View) []Move {
 	assignments := make([]balance.Assignment, 0, len(v.Announce.Groups))
 	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
@@ -275,7 +277,7 @@ func closestSiblings(g *announce.Group) (ips []netip.Addr) {
 	return ips
 }
 
-// preferredCandidates returns, of a VIP group's candidates that could serve it, those with the highest preference.
+// preferredCandidates returns the most preferred of the candidates that could serve a VIP group.
 func preferredCandidates(v *ctl.View, g *announce.Group) []model.NodeName {
 	return ctl.MostPreferred(g, func(c announce.Candidate) bool { return v.CanServe(g, c.Node) })
 }

@@ -79,7 +79,7 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 	return out, nil
 }
 
-// ownership describes a VIP group, except for the field Others.
+// ownership describes a VIP group, except for the Others field.
 func ownership(v *ctl.View, g *announce.Group) Ownership {
 	o := Ownership{Addresses: g.Addresses, group: g}
 	for _, key := range g.Services {

@@ -164,9 +164,9 @@ func find(ctx context.Context, c Cluster) (Found, error) {
 	return f, err
 }
 
-// trustedNamespaces returns the namespaces of the subjects of the ClusterRoleBindings that match a regular
-// expression, by their labels followed by their name. Any tenant can make a Deployment that looks like a load balancer,
-// but only an administrator can make such a binding.
+// trustedNamespaces returns the namespaces of the subjects of certain ClusterRoleBindings: those whose app, name and
+// chart labels and object name, joined by spaces, match the pattern. Any tenant can create a Deployment that looks like
+// a load balancer, but only an administrator can create such a binding.
 func trustedNamespaces(ctx context.Context, api client.Client, pattern string) (map[string]bool, error) {
 	bindings, err := list[object](ctx, api, allNamespaces, kindClusterRoleBinding)
 	ours := regexp.MustCompile(pattern)
@@ -266,7 +266,7 @@ func (f *Found) addSettings(o *object) {
 	}
 }
 
-// placementValues returns the chart values in which a speaker's Pod differs from the default in its choice of nodes.
+// placementValues names the scheduling values, such as speaker.nodeSelector, that a speaker Pod has customized.
 func placementValues(pod *corev1.PodSpec) (values []string) {
 	selector := maps.Clone(pod.NodeSelector)
 	delete(selector, corev1.LabelOSStable)

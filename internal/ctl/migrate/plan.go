@@ -12,7 +12,7 @@
 //	                                BGP routers refuse its sessions, and it retries twice a second
 //	takeover      speakers stop     has the BGP sessions half a second later
 //	ports         -                 restarts on the usual ports, one node after the other
-//	check         -                 passes the check of heraldctl status
+//	check         -                 passes the heraldctl status checks
 //	finish        is deleted
 //
 // Preflight checks look for anything that would make a step fail, before the first one runs.

@@ -179,7 +179,7 @@ func (r release) awaitController() action {
 	return awaitRollout(ref{kindDeployment, r.namespace, releaseName + "-controller"}, defaultTimeout)
 }
 
-// awaitHealthy runs the check of heraldctl status.
+// awaitHealthy runs the heraldctl status checks.
 func (r release) awaitHealthy(goal string, scope status.Scope) action {
 	return action{
 		description: "wait until " + goal,

@@ -90,7 +90,7 @@ func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namesp
 	return ErrUnhealthy
 }
 
-// firstSeen maps Finding.About to the time since which it has had a problem in every poll.
+// firstSeen maps Finding.About to the start of its current run of failed polls.
 type firstSeen map[string]time.Time
 
 // lasting records the findings of one poll, and returns them without the Services that are within serviceGrace.

@@ -27,7 +27,7 @@ type ControlPlane struct {
 	Text string `json:"text"`
 }
 
-// checkControlPlane sets the field ControlPlane from the speakers' reports, and adds their findings. A dead node counts
+// checkControlPlane sets the ControlPlane field from the speakers' reports, and adds their findings. A dead node counts
 // as a participant, but its report is ignored.
 func (s *Status) checkControlPlane(v *ctl.View) {
 	c := ControlPlane{Nodes: []string{}}

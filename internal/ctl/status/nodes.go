@@ -14,7 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
-// checkFirewalls warns of what speakers have found that the firewalls of the nodes, or switches, defeat.
+// checkFirewalls warns about traffic between the nodes, such as probes and health checks, that a host firewall or a
+// switch blocks.
 func (s *Status) checkFirewalls(v *ctl.View) {
 	blockedFrom := map[string][]model.NodeName{}
 	for _, node := range slices.Sorted(maps.Keys(v.Speakers)) {
@@ -45,7 +46,7 @@ func (s *Status) checkFirewalls(v *ctl.View) {
 	}
 }
 
-// checkKernels warns of the features that the kernels of the nodes lack.
+// checkKernels warns about the features that the kernels of the nodes lack.
 func (s *Status) checkKernels(v *ctl.View) {
 	s.warnOfRules(v, func(rules *v1beta1.RulesStatus) (problems []string) {
 		for _, u := range rules.Unsupported {
@@ -55,10 +56,10 @@ func (s *Status) checkKernels(v *ctl.View) {
 	})
 }
 
-// checkHandoffLimits warns of the limits of connection handoff that the nodes have met.
+// checkHandoffLimits warns about the limits of connection handoff that the nodes have reached.
 func (s *Status) checkHandoffLimits(v *ctl.View) { s.warnOfRules(v, ctl.LimitProblems) }
 
-// warnOfRules warns of the problems that problemsOf finds in the current reports of the nodes' rules. Many nodes
+// warnOfRules warns about the problems that problemsOf finds in the current reports of the nodes' rules. Many nodes
 // usually have the same problem, so each problem gets one warning.
 func (s *Status) warnOfRules(v *ctl.View, problemsOf func(*v1beta1.RulesStatus) []string) {
 	nodesWith := map[string][]model.NodeName{}
@@ -80,7 +81,7 @@ func (s *Status) warnOfRules(v *ctl.View, problemsOf func(*v1beta1.RulesStatus) 
 	}
 }
 
-// checkDrainedNodes warns of the nodes that are out of service, so that nobody forgets to put them back.
+// checkDrainedNodes warns about the nodes that are out of service, so that nobody forgets to put them back.
 func (s *Status) checkDrainedNodes(v *ctl.View) {
 	for i := range v.Snapshot.Nodes {
 		node := string(v.Snapshot.Nodes[i].Name)
@@ -96,7 +97,8 @@ func (s *Status) checkDrainedNodes(v *ctl.View) {
 	}
 }
 
-// checkFailover lists the failover times, and warns of bonds that are too slow to wait for. Both concern only L2 mode.
+// checkFailover lists the failover times, and warns about bonds that are too slow to wait for. Both concern only L2
+// mode.
 func (s *Status) checkFailover(v *ctl.View) {
 	if len(v.Snapshot.L2Advertisements) == 0 {
 		return

@@ -89,7 +89,7 @@ type Finding struct {
 	Text   string      `json:"text"`
 	// Fix is the advice for the reason. Text may contain more specific advice.
 	Fix string `json:"fix,omitempty"`
-	// Kind and Name are About as data, for scripts and the page of heraldctl ui: "Service" and "shop/web", or "speaker"
+	// Kind and Name are About as data, for scripts and the web UI: "Service" and "shop/web", or "speaker"
 	// and "node1". Name is empty if the finding is about the kind as a whole.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty"`
@@ -99,7 +99,7 @@ type Finding struct {
 
 // Values of Finding.Kind that are used in several places.
 const (
-	kindService      = "Service" // the page of heraldctl ui relies on it
+	kindService      = "Service" // the web UI relies on it
 	kindController   = api.ComponentController
 	kindSpeaker      = api.ComponentSpeaker
 	kindHerald       = "Herald"
@@ -248,8 +248,8 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 	return reported
 }
 
-// checkReachability finds speakers that other speakers cannot reach, except on the nodes in skip. It ignores
-// the last report of a speaker that has ended: nobody removes a node from that when the node is back.
+// checkReachability finds speakers that other speakers cannot reach, except on the nodes in skip. It ignores the
+// reports of speakers that are down, which would keep listing a node as unreachable after it has recovered.
 func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 	unreachableFrom := map[model.NodeName][]model.NodeName{}
 	for _, observer := range slices.Sorted(maps.Keys(v.Speakers)) {

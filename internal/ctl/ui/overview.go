@@ -31,7 +31,7 @@ type overview struct {
 // maxDrawnNodes limits the nodes that an Overview lists for one IP.
 const maxDrawnNodes = 100
 
-// newOverview collects everything that the page of heraldctl ui shows.
+// newOverview collects everything that the web UI shows.
 func newOverview(v *ctl.View) (overview, error) {
 	list, err := addresses.List(v, addresses.Filter{})
 	o := overview{

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui serves the page of heraldctl ui. The page draws an overview, and redraws it after every change:
+// Package ui serves the web UI. The page draws an overview, and redraws it after every change:
 //
 //	API server --watch--> cluster.Watcher --cluster.Read--> overview --server-sent events--> page/page.js
 //
