@@ -32,7 +32,8 @@ func (v *View) WhyNoHandoffChain(nodes []model.NodeName) string {
 		if v.SpeakerState(string(node)).Rules.LongestChain > 0 {
 			return ""
 		}
-		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionHandoffTimeout: 0s", node)
+		off := fmt.Sprintf("node %q reports no handoff chain, which happens with speaker.connectionHandoffTimeout: 0s",
+			node)
 		return cmp.Or(v.WhyVIPsLackHandoff(node), off)
 	})
 }

@@ -47,7 +47,7 @@ func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	}
 
 	c := &Connections{Notes: []string{
-		fmt.Sprintf("Connection handoff does not keep them: %s.", why),
+		fmt.Sprintf("Connection handoff does not preserve them: %s.", why),
 		"They break, even on other nodes, when a node starts or stops advertising the Service:",
 		"- a node joins, is drained or dies, or loses its BGP session",
 	}}

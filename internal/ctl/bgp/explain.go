@@ -203,7 +203,8 @@ func explainSession(
 		why = reason.New(reason.NoSession, "the session is %s%s", cmp.Or(s.State, "unknown"), asSuffix(s.Problem))
 		return why, SessionFix(v, node.Name)
 	case len(sendable) == 0:
-		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
+		why = reason.New(reason.NoSession, "the session is up, but does not carry this address family%s", lastError)
+		return why, unsentFamilyFix
 	case holdsBack(v, node.Name, svc.Key):
 		return whyHeldBack(v, node.Name, svc.Service)
 	case routesMissing(v, &s, desired, plan):
@@ -356,7 +357,7 @@ func PrintExplanation(w io.Writer, e *Explanation, format render.Format) error {
 	text := render.Section("What to do", fixes)
 	if e.Connections != nil {
 		text += render.Section("Established connections", e.Connections.Notes)
-		text += render.Section("To keep more of them", e.Connections.Remedies)
+		text += render.Section("To preserve more connections", e.Connections.Remedies)
 	}
 	_, err = io.WriteString(w, text)
 	return err

@@ -205,8 +205,8 @@ func (c *checker) checkRoute() (proceed bool) {
 	c.source, c.iface, err = c.net.Route(c.Address)
 	switch {
 	case err != nil:
-		c.fail(name, "no route from here",
-			"Give this host a route to the address, or run the check on a client that has one.")
+		c.fail(name, "no route from this host",
+			"Add a route to the address on this host, or run the check on a client that has one.")
 		return false
 	case c.runsOnNode():
 		c.skip(name, "this host is a node, so it forwards the connections itself: run the check on a client, too")
@@ -264,7 +264,7 @@ func (c *checker) checkNeighbor() (proceed bool) {
 				`filter by IP: see "IP filter" in Proxmox, or "allowed address pairs" in OpenStack.`)
 		return false
 	case len(macs) == 0 && c.knownFault:
-		c.skip(name, "no host answers, as Herald reports")
+		c.skip(name, "no host answers, which matches Herald's status")
 	case len(macs) == 0:
 		c.skip(name, "no host answers: without a route to the address, clients in its subnet need an L2Advertisement")
 	case len(macs) > 1:
@@ -306,7 +306,7 @@ func (c *checker) checkPort(ctx context.Context, name string, to netip.AddrPort)
 	case slices.Contains(errs, nil):
 		c.fail(name, "some connections fail", c.podsFix())
 	case c.knownFault:
-		c.fail(name, "no connection, as Herald reports", "")
+		c.fail(name, "cannot connect, which matches Herald's status", "")
 	case errors.Is(err, syscall.ECONNREFUSED): // not loadBalancerSourceRanges: kube-proxy drops those packets
 		c.fail(name, "refused", "Check that the Pods listen on targetPort. "+c.podsFix())
 	default:

@@ -79,7 +79,7 @@ func TestCheck(t *testing.T) {
 		{client: &fakeNetwork{from: near, iface: "eth0", noRoot: true}, want: "ARP skipped needs root"},
 		{client: &fakeNetwork{from: far}, want: "route ok from 203.0.113.101 through a router TCP/80 ok"},
 		{client: &fakeNetwork{from: "192.168.2.1", iface: "eth0"}, want: "route skipped this host is a node"},
-		{client: &fakeNetwork{unrouted: true}, failed: true, want: "route failed no route from here"},
+		{client: &fakeNetwork{unrouted: true}, failed: true, want: "route failed no route from this host"},
 		{
 			client: &fakeNetwork{from: near, iface: "eth0"},
 			failed: true,
@@ -166,7 +166,7 @@ func TestCheck(t *testing.T) {
 func TestCheckWithKnownFault(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*cluster.State){
-		"no host answers, as Herald reports": func(c *cluster.State) { c.L2Statuses = nil },
+		"no host answers, which matches Herald's status": func(c *cluster.State) { c.L2Statuses = nil },
 		"no reply from node2": func(c *cluster.State) {
 			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
 				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",

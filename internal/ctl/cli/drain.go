@@ -22,8 +22,8 @@ unannounced. It does not evict Pods or move the control-plane VIP.
 --wait also waits until the node's TCP connections close or speaker.connectionHandoffTimeout expires.
 It refuses to drain unless connection handoff (speaker.netAdmin) works.
 
-The node stays drained until --undo, even after Ctrl-C or a reboot. Requires patch on Nodes, to set the
-heraldlb.io/drain annotation.`
+The node stays drained until --undo, even after Ctrl-C or a reboot. Requires permission to patch Nodes,
+to set the heraldlb.io/drain annotation.`
 
 // withdrawalTimeout limits the wait until a drained node has given up its VIPs and routes.
 const withdrawalTimeout = time.Minute

@@ -38,7 +38,7 @@ func explainCommand(s *source) *cobra.Command {
 }
 
 const explainServiceLong = `Shows a Service's IPs, the nodes that announce them, and how to fix any problem.
-Client statistics require get on pods/proxy. See docs/reference/reasons.md for the reasons.
+Client statistics require access to pods/proxy. See docs/reference/reasons.md for the reasons.
 
 As in kubectl, svc/ and service/ name the kind. For a namespace with one of these names, use -n.`
 

@@ -25,7 +25,7 @@ import (
 )
 
 const installLong = `Checks the cluster, installs the Helm chart that is built into heraldctl, and connects to a test
-Service. It ends with the check of heraldctl status. Requires helm on the PATH.
+Service. Finally, it runs heraldctl status. Requires helm on the PATH.
 
 Exit code:
   0  Herald is running
@@ -35,7 +35,7 @@ Exit code:
 const upgradeLong = `Upgrades Herald to the version of this heraldctl, or changes its values. Your earlier values are
 kept. The nodes pull the new speaker image before any speaker restarts.
 
-It ends with the check of heraldctl status, and exits with code 2 if there are new problems.`
+Finally, it runs heraldctl status, and exits with code 2 if there are new problems.`
 
 const uninstallLong = `Uninstalls the Helm release, and removes Herald's conditions from Services and its leader Lease.
 The CRDs, your pools and the IPs of Services are kept.

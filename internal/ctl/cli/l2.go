@@ -65,8 +65,9 @@ func ownersCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-const moveLong = `Moves a Service's VIPs and waits for the new owner to answer. Requires patch on Services, to set the
-temporary heraldlb.io/l2-move-to annotation. If the Service has several IPs of one family, --ip moves just one.
+const moveLong = `Moves a Service's VIPs and waits for the new owner to answer. Requires permission to patch
+Services, to set the temporary heraldlb.io/l2-move-to annotation. If the Service has several IPs of one family,
+--ip moves just one.
 
 This does not pin the VIPs; use the L2Advertisement's preferredNodeSelectors for that. Moves to a less
 preferred node are refused.`

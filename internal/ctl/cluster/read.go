@@ -298,7 +298,7 @@ func unknownWithout(resource string) string {
 	case "ipreservations":
 		return "which addresses are reserved"
 	case "pods":
-		return "where speakers run, and with which flags"
+		return "where the speakers run or which flags they use"
 	}
 	return ""
 }
@@ -364,7 +364,7 @@ func (r *reader) fail(what string, err error) {
 	case apierrors.IsUnauthorized(err):
 		advice = " (the API server rejected your credentials: log in again)"
 	case apierrors.IsResourceExpired(err):
-		advice = " (the cluster has changed too much: try again)"
+		advice = " (the list expired while it was being read: try again)"
 	}
 	r.err = fmt.Errorf("read %s: %w%s", what, err, advice)
 }

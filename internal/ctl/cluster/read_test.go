@@ -213,7 +213,7 @@ func TestReadErrors(t *testing.T) {
 		},
 		{
 			"Pods forbidden", "pods", apierrors.NewForbidden(resource("pods"), "", nil), "",
-			"does not know where speakers run",
+			"does not know where the speakers run",
 		},
 		{
 			"reservations forbidden", "ipreservations", apierrors.NewForbidden(resource("ipreservations"), "", nil),

@@ -20,7 +20,7 @@ import (
 
 // requestLines describes what a Service requests, and its endpoints.
 func requestLines(svc *model.Service, obj *corev1.Service) []string {
-	lines := []string{"wants " + describeFamilies(svc)}
+	lines := []string{"needs " + describeFamilies(svc)}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
 	if len(r.Addresses) > 0 {

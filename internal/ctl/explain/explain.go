@@ -126,7 +126,7 @@ func (e *explanation) explainOtherClass(class string) {
 // explainServed explains a Service that Herald serves. The order of the calls is also the order of the fixes.
 func (e *explanation) explainServed() {
 	e.addSection("The Service", requestLines(e.svc, e.obj))
-	e.addSection("Its address", e.allocationLines())
+	e.addSection("Allocation", e.allocationLines())
 	e.explainAllocationFailure()
 	e.adviseOnStrayPools()
 	e.explainPendingChanges()
@@ -191,7 +191,7 @@ func (e *explanation) allocationLines() []string {
 		if at, recorded := snapshot.AssignedAt(e.obj)[ip]; recorded {
 			line += ", since " + render.Timestamp(at)
 		} else if allocated != nil && allocated.Status == metav1.ConditionTrue {
-			line += ", since " + render.OrDash(render.Timestamp(allocated.LastTransitionTime.Time)) + " or longer"
+			line += ", since " + render.OrDash(render.Timestamp(allocated.LastTransitionTime.Time)) + " or earlier"
 		}
 		lines = append(lines, line)
 	}
@@ -323,7 +323,7 @@ func (e *explanation) describeState(a announcement) string {
 	case a.code == reason.NodeHung && a.summary != "":
 		return fmt.Sprintf("has %s. %s, but is hung: %s", ips, a.summary, a.code)
 	case a.summary != "":
-		return fmt.Sprintf("has %s. %s, but clients may not reach it: %s", ips, a.summary, a.code)
+		return fmt.Sprintf("has %s. %s, but it may be unreachable: %s", ips, a.summary, a.code)
 	case a.code == "":
 		return fmt.Sprintf("has %s, but no node reports announcing it", ips)
 	}

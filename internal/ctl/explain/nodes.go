@@ -59,7 +59,7 @@ func summarizeNodes(all []nodeLine) (lines []string, shown []nodeGroup) {
 	case truncated:
 		lines = append(lines, "and "+render.Plural(len(omitted), "more node"))
 	case len(omitted) > 0:
-		lines = append(lines, render.Plural(len(omitted), "other node")+" may not announce it")
+		lines = append(lines, render.Plural(len(omitted), "other node")+" cannot announce it")
 	case len(lines) == 0:
 		lines = append(lines, "there are no nodes")
 	}
@@ -100,7 +100,7 @@ func (e *explanation) adviseOnNodes(code reason.Code, groups []nodeGroup) {
 	e.advise(localPolicyFix)
 	if e.couldServe("") {
 		e.advise("An endpoint has no node. If every node serves the Service, as with a Cilium Gateway, " +
-			"set the annotation " + api.AnnotationWithoutEndpoints + ` to "true".`)
+			"set the " + api.AnnotationWithoutEndpoints + ` annotation to "true".`)
 	}
 }
 
@@ -213,7 +213,7 @@ func (e *explanation) deadNodeLines() []string {
 	hasReadyPod := e.deadNodesWithEndpoints()
 	var lines []string
 	for _, node := range slices.Sorted(maps.Keys(hasReadyPod)) {
-		text := "no speaker can reach it; its Pods are not ready, so connections go to others"
+		text := "no speaker can reach it; its Pods are not ready, so connections go to other Pods"
 		if hasReadyPod[node] {
 			text = "no speaker can reach it, but its Pods are ready: " +
 				"see kubectl get events --field-selector involvedObject.name=" + string(node)

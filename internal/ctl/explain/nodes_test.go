@@ -45,7 +45,7 @@ func TestSummarizeNodes(t *testing.T) {
 	if diff := cmp.Diff(want, summarize(all)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	want = []string{"n40,n41,n42,+17\tNotElected\tcould take over", "30 other nodes may not announce it"}
+	want = []string{"n40,n41,n42,+17\tNotElected\tcould take over", "30 other nodes cannot announce it"}
 	if diff := cmp.Diff(want, summarize(append(all[:30:30], all[40:]...))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -287,7 +287,7 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 			Fix:      "A node that is down can stall the rollout. Repair or delete it first.",
 		}
 	}
-	return preflight.Pass("%d of %d are not excluded from load balancing", eligible, len(inv.nodes.Items))
+	return preflight.Pass("%d of %d are eligible for load balancing", eligible, len(inv.nodes.Items))
 }
 
 // checkOverlap fails if a range in the values shares an IP with another one, or with a range of an existing pool.
@@ -315,7 +315,7 @@ func (inv *inventory) checkRestart() preflight.Result {
 		}
 	}
 	if len(unprotected) == 0 {
-		return preflight.Pass("no BGPPeer lacks graceful restart")
+		return preflight.Pass("no BGPPeer has graceful restart disabled")
 	}
 	return preflight.Result{
 		Severity: preflight.Warning,

@@ -92,7 +92,8 @@ func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
 	fmt.Fprintln(in.Out, "Checking the status")
 	err := status.AwaitHealthy(ctx, in.Out, in.ViewClient, in.Namespace, scope)
 	if err != nil {
-		fmt.Fprintf(in.Out, "\nHerald is %s, but the check failed. After a fix, run: heraldctl status\n", outcome)
+		fmt.Fprintf(in.Out, "\nHerald is %s, but the check failed. Fix the problems, then run: heraldctl status\n",
+			outcome)
 		fmt.Fprintln(in.Out, "To undo the change:", undo)
 		return err
 	}

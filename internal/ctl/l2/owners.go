@@ -204,7 +204,7 @@ func printShares(w io.Writer, shares []NodeShare, format render.Format) error {
 	}.Print(w, format, shares, nil)
 	for _, s := range shares {
 		if len(s.Unreachable) > 0 {
-			fmt.Fprintf(w, "\nThe speaker of %s cannot reach %s.\n", s.Node, render.Enumerate(s.Unreachable, 5))
+			fmt.Fprintf(w, "\nThe speaker on %s cannot reach %s.\n", s.Node, render.Enumerate(s.Unreachable, 5))
 		}
 	}
 	return err

@@ -104,16 +104,16 @@ func (w Workload) exists() bool { return w.name != "" }
 
 // errNone means that the cluster has no MetalLB, not even a stopped one.
 var errNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, " +
-	"and a ClusterRoleBinding of MetalLB for its namespace")
+	"except in namespaces without a MetalLB ClusterRoleBinding")
 
 // errFinished replaces errNone if the cluster has Herald, as it does after the last step.
 var errFinished = errors.New("MetalLB was not found, and Herald is installed")
 
 // errSeveral means that several namespaces have workloads with MetalLB's labels.
-var errSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
+var errSeveral = errors.New("there are several Deployments or DaemonSets with MetalLB's labels")
 
 // errTooOld means that MetalLB has no CustomResourceDefinitions, because it is configured by a ConfigMap.
-var errTooOld = errors.New("this MetalLB has no kind IPAddressPool, and Herald does not read its ConfigMap: " +
+var errTooOld = errors.New("this MetalLB has no IPAddressPool CRD, and Herald does not read its ConfigMap: " +
 	"upgrade MetalLB to 0.13.2 or newer first")
 
 // The names of CustomResourceDefinitions.
@@ -348,7 +348,7 @@ func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) er
 		f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
 		if ofMetalLB.HasAny(o.sessions()...) {
 			f.unsupported = append(f.unsupported, fmt.Errorf("FRRConfiguration %s shares a BGP session with MetalLB, "+
-				"so frr-k8s would keep that session from Herald: remove the neighbor from it", o.Metadata.Name))
+				"so Herald could not take it over from frr-k8s: remove the neighbor from it", o.Metadata.Name))
 		}
 	}
 	return err
@@ -437,10 +437,10 @@ func (f Found) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "MetalLB %s in namespace %s, installed %s. BGP: %s.", f.Version, f.Namespace, how, f.BGP)
 	if len(f.webhooks) > 0 {
-		b.WriteString(" A webhook checks its objects.")
+		b.WriteString(" It has a validating webhook.")
 	}
 	if f.controllerOnly() {
-		b.WriteString("\nIt has no speakers, so Herald will only assign IPs, too.")
+		b.WriteString("\nIt has no speakers, so Herald will also run without speakers and only assign IPs.")
 	}
 	if f.Subchart {
 		fmt.Fprintf(&b, "\nThe release %s stays, because MetalLB seems to be a subchart of it. Do not uninstall it: "+
@@ -451,7 +451,7 @@ func (f Found) String() string {
 			strings.Join(f.OtherFRR, ", "))
 	}
 	if len(f.Placement) > 0 {
-		fmt.Fprintf(&b, "\nThe nodes of MetalLB's speakers are not copied. To use the same ones, set these values: %s.",
+		fmt.Fprintf(&b, "\nMetalLB's speaker placement is not copied. To use the same nodes, set these values: %s.",
 			strings.Join(f.Placement, ", "))
 	}
 	if len(f.UnsetLocalPref) > 0 {

@@ -94,7 +94,7 @@ func stopController(f Found) Step {
 		return Step{done: true}
 	}
 	s := Step{
-		Title:     "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
+		Title:     "Stop MetalLB's controller. Existing Services keep their IPs, and new ones stay pending",
 		done:      f.Controller.Stopped,
 		needsUndo: f.webhooksRelaxed,
 		undo:      []action{scale(f.Controller.ref, 1), awaitRollout(f.Controller.ref, defaultTimeout)},
@@ -219,7 +219,7 @@ func restartOnDefaultPorts(f Found, r release) Step {
 // fails a takeover only by leaving a Service unannounced. It does prevent --finish, unless that is forced.
 func checkHerald(r release, tookOver bool) Step {
 	finish := r.options.Goal == Finish
-	goal := "heraldctl status finds no fault in Herald's Pods or the Services"
+	goal := "heraldctl status reports no problems with Herald's Pods or the Services"
 	if finish {
 		goal += ", and all BGP sessions are up"
 	}

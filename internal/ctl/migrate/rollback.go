@@ -38,7 +38,7 @@ func (c Cluster) warnAboutLostIPs(ctx context.Context, f Found) {
 		served := snapshot.Options{LBClass: f.LBClass}.Serves(s)
 		if ips := snapshot.Assigned(s); served && model.SeveralOfOneFamily(ips) {
 			c.Warn(fmt.Sprintf("MetalLB will clear the IPs of Service %s, because it supports "+
-				"only one per family. To keep %s, request only that IP in the annotation %s, "+
+				"only one per family. To keep %s, request only that IP in the %s annotation, "+
 				"and remove spec.externalIPs",
 				client.ObjectKeyFromObject(s), ips[0], api.AnnotationLoadBalancerIPs))
 		}

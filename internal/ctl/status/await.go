@@ -79,7 +79,7 @@ func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namesp
 		case options.Now.Sub(lastFailure) >= settleTime:
 			return "", nil
 		}
-		return "heraldctl status to stay clean", nil
+		return "heraldctl status to report no problems", nil
 	})
 	fmt.Fprint(out, render.Section("Problems that do not stop this command", findingLines(others)))
 	if !errors.Is(err, poll.ErrTimeout) || readErr != nil || len(failures) == 0 {

@@ -50,7 +50,7 @@ func (s *Status) headline() string {
 func (s *Status) summaryLines() []string {
 	leader := ""
 	if s.Leader != "" {
-		leader = s.Leader + " leads"
+		leader = s.Leader + " is the leader"
 	}
 	speakers := fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", "))
 	goal := "announced"

@@ -238,7 +238,7 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 			s.warning(named(kindController, p.Pod), "", "the Pod is not ready")
 		case v.Down(api.ComponentSpeaker, p.Node) && !reported[node]:
 			reported[node] = true
-			text := "no speaker is ready on the node, so it gets no new addresses, and cannot keep its own for long"
+			text := "no speaker is ready on the node, so it cannot take over VIPs, and will soon lose any that it owns"
 			if proxy := v.Proxies[node]; proxy != "" {
 				text = "no speaker is ready: " + describeProxy(proxy)
 			}
@@ -274,7 +274,7 @@ func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 			detail = "other nodes answer for its addresses"
 		}
 		s.problem(onNode(kindSpeaker, string(node)), reason.NodeNotAlive,
-			"unreachable from the speaker of %s: %s", render.Enumerate(unreachableFrom[node], 3), detail)
+			"unreachable from the speaker on %s: %s", render.Enumerate(unreachableFrom[node], 3), detail)
 	}
 }
 

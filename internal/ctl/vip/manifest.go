@@ -99,7 +99,7 @@ spec:
 {{- define "systemd" -}}
 [Unit]
 Description=Herald: the control-plane VIP
-# It waits for the addresses of the node by itself.
+# network-online.target is not needed: the speaker waits for the node's addresses.
 After=network.target
 
 [Service]
