@@ -104,7 +104,7 @@ func (e *explanation) returnPathLines() (lines []string) {
 	return lines
 }
 
-// FailoverLines describes the failover times of the nodes that may announce the Service in L2 mode.
+// failoverLines describes the failover times of the nodes that may announce the Service in L2 mode.
 func (e *explanation) failoverLines() []string {
 	var nodes []model.NodeName
 	for _, id := range e.view.Announce.Parts(e.key) {

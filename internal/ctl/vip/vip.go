@@ -37,7 +37,7 @@ func Problems(s *controlplane.Status) (out []string) {
 	return out
 }
 
-// Print writes one node's status of the control-plane VIP in the given format.
+// PrintStatus writes one node's status of the control-plane VIP in the given format.
 func PrintStatus(w io.Writer, s *controlplane.Status, format render.Format) error {
 	if format.Encode != nil {
 		return format.Encode(w, s)
