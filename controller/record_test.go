@@ -306,12 +306,11 @@ func TestMessagesDoNotAffectDecisions(t *testing.T) {
 // uses it, nobody is blamed for it, and the controller writes a new record.
 func TestMissingRecordRevokesNoIP(t *testing.T) {
 	t.Parallel()
-	const retired = "heraldlb.io/State"
 	c := newRecordCluster(t)
 	c.controlPlaneUsesIP()
 	for _, svc := range c.objs.Services {
 		allocated := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
-		svc.Status.Conditions = []metav1.Condition{*allocated, {Type: retired}}
+		svc.Status.Conditions = []metav1.Condition{*allocated}
 		if blame := status.Overwritten(svc); blame != "" {
 			t.Errorf("Service %s: %s", svc.Name, blame)
 		}
@@ -324,9 +323,6 @@ func TestMissingRecordRevokesNoIP(t *testing.T) {
 	for _, svc := range c.objs.Services {
 		if r := snapshot.RecordOf(svc); len(r.IPs) != 1 || r.SharingDigest == "" || len(r.Tentative) > 0 {
 			t.Errorf("Service %s has the record %+v", svc.Name, r)
-		}
-		if meta.FindStatusCondition(svc.Status.Conditions, retired) != nil {
-			t.Errorf("Service %s still has the %s condition", svc.Name, retired)
 		}
 	}
 }

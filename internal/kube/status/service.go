@@ -150,8 +150,6 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 	setReason(&next.Status.Conditions, api.ConditionAllocated, why, svc, now)
 	setRecord(next, allocationRecord(svc, d), now)
 	setSharing(next, d.SharingProperties, now)
-	// Earlier versions kept the Record in these conditions.
-	removeConditions(next, "heraldlb.io/State", "heraldlb.io/Tentative", "heraldlb.io/Shareable")
 	return next
 }
 
