@@ -233,7 +233,7 @@ func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
 		return Change{Node: node, Why: why}
 	}
 	pods = limitPerNamespace(pods)
-	evidence := "The node is unreachable from all speakers and the controller"
+	evidence := "The node is unreachable from the controller and from the speakers that monitor it"
 	if p.hung(node) {
 		evidence = "The node is hung: its kernel is running, but its speaker, kube-proxy and kubelet do not respond"
 	}
