@@ -29,7 +29,8 @@ type Options struct {
 	// ChartObjects is a JSON object with the chart values that list configuration objects, such as ipAddressPools.
 	ChartObjects string
 	// ChartValuesHash identifies ChartObjects. If it is set, the controller applies them only while the
-	// herald-chart-values ConfigMap contains the same hash.
+	// herald-chart-values ConfigMap contains the same hash. An old replica that becomes the leader during a rolling
+	// update therefore cannot undo the writes of a new one.
 	ChartValuesHash string
 
 	// Ports are for metrics, health checks and profiles.

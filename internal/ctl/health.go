@@ -32,14 +32,14 @@ func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reaso
 	return fault.Reason
 }
 
-// CanServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not in
-// another network.
+// CanServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not ruled out by
+// its subnets. For example, if another candidate is in the VIP's subnet, a node outside that L2 segment is ruled out.
 func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
 	healthy := !v.Down(api.ComponentSpeaker, string(node)) && v.HarmfulFault(g, node).Code == ""
 	return healthy && !v.inOtherNetwork(g, node)
 }
 
-// MostPreferred filters the candidates of a VIP group, and returns those with the highest remaining preference.
+// MostPreferred returns the candidates with the highest Score among those for which admit returns true.
 func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
 	var out []model.NodeName
 	best := 0
@@ -58,7 +58,8 @@ func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []mod
 	return out
 }
 
-// NoSpeakerReady reports whether it is known that no speaker is ready on any node that may announce a part.
+// NoSpeakerReady reports whether the speaker is known to be down on every L2 candidate for the IPs that id identifies.
+// It returns false if they have no VIP group.
 func (v *View) NoSpeakerReady(id model.Part) bool {
 	g, ok := v.Announce.Group(id)
 	if !ok {

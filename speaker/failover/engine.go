@@ -230,7 +230,8 @@ func (e *Engine) applyPlan() {
 	e.machine.SetPlan(plan)
 }
 
-// probeTerminatingPods tells the driver for which Pods this node keeps its VIPs, if that has changed.
+// probeTerminatingPods updates the ports that Config.PodPorts probes. This node keeps a VIP for a terminating Pod only
+// while the Pod still accepts connections.
 func (e *Engine) probeTerminatingPods() {
 	ports := e.terminating.PortsToProbe(e.machine.State)
 	if !slices.Equal(ports, e.probedPorts) {
@@ -294,7 +295,8 @@ func (e *Engine) execute(r *election.Ready) {
 	}
 }
 
-// setResponder adds the MAC addresses and the shims of this node to the responder's desired state, and sets that.
+// setResponder adds this node's MAC addresses and macvlan interfaces (see l2.Shim) to desired, and passes the result to
+// the responder.
 func (e *Engine) setResponder(desired l2.Desired) {
 	for _, iface := range e.cfg.Interfaces.Snapshot() {
 		desired.LocalMACs = append(desired.LocalMACs, iface.MAC)

@@ -88,7 +88,7 @@ type Tap interface {
 type Rules interface {
 	// SetAssignments gives all VIPs that this node owns, has owned, or is about to take.
 	SetAssignments(*election.Assignments)
-	// Applied receives Assignments.Version when the rules in the kernel follow it.
+	// Applied delivers an Assignments.Version once the rules for that version are installed in the kernel.
 	Applied() <-chan uint64
 	// SetNetwork gives what this node knows of the others.
 	SetNetwork(*election.Network)
@@ -116,7 +116,7 @@ type Config struct {
 	Election election.Config
 	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
-	// Changed is called when this node answers for other VIPs, has other interfaces, or has another view of the other
+	// Changed is called after a change to the VIPs that this node answers for, its interfaces, or its view of other
 	// nodes or of its clients. It must not block.
 	Changed func()
 	// Alarm is called when another speaker has failed, or is back after that. It must not block.

@@ -24,7 +24,8 @@ type interfaceSelector struct {
 // usable returns the interfaces that can answer while they are up: those that speak ARP and NDP over Ethernet, and
 // are not excluded. A veth without a global IP leads to a Pod, unless it is named or in use.
 //
-// Of very many interfaces, the election takes only the first ones. So those come first that matter already.
+// The result is sorted by importance, starting with the interface that has the speaker's IP, because the election keeps
+// only a limited number of interfaces.
 func (s *interfaceSelector) usable(all []netlink.Device) []election.LocalNIC {
 	var out []election.LocalNIC
 	ranks := map[string]int{}
@@ -70,8 +71,8 @@ func (s *interfaceSelector) findInUse(name string) (addrs []netip.Prefix, found 
 	return nil, false
 }
 
-// orderAddrs returns one IP for each subnet of an interface. Of very many, the election takes only the first ones, so
-// the most important come first.
+// orderAddrs returns one IP for each subnet of an interface, most important first, because the election keeps only a
+// limited number of them.
 func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip.Prefix) {
 	importance := func(p netip.Prefix) int {
 		return rank(p.Addr() == s.speakerIP, p.Addr().IsGlobalUnicast(), !p.IsSingleIP(), slices.Contains(inUse, p))

@@ -217,8 +217,8 @@ func (m *Machine) idle() bool {
 	return len(m.extension.Monitor) == 0 && !slices.ContainsFunc(m.plan.groups, hasDuty)
 }
 
-// wantedPeers yields the nodes to monitor: the owners of the groups that this node backs up, possible incumbents of the
-// groups that it owns, and Extension.Monitor.
+// wantedPeers yields the nodes to monitor: the owners of the groups that this node backs up, other nodes that answer
+// for a group that it owns (for example, because they still run MetalLB; see incumbent.go), and Extension.Monitor.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
 		if node := cmp.Or(g.monitor.owner, g.replyingNode(m.now)); node != "" && !yield(node) {
@@ -270,7 +270,8 @@ func (m *Machine) Stop(leaving bool) {
 	m.scheduler.requestSweep()
 }
 
-// Done reports whether the shutdown is complete: all groups are reconciled, and none is on offer. Call it after Ready.
+// Done reports whether the shutdown is complete: all groups are reconciled, and none is waiting for another node to
+// accept it. Call it after Ready.
 func (m *Machine) Done() bool {
 	if m.local.lifecycle == operating || m.scheduler.exhausted() || m.NeedsResponderState() {
 		return false

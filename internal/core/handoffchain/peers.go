@@ -10,11 +10,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// peer is another node. It remains a member while its speaker is down, because its conntrack entries and rules are
-// still in the kernel.
+// peer is another node. It stays in its handoff chains while its speaker is down, because its conntrack entries and
+// rules are still in the kernel.
 type peer struct {
 	position ring.Position
-	// membership is the latest Membership with Forwarding set, or zero if this speaker has not seen one.
+	// membership is the last Membership that the node published with its handoff rules installed, or zero if there is
+	// none. A restarted speaker publishes the zero Membership at first, which must not remove the node from its chains.
 	membership Membership
 	// current means that the speaker is running and forwarding, so that the node's rules are up to date.
 	current bool

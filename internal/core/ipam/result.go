@@ -37,8 +37,8 @@ func (p *planner) decisions() []Decision {
 	return out
 }
 
-// firstService returns the leading elements of services that belong to one Service: either the Service itself, or all
-// its subrequests.
+// firstService returns the leading elements of services that belong to one Service: either the Service itself or, if it
+// was split to request several IPs, all its subrequests (see subrequests.go).
 func firstService(services []service) []service {
 	n := 1
 	for n < len(services) && services[n].original == services[0].original {

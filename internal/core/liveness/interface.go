@@ -86,8 +86,8 @@ type nicSet struct {
 	*step
 	peers      *peerSet
 	interfaces []*nicState
-	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch that forwards nothing for a
-	// moment still counts them.
+	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch counts them against its ARP
+	// rate limit even while it is not forwarding.
 	silentARP pace.TokenBucket
 	// vipInterfaces is Demand.VIPInterfaces.
 	vipInterfaces []string
@@ -277,8 +277,8 @@ func (d *Detector) UnmonitoredInterfaces() (names []string) {
 	return names
 }
 
-// canProbe reports whether the IP of a host is known, and may be probed. Without a VIP, no verdict is worth an ARP
-// request.
+// canProbe reports whether the IP of a host is known and may be probed. IPv4 hosts are probed only if some local
+// segment has a VIP: switches rate-limit ARP, and without a VIP there is nothing to fail over.
 func (n *nicSet) canProbe(host target) bool {
 	return host.addr.Is6() || (host.addr.Is4() && len(n.vipInterfaces) > 0)
 }

@@ -98,8 +98,9 @@ func (pr *prober) mayProbeKernel(p *peer, path *path) bool {
 	return path == primary || (primary == nil && !path.verified())
 }
 
-// awaitsPrimaryPath reports whether a path must not fail yet, because a speaker that has stopped would explain its
-// misses. It resets the path if the peer's kernel has shown that to be the case.
+// awaitsPrimaryPath reports whether a path must not fail until the primaryPath does. A stopped speaker leaves link
+// probes unanswered too, and only the kernel probes on the primary path distinguish that from a failed node. If the
+// primary path has no misses, awaitsPrimaryPath also resets path.
 func (pr *prober) awaitsPrimaryPath(p *peer, path *path) bool {
 	if !pr.overdue(p) || !path.byLinkProbe || path.remoteDown {
 		return false

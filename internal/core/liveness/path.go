@@ -163,8 +163,10 @@ func (p *peer) setPaths(specs []pathSpec) {
 	p.paths = paths
 }
 
-// decidingPaths returns the paths that tell whether a peer can carry traffic on the segments of the named local
-// interfaces: those there on which probes are known to pass, or else any that have answered, or else all those there.
+// decidingPaths returns the paths that decide whether a peer can carry traffic on the segments of the named local
+// interfaces. It prefers the paths on those segments that are known to pass probes. If there are none, for example
+// because a VLAN filters probes, it uses the verified paths on any segment. As a last resort, it uses all paths on the
+// named segments.
 func (pr *prober) decidingPaths(p *peer, nics []string) []*path {
 	onSegment := func(path *path) bool { return slices.Contains(nics, path.nic) }
 	passesProbes := func(path *path) bool { return path.verified() || path.remoteDown || pr.mustHaveWorked(path) }
@@ -180,8 +182,9 @@ func (pr *prober) decidingPaths(p *peer, nics []string) []*path {
 	return nil
 }
 
-// mustHaveWorked reports whether a path would have answered before the peer failed; monitoring may begin only after
-// that. The peer's speaker could not have run without the path of its heartbeats, and other nodes answer there.
+// mustHaveWorked reports whether a path can be assumed to pass probes even if it has never answered: it carries the
+// peer's heartbeats, and some node has answered on the same interface. This matters when monitoring begins after the
+// peer has already failed.
 func (pr *prober) mustHaveWorked(p *path) bool {
 	nic := pr.nics.upInterface(p.nic)
 	return p.carriesHeartbeats && nic != nil && nic.peerAnswered

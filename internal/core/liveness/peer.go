@@ -21,9 +21,10 @@ type peer struct {
 
 	// monitored means that this node probes the peer, and asks for its heartbeats unless it is resting.
 	monitored bool
-	// resting means that memberlist vouches for a monitored peer; see heartbeats.updateResting.
+	// resting means that this node is idle, and relies on memberlist instead of asking the monitored peer for
+	// heartbeats; see heartbeats.updateResting.
 	resting bool
-	// monitoredSince is when that began. It is valid while monitored is set.
+	// monitoredSince is when monitoring began. It is valid while monitored is set.
 	monitoredSince time.Time
 	// lowPriority means that the peer is monitored only to find out whether it has failed together with others.
 	lowPriority bool
@@ -44,7 +45,8 @@ type peer struct {
 	inSync bool
 	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
 	lastHeartbeat time.Time
-	// provenAliveAt is a time after which the peer sent its last valid heartbeat, on this node's clock.
+	// provenAliveAt is the local time that the peer's last fresh heartbeat echoed. The peer must have been alive after
+	// that time, however long the heartbeat was delayed.
 	provenAliveAt time.Time
 }
 

@@ -98,7 +98,8 @@ func (s *selector) selectSegmentNeighbours(selected selection, demand Demand) {
 }
 
 // selectRingNeighbours fills the selection up to count peers with the nearest nodes in the ring. Those beyond
-// RingNeighbours have low priority, and count without being monitored once they have shown that they are alive.
+// RingNeighbours have low priority. If one of these has survived the correlated failure, it is not selected, but still
+// counts towards the total, so that a more distant node does not take its place.
 func (s *selector) selectRingNeighbours(selected selection, demand Demand, count int) {
 	survivors := 0
 	for node := range demand.Speakers.Around(demand.Self) {

@@ -133,7 +133,8 @@ func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh b
 	arrival := b.now.Add(-min(max(h.Queued, 0), b.timing.HeartbeatInterval()))
 	wasOverdue := arrival.Sub(p.lastHeartbeat) >= b.timing.overdueAfter()
 	for _, path := range p.paths {
-		// The heartbeat proves its own path. And the misses on all paths were counted by the rules for a silent peer.
+		// A heartbeat clears the misses on its own path. If the peer was overdue, it clears them on all paths, because
+		// they were counted under the stricter rules for a silent peer.
 		if wasOverdue || (path.carriesHeartbeats && path.verified()) {
 			b.resetPath(path)
 		}
@@ -247,8 +248,8 @@ func (d *Detector) AliveSince(node model.NodeName) (since time.Time, alive bool)
 	return time.Time{}, false
 }
 
-// LastHeartbeat returns a time after which a speaker has sent a heartbeat, or zero if it never has. That memberlist
-// lists a speaker does not count: it also lists one that has no plan, because its node has no Service rules.
+// LastHeartbeat returns a lower bound on when a speaker sent its last fresh heartbeat, or zero if there was none. Being
+// listed by memberlist does not count: it also lists a speaker that has no plan because its node lacks Service rules.
 func (d *Detector) LastHeartbeat(node model.NodeName) time.Time {
 	if p := d.peers.byName[node]; p != nil {
 		return p.provenAliveAt

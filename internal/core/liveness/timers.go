@@ -11,7 +11,8 @@ const (
 	DefaultDeadInterval = 2 * time.Second
 	// MinDeadInterval is the lowest Config.DeadInterval: one heartbeat may be lost.
 	MinDeadInterval = 250 * time.Millisecond
-	// MaxDeadInterval is the highest Config.DeadInterval that users may set. Beyond it, Kubernetes is hardly slower.
+	// MaxDeadInterval is the highest Config.DeadInterval that users may set. With a longer one, Kubernetes would detect
+	// a failed node almost as quickly.
 	MaxDeadInterval = 10 * time.Second
 	// PartitionMemory is how long a speaker remembers that it could not reach others; see Detector.PartitionSize.
 	PartitionMemory = 10 * time.Second

@@ -8,7 +8,8 @@ const (
 	// heartbeatsPerDeadInterval balances CPU time against precision. A failure is only noticed when the next heartbeat
 	// is due, so a failover takes up to one heartbeat interval longer than the dead interval.
 	heartbeatsPerDeadInterval = 6
-	// requestsPerSubscription is the number of requests for heartbeats that one of them outlasts.
+	// requestsPerSubscription is the number of heartbeat intervals for which a request for heartbeats stays valid. The
+	// peer repeats the request in every heartbeat, so losing a few does not end the subscription.
 	requestsPerSubscription = 10
 )
 

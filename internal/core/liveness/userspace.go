@@ -12,7 +12,7 @@ import (
 // kube-proxy (docs/development/protocol.md, section 4.5).
 type UserSpaceResult uint8
 
-// The results, from the one that shows least of a node to the one that shows most.
+// The results, ordered from the weakest to the strongest sign of life.
 const (
 	// UserSpaceUnreachable means that not even the node's kernel has answered: the node is down, or behind a firewall.
 	UserSpaceUnreachable UserSpaceResult = iota
@@ -31,7 +31,8 @@ const (
 const (
 	// blockedAfterChecks is how many checks in a row must fail, while a peer's speaker runs, to count as blocked.
 	blockedAfterChecks = 3
-	// rememberedChecks is the number of routine checks of which one must have passed for later failures to count.
+	// rememberedChecks is the number of routine intervals for which a passed check proves that checks reach the peer;
+	// see userSpaceVerified.
 	rememberedChecks = 6
 	// checksPerTimeout is the number of checks in each UserSpaceTimeout while a peer's speaker is silent.
 	checksPerTimeout = 4
@@ -161,7 +162,7 @@ func (d *Detector) Hung(node model.NodeName) bool {
 	return p != nil && p.userSpace.hung
 }
 
-// HungSince returns when a peer was found to be Hung. It must be.
+// HungSince returns when a peer was found to be hung. Call it only if Hung reports true.
 func (d *Detector) HungSince(node model.NodeName) time.Time {
 	return d.peers.byName[node].userSpace.hungSince
 }

@@ -106,7 +106,7 @@ func Run(ctx context.Context, v *ctl.View, net Network, namespace string, key mo
 	return out, g.Wait()
 }
 
-// servicesToCheck returns the Services that the arguments of Check select, sorted by namespace and name.
+// servicesToCheck returns the Services that the arguments of Run select, sorted by namespace and name.
 func servicesToCheck(v *ctl.View, namespace string, key model.ServiceKey) ([]*model.Service, error) {
 	if svc, served := v.Service(key); served {
 		return []*model.Service{svc}, nil

@@ -15,7 +15,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// partExplanation adds to an explanation how one part of the Service is announced.
+// partExplanation explains one part of a Service: a set of IPs that are announced together. Most Services, including
+// dual-stack ones, have a single part. A Service with several IPs of one family has one part per IP.
 type partExplanation struct {
 	*explanation
 	part ctl.Part

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// maxCounter is the highest epoch of a claim and version of a record. It leaves room to count on.
+	// maxCounter is the highest valid claim epoch or record version. It is low enough that increments cannot overflow.
 	maxCounter = 1 << 62
 	// maxName is the length of the longest name of a Kubernetes object, in bytes.
 	maxName = 253

@@ -42,8 +42,8 @@ type Driver struct {
 	lastDecodeWarning time.Time
 	loggedUnknownType bool
 
-	// mu guards the rest, and serializes transport.send. memberlist calls the driver with its own locks held, so it
-	// must not be called with this one held.
+	// mu guards the fields below, and serializes transport.send. Never call memberlist while holding mu: memberlist
+	// calls the driver with its own locks held, so that could deadlock.
 	mu      sync.Mutex
 	peers   map[model.NodeName]netip.AddrPort // from SetPeers
 	members map[model.NodeName]netip.AddrPort // the speakers that memberlist takes to be alive
@@ -204,8 +204,9 @@ func (d *Driver) keepJoining(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// joinTargets returns the peers that are not members at their addresses. If they are few among many, it mostly
-// returns none: all speakers miss the same peers, and it is enough if about joinersPerPeer of them try.
+// joinTargets returns the peers that memberlist does not list at their current addresses. All speakers miss the same
+// peers, so it randomly returns nil to leave about joinersPerPeer speakers trying for each. For example, if 1 of 100
+// peers is missing, about 9 in 10 calls return nil.
 func (d *Driver) joinTargets() map[model.NodeName]netip.AddrPort {
 	d.mu.Lock()
 	defer d.mu.Unlock()

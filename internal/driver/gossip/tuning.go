@@ -24,9 +24,9 @@ const (
 	// leaveTimeout is how long a speaker that stops waits until its leave message has been sent.
 	leaveTimeout = 500 * time.Millisecond
 
-	// The timers of memberlist grow by their base value with each peersPerSlowdown peers, up to maxSlowdown times that
-	// value. All members learn of each false suspicion, and that takes the CPU that the next suspect lacks: with the
-	// timers for five nodes, a hundred speakers on two cores never converged.
+	// memberlist's timers grow by their base value for every peersPerSlowdown peers, up to maxSlowdown times that
+	// value. Otherwise false suspicions snowball: gossiping one costs every member CPU time, which delays replies and
+	// causes more. With the timers for five nodes, a hundred speakers on two cores never converged.
 	peersPerSlowdown = 24
 	maxSlowdown      = 4
 )

@@ -40,8 +40,8 @@ func listenUDP(addr netip.AddrPort) (*udpSocket, error) {
 	return &udpSocket{conn: conn, raw: raw}, nil
 }
 
-// newUnpolledSocket opens a udpSocket for the family of an IP that cannot wait, and is not bound yet. It stays out of
-// Go's network poller, which wakes a thread for each datagram that is received or sent.
+// newUnpolledSocket opens an unbound udpSocket in the address family of ip. The socket stays out of Go's network
+// poller, which would wake a thread for each datagram, so callers cannot wait for data on it.
 func newUnpolledSocket(ip netip.Addr) (*udpSocket, error) {
 	family := unix.AF_INET6
 	if ip.Is4() {

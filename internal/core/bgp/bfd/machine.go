@@ -102,7 +102,7 @@ func (m *Machine) Step(now time.Time, in *Arrival) {
 }
 
 // find returns the session that a packet belongs to, or nil (section 6.3). The addresses must match even if the
-// discriminator does, because a third party could have seen that.
+// discriminator does, because an eavesdropper could have copied the discriminator.
 func (m *Machine) find(in *Arrival) *session {
 	discriminator := in.Packet.YourDiscriminator
 	for _, s := range slices.Backward(m.sessions) { // those with a Source first

@@ -56,7 +56,7 @@ func (s *session) desiredIntervals() intervals {
 // negotiate advertises the desired intervals (section 6.8.3). It reports whether it has started a Poll Sequence, whose
 // first packet should be sent at once.
 //
-// Only a session that is Up polls. In other states, no interval has to wait until the peer knows of it.
+// Only a session that is Up polls. In other states, new intervals take effect without the peer's confirmation.
 func (s *session) negotiate() bool {
 	desired := s.desiredIntervals()
 	switch {
