@@ -26,7 +26,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
-// fakeNetwork is a ctl.Network that gives the same results for all IPs.
+// fakeNetwork is a check.Network that gives the same results for all IPs.
 type fakeNetwork struct {
 	from, iface      string
 	macs             []string // of the Service; each node has "its own"

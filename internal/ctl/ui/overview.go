@@ -28,7 +28,7 @@ type overview struct {
 	Notes []string                  `json:"notes"`
 }
 
-// maxDrawnNodes limits the nodes that an Overview lists for one IP.
+// maxDrawnNodes limits the nodes that an overview lists for one IP.
 const maxDrawnNodes = 100
 
 // newOverview collects everything that the web UI shows.
