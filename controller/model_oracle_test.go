@@ -118,7 +118,11 @@ func (o *oracle) retains(s svc, a netip.Addr) bool {
 	named := sourcePools(s, a)
 	if valid, ok := o.validPoolOf(a); ok {
 		overlapped := func(n string) bool {
-			return o.frozen[n] && o.pools[n].intent.contains(a) && o.admits(o.pools[n].intent, s.intent)
+			if !o.frozen[n] {
+				return false
+			}
+			own := o.pools[n].intent
+			return own.contains(a) && (o.admits(own, s.intent) || o.mightAdmit(own, s.intent))
 		}
 		return valid.provides(a) && !o.admits(valid, s.intent) && slices.ContainsFunc(named, overlapped)
 	}
@@ -141,10 +145,15 @@ func sourcePools(s svc, a netip.Addr) []string {
 	return named
 }
 
-// admissionUnknown reports whether the pool of a might admit s, depending on the labels of an uncached namespace.
+// admissionUnknown is mightAdmit for the valid pool of a.
 func (o *oracle) admissionUnknown(s *svcIntent, a netip.Addr) bool {
 	p, ok := o.validPoolOf(a)
-	if !ok || !p.provides(a) || p.allocateTo == nil {
+	return ok && p.provides(a) && o.mightAdmit(p, s)
+}
+
+// mightAdmit reports whether p might admit s, depending on the labels of an uncached namespace.
+func (o *oracle) mightAdmit(p *poolIntent, s *svcIntent) bool {
+	if p.allocateTo == nil {
 		return false
 	}
 	return o.namespace(s) == nil && len(p.allocateTo.nsTiers) > 0 && p.allocateTo.selects(s)
