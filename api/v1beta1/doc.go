@@ -2,13 +2,12 @@
 
 // Package v1beta1 holds the kinds of the group metallb.io in version v1beta1.
 //
-// The markers become the CustomResourceDefinitions in config/crd: structural
-// schema and CEL refuse what one object alone shows to be wrong. What needs a
-// second object to be seen (an overlap of two pools, a reference to nothing)
-// is reported in the Valid condition of the object.
+// The CustomResourceDefinitions in config/crd are generated from these types. Their schemas and CEL rules reject errors
+// within one object. Errors that involve other objects, such as overlapping pools or a dangling reference, are reported
+// in the object's Valid condition.
 //
-// An empty string, the number 0 where 0 is not a value, and an absent field
-// mean the same thing everywhere, because Go clients write the former.
+// An empty string is treated like an absent field, because Go clients may send zero values. So is the number 0, unless
+// it is a valid value of the field.
 //
 // +kubebuilder:object:generate=true
 // +groupName=metallb.io
