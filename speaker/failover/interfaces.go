@@ -17,7 +17,7 @@ import (
 type interfaceSelector struct {
 	excluded  Exclusions
 	named     []string                // the interfaces that an advertisement names
-	inUse     []replication.NICRecord // those that the election has so far
+	inUse     []replication.NICRecord // the interfaces that the election currently uses
 	speakerIP netip.Addr              // where the other speakers reach this one
 }
 
@@ -61,7 +61,7 @@ func (s *interfaceSelector) usable(all []netlink.Device) []election.LocalNIC {
 	return out
 }
 
-// findInUse returns the IPs that the election has so far for an interface, and whether it has that interface.
+// findInUse returns the IPs that the election currently uses on an interface, and whether it uses the interface.
 func (s *interfaceSelector) findInUse(name string) (addrs []netip.Prefix, found bool) {
 	for _, iface := range s.inUse {
 		if iface.Name == name {
@@ -90,8 +90,9 @@ func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip
 	return out
 }
 
-// tappedNICs returns the indexes of the NICs on which to watch for clients: the usable ones, and the ports of those
-// that are bridges. With br_netfilter, a packet has lost its VIP by the time it reaches the bridge's own interface.
+// tappedNICs returns the indexes of the NICs on which to capture clients' TCP SYNs, from which package health reports
+// unanswered connection attempts. These are the usable NICs, and the ports of those that are bridges. With
+// br_netfilter, DNAT has already replaced the VIP by the time a packet reaches the bridge's own interface.
 func tappedNICs(usable []election.LocalNIC, all []netlink.Device) (indexes []int) {
 	for _, nic := range usable {
 		indexes = append(indexes, nic.Index)

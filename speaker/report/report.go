@@ -229,9 +229,9 @@ func withRunningSpeaker(nodes []model.NodeName, pods []*corev1.Pod) []string {
 	return out
 }
 
-// l2Reports returns a status for each part of a Service whose VIPs the node announces, or would announce but for an
-// address conflict, and a series for each VIP that it announces. A VIP whose conflict detection is still running has
-// neither.
+// l2Reports returns a status for each part of a Service (see model.Part) whose VIPs the node announces, or would
+// announce but for an address conflict, and a series for each VIP that it announces. A VIP whose conflict detection is
+// still running has neither.
 func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusStatus, []telemetry.Announcement) {
 	states := make(map[netip.Addr]*l2.VIPState, len(n.L2.Addresses))
 	for i := range n.L2.Addresses {

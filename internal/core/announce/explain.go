@@ -16,8 +16,9 @@ import (
 // maxListed bounds how many nodes, Services or pools one message names.
 const maxListed = 5
 
-// Verdict returns the reason why no node can announce a part with a protocol (ProtocolL2 or ProtocolBGP). It considers
-// only the snapshot, and not which speakers are alive. The zero Reason means that at least one node can.
+// Verdict returns the reason why no node can announce a part (see model.Part) with a protocol (ProtocolL2 or
+// ProtocolBGP). It considers only the snapshot, and not which speakers are alive. The zero Reason means that at least
+// one node can.
 func (r *Result) Verdict(protocol string, id model.Part) reason.Reason {
 	// With L2, the group's candidates already tell whether any node is eligible.
 	return r.verdict(protocol, id, protocol == ProtocolL2)

@@ -13,9 +13,9 @@ import (
 // A Service may have a node's own IP as its VIP. Only that node may answer ARP and NDP for it: any other node would
 // attract all of its traffic, including that from the API server.
 
-// servedByHost narrows the parts that share a node's IP to those that this node can serve. They may have different
-// Pods, and one whose Pods run elsewhere must not stop the node from announcing the others. If the IP is an ordinary
-// VIP, or if the node serves none of them, it returns all.
+// servedByHost narrows the parts (see model.Part) that share a node's IP to those that this node can serve. They may
+// have different Pods, and one whose Pods run elsewhere must not stop the node from announcing the others. If the IP is
+// an ordinary VIP, or if the node serves none of them, it returns all.
 func (r *Result) servedByHost(sharers []int) []int {
 	var served []int
 	for _, i := range sharers {

@@ -52,7 +52,7 @@ func AnyActive(whole Announcer, byIP map[netip.Addr]Announcer) bool {
 	return whole.Active() || slices.ContainsFunc(slices.Collect(maps.Values(byIP)), Announcer.Active)
 }
 
-// Outcome is the announcement state of one Service, or of a part of it.
+// Outcome is the announcement state of one Service, or of a part of it (see model.Part).
 type Outcome struct {
 	Announcer Announcer
 	// AnnouncerByIP takes the place of Announcer if the Service has several parts, and is nil otherwise. It leaves out

@@ -65,8 +65,8 @@ func (r *Result) findSharers() {
 	}
 }
 
-// components returns the sets of parts that are connected through shared IPs, each with the oldest Service first.
-// Services without an IP are left out.
+// components returns the sets of parts (see model.Part) that are connected through shared IPs, each with the oldest
+// Service first. Services without an IP are left out.
 func (r *Result) components() [][]int {
 	search := componentSearch{
 		plan:         r,

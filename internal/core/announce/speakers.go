@@ -91,7 +91,8 @@ func (s *Speaker) reaches(node model.NodeName) bool {
 	return !unreachable
 }
 
-// Report is what a node's speaker reports about one part that it owns, and so should answer ARP and NDP for.
+// Report is what a node's speaker reports about one part (see model.Part) that it owns, and so should answer ARP and
+// NDP for.
 type Report struct {
 	Node model.NodeName
 	// At is when the speaker first made the report.

@@ -26,7 +26,8 @@ type Node struct {
 	Ineligible bool `json:"ineligible,omitempty"`
 	// Routed means that the node has an established BGP session with a router.
 	Routed bool `json:"routed,omitempty"`
-	// NoLocalRoutes means that the node could not set the local routes when it last served.
+	// NoLocalRoutes means that the node, when it last served, could not set the routes that make the kernel treat the
+	// VIP as a local address.
 	NoLocalRoutes bool `json:"noLocalRoutes,omitempty"`
 	// Interface is the name of the interface on which the node serves.
 	Interface string `json:"interface,omitempty"`
@@ -37,7 +38,8 @@ type Node struct {
 	Unreachable bool `json:"unreachable,omitempty"`
 }
 
-// score ranks the node, given its health (rule 2). Among equally healthy nodes, one that can serve all ports is better.
+// score ranks the node, given its health (rule 2 in the package comment). Among equally healthy nodes, one that can set
+// the local routes ranks higher.
 func (n *Node) score(health Health) int {
 	if n.NoLocalRoutes {
 		return 2 * int(health)

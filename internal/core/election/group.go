@@ -47,7 +47,7 @@ type group struct {
 
 	offers            offerPacing
 	conflicts         conflictHistory
-	incumbency        incumbency
+	incumbency        incumbency // whether another load balancer answers for the group
 	connectionHandoff groupConnectionHandoff
 	scope             groupScope
 	timer             groupTimer

@@ -243,7 +243,8 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 }
 
 // mayPreempt reports whether an owner that could keep a group may offer it to node now. The target of a move request
-// and an incumbent qualify immediately. Any other node's speaker must have been alive for preemptDelay.
+// and an incumbent (a node on which another load balancer answers for the VIP) qualify immediately. Any other node's
+// speaker must have been alive for preemptDelay.
 func (rk *ranker) mayPreempt(g *group, node model.NodeName) bool {
 	aliveSince, _ := rk.peers.AliveSince(node)
 	r := rk.rank(g, node)

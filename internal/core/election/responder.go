@@ -15,7 +15,10 @@ import (
 )
 
 // responderLink connects the election to the ARP and NDP responder (package l2). It builds the responder's desired
-// state, and handles the results of its VIP probes.
+// state, and handles the results of its VIP probes, which check that no other host has a VIP before it is announced.
+//
+// A group is a set of VIPs that must have the same owner, and a claim is the entry in the replicated table that names a
+// VIP's owner. Section numbers refer to docs/development/protocol.md.
 type responderLink struct {
 	*view
 	cluster   *cluster
@@ -42,7 +45,7 @@ type responderLink struct {
 	readNow  bool
 }
 
-// emit puts the answers of all groups into Ready, if anything has changed for the responder.
+// emit puts the VIPs that this node answers for into Ready, if anything has changed for the responder.
 func (r *responderLink) emit(ready *Ready) {
 	if !r.stale {
 		return
@@ -128,7 +131,7 @@ func (r *responderLink) needsState() bool {
 }
 
 // awaitProbeResults postpones a group whose VIPs are being probed to the next step, unless the responder's state was
-// read in this step. The responder announces a VIP by itself when the probes finish. Without a fresh read, the rules
+// read in this step. The responder announces a VIP by itself when the probes finish. Without a fresh read, the election
 // could treat a VIP as unused although clients have just started connecting to it.
 func (r *responderLink) awaitProbeResults(g *group) (postponed bool) {
 	if !slices.ContainsFunc(g.answers, isProbed) || r.lastRead.Equal(r.now) {
@@ -170,7 +173,9 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 	if !isPeer || r.alive(node) {
 		return
 	}
+	// The node is not hung, since it answers for the VIP. A firewall may be rejecting the HTTP checks, too.
 	r.peers.DistrustUserSpaceChecks(node)
+	// The rival is the node that this one last took the group from, or defended it against.
 	if node == g.conflicts.rival {
 		g.conflicts.rivalAnsweredAt = r.now
 	}
@@ -178,8 +183,8 @@ func (r *responderLink) onProbeAnswered(conflict l2.Conflict) {
 }
 
 // onPeerAnnouncement handles a gratuitous or unicast ARP or NDP packet that maps ip to mac. It only acts while this
-// node is off the cluster network. The node then receives no claims, so such a packet is its only way to learn that a
-// backup has taken one of its groups.
+// node is off the cluster network, meaning that the NIC with the speaker's IP reaches no other host. The node then
+// receives no claims, so such a packet is its only way to learn that a backup has taken one of its groups.
 func (r *responderLink) onPeerAnnouncement(ip netip.Addr, mac l2.MAC) {
 	if !r.settings.IgnorePeerProbes {
 		return
@@ -217,10 +222,13 @@ func (r *responderLink) onAnnounced(vip l2.VIPState) {
 	if c.Announced {
 		return
 	}
-	g.incumbency.replies = nodeReplies{} // the last probes got no reply
+	// The last probes got no reply, so no other load balancer answers for the VIP (see incumbent.go).
+	g.incumbency.replies = nodeReplies{}
 	r.claims.markAnnounced(c)
 	if key := r.table.Claim(g.Key); !g.Has(g.Key) && key.Owner == r.cfg.Self {
-		// The key is not a VIP, so the responder never announces it. But view.claim reads the key's claim.
+		// view.claim reads the claim of the key, the IP that identifies the group, so mark it even though the responder
+		// never announces it. For example, the key may be the IPv4 address of a dual-stack Service while only the IPv6
+		// address has an L2Advertisement.
 		r.claims.markAnnounced(key)
 	}
 	r.scheduler.schedule(g, r.now)

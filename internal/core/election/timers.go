@@ -88,8 +88,8 @@ const (
 	// survive a shorter outage, such as the pause of a VM. MetalLB resets them after about the same time.
 	PreviousOwnerTimeout = 5 * time.Second
 
-	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent. It is far longer
-	// than a claim takes to arrive, and two conflict checks of the responder span it.
+	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent (see incumbent.go).
+	// It is far longer than a claim takes to arrive, and two conflict checks of the responder span it.
 	incumbentConfirmTime = 800 * time.Millisecond
 	// incumbentTTL is how long a node's reply for a VIP is remembered. It exceeds the 5 s between the responder's
 	// checks of an ongoing conflict.

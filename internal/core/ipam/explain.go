@@ -133,8 +133,8 @@ func (svc *service) describe() string {
 	return strings.Join(parts, " and ")
 }
 
-// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For subrequests,
-// mergedReason does that.
+// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For subrequests (see
+// subrequests.go), mergedReason does that.
 func (svc *service) keepsSuffix() string {
 	if text := svc.describe(); text != "" && !svc.isSubrequest {
 		return "; the Service keeps " + text

@@ -37,7 +37,8 @@ type planner struct {
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 
-// service is a Service of the snapshot or a subrequest of one, with what the planner has decided for it so far.
+// service is a Service of the snapshot or a subrequest of one (see subrequests.go), with what the planner has decided
+// for it so far.
 type service struct {
 	// original is the Service as it appears in the snapshot, and spec is the version that is planned. In spec,
 	// Request.Addresses also includes requestedExternal, and a subrequest sees only its own IPs.

@@ -28,7 +28,8 @@ const (
 type nicState struct {
 	MonitoredNIC
 
-	// gateway is the router as a reference host. Its MAC address is zero until it has answered.
+	// gateway is the router as a reference host, whose replies show that the NIC works. Its MAC address is zero until
+	// it has answered.
 	gateway target
 	// lastGatewayDiscovery is when the gateway was last probed by broadcast while its MAC address was unknown.
 	lastGatewayDiscovery time.Time

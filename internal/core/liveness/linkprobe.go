@@ -139,9 +139,9 @@ func (pr *prober) forgetStoppedSpeaker(nic *nicState, p *peer, probed *path) {
 	}
 }
 
-// awaitsSpeakers reports whether the next round of probes to the reference hosts must wait, because the last one is
-// unanswered and some of these hosts are speakers. If those have stopped, their heartbeats must show it before the
-// interface counts as silent.
+// awaitsSpeakers reports whether the next round of probes to the reference hosts (see nicSet.referenceHosts) must wait,
+// because the last one is unanswered and some of these hosts are speakers. If those have stopped, their heartbeats must
+// show it before the interface counts as silent.
 func (n *nicSet) awaitsSpeakers(nic *nicState) bool {
 	interval := max(n.timing.retryProbeInterval(), n.timing.HeartbeatInterval())
 	tooSoon := nic.silentRounds > 0 && n.now.Sub(nic.lastRound) < interval

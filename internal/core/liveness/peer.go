@@ -21,16 +21,16 @@ type peer struct {
 
 	// monitored means that this node probes the peer, and asks for its heartbeats unless it is resting.
 	monitored bool
-	// resting means that this node is idle, and relies on memberlist instead of asking the monitored peer for
-	// heartbeats; see heartbeats.updateResting.
+	// resting means that no failover depends on this node, so it relies on memberlist instead of asking the monitored
+	// peer for heartbeats; see heartbeats.updateResting.
 	resting bool
 	// monitoredSince is when monitoring began. It is valid while monitored is set.
 	monitoredSince time.Time
 	// lowPriority means that the peer is monitored only to find out whether it has failed together with others.
 	lowPriority bool
-	// paths are the probe paths to the peer. Only a monitored peer has any.
+	// paths are the probe paths to the peer, each from a local NIC to one of the peer's. Only a monitored peer has any.
 	paths []*path
-	// userSpace has the results of its user space checks.
+	// userSpace has the results of the HTTP requests that check whether any process on the peer still responds.
 	userSpace userSpace
 	// recoveryTime is how long a bond may lose the peer's heartbeats; see heartbeatRecoveryTime.
 	recoveryTime time.Duration
@@ -41,7 +41,8 @@ type peer struct {
 	timing Timing
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
-	// inSync means that the peer's last heartbeat was fresh and InSync.
+	// inSync means that the peer's last heartbeat was fresh, and showed that both nodes have the same replicated table.
+	// A heartbeat is fresh if it echoes a recent value of this node's clock, so it is not an old replay.
 	inSync bool
 	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
 	lastHeartbeat time.Time

@@ -116,7 +116,7 @@ func (pr *prober) probe(p *peer, path *path) {
 }
 
 // onUnansweredProbe counts an unanswered probe as a miss if this end of the path is known to work, and probes the
-// reference hosts so that this is known for the next one.
+// reference hosts (see nicSet.referenceHosts) so that this is known for the next one.
 func (pr *prober) onUnansweredProbe(nic *nicState, p *peer, path *path) {
 	references := pr.nics.referenceHosts(nic, p)
 	hasReferences := len(references) > 0

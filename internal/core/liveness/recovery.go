@@ -12,8 +12,9 @@ import (
 // This file says how much longer than usual a peer may be silent because a bond may be recovering from the failure of a
 // member: the peer's bond, or that of this node (docs/development/protocol.md, section 4.6).
 
-// downAfter is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
-// bonds is over.
+// downAfter is how long a peer may go without sending a heartbeat before its speaker is Down. The extra time for bonds
+// no longer applies once the path that carries the heartbeats has failed, because its probes have already allowed for a
+// recovery.
 func (s *step) downAfter(p *peer) time.Duration {
 	heartbeatPathFailed := func(path *path) bool { return path.carriesHeartbeats && path.failed() }
 	if p.recoveryTime == 0 || slices.ContainsFunc(p.paths, heartbeatPathFailed) {
@@ -48,8 +49,8 @@ func (t *topology) heartbeatRecoveryTime(node model.NodeName) (longest time.Dura
 	return longest
 }
 
-// awaitRecovery keeps a peer that is not monitored alive for one more dead interval, after memberlist has declared it
-// dead. Memberlist needs about as long for that as a slow bond needs to recover.
+// awaitRecovery keeps a peer that is not monitored alive for one more dead interval (--failover-after) after memberlist
+// has declared it dead. Memberlist needs about as long for that as a slow bond needs to recover.
 func (d *Detector) awaitRecovery(p *peer) {
 	if p.monitored {
 		return
@@ -61,8 +62,11 @@ func (d *Detector) awaitRecovery(p *peer) {
 	}
 }
 
-// pathRecoveryTime returns how long a recovering bond may lose the probes on a path. hasReferences means
-// that there are reference hosts on the local NIC, so misses count only while that NIC passes packets.
+// pathRecoveryTime returns how long a recovering bond may lose the probes on a path. hasReferences means that the local
+// NIC has reference hosts: other hosts, such as the gateway, whose replies show that it works.
+//
+// Missed probes then count only while a reference host replies, so the local bond needs no extra time unless it
+// balances load. For example, an LACP bond with a failed member may reach the gateway but not the peer.
 func pathRecoveryTime(nic *nicState, path *path, hasReferences bool) time.Duration {
 	switch {
 	case path.remoteDown: // the peer knows that its bond has not recovered

@@ -79,7 +79,7 @@ func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
 }
 
 // selectSegmentNeighbours selects the nearest nodes on the segment of each local interface. So every node is monitored
-// on each of its segments, and has reference hosts there.
+// on each of its segments, and has reference hosts there (see nicSet.referenceHosts).
 func (s *selector) selectSegmentNeighbours(selected selection, demand Demand) {
 	for _, nic := range s.nics.interfaces {
 		found := 0

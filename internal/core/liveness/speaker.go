@@ -105,8 +105,9 @@ func (d *Detector) SetMember(node model.NodeName, member bool) {
 	d.heartbeats.updateSpeakerState(p)
 }
 
-// ReceiveHeartbeat takes an authenticated heartbeat. If that is fresh, it returns a time on this node's clock after
-// which it was sent. A heartbeat that is not fresh may be a replay, and does not show that its sender is alive.
+// ReceiveHeartbeat takes an authenticated heartbeat. If it is fresh (it echoes a recent value of this node's clock), it
+// returns a time on this node's clock after which it was sent. A heartbeat that is not fresh may be a replay, and does
+// not show that its sender is alive.
 func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh bool) {
 	return d.heartbeats.receive(d.peers.ensure(h.Node), h)
 }

@@ -52,7 +52,8 @@ const (
 	// they arrive, on a path that has never worked, and to a gateway that has never answered.
 	slowProbeInterval = 10 * time.Second
 
-	// UserSpaceTimeout is how long a user space check waits: a process on a busy node may stall for this long.
+	// UserSpaceTimeout is how long a user space check (see UserSpaceResult) waits: a process on a busy node may stall
+	// for this long.
 	UserSpaceTimeout = 2 * time.Second
 	// routineUserSpaceInterval is the time between two user space checks of a peer whose speaker runs. These only show
 	// that the checks work, so they can be rare.

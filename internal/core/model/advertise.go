@@ -20,7 +20,7 @@ type Scope struct {
 	ServiceSelectors []Selector
 }
 
-// L2Advertisement announces VIPs by ARP and NDP. Add a new field to CompareAnnouncement too.
+// L2Advertisement announces VIPs by ARP and NDP. CompareAnnouncement must cover any new field.
 type L2Advertisement struct {
 	Name string
 	Scope
@@ -39,7 +39,7 @@ type Preference struct {
 	Selector Selector
 }
 
-// BGPAdvertisement announces VIPs as BGP routes. Add a new field to CompareAnnouncement too.
+// BGPAdvertisement announces VIPs as BGP routes. CompareAnnouncement must cover any new field.
 type BGPAdvertisement struct {
 	Name string
 	Scope
@@ -100,8 +100,9 @@ type Peer struct {
 	// PasswordSecret names a Secret that holds it instead.
 	Password       string `json:"-"`
 	PasswordSecret string
-	// PasswordRejected means that Password and PasswordSecret come from a rejected edit, and apply only to new
-	// sessions. They stand in for the inline password of the last valid version, which is never recorded.
+	// PasswordRejected means that Password and PasswordSecret come from an invalid spec, and apply only to new
+	// sessions. While a BGPPeer's spec is invalid, the last valid one, saved in its status, stays in effect. That copy
+	// omits an inline password, so the current spec has to supply the credentials.
 	PasswordRejected bool `json:",omitempty"`
 
 	BFDProfile      string // empty means no BFD

@@ -53,7 +53,7 @@ func (i *HostNIC) onSubnet(ip netip.Addr) bool {
 // The fields from ToNext to RelayOnly implement connection handoff (see Role). They apply only to packets that do not
 // open a connection, and for which this node has no matching conntrack entry.
 type Desired struct {
-	// ToNext forwards packets to the next node of their VIP's handoff chain.
+	// ToNext forwards packets to the next node of their VIP's handoff chain (see Role).
 	ToNext []Forward
 	// ToHead forwards packets that come directly from a client to the first node of the handoff chain, so that they
 	// miss no member. It takes precedence over ToNext, ToEntryNode and DropUnsettled.

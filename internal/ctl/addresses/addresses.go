@@ -169,7 +169,8 @@ func (l *lister) address(svc *model.Service, ip netip.Addr, pool string, routed 
 	if a.Separate && a.Announced != "" {
 		a.Announced = string(cmp.Or(l.view.AnnouncementFailure(id).Code, reason.Announcing))
 	}
-	// A node reports whole parts. If advertisements cover only one IP of a part, it answers only for that one.
+	// A node reports whole parts (see model.Part). If advertisements cover only one IP of a part, it answers only for
+	// that one.
 	if g, ok := l.view.Announce.Group(id); ok && !g.Has(ip) {
 		return a
 	}

@@ -149,7 +149,7 @@ func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
 }
 
-// bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP.
+// bgpSwitchovers returns a switchover for each part of a Service (see model.Part) that the node announces with BGP.
 func (d Drain) bgpSwitchovers() (out []switchover) {
 	for i := range d.view.Snapshot.Services {
 		for _, p := range d.view.Parts(d.view.Snapshot.Services[i].Key) {

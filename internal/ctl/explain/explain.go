@@ -265,7 +265,7 @@ func (e *explanation) explainAnnouncement() {
 	}
 }
 
-// explainSeparateIPs is explainAnnouncement for a Service with a part for each IP.
+// explainSeparateIPs is explainAnnouncement for a Service with a part (see model.Part) for each IP.
 func (e *explanation) explainSeparateIPs(parts []ctl.Part) {
 	announced := 0
 	for _, p := range parts {

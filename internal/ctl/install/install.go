@@ -32,7 +32,7 @@ var errCanceled = errors.New("canceled; the release was not changed")
 // Installer installs, upgrades or uninstalls one Helm release of Herald. Use it for one operation.
 type Installer struct {
 	Cluster
-	// ViewClient comes from kube.NewViewClient.
+	// ViewClient lists only the objects and fields that heraldctl needs; see kube.NewViewClient.
 	ViewClient client.Client
 	Helm       Helm
 	Build      charts.Build
@@ -98,7 +98,9 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 		return nil, err
 	}
 	options := cluster.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
-	options.Operations = true // the final check compares with this state
+	// Also read the leader and kube-proxy's configuration. The check after the rollout (verify.go) uses this state to
+	// tell new problems from existing ones.
+	options.Operations = true
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
@@ -112,6 +114,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 			return nil, err
 		}
 	}
+	// The release's own speakers do not count as another load balancer.
 	p.inventory.forget(&p.workloads.speaker)
 	in.checkCluster(p, from)
 	return p, in.stopOnFailure()
@@ -166,6 +169,7 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 
 // checkAssignedIPs reports the Services that would lose their IPs, because of the class or because of the pools.
 func (in *Installer) checkAssignedIPs(p *Plan) {
+	// A new installation takes over any pools in its namespace, unless a running MetalLB or Herald still uses them.
 	inheritsPools := !p.upgrade && !p.inventory.poolsInUse(in.Namespace)
 	class := p.inventory.checkClass(p.workloads.class())
 	wrongClass := (p.changesClass() || inheritsPools) && class.Severity != preflight.Passed

@@ -392,8 +392,8 @@ func (s *Status) checkServices(v *ctl.View) {
 	}
 }
 
-// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether they reach all.
-// announced is the result of AnnouncedParts.
+// checkParts adds a problem for each part of a Service (see model.Part) that clients cannot reach, and reports whether
+// they reach all. announced is the result of AnnouncedParts.
 func (s *Status) checkParts(v *ctl.View, key model.ServiceKey, announced map[model.Part]bool) (reachable bool) {
 	reachable = true
 	for _, p := range v.Parts(key) {

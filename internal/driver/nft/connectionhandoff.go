@@ -17,9 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// The TTL, or IPv6 hop limit, records a packet's stage in its handoff chain. Clients start at 64, 128 or 255 and are
-// assumed to be fewer than 50 hops away, so their packets never arrive with these values. Each "dup" decrements the
-// TTL.
+// The TTL, or IPv6 hop limit, records a packet's stage in its handoff chain (see ruleset.Role). Clients start at 64,
+// 128 or 255 and are assumed to be fewer than 50 hops away, so their packets never arrive with these values. Each "dup"
+// decrements the TTL.
 const (
 	// searchTTL is set by the entry node, when the packet starts its search for the node with its conntrack entry.
 	searchTTL = 205

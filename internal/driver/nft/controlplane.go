@@ -28,7 +28,8 @@ const (
 	ControlPlaneLease = 3 * time.Minute
 	// clientTimeout is how long a connection is remembered after its last packet. Go's keep-alives come more often.
 	clientTimeout = 2 * time.Minute
-	// unclaimedOutChain is the name of a chain that has rules only while the node serves.
+	// unclaimedOutChain is the name of the chain for local connections that kube-proxy has not translated (see
+	// translateNodePorts). It has rules only while the node serves, which Serves relies on.
 	unclaimedOutChain = "unclaimed-out"
 )
 
@@ -76,7 +77,9 @@ func newControlPlaneTable(desired []controlplane.Translation) *ControlPlaneTable
 	return t
 }
 
-// addTranslation adds the rules that translate a VIP's API port and NodePorts to the node's own IP.
+// addTranslation adds the rules that translate a VIP's API port and NodePorts to the node's own IP. v.Local decides
+// where the node's own processes and Pods connect: to the node that serves (ToOwner), to this node because it serves
+// (ToSelf), or to this node's API server while the serving node is unreachable (ToSelfTemporarily).
 func (t *ControlPlaneTable) addTranslation(v *controlPlaneVIP) {
 	translateIn := t.addChain("translate-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, beforeKubeProxy)
 	translateOut := t.addChain("translate-out", nftables.ChainTypeNAT, nftables.ChainHookOutput, beforeKubeProxy)
@@ -85,6 +88,7 @@ func (t *ControlPlaneTable) addTranslation(v *controlPlaneVIP) {
 	toAPI := v.matchAPI()
 	dnat := v.family.nat(expr.NATTypeDestNAT, v.To)
 	if v.MAC != (l2.MAC{}) {
+		// Do not translate frames that this node only bridges to another host.
 		translateIn.addRule(v.matchDestination(), arrivesOn(v.Interface), passesBridge(v.MAC), accept())
 	}
 	if v.Local == controlplane.ToOwner {

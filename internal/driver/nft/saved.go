@@ -41,8 +41,9 @@ func interfaceName(index int) string {
 	return request.Name()
 }
 
-// deadline is the end of a lease by the wall clock: nanoseconds since 1970, in network byte order. The timeouts of a
-// set start again whenever a copy is loaded, but a deadline does not.
+// deadline is the end of a lease by the wall clock: nanoseconds since 1970, in network byte order. A lease is how long
+// rules stay in effect after a write: they match only the IPs in a leased set, whose elements time out. The timeouts of
+// a set start again whenever a copy is loaded, but a deadline does not.
 type deadline [8]byte
 
 func deadlineAfter(lease time.Duration) (d deadline) {
