@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// Keys of log attributes: the whole list, so that a search for one key finds
-// every line about that thing, in both components.
+// Common log attribute keys. The controller and the speaker share them, so that the same query works on both logs.
 const (
 	KeyComponent = "component" // subsystem of the binary, such as bgp
 	KeyNode      = "node"

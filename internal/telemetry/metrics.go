@@ -31,9 +31,9 @@ type Metrics struct {
 	Unreachable Latest[Unreachable]
 	// UnhealthyNodes lists the nodes that fail a health check; set by the controller.
 	UnhealthyNodes Latest[UnhealthyNode]
-	// HealthFailovers counts the Services that have left a hung node; nil in a speaker.
+	// HealthFailovers counts the Services that were moved off a hung node; nil in a speaker.
 	HealthFailovers prometheus.Counter
-	// Unanswered lists where clients get no answer; set by the controller.
+	// Unanswered lists the Services and nodes on which most new TCP connections get no answer; set by the controller.
 	Unanswered Latest[Unanswered]
 	// Invalid lists the configuration objects whose condition Valid is False; set by the controller.
 	Invalid Latest[Invalid]

@@ -67,9 +67,9 @@ func oneAtATime(h http.Handler) http.Handler {
 	}), pageTimeout, "busy: try again\n")
 }
 
-// Certificate returns the TLS configuration of a server. The directory has tls.crt and tls.key, as a mounted Secret of
-// type kubernetes.io/tls does. They are read for each connection, because they are replaced before they expire. Without
-// a directory, the server signs a certificate itself.
+// Certificate returns a server's TLS configuration. dir must contain tls.crt and tls.key, as a mounted
+// kubernetes.io/tls Secret does. They are reloaded for each connection, so rotation needs no restart. If dir is empty,
+// Certificate generates a self-signed certificate.
 func Certificate(dir string) (*tls.Config, error) {
 	load := func() (*tls.Certificate, error) {
 		c, err := tls.LoadX509KeyPair(filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))

@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Reasons for a withdrawal that appear in no condition.
+// Withdrawal reasons that appear only in the audit log, never in a status condition.
 const (
 	addressReleased reason.Code = "AddressReleased"
 	speakerStopped  reason.Code = "SpeakerStopped"
@@ -188,7 +188,8 @@ func (s *State) whyWithdrawn(a announcement, interfaces []string) reason.Code {
 	return reason.NodeNotElected
 }
 
-// whyNotAdvertised explains why a route is missing although the plan allows it.
+// whyNotAdvertised explains why a route is missing although the plan allows it. If the Service is among the desired
+// routes, no established session carries it. Otherwise the readiness gate (package readiness) is holding it back.
 func (s *State) whyNotAdvertised(a announcement) reason.Code {
 	passedGate := slices.ContainsFunc(s.Routes.Services, func(svc bgp.ServicePeers) bool {
 		return svc.Service == a.service

@@ -27,7 +27,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// clockCheckInterval is the longest sleep while a pool has leases. A jump of the wall clock causes no event.
+// clockCheckInterval caps how long Run sleeps while a request is scheduled. Leases expire by the wall clock, and timers
+// do not notice when it jumps.
 const clockCheckInterval = time.Minute
 
 // Leases is the DHCP client of a node. dynamic.Renewal decides which leases it requests, and when. It has at
@@ -64,8 +65,9 @@ type managedLease struct {
 	iface string
 }
 
-// queue identifies the requests that wait for each other. An unanswered request takes many seconds, so each server
-// has a queue of its own. So have the new leases of a pool, which any tenant can cause: their server is zero.
+// queue identifies a set of requests that are sent one at a time. An unanswered request takes many seconds, so each
+// server of a pool has its own queue. Requests for new leases have a zero server, and thus a separate queue: a tenant
+// that creates many Services cannot delay renewals.
 type queue struct {
 	pool   string
 	server netip.Addr

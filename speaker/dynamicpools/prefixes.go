@@ -74,7 +74,7 @@ func (k kernelPrefixes) equal(o kernelPrefixes) bool {
 	return k.iface == o.iface && slices.Equal(k.all, o.all) && slices.Equal(k.preferred, o.preferred)
 }
 
-// Set passes in the newest snapshot. Routers are solicited only while a pool follows a prefix.
+// Set passes in the newest snapshot. Routers are solicited only while some pool derives its IPs from an IPv6 prefix.
 func (p *Prefixes) Set(s *model.Snapshot) {
 	enabled := slices.ContainsFunc(s.Pools, func(pool model.Pool) bool { return pool.Prefix != nil })
 	wasEnabled := p.enabled.Swap(enabled)

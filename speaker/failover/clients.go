@@ -10,7 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/health"
 )
 
-// This file watches the clients of this node. The election never sees the results.
+// This file tracks whether clients' TCP connection attempts to the VIPs are answered on this node. The results are only
+// reported; they never cause a failover.
 
 // Clients is what a node has seen of its clients; see health.Monitor.
 type Clients struct {

@@ -37,12 +37,12 @@ type Engine struct {
 	machine     *election.Machine
 	plan        Plan
 	terminating election.TerminatingEndpoints
-	// clients watches the clients, and tap is what Config.Tap has got last (clients.go).
+	// clients tracks clients' connection attempts (clients.go). tap is the value last passed to Tap.Set.
 	clients *health.Monitor
 	tap     healthcheck.TapConfig
-	// planIsNew means that the machine has not got plan yet.
+	// planIsNew means that plan or terminating has changed since applyPlan last updated the machine.
 	planIsNew bool
-	// probedPorts is what Config.PodPorts has got last.
+	// probedPorts is the value last passed to PodPorts.Set.
 	probedPorts []netip.AddrPort
 	// loggedPeers is what logPeers has logged last.
 	loggedPeers []any
@@ -64,7 +64,8 @@ func New(cfg Config) *Engine {
 // SetPlan gives the newest plan. It does not block.
 func (e *Engine) SetPlan(p Plan) { e.plans.Put(p) }
 
-// SetGate gives the state of the readiness gate. It does not block.
+// SetGate sets the state of the readiness gate, which delays new VIPs until this node can forward their traffic. It
+// does not block.
 func (e *Engine) SetGate(state readiness.State) { e.gateStates.Put(state) }
 
 // Query runs fn in the goroutine of Run, and waits for it. It returns false without running fn if Run has ended.
@@ -89,7 +90,8 @@ func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 // LongestStep returns the longest time that Run has needed for one step.
 func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestStep.Load()) }
 
-// SetLeaving tells that no speaker will follow this one. Call it before the context of Run ends.
+// SetLeaving records that the speaker will not be restarted on this node, so Run must hand its VIPs over to other nodes
+// before it returns. Call it before canceling Run's context.
 func (e *Engine) SetLeaving() { e.leaving.Store(true) }
 
 // Run works until ctx ends. After SetLeaving, it then goes on until it has switched over its VIPs. It may be
@@ -176,8 +178,8 @@ func (e *Engine) step(input func()) {
 	e.longestStep.Store(max(e.longestStep.Load(), int64(time.Since(now))))
 }
 
-// receiveQueued gives the machine all messages and packets that are waiting. They must count before a dead interval
-// expires.
+// receiveQueued passes all queued messages and packets to the machine before it evaluates its timeouts. Otherwise,
+// after a stall, it could declare a peer dead whose heartbeat is still waiting to be read.
 func (e *Engine) receiveQueued() {
 	events := e.cfg.Gossip.Events()
 	for range len(events) {

@@ -30,13 +30,14 @@ import (
 type Responder interface {
 	// Set gives the whole desired state, and is idempotent. When it returns, requests for these VIPs get a reply.
 	Set(l2.Desired)
-	// Lease lets it answer until a time. It stops then, unless Lease was called again.
+	// Lease lets the responder answer until the given time, unless a later call extends it. If the Engine stalls, the
+	// node therefore stops answering before another node takes over.
 	Lease(until time.Time)
 	// State returns the VIPs that it answers for, and the conflicts that it has noticed.
 	State() l2.State
 	// SendProbe sends an ARP request or a neighbour solicitation to another host.
 	SendProbe(l2.Packet)
-	// Received is where the replies to the probes arrive.
+	// Received delivers ARP and NDP packets for failure detection, such as probe replies and other nodes' probes.
 	Received() <-chan l2.Packet
 }
 
@@ -48,7 +49,8 @@ type Gossip interface {
 	Send(to []model.NodeName, msg *replication.Message)
 	// Events is where the messages of other speakers and the changes of membership arrive.
 	Events() <-chan gossip.Event
-	// RoutineHeartbeats returns the heartbeats that have arrived without an event since the last call.
+	// RoutineHeartbeats returns the non-urgent heartbeats received since the last call. They bypass Events, so that
+	// they do not wake the Engine.
 	RoutineHeartbeats() []*replication.Message
 }
 
@@ -72,7 +74,7 @@ type UserSpace interface {
 type PodPorts interface {
 	// Set gives all ports to probe. It does not block.
 	Set([]netip.AddrPort)
-	// Failed is where the ports arrive that have not accepted a connection.
+	// Failed delivers each port that did not accept a connection.
 	Failed() <-chan netip.AddrPort
 }
 
@@ -92,7 +94,8 @@ type Rules interface {
 	Applied() <-chan uint64
 	// SetNetwork gives what this node knows of the others.
 	SetNetwork(*election.Network)
-	// Extension receives what to publish in this node's record, and which nodes to monitor.
+	// Extension delivers the data that the datapath wants to share with other speakers, and the nodes that it wants
+	// monitored.
 	Extension() <-chan election.Extension
 }
 
@@ -101,7 +104,8 @@ type Drivers struct {
 	Responder  Responder
 	Gossip     Gossip
 	Interfaces Interfaces
-	// Rules is nil unless election.Config has Rules set, and UserSpace unless it has Liveness.CheckUserSpace.
+	// Rules is nil unless Election.Rules is set in the Config. UserSpace is nil unless Election.Liveness.CheckUserSpace
+	// is set.
 	Rules     Rules
 	UserSpace UserSpace
 	// Tap is nil if clients are not watched.
@@ -119,7 +123,8 @@ type Config struct {
 	// Changed is called after a change to the VIPs that this node answers for, its interfaces, or its view of other
 	// nodes or of its clients. It must not block.
 	Changed func()
-	// Alarm is called when another speaker has failed, or is back after that. It must not block.
+	// Alarm is called when another speaker fails or recovers, so that the status can be reported without delay. It must
+	// not block.
 	Alarm func()
 	// TookOver is called after this node has taken VIPs from other nodes. It must not block.
 	TookOver func([]election.Takeover)

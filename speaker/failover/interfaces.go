@@ -21,8 +21,9 @@ type interfaceSelector struct {
 	speakerIP netip.Addr              // where the other speakers reach this one
 }
 
-// usable returns the interfaces that can answer while they are up: those that speak ARP and NDP over Ethernet, and
-// are not excluded. A veth without a global IP leads to a Pod, unless it is named or in use.
+// usable returns the interfaces that can answer while they are up: those that speak ARP and NDP over Ethernet, and are
+// not excluded. A veth without a global IP is assumed to lead to a Pod and is skipped, unless an advertisement names it
+// or the election already uses it.
 //
 // The result is sorted by importance, starting with the interface that has the speaker's IP, because the election keeps
 // only a limited number of interfaces.

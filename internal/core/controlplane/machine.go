@@ -52,11 +52,12 @@ const (
 // Work is the result of one Step. Send and Tickle are one-time actions; the other fields are the complete desired
 // state.
 type Work struct {
-	// Plan is for the failover engine. It is nil if it has not changed, and always with BGP.
+	// Plan is the new plan for the failover engine. It is nil if the plan has not changed, and always nil in BGP mode.
 	Plan *election.Plan
 	// BGP contains the sessions that this process runs itself, as opposed to those that it yields to the speaker.
 	BGP bgp.Desired
-	// Rules is nil until the node knows who is serving. Until then, the previous process's rules stay in place.
+	// Rules are the desired DNAT rules. An empty slice removes all rules, whereas nil leaves them as they are. Rules is
+	// nil while the node does not know who is serving, so that a restart keeps the previous process's rules.
 	Rules []Translation
 	// Send are the hellos to send.
 	Send []Envelope

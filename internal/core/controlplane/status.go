@@ -55,7 +55,7 @@ type Status struct {
 	Nodes []Node `json:"nodes"`
 	// Routers is empty without BGP.
 	Routers []Router `json:"routers,omitempty"`
-	// Standby counts the connections of other nodes that this one would reset after a failover.
+	// Standby is the number of client connections to other nodes that this node would reset after a failover.
 	Standby int `json:"standby"`
 }
 

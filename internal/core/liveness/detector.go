@@ -143,7 +143,7 @@ func (d *Detector) Alone() bool {
 	return d.members == 0 && !slices.ContainsFunc(d.peers.active, present)
 }
 
-// View returns what the detector knows, in new memory.
+// View returns a snapshot of the detector's state. It shares no memory with the detector.
 func (d *Detector) View() View {
 	view := View{Isolated: len(d.peers.active) > 0 && len(d.HeartbeatPeers()) == 0}
 	for _, nic := range d.nics.interfaces {

@@ -88,7 +88,7 @@ func (b *heartbeats) enter(p *peer, state SpeakerState) {
 	}
 }
 
-// SetMember tells whether memberlist considers the speaker of a node alive.
+// SetMember records whether memberlist considers the speaker of a node alive.
 func (d *Detector) SetMember(node model.NodeName, member bool) {
 	p := d.peers.ensure(node)
 	switch {
@@ -168,7 +168,7 @@ func (b *heartbeats) sendHeartbeats() {
 	}
 }
 
-// sendHeartbeat activates a peer, and sends it a heartbeat if one of the two nodes monitors the other.
+// sendHeartbeat adds a peer to the active peers, and sends it a heartbeat if either node wants the other's heartbeats.
 func (b *heartbeats) sendHeartbeat(p *peer) {
 	b.peers.activate(p)
 	if b.getsHeartbeats(p) {

@@ -23,7 +23,8 @@ func (s *step) wakeAt(t time.Time) {
 	}
 }
 
-// needsFastProbes reports whether anything but unanswered probes suggests that a path has failed.
+// needsFastProbes reports whether there is independent evidence that a path has failed: the peer's heartbeat is
+// overdue, or the peer reports its end as down. Unanswered probes alone do not count.
 func (s *step) needsFastProbes(p *peer, path *path) bool { return s.overdue(p) || path.remoteDown }
 
 // missLimit returns the number of missed probes at which a path has failed.

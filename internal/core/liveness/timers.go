@@ -17,8 +17,8 @@ const (
 	// PartitionMemory is how long a speaker remembers that it could not reach others; see Detector.PartitionSize.
 	PartitionMemory = 10 * time.Second
 
-	// MinHeartbeatInterval and maxHeartbeatInterval bound Timing.HeartbeatInterval. Heartbeats also confirm the table
-	// after a start or an outage, so they must not be rarer.
+	// MinHeartbeatInterval and maxHeartbeatInterval bound Timing.HeartbeatInterval. There is an upper bound because,
+	// after a start or an outage, a speaker also needs heartbeats to confirm that its replicated table is current.
 	MinHeartbeatInterval = 100 * time.Millisecond
 	maxHeartbeatInterval = 334 * time.Millisecond
 	// suspectDelay is the time from when a heartbeat is overdue until its sender is Suspect.

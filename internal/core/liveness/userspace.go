@@ -147,8 +147,9 @@ func (d *Detector) LastServed(node model.NodeName) time.Time {
 	return time.Time{}
 }
 
-// DistrustUserSpaceChecks tells that a peer's speaker runs, although this node cannot reach it. A firewall that rejects
-// connections looks like a node without processes, so the checks count again only when one has passed.
+// DistrustUserSpaceChecks clears a peer's hung state. Call it when the peer's speaker is known to be running even
+// though this node cannot reach it. A firewall that rejects connections looks like a node without processes, so the
+// peer is not considered hung again until one of its checks has passed.
 func (d *Detector) DistrustUserSpaceChecks(node model.NodeName) {
 	if p := d.peers.byName[node]; p != nil && p.userSpace.hung {
 		p.userSpace.lastResponse = time.Time{}

@@ -32,7 +32,7 @@ type TokenBucket struct {
 	fullAt time.Time // when the bucket is full again if no more tokens are taken
 }
 
-// Has reports whether the bucket is not empty.
+// Has reports whether Take would succeed. Even a fraction of a token is enough; use Holds to require whole tokens.
 func (b *TokenBucket) Has(now time.Time) bool { return b.fullAt.Sub(now) < b.Time(b.Size) }
 
 // Holds reports whether the bucket has at least that many tokens.
@@ -55,8 +55,8 @@ func (b *TokenBucket) Time(tokens int) time.Duration {
 	return time.Duration(tokens) * time.Second / time.Duration(b.Rate)
 }
 
-// TimerHeap is a priority queue of items, ordered by when they are due. That is a duration since a moment which the
-// caller chooses. The zero value is empty.
+// TimerHeap is a priority queue of items, ordered by due time. Due times are offsets from an epoch of the caller's
+// choice. The zero value is an empty heap.
 type TimerHeap[T any] struct {
 	entries entries[T]
 	added   uint64 // counts the calls of Add

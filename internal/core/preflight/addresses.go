@@ -70,8 +70,8 @@ type Probed struct {
 	Proxied bool `json:"proxied,omitempty"`
 }
 
-// Add records a reply. gateway has the default gateway's replies for its own IP. Like the speaker (package l2), Add
-// takes the gateway's replies for other IPs to be proxy ARP or NDP.
+// Add records a reply. gateway contains the default gateway's replies for its own IP. A reply from the same MAC address
+// for another IP counts as proxy ARP or NDP rather than as a host, unless it has the Override flag.
 func (p *Probed) Add(reply Reply, gateway []Reply) {
 	isProxy := func(own Reply) bool { return own.MAC == reply.MAC && own.IP != reply.IP }
 	if !reply.Override && slices.ContainsFunc(gateway, isProxy) {

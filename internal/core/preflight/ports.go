@@ -18,7 +18,8 @@ type Port struct {
 // String returns "7946/tcp".
 func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network) }
 
-// Ports checks that the speaker can open its ports. own has those that the speakers being replaced hold, by node.
+// Ports checks that the speaker's ports are free on every node. own lists, by node, the ports that Herald's running
+// speakers hold. These are not conflicts, because an upgrade replaces those speakers.
 func (r Reports) Ports(ports []Port, own map[string][]Port) Result {
 	var names, conflicts []string
 	for _, port := range ports {

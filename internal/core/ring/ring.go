@@ -48,7 +48,7 @@ func New(nodes ...model.NodeName) Ring {
 	return r
 }
 
-// Index returns the index of a position in the ring. If the ring lacks it, that is the index it would get.
+// Index returns the index of p in the ring or, if p is not found, the index at which it would be inserted.
 func (r Ring) Index(p Position) (index int, found bool) {
 	return slices.BinarySearchFunc(r, p, compare)
 }

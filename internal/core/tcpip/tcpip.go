@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpip encodes the IP packets that Herald makes by itself: TCP segments such as tickle ACKs, and
-// replies to ping. It also decodes the SYNs of clients.
+// Package tcpip encodes the raw IP packets that Herald sends: ping replies, and TCP segments such as the tickle ACKs
+// that expose stale connections after a failover (see package connreset). It also decodes pings and clients' SYNs.
 package tcpip
 
 import (
@@ -83,8 +83,8 @@ func ipPacket(source, destination netip.Addr, protocol, ttl byte, payload []byte
 	return slices.Concat(header, payload)
 }
 
-// Parse returns the TCP header of an IP packet, and reports false if it has none. It verifies no checksum: those of
-// received packets may be left to the NIC. It does not know IPv6 extension headers.
+// Parse returns the TCP header of an IP packet, and reports false if it has none. It does not verify checksums, which
+// may be incomplete because of checksum offload. IPv6 extension headers are not supported.
 func Parse(packet []byte) (Segment, bool) {
 	source, destination, tcp := splitIP(packet)
 	if len(tcp) < tcpHeaderSize {

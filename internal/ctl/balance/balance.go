@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package balance plans the moves after which all nodes own about the same number of VIP groups. heraldctl l2 balance
-// applies them.
+// Package balance plans moves that spread VIP groups evenly across nodes. A VIP group is a set of IPs that one node
+// announces together, such as both IPs of a dual-stack Service. "heraldctl l2 balance" applies the moves.
 package balance
 
 import (
@@ -32,8 +32,9 @@ type Move struct {
 	From, To model.NodeName
 }
 
-// Plan returns a sequence of moves after which no node owns two groups more than another node that could take one of
-// them. It first spreads siblings. The result does not depend on the order of the assignments.
+// Plan returns the moves to apply, in order. It first separates siblings. It then moves the other groups for as long as
+// a candidate owns at least two groups fewer than the owner: loads of 3 and 1 become 2 and 2, but 2 and 1 stay. The
+// result does not depend on the order of the assignments.
 func Plan(assignments []Assignment) []Move {
 	p := newPlanner(assignments)
 	for i := range p.assignments {

@@ -7,7 +7,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// collectDecodeErrors fills c.DecodeErrors from the objects, whose own field is not part of their JSON.
+// collectDecodeErrors copies each object's decode errors to c.DecodeErrors. A dump would otherwise lose them, because
+// the objects omit them from their JSON.
 func (c *State) collectDecodeErrors() {
 	for name, obj := range c.customResources() {
 		errs := api.DecodeErrorsOf(obj)

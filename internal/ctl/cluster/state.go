@@ -67,7 +67,8 @@ type State struct {
 	// States are the status reports of the speakers and the controller.
 	States       []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
 	Reservations []*v1alpha1.IPReservation     `json:"ipReservations,omitempty"`
-	// DecodeErrors say which of these objects lack their spec or status, by "Kind namespace/name".
+	// DecodeErrors records the custom resources whose spec or status could not be decoded, and was left empty. The keys
+	// have the form "Kind namespace/name".
 	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`
 
 	// Remembered are the deleted or displaced Services that can get their IPs back.

@@ -38,7 +38,7 @@ func NewWatcher(cfg *rest.Config, direct client.Client, changed func()) *Watcher
 	return &Watcher{config: cfg, changed: changed, client: c, stopCache: func() {}}
 }
 
-// ErrNotSynced means that a Watcher has nothing new yet. It calls changed when it has.
+// ErrNotSynced means that a Watcher's cache is still loading. Call Read again when the changed callback fires.
 var ErrNotSynced = errors.New("the cache is not synced yet")
 
 // Read is like the function Read. The first call reads from the API server, and starts a cache that runs until ctx
@@ -54,7 +54,8 @@ func (w *Watcher) Read(ctx context.Context, opt ReadOptions) (*State, error) {
 	return c, w.startCache(ctx, c.Namespace, opt.Namespace)
 }
 
-// startCache replaces the cache. See kube.ViewSelection for the namespaces.
+// startCache replaces the cache with one for the Herald installation in namespace. searched is the namespace in which
+// to look for installations and pools, or "" for all namespaces.
 func (w *Watcher) startCache(ctx context.Context, namespace, searched string) error {
 	objects, err := kube.NewViewCache(ctx, w.config, kube.ViewSelection(namespace, searched))
 	if err != nil {

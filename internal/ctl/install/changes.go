@@ -17,8 +17,9 @@ import (
 
 const valuePools = "ipAddressPools"
 
-// chartLists maps each chart value that is set to its entries, including those for addresses and dhcp. The controller
-// leaves the objects of other values alone.
+// chartLists maps the name of a list in the Helm values, such as ipAddressPools, to the objects that it defines,
+// including those generated from the addresses and dhcp values. If a key is absent, the controller leaves that kind
+// alone. If its list is empty, the controller deletes the objects that it created for the list.
 type chartLists map[string][]chartobject.Entry
 
 func (l chartLists) has(value, name string) bool {
@@ -50,7 +51,8 @@ func (l chartLists) appliedTo(live *cluster.State) (*cluster.State, error) {
 	return &next, err
 }
 
-// applyList replaces a list of objects with a copy that reflects the named value. Changed objects have no status.
+// applyList replaces *list with a copy in which objects are created, updated and deleted according to l[value]. Created
+// and updated objects have no status.
 func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *cluster.State) error {
 	objects := slices.DeleteFunc(slices.Clone(*list), func(object T) bool { return l.deletes(value, object) })
 	for _, entry := range l[value] {

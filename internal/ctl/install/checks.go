@@ -247,7 +247,7 @@ func (inv *inventory) hasRange(from, to netip.Addr) bool {
 	return false
 }
 
-// assigned returns the IPs that Services have from the existing pools.
+// assigned maps each LoadBalancer IP of a Service to whether it belongs to an existing pool.
 func (inv *inventory) assigned() map[netip.Addr]bool {
 	ips := map[netip.Addr]bool{}
 	for _, svc := range inv.services.Items {
@@ -306,7 +306,8 @@ func checkOverlap(ranges, existing []poolRange) preflight.Result {
 	return preflight.Pass("no overlap")
 }
 
-// checkRestart checks that established connections survive a restart of the running speakers.
+// checkRestart warns about BGPPeers without graceful restart. Their routers drop a node's routes while its speaker
+// restarts, which can break established connections.
 func (inv *inventory) checkRestart() preflight.Result {
 	var unprotected []string
 	for _, peer := range inv.peers.Items {
@@ -324,7 +325,7 @@ func (inv *inventory) checkRestart() preflight.Result {
 	}
 }
 
-// checkVersions warns about an upgrade that is not one: a downgrade, or values that pin an image.
+// checkVersions warns about a downgrade, and about values that pin an image instead of using the chart's version.
 func checkVersions(w *workloads, from, to string) preflight.Result {
 	for _, c := range w.containers() {
 		if !strings.HasSuffix(c.Image, ":"+to) {

@@ -184,7 +184,9 @@ func (in *Installer) checkAssignedIPs(p *Plan) {
 	}
 }
 
-// requireRelease checks whether the release exists, and returns its version if it does.
+// requireRelease returns the installed version, or "" if there is no release. If exists is true (an upgrade), a missing
+// release is an error. Otherwise an existing release is an error, unless it is left over from a failed installation or
+// an uninstall.
 func (in *Installer) requireRelease(ctx context.Context, exists bool) (string, error) {
 	found, err := in.Helm.find(ctx)
 	version := found.AppVersion
@@ -267,7 +269,8 @@ func (in *Installer) stopOnFailure() error {
 		strings.Join(in.failedChecks, ","))
 }
 
-// createNamespace never relaxes the Pod Security level of a namespace that already exists.
+// createNamespace creates the namespace with the privileged Pod Security level, which the speaker needs for host
+// networking. It leaves an existing namespace unchanged.
 func (in *Installer) createNamespace(ctx context.Context) error {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name:   in.Namespace,

@@ -136,7 +136,8 @@ func daemonSetOf(pod *corev1.Pod) *appsv1.DaemonSet {
 	}
 }
 
-// collectReports adds the reports that have arrived. It is a condition for poll.Until.
+// collectReports adds the reports of the DaemonSet's Pods to into. As a condition for poll.Until, it returns what it is
+// still waiting for, or "" once every node has reported.
 func (c *Cluster) collectReports(ctx context.Context, set *appsv1.DaemonSet, into preflight.Reports) (string, error) {
 	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(set), set); err != nil {
 		return "", err

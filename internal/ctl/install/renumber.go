@@ -25,8 +25,8 @@ type renumbering struct {
 	Adopted []string
 }
 
-// planRenumbering runs the allocator on next, which is c with another configuration. It leaves out the Services
-// that Herald would not touch.
+// planRenumbering predicts which Services keep their IPs. c is the current cluster, and next is the same cluster with
+// the new configuration applied. Services that Herald would not touch are omitted.
 func planRenumbering(c, next *cluster.State) renumbering {
 	pools := next.Pools
 	var r renumbering

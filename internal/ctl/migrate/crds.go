@@ -46,7 +46,8 @@ func poolsFirst(crds []*crd) error {
 	return nil
 }
 
-// saveCRDs writes the rollback file. It replaces an existing file only if both are valid backups of this cluster.
+// saveCRDs writes the rollback file. It overwrites an existing file only if that is a backup of this cluster, and only
+// after verifying the new backup.
 func saveCRDs(f Found, path string) action {
 	return action{
 		description: "save the metallb.io CRDs to " + path,

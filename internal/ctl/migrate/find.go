@@ -56,7 +56,7 @@ type Found struct {
 	Herald Workload
 	// HeraldRelease is the latest revision of Herald's Helm release.
 	HeraldRelease helm.Revision
-	// Deleting is true once the last step has begun. Then MetalLB cannot be started again.
+	// Deleting is true once --finish has begun to delete MetalLB. A rollback is no longer possible.
 	Deleting bool
 
 	// webhooks are MetalLB's ValidatingWebhookConfigurations. webhooksRelaxed is true if any has annotationRelaxed.
@@ -357,7 +357,8 @@ func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) er
 // findLeftovers records the objects of MetalLB's installation, except for the CustomResourceDefinitions that Herald
 // takes over.
 func (f *Found) findLeftovers(ctx context.Context, api client.Client) error {
-	// This is also the order of deletion. DaemonSets come last: isLeftover needs that of frr-k8s to find its objects.
+	// Objects are deleted in this order. DaemonSets come last, because a resumed run recognizes the objects of frr-k8s
+	// as leftovers only while its DaemonSet exists.
 	namespaced, err := list[object](ctx, api, f.Namespace, kindService, kindConfigMap, kindSecret, kindServiceAccount,
 		kindRole, kindRoleBinding, kindNetworkPolicy, kindDeployment, kindDaemonSet)
 	if err != nil {

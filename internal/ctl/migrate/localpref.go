@@ -24,7 +24,8 @@ type bgpAdvertisement struct {
 	}
 }
 
-// findUnsetLocalPref fills in f.UnsetLocalPref, unless the migration has already begun.
+// findUnsetLocalPref records the BGPAdvertisements that apply to an iBGP peer but do not set localPref. MetalLB's
+// native mode sends 0 for them, whereas Herald sends 100. It does nothing once the migration has begun.
 func (f *Found) findUnsetLocalPref(ctx context.Context, api client.Client) error {
 	if f.BGP != "native" || f.Controller.Stopped {
 		return nil

@@ -52,7 +52,8 @@ func sideBySideValues() []string {
 	}
 }
 
-// rollbackValues returns the chart values with which Herald lets MetalLB start again.
+// rollbackValues returns the chart values that let MetalLB start again alongside Herald. They also disable BFD, because
+// MetalLB's FRR does not start while Herald uses it.
 func rollbackValues() []string {
 	return append(sideBySideValues(), "speaker.noBFD=true")
 }

@@ -41,8 +41,8 @@ func (m *MetalLB) checkHelm(ctx context.Context) error {
 	return nil
 }
 
-// preflight returns all the problems that would make one of the steps fail, or break a Service. A resumed run checks
-// only what depends on its Helm arguments, which may differ from the first run's.
+// preflight returns all the problems that would make one of the steps fail, or break a Service. Once an earlier run has
+// begun to install Herald, it only rechecks the values, the images and unsupported configuration.
 func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	r := newRelease(f, m.Options)
 	manifest, err := m.manifest(ctx, f, r)
@@ -73,8 +73,8 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, manifest))
 }
 
-// checkSupported reports the FRR settings that Herald cannot take over. A resumed run checks them again until MetalLB's
-// speakers have stopped, because a GitOps tool may have restored them.
+// checkSupported reports the configuration that Herald cannot take over: legacy AddressPools and some FRR settings. A
+// resumed run repeats the check until MetalLB's speakers have stopped, because a GitOps tool may have restored them.
 func (f *Found) checkSupported() error {
 	if f.Speaker.Stopped {
 		return nil
@@ -97,8 +97,8 @@ func (m *MetalLB) manifest(ctx context.Context, f Found, r release) ([]byte, err
 	return []byte(rendered.Manifest), nil
 }
 
-// fieldsOf decodes a rendered object. A custom resource may use a field name of object with another type; only that
-// field is skipped.
+// fieldsOf converts a rendered object to the object type. It ignores errors: if a custom resource has a field of the
+// same name but a different type, encoding/json skips that field and decodes the rest.
 func fieldsOf(u *unstructured.Unstructured) *object {
 	o, _ := convert[object](u)
 	return &o

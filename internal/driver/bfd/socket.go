@@ -115,7 +115,8 @@ type port struct {
 	raw     syscall.RawConn // of in
 }
 
-// openPort opens both sockets of a port. shared means that the port of another device has the same UDP port number.
+// openPort opens both sockets of a port. Set shared if this process already listens on the same UDP port for another
+// device. Otherwise SO_REUSEADDR stays off, so that the bind fails if another BFD daemon is running.
 func openPort(ctx context.Context, key portKey, shared bool) (*port, error) {
 	buffer := option{level: unix.SOL_SOCKET, name: unix.SO_RCVBUF, value: receiveBuffer}
 	options := append(receiveOptions(key.v6), buffer)

@@ -21,8 +21,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// conflicts is the bgp.Conflicts that all sessions share. It keeps the running hold-downs in a file, so that a speaker
-// that starts before the CNI, as after a reboot, waits for it.
+// conflicts keeps all sessions from dialing a router that another program on the node, such as the CNI, peers with.
+// After that program was last seen, the session stays reserved for it for a hold-down period. Active hold-downs are
+// saved to a file, so that a speaker that starts before the CNI after a reboot does not take its session.
 type conflicts struct {
 	file       string // empty: nothing is saved
 	log        *slog.Logger
@@ -33,7 +34,7 @@ type conflicts struct {
 	saved []bgp.Adjacency // what the file has
 }
 
-// newConflicts starts the hold-downs in the file again.
+// newConflicts loads the saved hold-downs, and restarts each with its full duration.
 func newConflicts(cfg Config) *conflicts {
 	c := &conflicts{file: cfg.ConflictsFile, log: cfg.Logger, state: bgp.Conflicts{HoldDown: cfg.HoldDown}}
 	text, _ := os.ReadFile(c.file) // it exists only after a conflict
@@ -46,7 +47,8 @@ func newConflicts(cfg Config) *conflicts {
 	return c
 }
 
-// check returns why the node must not connect now, or nil. If the kernel does not list its sockets, the node connects.
+// check returns why the node must not connect now, or nil. If the sockets cannot be listed, it detects no new
+// conflicts, but existing hold-downs still apply.
 func (c *conflicts) check(a bgp.Adjacency) *bgp.Conflict {
 	sockets, err := openSockets(a.Router.Addr())
 	if err != nil {

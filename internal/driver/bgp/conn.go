@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// chunkSize is how many bytes are written at once. The write timeout is for each chunk, so a router may take long
-	// to read a large table as long as it makes progress.
+	// chunkSize is the maximum size of one write, in bytes. The write timeout applies per chunk, so a router that reads
+	// a large table slowly does not time out as long as it makes progress.
 	chunkSize = 64 << 10
 	// closeTimeout is how long writing may continue after the end of the session.
 	closeTimeout = 500 * time.Millisecond

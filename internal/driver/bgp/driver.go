@@ -31,7 +31,8 @@ import (
 
 // Config is the configuration of a Driver.
 type Config struct {
-	// HoldDown is bgp.Conflicts.HoldDown.
+	// HoldDown is how long a session stays reserved for another program on the node after that program was last seen
+	// using it. With 0, Herald connects as soon as the session is free.
 	HoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps hold-downs across a restart. It may be empty.
 	ConflictsFile string
@@ -94,8 +95,9 @@ func (d *Driver) AddressesChanged() {
 	}
 }
 
-// LinkRestored makes all sessions contact their routers now. A router drops a session as soon as its port goes down,
-// and cannot tell the node. The session is not reset, because it survives if a switch is between the two.
+// LinkRestored makes every session send a KEEPALIVE or retry its connection immediately. Call it when a link comes back
+// up: a directly connected router will have dropped the session without being able to tell the node. Sessions are
+// probed rather than reset, because one that runs through a switch may have survived.
 func (d *Driver) LinkRestored() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -100,7 +100,7 @@ func (p *peering) untilNextTick() time.Duration {
 	return time.Until(next)
 }
 
-// send sends the output of the state machine. It returns the end of the connection, or nil if that continues.
+// send writes the state machine's pending messages. It returns why the connection must end, or nil if it stays open.
 func (p *peering) send(ctx context.Context) *bgp.End {
 	ready := p.machine.Ready()
 	if ready.End != nil {
@@ -177,8 +177,8 @@ func (p *peering) tick() {
 	p.machine.Tick(time.Now())
 }
 
-// withHoldTimer returns a context that ends at the deadline, unless the router has sent something by then. A deadline
-// of the socket would not do, because write sets a new one for each chunk.
+// withHoldTimer returns a context that is canceled at the deadline, unless a message from the router is queued by then.
+// A socket deadline would not work, because conn.write sets a new one for each chunk.
 func (p *peering) withHoldTimer(ctx context.Context, deadline time.Time) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(time.Until(deadline), func() {

@@ -159,7 +159,8 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 		st.Prefixes = 0
 		st.Notice = ""
 		st.Unsent = [2]bool{}
-		// While a router is down, errors may alternate with each attempt.
+		// Keep an error for at least StableAfter, unless the session has been up since. Attempts to reach a router that
+		// is down may alternate between errors, which would flood the log and the status.
 		replaceable := wasUp || st.LastError == "" || now.Sub(s.lastErrorAt) >= bgp.StableAfter
 		isNew = text != "" && text != st.LastError && replaceable
 		if isNew {
@@ -172,8 +173,9 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 	}
 }
 
-// errorText returns the LastError for the end of a connection. A persistent cause that the router has named earlier
-// replaces a guess, and precedes any other error.
+// errorText returns the LastError for a connection that has ended. persistentCause is a misconfiguration that the
+// router reported earlier, such as a wrong AS number. It stays visible until the router reports another: it replaces an
+// error that is only a guess, and is prepended to any other.
 func errorText(end bgp.End, persistentCause string) string {
 	switch {
 	case end.Persistent || persistentCause == "":
@@ -240,7 +242,8 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 	return bgp.Refused, time.Since(start)
 }
 
-// check returns why the session must not connect to the router now, or nil. It records that in the session's state.
+// check returns a conflict if the session with this router must be left to another process on the node, and nil
+// otherwise. It also records the result in the session's state.
 func (s *session) check(ctx context.Context, router netip.Addr) *bgp.Conflict {
 	adjacency := adjacencyOf(s.key.Endpoint, sourceFor(ctx, s.key.Endpoint, router), router)
 	conflict := s.conflicts.check(adjacency)

@@ -47,8 +47,8 @@ const (
 	offsetBytesRetransmitted = 208
 )
 
-// heraldTag is the SO_MAX_PACING_RATE by which Herald recognises the sockets of all its processes, also of those that
-// have ended. Unlike SO_MARK, that option needs no capability. As a rate, 1.2 GB/s, it limits nothing.
+// heraldTag is a magic SO_MAX_PACING_RATE value that identifies Herald's sockets, including those that linger after
+// their process has exited. Unlike SO_MARK, this option needs no capability. The rate, 1.2 GB/s, is too high to matter.
 const heraldTag = 0x48524c44 // "HRLD"
 
 // tagSocket sets heraldTag.
@@ -132,8 +132,8 @@ func parseSocket(b []byte) bgp.Socket {
 	return s
 }
 
-// isPrivileged returns bgp.Socket.Privileged for a struct inet_diag_msg. FRR and BIRD often run as a user of their
-// own, after they have bound the privileged port.
+// isPrivileged reports whether the socket in a struct inet_diag_msg belongs to root, or to a user that also listens on
+// the BGP port. The latter covers FRR and BIRD, which often drop root privileges after binding that port.
 func isPrivileged(b []byte) bool {
 	if binary.NativeEndian.Uint32(b[offsetInode:]) == 0 {
 		return false // no process has the socket, so the user ID means nothing
@@ -161,7 +161,8 @@ func findTCPInfo(b []byte) []byte {
 	return info
 }
 
-// scopeOf returns bgp.Socket.Scope for a socket that is bound to the interface with this index (0: none).
+// scopeOf returns the scope of a socket that is bound to the interface with this index: the interface name if remote is
+// IPv6 link-local, and the VRF name otherwise. It is empty for the default VRF and for an unbound socket (index 0).
 func scopeOf(index int, remote netip.Addr) string {
 	if index == 0 {
 		return ""

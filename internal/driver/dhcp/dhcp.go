@@ -84,11 +84,11 @@ func Obtain(ctx context.Context, r Request) (model.Lease, error) {
 	return c.request(ctx, toAddr(offer.YourIPAddr), server, selectServer(server))
 }
 
-// renew asks for the IP of the lease.
+// renew asks to extend the lease with an INIT-REBOOT request.
 //
-// A server that has lost its leases may ignore or refuse that. It then gets the request of a client that has chosen
-// its offer (SELECTING). A DHCPDISCOVER would make it ping the IP, and the reply of the IP's owner would make it offer
-// another one.
+// A server that has lost its lease database may ignore or refuse the request, so renew then retries as if it were
+// accepting an offer from that server (SELECTING). It avoids DHCPDISCOVER: the server would ping the IP, get a reply
+// from the node that announces it, and offer a different one.
 func (c *client) renew(ctx context.Context) (model.Lease, error) {
 	renewed, err := c.request(ctx, c.Lease.Address, c.Lease.Server)
 	if err == nil || !c.Lease.Server.IsValid() {

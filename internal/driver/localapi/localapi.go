@@ -47,7 +47,8 @@ func Serve(
 		if err != nil {
 			return errors.Join(err, listener.Close())
 		}
-		// The status fits into the socket's buffer, so users other than root cannot make anybody wait.
+		// The status fits in the socket buffer, and only root's replies are read, so an unprivileged client cannot
+		// block this loop.
 		if err := writeStatus(conn, status()); err != nil || !isRoot(conn) {
 			_ = conn.Close()
 			continue
@@ -73,8 +74,9 @@ func readJSON(conn net.Conn, v any) error {
 	return json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(v)
 }
 
-// Query returns the status of speaker vip on this node, which has at least one entry in Nodes. A speaker passes
-// sessions, whose result is reported unless it is nil. Other clients pass nil.
+// Query returns the status of "speaker vip" on this node. On success, Nodes has at least one entry. If sessions is not
+// nil, Query also sends its result to the server; only the speaker uses this. The server ignores a nil slice, whereas
+// an empty one means that the speaker wants no BGP sessions.
 func Query(ctx context.Context, sessions func() []controlplane.SpeakerSession) (controlplane.Status, error) {
 	var status controlplane.Status
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socketName)
