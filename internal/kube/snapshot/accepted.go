@@ -63,7 +63,7 @@ func inEffect[Spec, Model any](b *builder, x versions[Spec], convert func(*valid
 		previous := silentValidator(x.id)
 		fallback := convert(previous, new(*x.accepted))
 		if v.invalid || v.hasErrorsBeyond(previous) {
-			b.incumbents[x.id] = true
+			b.fellBack[x.id] = true
 			mentionFallback(b.problems[firstProblem:], x.acceptedGeneration)
 			return fallback, true
 		}
@@ -103,17 +103,17 @@ func mentionFallback(problems []Problem, generation int64) {
 // conflict over ranges, and Communities over alias names.
 //
 // The first round considers the current specs, oldest first, so two pools can swap their ranges. An object that has to
-// fall back on its accepted version becomes an incumbent: in the next round, that version makes its claims before all
+// fall back on its accepted version is added to fellBack: in the next round, that version makes its claims before all
 // others. A conflict therefore invalidates the object that was edited, regardless of age.
 //
 // For example, the older pool a is extended to overlap pool b. In the first round, a claims the range and b is
-// rejected. In the second, b is an incumbent and claims the range first, so the edit of a is rejected instead.
+// rejected. In the second, b has fallen back and claims the range first, so the edit of a is rejected instead.
 func untilSettled[Model any](b *builder, round func() Model) Model {
 	firstProblem := len(b.problems)
 	for {
-		incumbents := len(b.incumbents)
+		before := len(b.fellBack)
 		out := round()
-		if len(b.incumbents) == incumbents {
+		if len(b.fellBack) == before {
 			return out
 		}
 		b.problems = b.problems[:firstProblem]

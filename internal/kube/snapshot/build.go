@@ -71,7 +71,7 @@ type Accepted map[ObjectID]v1beta1.AcceptedVersion
 
 // BuildAndAccept is Build for the controller, which also records the versions that it accepts.
 func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted) {
-	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, incumbents: map[ObjectID]bool{}}
+	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, fellBack: map[ObjectID]bool{}}
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
 
@@ -133,8 +133,8 @@ type builder struct {
 	facts    nodeFacts
 	problems []Problem
 	accepted Accepted
-	// incumbents are the objects that have fallen back on their accepted version. See untilSettled.
-	incumbents map[ObjectID]bool
+	// fellBack are the objects that have fallen back on their accepted version. See untilSettled.
+	fellBack map[ObjectID]bool
 }
 
 // validator converts the fields of one object, and adds any problems to the builder. There are three severities, which

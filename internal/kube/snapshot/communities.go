@@ -48,7 +48,7 @@ func (t aliasTable) release(object string) {
 func (b *builder) communities(objs []*v1beta1.Community) aliasTable {
 	aliases := aliasTable{}
 	for _, obj := range objs {
-		if id := (ObjectID{Kind: KindCommunity, Name: obj.Name}); b.incumbents[id] {
+		if id := (ObjectID{Kind: KindCommunity, Name: obj.Name}); b.fellBack[id] {
 			aliases = silentValidator(id).withAliases(aliases, AcceptedSpec[v1beta1.CommunitySpec](obj.Status.Accepted))
 		}
 	}

@@ -77,7 +77,7 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 			x.accepted = withCurrentCredentials(*x.accepted, obj)
 		}
 		if p, usable := inEffect(b, x, convert); usable {
-			p.PasswordRejected = hadInlinePassword && b.incumbents[x.id]
+			p.PasswordRejected = hadInlinePassword && b.fellBack[x.id]
 			if why := b.facts.secretErrors[p.PasswordSecret]; why != "" {
 				b.validatorFor(KindPeer, p.Name).report(reason.UnusableSecret, "spec.passwordSecret", "", "%s", why)
 			}

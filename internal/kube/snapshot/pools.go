@@ -27,7 +27,7 @@ func (b *builder) pools(objs []*v1beta1.IPAddressPool) []model.Pool {
 
 	claims := &poolClaims{claimants: map[string]bool{}}
 	for _, obj := range objs {
-		if id := (ObjectID{Kind: KindPool, Name: obj.Name}); b.incumbents[id] {
+		if id := (ObjectID{Kind: KindPool, Name: obj.Name}); b.fellBack[id] {
 			silentValidator(id).pool(obj, AcceptedSpec[v1beta1.IPAddressPoolSpec](obj.Status.Accepted), claims)
 		}
 	}
