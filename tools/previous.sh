@@ -14,7 +14,9 @@ fi
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$previous" | tar -xf - -C "$source"
-mkdir -p "$1"
-go build -C "$source" -buildvcs=false -trimpath -ldflags "-s -w -X main.version=previous" -o "$(realpath "$1")/" ./cmd/controller ./cmd/speaker
-rm -rf "$1/chart"
-cp -r "$source/charts/herald" "$1/chart"
+go build -C "$source" -buildvcs=false -trimpath -ldflags "-s -w -X main.version=previous" -o out/ ./cmd/controller ./cmd/speaker
+cp -r "$source/charts/herald" "$source/out/chart"
+# The directory appears last, so that make repeats an interrupted build.
+rm -rf "$1"
+mkdir -p "$(dirname "$1")"
+mv "$source/out" "$1"
