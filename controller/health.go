@@ -32,7 +32,7 @@ type healthWatcher struct {
 	unanswered map[model.ServiceKey]announce.Unanswered
 	// reported has the reason of the last event about each node that has not recovered since.
 	reported map[model.NodeName]reason.Code
-	// owners has the last owner of each Service, as of the last reconcile.
+	// owners has the last change of owner for each Service, or for each of its IPs if they are announced separately.
 	owners map[model.Part]ownerChange
 	// events are those that are yet to be sent.
 	events []healthEvent
@@ -111,7 +111,8 @@ func (h *healthWatcher) observeServices(
 	}
 }
 
-// failoverEvent returns the event about a move. It is Normal, so it is rate-limited when a thousand Services move.
+// failoverEvent returns the event about a move. Its type is Normal because Normal events with the same reason share one
+// rate limit, whereas warnings are limited per object and would flood the API server if many Services moved.
 func failoverEvent(svc *corev1.Service, part model.Part, change ownerChange, fault announce.Fault) healthEvent {
 	message := fmt.Sprintf("moved to node %q, because node %q failed a health check (%s): see that Node's events",
 		change.to, change.from, fault.Code)

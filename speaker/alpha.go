@@ -120,8 +120,9 @@ func (h *featureHost) addKernelRules() {
 	f.view = append(f.view, func(view map[string]any) { view["rules"] = rules.View() })
 }
 
-// rulesLease returns the lease of the nftables rules. They must work for as long as the node keeps its VIPs without a
-// speaker: until a backup has noticed that, has proxied for the whole timeout, and has probed the VIPs.
+// rulesLease returns how long the nftables rules stay in effect unless they are renewed. They must last as long as the
+// node keeps its VIPs after its speaker exits: until a backup node has detected the exit, done proxy ARP/NDP for this
+// node for L2ProxyTimeout, and probed the VIPs.
 func (o *Options) rulesLease() time.Duration {
 	return datapath.LeaseFor(o.FailoverAfter + o.L2ProxyTimeout + o.L2.Probe)
 }

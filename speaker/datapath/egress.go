@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// egressCleaner deletes the flows whose source IP contradicts the egress rules.
+// egressCleaner deletes the conntrack entries of stale flows: those whose source IP contradicts the egress rules.
 type egressCleaner struct {
 	scanner scanner
 	// needed means that stale flows may exist that no running scan will delete.
@@ -30,7 +30,9 @@ type egressCleaner struct {
 }
 
 func newEgressCleaner() *egressCleaner {
-	const pauseFactor = 2 // it is small, because the rules drop stale flows until the next scan
+	// The pause after a scan is this multiple of its duration. Keep it short: the rules drop a stale flow's packets
+	// until a scan deletes its conntrack entry.
+	const pauseFactor = 2
 	return &egressCleaner{scanner: newScanner(pauseFactor)}
 }
 

@@ -62,12 +62,16 @@ func (m *Machine) resetAction(now time.Time, node model.NodeName) connreset.Acti
 	case len(servers) == 0: // no node could reset a connection
 		return connreset.Action{}
 	case node == Name(m.self.Addr):
+		// This node may have just lost the VIP, so that its clients' packets now reach another node.
 		return connreset.Action{Tickle: justChanged}
 	case !serves:
+		// Forget takes effect only after the series of tickle ACKs has ended.
 		return connreset.Action{Tickle: m.self.Serving, Forget: true}
 	case m.cfg.usesBGP(): // several nodes serve at once
 		return connreset.Action{}
-	default: // with ARP and NDP, this node takes over before it misses the hellos of the previous owner
+	default:
+		// With ARP and NDP, this node takes over before the previous owner's hellos time out, so that node may still be
+		// listed as serving.
 		return connreset.Action{Tickle: m.self.Serving && justChanged}
 	}
 }

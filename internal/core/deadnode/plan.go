@@ -197,8 +197,9 @@ func (p *planner) hung(node model.NodeName) bool {
 	return reports >= minConfirmations
 }
 
-// needsKubelet returns the hung suspects and their reporters. The reporters get the same probe, to show that it can
-// succeed: the controller may be overloaded, or its network may lose the large packets of TLS.
+// needsKubelet returns the nodes whose probes must wait for the kubelet to answer a TLS handshake. Hung suspects need
+// this because their kernels still accept TCP connections. Their reporters get the same probe, to show that it can
+// succeed: the controller may be overloaded, or its network may drop large TLS packets.
 func (p *planner) needsKubelet() map[model.NodeName]bool {
 	nodes := map[model.NodeName]bool{}
 	for node := range p.suspects { // iteration order does not affect the result
@@ -287,7 +288,7 @@ func (p *planner) planRecovery(node model.NodeName) Change {
 		return change
 	}
 	for pod, version := range p.History[node].Marked { // sorted below
-		if version != "" {
+		if version != "" { // the resource version is empty if the Pod was deleted, or changed by someone else
 			change.Pods = append(change.Pods, pod)
 		}
 	}

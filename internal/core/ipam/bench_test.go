@@ -72,7 +72,7 @@ func plan(b *testing.B, s model.Snapshot, want int) {
 
 const tenThousand = 10_000
 
-// mixed is a cluster with pools for each namespace, which are too small, and a big one foreverybody.
+// mixed is a cluster with pools for each namespace, which are too small, and a big one for everybody.
 func mixed(edit func(i int, svc *model.Service)) model.Snapshot {
 	return model.Snapshot{
 		Pools:      append(pinnedPools(100), genericPool("10.2.0.0/16", "2001:db8::/64")...),

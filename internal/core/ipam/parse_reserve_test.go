@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// parseQuota reads WHO:IPV4:IPV6. WHO is * foreverybody, names of namespaces, or {LABELS} of them; a limit is a number
+// parseQuota reads WHO:IPV4:IPV6. WHO is * for everybody, names of namespaces, or {LABELS} of them; a limit is a number
 // or -.
 func parseQuota(text string) (q model.Quota, err error) {
 	parts := strings.Split(text, ":")

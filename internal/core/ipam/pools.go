@@ -32,7 +32,8 @@ type pool struct {
 	occupied []model.Occupied // IPs that the pool does not allocate, sorted
 	nodeIPs  []model.Occupied // IPs of nodes that the pool lists one by one, and so does allocate
 
-	// ads are the advertisements that select the pool, sorted by class. Empty if no Service has a sharing key.
+	// ads are the advertisements that select the pool, sorted so that those which announce an IP identically are
+	// adjacent (see advertisement.class). It is empty if no Service has a sharing key.
 	ads []advertisement
 }
 
@@ -151,7 +152,8 @@ func (x *poolIndex) allocatable(ip netip.Addr) bool {
 	return p != nil && !p.excludes(ip)
 }
 
-// frozenPoolOf returns a frozen pool whose readable ranges contain ip, or nil.
+// frozenPoolOf returns a frozen pool whose ranges contain ip, or nil. A frozen pool's ranges may be incomplete, for
+// example if its spec is invalid.
 func (x *poolIndex) frozenPoolOf(ip netip.Addr) *pool {
 	for _, p := range x.all {
 		if p.frozen() && p.Contains(ip) {
@@ -176,7 +178,7 @@ type namespace struct {
 	byName     map[string][]*service // index of services; nil until a reservation names a Service
 	remembered []model.Remembered    // recently deleted or displaced Services, sorted by key
 
-	reservations int64          // number of reservations that are within the limit, or hold an IP
+	reservations int64          // number of reservations that are within reservationLimit, or hold an IP
 	selecting    []*reservation // those of them that have selectors, or admit all Services
 	reserved     [2]int64       // number of reserved IPs, indexed by family
 }

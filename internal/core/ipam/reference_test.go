@@ -12,7 +12,7 @@ import (
 )
 
 // reference is a naive implementation of the allocation rules that shares no code with the planner. It scans whole
-// pools and all Services forevery question, and has no indexes or messages.
+// pools and all Services for every question, and has no indexes or messages.
 type reference struct {
 	snap model.Snapshot
 	svcs []*referenceService // oldest first

@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// reservationStatuses tops up the reservations after the second pass, and returns their desired status.
+// reservationStatuses tops up the reservations and returns their desired status. It runs after choose has allocated new
+// IPs to Services, so that reservations can pick those up.
 func (p *planner) reservationStatuses() []Holding {
 	for _, r := range p.reservations {
 		p.fill(r)
@@ -66,7 +67,7 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	case r.overLimit && len(r.ips) < desired:
 		add(becausef(reason.ReservationQuota, "%s, and already has that many older IPReservations",
 			r.ns.describeReservationLimit()))
-	case r.overLimit:
+	case r.overLimit: // not a problem: the limit only blocks new IPs, and r needs none
 	case len(r.Addresses) > 0:
 		for _, ip := range r.Addresses {
 			add(p.whyNotReservable(r, ip))

@@ -8,7 +8,8 @@ import (
 )
 
 // A router with proxy ARP (RFC 1027) or proxy NDP (RFC 4861 section 7.2.8) answers for IPs that it does not use, so its
-// replies are not conflicts. The Machine recognises the router as the host that also answers for the gateway's IP.
+// replies are not conflicts. The Machine recognises the router as the host that also answers for the gateway's IP. A
+// host "claims" an IP by sending an ARP or NDP packet that maps the IP to its MAC address; see Packet.Claim.
 
 // router is the gateway of one interface.
 type router struct {

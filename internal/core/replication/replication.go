@@ -45,8 +45,9 @@ type Claim struct {
 	// NoCandidates means that in the owner's plan no node may announce the VIP, as when the Service has no endpoints.
 	NoCandidates bool
 	// PartitionSize decides which of two owners keeps the VIP after a partition heals (section 6.8). An owner that
-	// defends its claim sets it to the number of speakers that were on its side, and keeps that value in later updates.
-	// A takeover resets it to 0 or, if the old claim was invalid, sets it to a value that no side can exceed.
+	// defends its claim, by rewriting it with a higher epoch, sets this to the number of speakers that were on its
+	// side, and keeps that value in later updates. A takeover normally resets it to 0. If the plan no longer allows the
+	// old claim, the takeover sets a value that no side can exceed, so that an old owner with a stale plan yields.
 	PartitionSize uint64
 	// PreviousOwners are the nodes that still serve connections which they accepted while they owned the VIP.
 	PreviousOwners PreviousOwners

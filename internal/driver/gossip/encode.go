@@ -15,18 +15,20 @@ import (
 )
 
 const (
-	// MaxPayload is the most bytes that EncodeMessage puts into a datagram. Authentication and the headers of UDP and
-	// IPv6 then still fit into the minimum MTU of IPv6. Only one record with very many interfaces or VIPs is larger.
+	// MaxPayload is the payload size above which EncodeMessage splits a message. It leaves room for authentication and
+	// the UDP and IPv6 headers within the minimum IPv6 MTU. Entries are never split, so a node record with many
+	// interfaces or a large Extension can exceed it.
 	MaxPayload = 1200
-	// listOverhead is the most that a list of entries takes beside the entries: its key and the head of the array.
+	// listOverhead is the maximum size of a list's CBOR key and array header. A message has up to three lists: records,
+	// claims and checksums.
 	listOverhead = 1 + 3
 )
 
 // encodedMessage is a wireMessage whose entries are encoded already.
 type encodedMessage = wireMessage[cbor.RawMessage, cbor.RawMessage]
 
-// EncodeMessage returns the payloads of as many datagrams as a message needs. Each one repeats the fields beside the
-// entries, so it is a complete message by itself.
+// EncodeMessage returns the payloads of as many datagrams as a message needs. Each one repeats the header fields, so it
+// is a complete message by itself.
 func EncodeMessage(msg *replication.Message) [][]byte {
 	header := encodedMessage{
 		Routine:      msg.Routine,

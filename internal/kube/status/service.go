@@ -27,7 +27,7 @@ import (
 type change struct {
 	svc *corev1.Service
 	*ipam.Decision
-	// hosts is the desired snapshot.Record.Hosts.
+	// hosts maps each of the decision's IPs that is a node's own address to that node; see snapshot.Record.Hosts.
 	hosts map[netip.Addr]model.NodeName
 }
 
@@ -77,7 +77,7 @@ func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change
 }
 
 // upToDate reports whether a Service already reflects the decision. It is a fast path for the common case: computing an
-// empty patch forevery Service would take half as long as planning itself.
+// empty patch for every Service would take half as long as planning itself.
 func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	if c == nil || c.ObservedGeneration != svc.Generation {
@@ -102,8 +102,8 @@ func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
 	d := pending.Decision
 	revocation, revokes := revoke(svc, d)
 	if revokes || len(d.Added) > 0 {
-		// Do not count a removed annotation as drift here. A user who replaces the Service's manifest removes it too,
-		// and the drift backoff would delay the change of IPs.
+		// Do not count a removed annotation as drift (a change by another controller) here. A user who replaces the
+		// Service's manifest removes it too, and the drift backoff would delay the change of IPs.
 		revocation.Drift = ingressDrift(svc)
 	} else {
 		revocation.Drift = Overwritten(svc)
@@ -153,8 +153,8 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 	return next
 }
 
-// awaitsRestore reports whether a restored Service has no IP yet. Its annotations must keep naming its former IPs and
-// their pools.
+// awaitsRestore reports whether a Service that was restored from a backup has no IP yet. Its annotations must keep
+// naming its former IPs and their pools.
 func awaitsRestore(svc *corev1.Service, d *ipam.Decision) bool {
 	return len(d.Addresses) == 0 && snapshot.RestoredIPs(svc) != nil
 }
