@@ -125,7 +125,7 @@ func (svc *service) describe() string {
 		switch {
 		case !a.ip.IsValid():
 		case a.pool.frozen():
-			parts = append(parts, fmt.Sprintf("%s from pool %q, which is currently invalid", a.ip, a.pool.Name))
+			parts = append(parts, fmt.Sprintf("%s from pool %q, which %s", a.ip, a.pool.Name, a.pool.whyFrozen()))
 		default:
 			parts = append(parts, fmt.Sprintf("%s from pool %q", a.ip, a.pool.Name))
 		}
@@ -280,12 +280,23 @@ func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 	return fmt.Sprintf("pool %q has %s", p.Name, strings.Join(parts, " and "))
 }
 
+// whyFrozen describes a frozen pool, as a phrase that follows its name.
+func (p *pool) whyFrozen() string {
+	switch {
+	case p.Missing:
+		return "was just deleted"
+	case p.RecoveringLeases:
+		return "is recovering its DHCP leases"
+	}
+	return "is invalid (see its Valid condition)"
+}
+
 // whyIneligible explains why svc cannot use the pool even on request, however many IPs are free. It returns the zero
 // Reason if svc can.
 func (p *pool) whyIneligible(svc *service) reason.Reason {
 	switch {
 	case p.frozen():
-		return becausef(reason.PoolInvalid, "pool %q is invalid: see its Valid condition", p.Name)
+		return becausef(reason.PoolInvalid, "pool %q %s", p.Name, p.whyFrozen())
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}

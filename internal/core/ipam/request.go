@@ -110,8 +110,7 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 	case requested != nil && p != requested:
 		return becausef(reason.AddressNotInPool, "%s is not in pool %q", ip, requested.Name)
 	case p == nil && frozen != nil:
-		return becausef(reason.PoolInvalid,
-			"%s is in pool %q, which is invalid: see its Valid condition", ip, frozen.Name)
+		return becausef(reason.PoolInvalid, "%s is in pool %q, which %s", ip, frozen.Name, frozen.whyFrozen())
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
 			"%s is not in any pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)

@@ -75,7 +75,7 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	case r.pool == nil:
 		add(p.pools.noSuchPool(reason.UnknownReference, r.Pool))
 	case r.pool.frozen():
-		add(becausef(reason.AddressOutsidePool, "pool %q is invalid: see its Valid condition", r.Pool))
+		add(becausef(reason.AddressOutsidePool, "pool %q %s", r.Pool, r.pool.whyFrozen()))
 	case !r.pool.admitsNamespace(r.ns):
 		add(because(reason.AddressOutsidePool, r.pool.whyNotAdmitted(r.ns)))
 	default:

@@ -248,8 +248,8 @@ func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason 
 	user := p.userInOtherNamespace(r.ns, ip)
 	switch {
 	case from == nil && p.pools.frozenPoolOf(ip) != nil:
-		return becausef(reason.AddressOutsidePool,
-			"%s is in pool %q, which is invalid", ip, p.pools.frozenPoolOf(ip).Name)
+		frozen := p.pools.frozenPoolOf(ip)
+		return becausef(reason.AddressOutsidePool, "%s is in pool %q, which %s", ip, frozen.Name, frozen.whyFrozen())
 	case from == nil:
 		return becausef(reason.AddressOutsidePool, "%s is not in any pool", ip)
 	case held != nil && held.by == r:
