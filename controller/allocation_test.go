@@ -368,6 +368,9 @@ func TestReconcileKeepsIPsWhilePoolsAreRecreated(t *testing.T) {
 	if !strings.Contains(page, `"AddressKept"`) || strings.Contains(page, `"Cleared": [`) {
 		t.Errorf("the plan does not keep the address:\n%s", page)
 	}
+	if !strings.Contains(page, "which was just deleted") {
+		t.Errorf("the plan does not say that the pool was deleted:\n%s", page)
+	}
 }
 
 func TestOptions(t *testing.T) {

@@ -163,7 +163,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: AddressKept, Subject: Allocated, Good: true,
-			Meaning: "The Service keeps its IP, but the pool is invalid or unreadable.",
+			Meaning: "The Service keeps its IP, but the pool is invalid, not ready, or being deleted.",
 			Fix:     "Fix the pool.",
 		},
 		{
@@ -204,7 +204,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: PoolInvalid, Subject: Allocated,
-			Meaning: "The requested pool is invalid.",
+			Meaning: "The requested pool is invalid, not ready, or being deleted.",
 			Fix:     "Check the pool's Valid condition.",
 		},
 		{
