@@ -41,7 +41,7 @@ func (rs Results) chart() string {
 		drawText(&b, labelWidth-12, firstBarTop+i*rowHeight+baseline, `text-anchor="end"`, setup.title())
 	}
 	rs.drawPanel(&b, labelWidth, "A node dies", NodeFailure)
-	rs.drawPanel(&b, labelWidth+panelWidth, "Half of the Pods die with it", PodFailure)
+	rs.drawPanel(&b, labelWidth+panelWidth, "Half of the Pods die too", PodFailure)
 	rs.drawPanel(&b, labelWidth+2*panelWidth, "A node hangs", NodeHang)
 	drawText(&b, labelWidth, chartHeight-12, `font-size="13"`,
 		"How long new connections fail in L2 mode. Shorter is better. Each panel has its own scale.")
