@@ -285,6 +285,8 @@ func (p *pool) whyFrozen() string {
 	switch {
 	case p.Missing:
 		return "was just deleted"
+	case p.Deleting:
+		return "is being deleted (see its finalizers)"
 	case p.RecoveringLeases:
 		return "is recovering its DHCP leases"
 	}

@@ -19,7 +19,7 @@ import (
 // replaces the one of that name:
 //
 //	pool NAME 192.0.2.0/28 192.0.2.50-192.0.2.60 2001:db8::/64 OPTION...
-//	    autoassign=no  buggy=avoid  frozen  pin  priority=N
+//	    autoassign=no  buggy=avoid  frozen  deleting  recovering  pin  priority=N
 //	    namespaces=a,b  nswith=LABELS  with=LABELS     (LABELS: k=v or k)
 //	    quota=a,b:IPV4:IPV6  quota={LABELS}:IPV4:IPV6  quota=*:IPV4:-
 //	    sharing=namespace
@@ -375,6 +375,10 @@ func parsePool(name string, options []string) (model.Pool, error) {
 			p.AvoidBuggyIPs = true
 		case "frozen":
 			p.Frozen = true
+		case "deleting":
+			p.Deleting = true
+		case "recovering":
+			p.RecoveringLeases = true
 		case "quota":
 			var q model.Quota
 			q, err = parseQuota(value)

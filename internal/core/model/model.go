@@ -114,6 +114,8 @@ type Pool struct {
 	// Frozen means that the pool has no valid version, is waiting for its ranges, or is being deleted. It allocates no
 	// IPs, but Services keep theirs. Ranges may be incomplete or empty then.
 	Frozen bool
+	// Deleting means that the pool was deleted, but still has a finalizer. Such a pool is also Frozen.
+	Deleting bool `json:",omitempty"`
 	// RecoveringLeases means that a DHCP pool was recreated, and its status does not yet list the leases that Services
 	// still use. The pool is valid, but the allocator treats it as frozen so that those Services keep their IPs. Only
 	// dynamic.Plan sets this field, on its own copy of the snapshot.

@@ -80,6 +80,7 @@ func (v *validator) pool(obj *v1beta1.IPAddressPool, spec *v1beta1.IPAddressPool
 		AvoidBuggyIPs:    spec.AvoidBuggyIPs,
 		AllowEgress:      spec.AllowEgress,
 		NamespaceSharing: spec.Sharing == v1beta1.SharingNamespace,
+		Deleting:         obj.DeletionTimestamp != nil,
 	}
 	switch {
 	case spec.IPv6Prefix != nil:
@@ -101,7 +102,7 @@ func (v *validator) pool(obj *v1beta1.IPAddressPool, spec *v1beta1.IPAddressPool
 	}
 	p.Quotas = v.quotas(spec.Quotas)
 	awaitsPrefix := p.Prefix != nil && !p.Prefix.Current.IsValid()
-	p.Frozen = v.invalid || awaitsPrefix || obj.DeletionTimestamp != nil
+	p.Frozen = v.invalid || awaitsPrefix || p.Deleting
 	return p
 }
 

@@ -77,6 +77,9 @@ func short(pools []model.Pool) []string {
 		if p.Frozen {
 			s += " FROZEN"
 		}
+		if p.Deleting {
+			s += " DELETING"
+		}
 		out = append(out, s)
 	}
 	return out
@@ -195,7 +198,7 @@ func TestPools(t *testing.T) {
 			p := pool(t, "a", 1, `addresses: [192.0.2.0/28]`)
 			p.DeletionTimestamp = &metav1.Time{Time: p.CreationTimestamp.Time}
 			return []*v1beta1.IPAddressPool{p}
-		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"}, nil},
+		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN DELETING"}, nil},
 
 		{"a pool in another namespace does not count", func(t *testing.T) []*v1beta1.IPAddressPool {
 			p := pool(t, "a", 1, `addresses: [typo]`)
