@@ -4,6 +4,7 @@ package l2
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -215,6 +216,9 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 		}
 		select {
 		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return fmt.Errorf("interrupted: %s may still move to node %q", m.Subject(), m.To)
+			}
 			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that an "+
 				"interface that the L2Advertisement allows is up on node %q, and that the node clocks are synchronized",
 				m.Subject(), m.To, moveTimeout, render.OrDash(strings.Join(lastSeen, " and ")), m.To)

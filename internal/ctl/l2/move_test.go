@@ -3,6 +3,7 @@
 package l2_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -119,4 +120,22 @@ func TestApplyMove(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestApplyMoveInterrupted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, interrupt)
+		server := moveServer{owner: "n1"}
+		move := l2.Move{Service: ctltest.Key("shop/web"), From: "n1", To: "n2"}
+
+		err := l2.ApplyMove(ctx, ctltest.NewClient(t, server.handle), "lb", move, ctltest.Now())
+		if err == nil || !strings.HasPrefix(err.Error(), "interrupted:") {
+			t.Errorf("error = %v, want an interruption", err)
+		}
+		if len(server.patches) != 2 {
+			t.Errorf("patches = %q, want the request and its removal", server.patches)
+		}
+	})
 }
