@@ -11,8 +11,12 @@
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits for connection handoff (core/bgp.HandoffGate). Routes has a goroutine of its own, so it never waits
-// for ARP, NDP or the API server, and these never wait for it.
+// A new route passes two gates, each with a time limit. The readiness gate (package readiness) delays it until the node
+// can forward the Service's traffic. With connection handoff, bgp.HandoffGate then delays it until package datapath
+// calls SetAnnounceable: a new route makes routers rehash, so the node must be ready to forward the packets of
+// established connections to the nodes that serve them.
+//
+// Routes has a goroutine of its own, so it never waits for ARP, NDP or the API server, and these never wait for it.
 package routes
 
 import (
@@ -65,11 +69,12 @@ type Config struct {
 	// ShutdownDelay is how long routers get to prefer other nodes before a speaker that shuts down withdraws its
 	// routes.
 	ShutdownDelay time.Duration
-	// ConflictHoldDown is how long a session is left to another program on the node (bgp.Conflicts.HoldDown).
+	// ConflictHoldDown is how long Herald refrains from connecting to a router after it last saw another BGP program on
+	// the node connected or connecting to it; see bgp.Conflicts.HoldDown.
 	ConflictHoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps such hold-downs across a restart of the speaker.
 	ConflictsFile string
-	// ConnectionHandoff makes each new route wait for SetAnnounceable.
+	// ConnectionHandoff makes each new route wait for SetAnnounceable, for at most bgp.HandoffGateLimit.
 	ConnectionHandoff bool
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
@@ -81,7 +86,8 @@ type Config struct {
 	InterfacesChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.
 	Gateways func() ([]bgp.Gateway, error)
-	// GatewaysFile is the path of the file that keeps the gateways in use across a restart of the speaker.
+	// GatewaysFile is the path of the file that records the default gateways used as BGP peers, so that a speaker that
+	// restarts while a default route is missing connects to the same routers.
 	GatewaysFile string
 	// Changed is called when State may have changed. It must not block.
 	Changed func()

@@ -65,8 +65,8 @@ type Open struct {
 	FourByteAS bool
 	// ExtendedNextHop means that IPv4 routes may have IPv6 next hops (RFC 8950).
 	ExtendedNextHop bool
-	// GracefulRestart asks the router to keep the routes when the connection is lost (RFC 4724). Without it, the
-	// capability lists no families, and only promises End-of-RIB. It is set only in messages to send.
+	// GracefulRestart asks the router to keep the routes when the connection is lost (RFC 4724). If it is false, the
+	// capability is still sent, but lists no families and only promises End-of-RIB. It is set only in messages to send.
 	GracefulRestart bool
 	// Restarted is the Restart State bit of RFC 4724. It is set only in messages to send.
 	Restarted bool
@@ -85,7 +85,7 @@ type Update struct {
 	Family   model.Family
 	Prefixes []netip.Prefix
 	Attributes
-	// NextHop is the next hop of the routes. LinkLocal is an additional link-local next hop (RFC 2545), or invalid.
+	// NextHop is the next hop of the routes. LinkLocal is an additional link-local next hop (RFC 2545), or zero.
 	NextHop, LinkLocal netip.Addr
 }
 

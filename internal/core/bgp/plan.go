@@ -85,6 +85,7 @@ func (p *planner) session(peer *model.Peer) Session {
 		p.useSecret(&out, peer.PasswordSecret)
 	}
 	if peer.PasswordRejected {
+		// The password comes from a spec that is invalid, possibly in an unrelated field. Only a new session uses it.
 		p.keepConnection(&out)
 	}
 	if peer.BFDProfile != "" && !p.in.NoBFD {
@@ -95,7 +96,7 @@ func (p *planner) session(peer *model.Peer) Session {
 }
 
 // useSecret gives a session the password from the Secret of that name. While the Secret is unusable, an existing
-// session continues unchanged, and a new one gets a Problem.
+// session continues unchanged, and a new one gets a Problem, which keeps it from connecting.
 func (p *planner) useSecret(out *Session, name string) {
 	password, err := p.in.Secret(name)
 	if err == nil {
@@ -138,7 +139,8 @@ func (p *planner) useBFD(out *Session, profile string) {
 	out.Notice = fmt.Sprintf("the BFDProfile %q does not exist: create it; until then, BFD uses 10 x 300 ms", profile)
 }
 
-// key returns the Key of the session with a peer, without a password from a Secret.
+// key returns the Key of the session with a peer, without a password from a Secret. A change of the Key resets the
+// session.
 func (p *planner) key(peer *model.Peer) Key {
 	k := Key{
 		Endpoint: Endpoint{
@@ -243,7 +245,8 @@ func (p *planner) controlPlanePrefixes(s *Session) []netip.Prefix {
 	return prefixes
 }
 
-// aggregate returns the prefix that an advertisement announces for an IP.
+// aggregate returns the prefix that an advertisement announces for an IP. It is a host route if the IP's pool range is
+// too small for the aggregation length, as 192.0.2.0/28 is for /24 (ad.Unaggregated).
 func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
 	if slices.ContainsFunc(ad.Unaggregated, func(r model.Range) bool { return r.Contains(ip) }) {
 		return netip.PrefixFrom(ip, ip.BitLen())

@@ -15,17 +15,21 @@ import (
 
 // group is a set of VIPs that must have the same owner, such as the IPv4 and IPv6 addresses of a dual-stack Service. It
 // combines the group's entry in the plan, its State on this node, and data that persists across state transitions.
+//
+// The speakers agree on the owner by gossiping a claim (replication.Claim), whose epoch grows with each change.
 type group struct {
 	*announce.Group
 	groupState
 
-	// rings has the candidates: one ring for each score, the highest first. Groups with the same candidates share them.
+	// rings has the candidates, ordered by the hashes of their names. There is one ring for each score (the weight from
+	// preferredNodeSelectors), the highest first. Groups with the same candidates share them.
 	rings []ring.Ring
 	// onSubnet[i] is true if Addresses[i] is in a subnet of some candidate; see cluster.updateOnSubnet.
 	onSubnet []bool
 
 	// recreatedAt is when a plan last added the group or replaced all its Services, as when a Service is deleted and
-	// recreated with the same IP. The first plan after startup does not set it. See recreationWindow.
+	// recreated with the same IP. The first plan after startup does not set it. For recreationWindow afterwards, a
+	// claim for the old Service counts as invalid, because it comes from a speaker whose plan lags behind.
 	recreatedAt time.Time
 	// departedService is the ServiceID of the last valid claim before the plan changed. If two Services share a VIP and
 	// the one named in the claim is deleted, this keeps the claim valid, so the VIP does not move.
@@ -45,11 +49,11 @@ type group struct {
 	// gated means that the group is waiting for this node's readiness gate to open.
 	gated bool
 
-	offers            offerPacing
-	conflicts         conflictHistory
-	incumbency        incumbency // whether another load balancer answers for the group
+	offers            offerPacing     // limits how often this node offers the group to another
+	conflicts         conflictHistory // this node's takeovers, and its disputes with other owners
+	incumbency        incumbency      // whether another load balancer answers for the group
 	connectionHandoff groupConnectionHandoff
-	scope             groupScope
+	scope             groupScope // caches whether the owner is too far away on the ring for this node to be a backup
 	timer             groupTimer
 }
 
@@ -65,7 +69,7 @@ func (g *group) claimedIPs() []netip.Addr {
 // hasService reports whether a Service belongs to the group.
 func (g *group) hasService(id uint64) bool { return slices.Contains(g.IDs, id) }
 
-// ringNodes yields the candidates that run, or have run, a speaker.
+// ringNodes yields the candidates that have a speaker Pod or a gossiped node record, whether or not they are alive.
 func (g *group) ringNodes(yield func(model.NodeName) bool) {
 	for _, r := range g.rings {
 		for _, p := range r {
@@ -78,7 +82,8 @@ func (g *group) ringNodes(yield func(model.NodeName) bool) {
 
 // allows reports whether a claim is consistent with this node's plan. The claim must be for one of the group's
 // Services, and either its owner is a candidate, or it sets NoCandidates and the plan has none. A claim without an
-// owner is always allowed.
+// owner is always allowed. NoCandidates lets an owner keep its claim, without answering, while no node is eligible, as
+// when the Service has no endpoints.
 func (g *group) allows(c replication.Claim) bool {
 	if c.Owner == "" {
 		return true

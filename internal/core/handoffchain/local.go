@@ -18,6 +18,9 @@ import (
 //	                       |  +-----------------------------> announcing
 //	                       +-----------------------------------------+
 //	                                    the route has gone
+//
+// Two transitions are not shown: unchecked becomes announcing if the plan has a route, and withdrawn becomes idle if
+// the members span subnets.
 type phase uint8
 
 const (
@@ -44,15 +47,19 @@ type localVIP struct {
 	member bool
 	// publishedAt is when the membership was published. It is zero until then, and while member is false.
 	publishedAt time.Time
-	// forwardUntil is when this node removes its rules after leaving the chain; see Chain.RelayOnly.
+	// forwardUntil is when this node removes its rules after leaving the chain. It waits for Config.Lease, the lifetime
+	// of kernel rules that are not rewritten, because a node whose speaker is down keeps forwarding to it for that
+	// long.
 	forwardUntil time.Time
 
-	// nodes and inDoubt are members.reachable and members.inDoubt as of the last step.
+	// nodes are the chain's reachable members, and inDoubt means that the nodes may disagree about the members. Both
+	// are as of the last Step.
 	nodes   []Node
 	inDoubt bool
 	// acrossSubnets means that a member was in another subnet at the last step.
 	acrossSubnets bool
-	// unsettledUntil is SettleTime after the chain has last changed, or was last in doubt.
+	// unsettledUntil is SettleTime after the chain has last changed, or was last in doubt. Until then, the last node
+	// drops a packet that no member has a connection for, rather than risk a reset; see Chain.Settled.
 	unsettledUntil time.Time
 }
 
@@ -183,8 +190,9 @@ func (t *Tracker) expireWithdrawn() (timedOut []netip.Addr) {
 	return timedOut
 }
 
-// leaveAcrossSubnets gives up the connections of the withdrawn VIPs whose nodes span subnets. No packet is forwarded to
-// them, and as a member this node would keep the remaining nodes from forming a chain.
+// leaveAcrossSubnets gives up the connections of the withdrawn VIPs whose members span subnets. Such a VIP has no
+// chain, because a router between the members would hash each packet again. Staying a member would only keep the
+// remaining nodes from forming one.
 func (t *Tracker) leaveAcrossSubnets() {
 	for _, v := range t.vips {
 		if v.phase == withdrawn && v.acrossSubnets {

@@ -25,8 +25,8 @@ func (r *request) refused() bool { return r.refusal.Code != "" }
 func (svc *service) requestsIP(f model.Family) bool { return svc.request.ips[f].IsValid() }
 
 // checkRequest validates the request of svc against the pools. It refuses a request that the configuration rules out,
-// such as one for an IP outside all pools. It accepts a request for an IP that is merely in use, because the Service
-// can wait for it.
+// such as one for an IP outside all pools. It accepts a request for an IP that Herald has assigned to another Service,
+// because svc can wait for it.
 func (x *poolIndex) checkRequest(svc *service) request {
 	spec := &svc.spec.Request
 	if spec.Invalid != "" {
@@ -109,14 +109,14 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 	switch {
 	case requested != nil && p != requested:
 		return becausef(reason.AddressNotInPool, "%s is not in pool %q", ip, requested.Name)
-	case p == nil && frozen != nil:
+	case p == nil && frozen != nil: // the pool is invalid, not ready or being deleted, and assigns no new IPs
 		return becausef(reason.PoolInvalid, "%s is in pool %q, which %s", ip, frozen.Name, frozen.whyFrozen())
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
 			"%s is not in any pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
-	case p.occupant(ip) != nil:
+	case p.occupant(ip) != nil: // in use outside Herald, for example by a node or another load balancer's Service
 		return because(reason.AddressOccupied, p.whyExcluded(ip))
-	case p.avoids(ip):
+	case p.avoids(ip): // avoidBuggyIPs
 		return because(reason.AddressNotInPool, p.whyExcluded(ip))
 	case !p.eligible(svc):
 		refusal := p.whyIneligible(svc)

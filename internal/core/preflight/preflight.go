@@ -51,7 +51,8 @@ type Report struct {
 	Addresses []netip.Prefix `json:"addresses"`
 	// BusyPorts are the speaker's ports on which another socket is listening.
 	BusyPorts []Port `json:"busyPorts,omitempty"`
-	// Probed is empty unless IPs were probed.
+	// Probed tells which IPs are already in use, according to ARP or NDP. It is empty unless the node was given IPs to
+	// probe.
 	Probed Probed `json:"probed,omitzero"`
 }
 

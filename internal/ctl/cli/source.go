@@ -37,7 +37,7 @@ type source struct {
 	lbClass         string
 	ignoreExcludeLB bool
 	from            string // the file of a dump, or "-" for standard input
-	operations      bool   // set by commands, not by a flag; see cluster.ReadOptions
+	operations      bool   // also read the controller's Lease and kube-proxy's ConfigMap; set by commands, not a flag
 }
 
 func newSource(build charts.Build) *source {
@@ -82,7 +82,8 @@ func (s *source) namespaceFilter() string {
 	return s.namespace
 }
 
-// view loads the dump or the cluster, prints its notes, and runs the planners.
+// view loads the dump or the cluster, prints its notes, and computes the IP assignments and announcements with the same
+// planners that the controller and the speakers use.
 func (s *source) view(cmd *cobra.Command, also model.ServiceKey) (*ctl.View, error) {
 	c, err := s.load(cmd, also)
 	if err != nil {
@@ -92,7 +93,8 @@ func (s *source) view(cmd *cobra.Command, also model.ServiceKey) (*ctl.View, err
 	return ctl.NewView(c), nil
 }
 
-// load reads the dump if there is one, and otherwise the cluster. For also, see cluster.ReadOptions.
+// load reads the dump if there is one, and otherwise the cluster. If also is not zero, it names a Service to read from
+// the cluster even if it is not of type LoadBalancer.
 func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*cluster.State, error) {
 	if s.from != "" {
 		return s.loadDump(cmd)

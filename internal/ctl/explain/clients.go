@@ -38,8 +38,8 @@ type ClientReport struct {
 	err error
 }
 
-// AskSpeakers reads what the nodes that announce a Service have seen of its clients, so that Explain can show it. That
-// is not in the API server, because it changes all the time.
+// AskSpeakers reads what the nodes that announce a Service have seen of its clients, so that [Service] can show it.
+// That is not in the API server, because it changes all the time.
 func AskSpeakers(ctx context.Context, v *ctl.View, key model.ServiceKey, read MetricsReader) []ClientReport {
 	svc, ok := v.Service(key)
 	if !ok || svc.NoHealthChecks || !ctl.HasTCPPort(svc) {

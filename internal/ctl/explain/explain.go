@@ -28,7 +28,8 @@ import (
 )
 
 // Service writes the state of one Service for people: a headline with its causes, then what to do, then the details. It
-// returns an error if the Service does not exist. clients is the result of AskSpeakers, or nil.
+// returns an error if the Service does not exist. clients is what the announcing nodes have seen of the Service's
+// clients (see AskSpeakers), or nil.
 func Service(w io.Writer, v *ctl.View, key model.ServiceKey, clients []ClientReport) error {
 	obj := v.Objects[key]
 	if obj == nil {
@@ -50,7 +51,7 @@ func Service(w io.Writer, v *ctl.View, key model.ServiceKey, clients []ClientRep
 	return err
 }
 
-// explanation builds the output of Explain for one Service.
+// explanation builds the text that the Service function writes.
 type explanation struct {
 	view    *ctl.View
 	obj     *corev1.Service
@@ -133,6 +134,8 @@ func (e *explanation) explainServed() {
 	if e.decision.Reason.Code == reason.OtherLoadBalancer || e.svc.Contested {
 		e.headline = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.",
 			e.key, render.Enumerate(e.svc.Assigned, 2))
+		// If the other load balancer keeps overwriting Herald's IPs (Contested), explainAllocationFailure has already
+		// added the fix.
 		if !e.svc.Contested {
 			e.advise("To have Herald serve it, disable the other load balancer, and create a pool for the Service.")
 		}
@@ -150,7 +153,8 @@ func (e *explanation) explainServed() {
 	e.adviseOnExternalIPs()
 }
 
-// explainPoolWarnings adds a cause and a fix for each warning about a pool of the Service.
+// explainPoolWarnings adds a cause and a fix for each warning about a pool of the Service. A warning is a Problem whose
+// reason is Good: it leaves the pool valid.
 func (e *explanation) explainPoolWarnings() {
 	for _, p := range e.view.Problems {
 		usesPool := p.Kind == snapshot.KindPool && slices.Contains(e.decision.Pools, p.Name)
@@ -219,7 +223,7 @@ func (e *explanation) explainAllocationFailure() {
 		e.adviseOnInvalid(snapshot.KindPool)
 	case reason.NoPools, reason.AddressNotInPool, reason.SecondFamilyMissing:
 		e.adviseOnInvalid(snapshot.KindPool)
-	case reason.AddressKept, reason.PoolInvalid:
+	case reason.AddressKept, reason.PoolInvalid: // the pool is invalid, not ready or being deleted, or none exists
 		before := len(e.fixes)
 		e.adviseOnInvalid(snapshot.KindPool)
 		if len(e.fixes) > before {

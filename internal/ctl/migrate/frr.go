@@ -37,8 +37,9 @@ func (c *frrConfiguration) sessions() (all []frrSession) {
 	return all
 }
 
-// reconnectFRR makes FRR reconnect immediately to the routers that refused it while Herald held the session. FRR would
-// do that by itself within a minute, so an unreachable Pod only causes a warning.
+// reconnectFRR returns an action for a rollback to MetalLB. It makes FRR reconnect immediately to the routers that
+// refused it while Herald held the session. FRR would do that by itself within a minute, so an unreachable Pod only
+// causes a warning.
 func reconnectFRR(frr Workload) action {
 	return action{
 		description: "reset the refused BGP sessions in the Pods of " + frr.String(),
@@ -61,6 +62,8 @@ func reconnectFRR(frr Workload) action {
 	}
 }
 
+// resetRefusedSessions resets the sessions of one FRR Pod that are down because of a connection collision (RFC 4271,
+// section 6.8), which is how a router refuses a second session with the same node.
 func resetRefusedSessions(ctx context.Context, exec Executor, pod client.ObjectKey) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

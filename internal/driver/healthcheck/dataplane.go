@@ -43,7 +43,8 @@ const (
 	dataPlaneInterval = 2 * time.Second
 	// noRulesInterval replaces that pause until the node has rules, because announcements are waiting.
 	noRulesInterval = 250 * time.Millisecond
-	// checksPerObservation is how many checks pass until the data plane is identified again.
+	// checksPerObservation is the number of health checks between two observations. An observation identifies the data
+	// plane from a test connection to a ClusterIP: eBPF redirects the socket itself, whereas netfilter applies DNAT.
 	checksPerObservation = 30
 	// maxResponseSize is how many bytes of a response are read.
 	maxResponseSize = 1024
@@ -52,8 +53,8 @@ const (
 // DataPlane finds out whether this node has Service rules, and whether kube-proxy keeps them up to date. If nothing has
 // ever listened at kube-proxy's endpoint, the cluster has no kube-proxy, or it has not started yet.
 type DataPlane struct {
-	// ClusterIP is a URL with the API server's ClusterIP, in case the speaker uses another address. It may be set
-	// before Run.
+	// ClusterIP is a URL with the API server's ClusterIP. It overrides the URL given to NewDataPlane, which says
+	// nothing about Service rules if the speaker connects to the API server directly. It may be set before Run.
 	ClusterIP string
 	// Translated reports whether conntrack shows DNAT for a TCP connection. It may be set before Run.
 	Translated func(client, server netip.AddrPort) bool
@@ -186,7 +187,7 @@ func (d *DataPlane) askHealth(ctx context.Context, page string) readiness.KubePr
 		d.kubeProxyExists.Store(false)
 		return readiness.KubeProxyAbsent
 	}
-	starting := neverSynced(resp.Body) && page == d.livez // a replacement may not maintain the time
+	starting := neverSynced(resp.Body) && page == d.livez // a replacement may leave lastUpdated at zero
 	if resp.StatusCode >= http.StatusInternalServerError || starting {
 		return readiness.KubeProxyHung
 	}

@@ -32,8 +32,9 @@ func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 	return out
 }
 
-// reservations converts the IPReservations of all namespaces, oldest first. It reports no Problems: an IPReservation
-// belongs to a tenant, and only its own status says what is wrong with it.
+// reservations converts the IPReservations of all namespaces, oldest first. That is the order in which they get free
+// IPs; an older one cannot take an IP that a newer one holds. It reports no Problems: an IPReservation belongs to a
+// tenant, and only its own status says what is wrong with it.
 func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
 	var out []model.Reservation
 	for _, obj := range objs {
@@ -61,6 +62,7 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 			r.Addresses = append(r.Addresses, a)
 		}
 	}
+	// Collect the selector errors in a separate builder. Only their text is used, so the kind can be empty.
 	var scratch builder
 	v := scratch.newValidator("", obj)
 	r.ServiceSelectors = v.selectors("spec.serviceSelectors", obj.Spec.ServiceSelectors)
@@ -73,7 +75,8 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 	return r
 }
 
-// heldAddresses returns the IPs that the controller has recorded in the status, sorted. It skips malformed entries.
+// heldAddresses returns the IPs that the controller has reserved and recorded in the status, sorted, each with the
+// Services that last used it. It skips malformed entries.
 func heldAddresses(obj *v1alpha1.IPReservation) []model.HeldAddress {
 	var out []model.HeldAddress
 	for _, h := range obj.Status.Addresses {

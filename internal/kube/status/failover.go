@@ -11,7 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/bond"
 )
 
-// Failover returns the failover field of a speaker's ConfigurationState.
+// Failover returns the failover field of a speaker's ConfigurationState, from which heraldctl computes the node's L2
+// failover time. deadInterval is how long a node may be silent before its VIPs move. bonds are the node's bonded
+// interfaces: Herald waits for a bond to recover from a link failure, so a slow one delays failover.
 func Failover(deadInterval time.Duration, bonds []bond.Bond) *v1beta1.FailoverStatus {
 	out := &v1beta1.FailoverStatus{DeadInterval: metav1.Duration{Duration: deadInterval}}
 	for _, b := range bonds {
