@@ -16,8 +16,8 @@ const (
 	GroupHerald = "heraldlb.io"
 )
 
-// Prefixes of annotations. An annotation may be written with either; when both
-// are present the one with Prefix counts.
+// Prefixes of annotations. A MetalLB annotation may be written with either; when both are present the one with Prefix
+// counts.
 const (
 	Prefix       = "metallb.io/"
 	PrefixLegacy = "metallb.universe.tf/"
@@ -51,8 +51,8 @@ const (
 	// and its externalTrafficPolicy.
 	AnnotationWithoutEndpoints = GroupHerald + "/announce-without-endpoints"
 
-	// AnnotationHealthChecks, if "false", turns the health checks off for the Service: its clients are not watched, and
-	// its VIPs stay on a hung node.
+	// AnnotationHealthChecks, if "false", turns the health checks off for the Service: unanswered TCP connections are
+	// not reported, and its VIPs stay on a hung node (one whose kernel responds, but whose processes do not).
 	AnnotationHealthChecks = GroupHerald + "/health-checks"
 )
 
@@ -137,7 +137,8 @@ const (
 	// ConditionClientsAnswered is set by the controller, as False, while most new connections to a Service get no
 	// answer on a node that announces it. Otherwise the Service does not have this condition.
 	ConditionClientsAnswered = GroupHerald + "/ClientsAnswered"
-	// ConditionRules is set by the controller on a Service with AnnotationEgress.
+	// ConditionRules is set by the controller on a Service with AnnotationEgress. It says whether the nftables rules
+	// for the egress IP are in effect.
 	ConditionRules = GroupHerald + "/Rules"
 	// ConditionPoolReconcilerValid is set on the controller's
 	// ConfigurationState.
@@ -153,9 +154,10 @@ const (
 	ConditionPrefixIP = "ip." + GroupHerald + "/"
 	// ConditionPrefixExternal is followed by an IP that the Service has because it listed it in spec.externalIPs.
 	ConditionPrefixExternal = "external." + GroupHerald + "/"
-	// ConditionPrefixHost is preceded by a LoadBalancer IP, and followed by the node whose own IP it is.
+	// ConditionPrefixHost is preceded by a LoadBalancer IP and a dot, and followed by the node whose own IP it is.
 	ConditionPrefixHost = "host." + GroupHerald + "/"
-	// ConditionPrefixSharing is followed by a hash of the sharing properties with which the Service got its IPs.
+	// ConditionPrefixSharing is followed by a hash of the properties on which Services with the same IP rely, such as
+	// the sharing key and traffic policy, as of when the Service last got or kept its IPs.
 	ConditionPrefixSharing = "sharing." + GroupHerald + "/"
 	// ConditionPrefixL2 is followed by the node that answers ARP and NDP for the Service, or that last did. If the
 	// Service's IPs are announced separately, this prefix and the next one are preceded by an IP and a dot.
@@ -171,8 +173,7 @@ const (
 	ReasonUnknownError       = "UnknownError"
 )
 
-// Sources of events, named as alerts and runbooks already know them. The
-// controller sends the events of both.
+// Sources of events, named as in MetalLB so that existing alerts keep working. The controller sends the events of both.
 const (
 	EventSourceController = "metallb-controller"
 	EventSourceSpeaker    = "metallb-speaker"

@@ -68,6 +68,9 @@ type writer interface {
 
 // allocationReconciler assigns IPs to Services, and writes the status of the configuration objects. It runs on the
 // leader.
+//
+// Leader election alone does not stop a paused former leader from assigning an IP twice. The writer therefore first
+// records each assignment in the journal, a write-ahead log in a ConfigMap that only one replica holds at a time.
 type allocationReconciler struct {
 	client client.Client
 	cache  laggingCache
@@ -79,12 +82,12 @@ type allocationReconciler struct {
 	// page serves the latest plan at /debug/plan.
 	page telemetry.PlanPage
 
-	guard    *guard
-	memory   *memory
-	audit    *auditLog
-	contests contests
-	// missingReports delays decisions about dynamic pools while speakers restart, so that the first one to report
-	// cannot decide alone.
+	guard    *guard    // keeps IPs assigned while their pool is missing, but may come back
+	memory   *memory   // remembers former IPs, so that Services can get them back
+	audit    *auditLog // logs each IP that a Service gains or loses
+	contests contests  // backs off if another controller keeps overwriting a Service's IPs
+	// missingReports delays decisions about dynamic pools (DHCP or ipv6Prefix) while speakers restart, so that the
+	// first one to report cannot decide alone.
 	missingReports dynamic.MissingReports
 	// resign ends the leadership, and with it the process.
 	resign context.CancelCauseFunc
@@ -182,7 +185,7 @@ func (r *allocationReconciler) planAndApply(
 }
 
 // read returns a snapshot that is safe to plan from: it is complete, and shows every write of this leader and of the
-// previous ones.
+// previous ones, except for those that are still InFlight.
 func (r *allocationReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 	if !r.caughtUp {
 		if err := r.takeOver(ctx); err != nil {

@@ -34,7 +34,8 @@ const (
 	announcementsInterval = 500 * time.Millisecond
 	// announcementsDebounce lets one reconcile cover what several speakers write at the same time.
 	announcementsDebounce = 100 * time.Millisecond
-	// announcementsRest limits the reconciler to a tenth of a core, as long as each reconcile is quick.
+	// announcementsRest is the pause after a reconcile, as a multiple of its duration. It limits the reconciler to a
+	// tenth of a core, as long as each reconcile is quick.
 	announcementsRest = 9
 )
 
@@ -60,7 +61,7 @@ type reportWriter interface {
 }
 
 // announcementReconciler writes on each Service which node announces it, or why none does. It also deletes the reports
-// of dead nodes, and sends events about the health of nodes:
+// (ServiceL2Status and BGPSession objects) of dead nodes, and sends events about the health of nodes:
 //
 //	cache -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
 type announcementReconciler struct {
@@ -163,7 +164,7 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	return writes, debounce.requeueAfter
 }
 
-// conditionPlanner decides on the Announced, ClientsAnswered and Rules conditions during one reconcile.
+// conditionPlanner decides on the Announced, ClientsAnswered and Rules (egress IP) conditions during one reconcile.
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
@@ -232,7 +233,8 @@ func (p *conditionPlanner) announcedWrite(
 	return write, true
 }
 
-// outcome returns who announces a Service with the given Record, or why nobody does.
+// outcome returns who announces a Service, or why nobody does. record is what the controller last stored in the
+// Service's conditions. A Service has one part, or one for each IP if its IPs are announced separately.
 func (p *conditionPlanner) outcome(key model.ServiceKey, record snapshot.Record) announce.Outcome {
 	parts := p.outcomes.Parts(key)
 	if len(parts) == 1 {
@@ -271,7 +273,8 @@ func (p *conditionPlanner) clientsWrite(key model.ServiceKey, obj *corev1.Servic
 }
 
 // dropDeadNodes removes the dead nodes from reports, and returns the writes that delete their status objects once they
-// have been dead for announce.Debounce.
+// have been dead for announce.Debounce. Here, a node is dead if its speaker appears to the others to have stopped; see
+// announce.Reports.Dead.
 //
 // A node that recreates one of those objects afterwards is evidently alive and can reach the API server, even if the
 // other speakers cannot reach it. Its reports are kept.

@@ -20,11 +20,11 @@ import (
 
 // The reasons in the controller's audit log.
 const (
-	auditAssigned      = "AddressAssigned"
-	auditFound         = "FoundInStatus"
-	auditRemoved       = "ServiceRemoved"
-	auditRevoked       = "Revoked"
-	auditStatusChanged = "StatusChanged"
+	auditAssigned      = "AddressAssigned" // a write of this leader has added the IP
+	auditFound         = "FoundInStatus"   // the Service had the IP when observe saw it
+	auditRemoved       = "ServiceRemoved"  // the Service was deleted, or Herald no longer serves it
+	auditRevoked       = "Revoked"         // this leader has taken the IP away
+	auditStatusChanged = "StatusChanged"   // the IP is gone, although the last plan did not revoke it
 )
 
 // auditLog logs each IP that a Service gains or loses. It logs what has been stored, never what is merely planned.

@@ -43,7 +43,8 @@ type contest struct {
 func (c *contest) isForeign(ip netip.Addr) bool { return !c.own[ip] }
 
 // mark sets Contested on the Services that have another controller's IP during a pause, and clears it on all others.
-// It returns how long it is until the first of these pauses ends, or 0 if there is none.
+// The planner leaves the IPs of a Contested Service alone. It returns how long it is until the first of these pauses
+// ends, or 0 if there is none.
 func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.Duration) {
 	maps.DeleteFunc(cs.byID, func(_ uint64, c *contest) bool { return now.Sub(c.pausedUntil) > contestMemory })
 	for i := range services {
@@ -57,7 +58,9 @@ func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.D
 	return expiry
 }
 
-// follow records the IPs that a plan assigns, and hooks into its writes to count the revocations that succeed.
+// follow records the IPs that a plan assigns, and hooks into its writes to count the revocations that succeed. A
+// revocation is a write that only removes IPs (Revokes), or one that replaces them. The latter has a Fallback, which
+// only removes them, and is sent instead if the API server rejects the replacement.
 func (cs *contests) follow(services []model.Service, plan []ipam.Decision, writes []status.Write, now time.Time) {
 	onRevoked := map[model.ServiceKey]func(){}
 	for i := range services {

@@ -56,7 +56,10 @@ type nodesByName map[model.NodeName]*corev1.Node
 //
 //	cache -> snapshot.DeadNodes -> deadnode.Plan -> probe -> deadnode.Plan -> Pods
 //
-// It runs on every replica, because the leader may be on the node that fails.
+// A node is dead if speakers report it unreachable, and this replica's probes of its kubelet port fail too.
+// Marking its Pods takes them out of their Services sooner than Kubernetes would.
+//
+// The reconciler runs on every replica, because the leader may be on the node that fails.
 type deadNodeReconciler struct {
 	cache  *kube.Cache
 	client client.Client
@@ -194,7 +197,8 @@ func (r *deadNodeReconciler) patchPods(ctx context.Context, plan *deadnode.Resul
 	return results
 }
 
-// patchPod marks one Pod of a change not ready, or ready again.
+// patchPod marks one Pod of a change not ready, or ready again. A Pod is restored only if it still has the resource
+// version from when it was marked, so that a newer status from the kubelet is not overwritten.
 func (r *deadNodeReconciler) patchPod(
 	ctx context.Context,
 	change *deadnode.Change,

@@ -25,7 +25,8 @@ const (
 )
 
 // guard keeps Services from being renumbered while pools are missing that may come back, or while more pools are about
-// to be deleted. A plan made at such a moment would move Services from the missing pools to those that go next.
+// to be deleted. A plan made at such a moment would move Services from the missing pools to those that go next. Pools
+// may come back after their CRD is reinstalled, because deleting a CRD deletes all of its objects.
 //
 // It acts when a Service has an IP from a pool that does not exist, and other pools do exist. A frozen pool assigns no
 // IPs, but Services keep those that they have.

@@ -38,7 +38,7 @@ type healthWatcher struct {
 	events []healthEvent
 }
 
-// ownerChange records the most recent change of a Service's L2 owner.
+// ownerChange records the most recent change of a Service's owner, the node that answers ARP and NDP for it.
 type ownerChange struct {
 	to model.NodeName
 	// from is the previous owner. It is empty if that is unknown, or if an event was already sent for the move.
@@ -83,8 +83,8 @@ func (h *healthWatcher) addNodeEvent(node *corev1.Node, eventType string, why re
 	})
 }
 
-// observeServices adds an event for each VIP group of a Service that has just left a hung node. It must follow
-// observeNodes.
+// observeServices adds an event for each Service, or separately announced IP, that has just left a hung node: one whose
+// kernel responds, but whose processes do not. It must follow observeNodes.
 func (h *healthWatcher) observeServices(
 	objects map[model.ServiceKey]*corev1.Service, plan *announce.Result, now time.Time,
 ) {

@@ -21,7 +21,8 @@ import (
 // maxStoredMemos bounds the memos in the store, because all of them are written again each time that an IP changes.
 const maxStoredMemos = 500
 
-// store carries memos from one leader to the next. *journal.Journal implements it.
+// store carries memos from one leader to the next, in a ConfigMap. A memo lists the former IPs of one Service, with an
+// expiry time. *journal.Journal implements it.
 type store interface {
 	// Remembered returns what SetRemembered was last given, by this leader or by a previous one.
 	Remembered() []journal.Memo
@@ -30,7 +31,8 @@ type store interface {
 }
 
 // memory remembers former IPs for a while: those of deleted Services, in case they are created again, and those that a
-// pool edit has taken away, in case it is undone. Expired memos stay in the store until its next write.
+// pool edit has taken away, in case it is undone. A Service prefers these IPs the next time that it needs one, but
+// never gives up a working IP for them. Expired memos stay in the store until its next write.
 type memory struct {
 	// window is how long IPs are remembered. If it is 0, nothing is.
 	window time.Duration
@@ -125,8 +127,8 @@ func (m *memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
 	return journal.Memo{Remembered: r, Until: now.Add(m.window).UTC().Truncate(time.Second)}
 }
 
-// follow notes the Services that a plan displaces. Call it after update and before the plan is applied, so that the
-// memos are stored before the IPs are revoked.
+// follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after update
+// and before the plan is applied, so that the memos are stored before the IPs are revoked.
 func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Time) {
 	if m.window <= 0 || !slices.ContainsFunc(plan.Services, func(d ipam.Decision) bool { return len(d.Cleared) > 0 }) {
 		return
@@ -144,7 +146,7 @@ func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Ti
 	}
 }
 
-// addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service returns to its
+// addDisplaced appends an IP to the memo of a Service. Earlier IPs stay in front, so that the Service prefers its
 // original IP even after two mistyped ranges in a row.
 func (m *memory) addDisplaced(key model.ServiceKey, ip netip.Addr, now time.Time) {
 	ips := slices.Clone(m.memos[key].Addresses)

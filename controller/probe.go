@@ -23,7 +23,7 @@ import (
 // one packet may be lost, and the kernel retransmits a SYN only after a second.
 //
 // With needsKubelet, a connection that the kernel has accepted counts only if the kubelet responds on it, for which it
-// gets handshakeTime more.
+// gets handshakeTime more. This detects a hung node, whose kernel responds while its processes do not.
 func probeNode(ctx context.Context, node *corev1.Node, timeout time.Duration, needsKubelet bool) bool {
 	targets := snapshot.Kubelet(node)
 	if len(targets) == 0 {
@@ -65,7 +65,7 @@ func probeOnce(ctx context.Context, target netip.AddrPort, needsKubelet bool) bo
 	if !needsKubelet {
 		return true
 	}
-	// Nothing is sent on the connection, so it does not matter who responds.
+	// No request follows the handshake, so it does not matter who responds.
 	err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) //nolint:gosec // see above
 	// Any error before the timeout, such as a TLS alert, comes from a process too.
 	return err == nil || ctx.Err() == nil

@@ -40,7 +40,7 @@ func allocationKinds() []client.Object {
 }
 
 // readinessKinds are the kinds that a replica must be able to read before it can assign IPs. Of the EndpointSlices, it
-// needs that of the API servers.
+// needs that of the API servers (default/kubernetes), to avoid assigning their IPs to Services.
 func readinessKinds() []client.Object {
 	return append(allocationKinds(), &discoveryv1.EndpointSlice{})
 }

@@ -134,7 +134,8 @@ type replica struct {
 	metrics *telemetry.Metrics
 }
 
-// newAllocationReconciler returns the main reconciler. It calls resign if another replica has taken over the journal.
+// newAllocationReconciler returns the main reconciler. It calls resign if another replica has taken over the journal,
+// the write-ahead log in a ConfigMap that keeps two leaders from assigning the same IP.
 func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *allocationReconciler {
 	allocations := journal.New(r.mgr.GetClient(), r.opts.Namespace, holderIdentity(), r.log)
 	return &allocationReconciler{

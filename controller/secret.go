@@ -31,8 +31,9 @@ const (
 // secretReconciler creates the Secret with the speakers' gossip key when it is missing. It never changes an existing
 // one. All replicas may try, and the first one wins.
 //
-// A deleted Secret comes back with the key that it had. Speakers that start with another key than the running ones
-// would form a cluster of their own, and elect their own owners.
+// A deleted Secret comes back with the key that it had, if the replica that recreates it has seen that key. Speakers
+// that start with another key than the running ones would form a cluster of their own, and announce the same VIPs a
+// second time.
 type secretReconciler struct {
 	client client.Client
 	name   types.NamespacedName

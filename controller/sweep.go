@@ -91,7 +91,9 @@ func (r *sweepReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 	return objs, nil
 }
 
-// orphanedReports returns the reports on Services whose nodes have no live speaker.
+// orphanedReports returns the ServiceL2Status and ServiceBGPStatus objects of nodes whose speaker has no
+// ConfigurationState. It adds the ServiceBGPStatus objects of dead nodes, whose speakers the others cannot reach,
+// unless they still report an established BGP session.
 func orphanedReports(objs snapshot.Objects) []snapshot.Object {
 	reports := snapshot.Reports(objs)
 	dead := reports.Dead()

@@ -87,7 +87,8 @@ func onNewSnapshot(set func(*model.Snapshot)) func(*planned) {
 	}
 }
 
-// addKernelRules adds what needs NET_ADMIN: connection handoff, gateways and egress IPs.
+// addKernelRules adds what needs NET_ADMIN: connection handoff (established connections survive the move of a VIP),
+// gateways (a VIP's replies bypass the default route) and egress IPs (Pods use a VIP as their source IP).
 func (h *featureHost) addKernelRules() {
 	o := h.opts
 	rulesChanged := latest.NewSignal()

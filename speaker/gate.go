@@ -38,8 +38,9 @@ type nodePorts interface {
 	Changed() <-chan struct{}
 }
 
-// gate runs the readiness gate. It tells the failover engine which VIPs it may take, and passes the routes that are due
-// on to BGP.
+// gate runs the readiness gate, which delays a VIP that is new on this node until the data plane, such as kube-proxy,
+// can forward its traffic. It tells the failover engine which VIPs it may take, and passes the routes that are due on
+// to BGP.
 type gate struct {
 	drivers drivers
 	engine  *failover.Engine
@@ -55,7 +56,7 @@ type gate struct {
 	advertised map[netip.Addr]bool // the VIPs that were last passed to BGP
 }
 
-// gateInput is a plan with its announce.Result.LocalVIPs.
+// gateInput is a plan with the VIPs that this node may announce, each with its health check node port or 0.
 type gateInput struct {
 	planned *planned
 	vips    map[netip.Addr]uint16
@@ -65,9 +66,9 @@ type gateInput struct {
 type gateStatus struct {
 	// node is the state of the data plane.
 	node readiness.Node
-	// kubeProxyFault is readiness.State.Fault.
+	// kubeProxyFault is the state of kube-proxy if it has been broken for long enough to report, or else empty.
 	kubeProxyFault readiness.KubeProxyState
-	// overdue is readiness.State.Overdue.
+	// overdue are the conditions that have held a VIP back for unusually long.
 	overdue []readiness.Condition
 	// waiting are the Services whose routes are held back, sorted.
 	waiting []model.ServiceKey
@@ -136,7 +137,8 @@ func (g *gate) step(now time.Time, input gateInput, node readiness.Node) time.Ti
 	return pace.Earlier(gateDue, switchoverDue)
 }
 
-// coveredBy returns readiness.Gate.Covered for one step.
+// coveredBy returns readiness.Gate.Covered for one step: whether another node, whose speaker has been running since the
+// given time, may be serving a VIP. Only then does a freshly booted node wait for Cilium.
 func (g *gate) coveredBy(p *planned) func(netip.Addr, time.Time) bool {
 	status := sync.OnceValue(func() (s election.Status) {
 		g.engine.Query(func(m *election.Machine) { s = m.Status() })
@@ -154,6 +156,7 @@ func (g *gate) coveredBy(p *planned) func(netip.Addr, time.Time) bool {
 }
 
 // stepSwitchover returns the routes to terminating endpoints that must stay for now, and when the first one times out.
+// A route stays until a successor, another node with a ready endpoint, can take the traffic.
 func (g *gate) stepSwitchover(now time.Time, plan *announce.Result) (kept []announce.Announcement, next time.Time) {
 	vips := map[netip.Addr]uint16{}
 	for _, a := range plan.TerminatingBGP {

@@ -89,7 +89,7 @@ type planned struct {
 	bgpSnapshot *model.Snapshot
 	problems    []snapshot.Problem
 	plan        announce.Result
-	// leasedIPs are the VIPs that can expire and be renewed without the API server.
+	// leasedIPs are the VIPs from DHCP, which can expire and be renewed without the API server.
 	leasedIPs []netip.Addr
 	// nextExpiry is when the next of them expires; zero if there is none.
 	nextExpiry time.Time
@@ -185,6 +185,8 @@ func (r *planReconciler) read(ctx context.Context) (snapshot.Objects, error) {
 func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	self := model.NodeName(r.opts.NodeName)
 	options := r.opts.Options
+	// A speaker cannot see other nodes' interfaces, so an edit that selects others waits for the controller to accept
+	// it.
 	options.FollowController = true
 	snap, problems := snapshot.Build(objs, options)
 	r.ownNode.update(&snap, objs.SpeakerPods, self)

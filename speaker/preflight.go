@@ -79,7 +79,8 @@ func addressesOf(nic net.Interface) (addresses []netip.Prefix) {
 	return addresses
 }
 
-// findHosts probes IPs on a NIC.
+// findHosts probes IPs on a NIC. It first learns the default gateway's MAC address, to tell proxy ARP or NDP from hosts
+// that use the IPs.
 func findHosts(nic net.Interface, ips []netip.Addr) (found preflight.Probed, err error) {
 	if len(ips) == 0 {
 		return found, nil

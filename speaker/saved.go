@@ -105,12 +105,12 @@ type planInput struct {
 	Node model.NodeName
 	// Peers are the other speakers: see findPeers.
 	Peers map[model.NodeName]netip.AddrPort
-	// Started is the result of peerStartTimes.
+	// Started is when each running speaker on another node was started.
 	Started map[model.NodeName]time.Time `json:"-"`
 	// Leaving means that this node is about to leave the cluster: see isLeaving.
 	Leaving  bool `json:"-"`
 	Snapshot *model.Snapshot
-	// Interfaces is the result of namedInterfaces.
+	// Interfaces are those that L2Advertisements name: see namedInterfaces.
 	Interfaces []string
 	// Saved is when the input was last known to be current. It is zero unless the input was loaded from the file.
 	Saved time.Time `json:"-"`

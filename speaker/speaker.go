@@ -111,11 +111,13 @@ func newSignals() signals {
 type drivers struct {
 	failover.Drivers
 	router router
-	// booted, dataPlane and nodePorts are the inputs of the readiness gate.
+	// booted, dataPlane and nodePorts are the inputs of the readiness gate, which delays a new VIP until the node can
+	// forward its traffic. booted means that this is the first speaker since the node booted.
 	booted    bool
 	dataPlane <-chan readiness.Node
 	nodePorts nodePorts
-	// successorPorts polls other nodes. It is separate from nodePorts, so that they cannot delay this node's gate.
+	// successorPorts polls the health check node ports of the nodes that take over from this one's terminating
+	// endpoints. It is separate from nodePorts, so that they cannot delay this node's gate.
 	successorPorts nodePorts
 	// features are the optional features that are built in and enabled.
 	features features
@@ -438,7 +440,8 @@ func (s *speaker) setupWithManager(ctx context.Context, mgr ctrl.Manager) error 
 	return saver.SetupWithManager(mgr)
 }
 
-// followControlPlane shares the BGP sessions with "speaker vip" on this node, and records the status that it returns.
+// followControlPlane shares the BGP sessions with "speaker vip" on this node, the separate process that serves the API
+// servers' VIP, and records the status that it returns.
 func (s *speaker) followControlPlane(ctx context.Context) error {
 	sessions := func() []controlplane.SpeakerSession {
 		state := s.drivers.router.State()

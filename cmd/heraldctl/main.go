@@ -28,8 +28,9 @@ var (
 // a version with +dirty.
 var untagged = regexp.MustCompile(`devel|\d{14}-[0-9a-f]{12}|\+dirty`)
 
-// thisBuild returns the images that belong to this binary. go install sets no linker flags, so the version then comes
-// from info, which may be nil. An untagged version has no published images, and uses those that the chart names.
+// thisBuild returns the registry and tag of the controller and speaker images that this binary installs. go install
+// sets no linker flags, so the version then comes from info, which may be nil. An untagged version has no published
+// images, and uses those that the chart names.
 func thisBuild(info *debug.BuildInfo) charts.Build {
 	build := charts.Build{Registry: registry}
 	switch {

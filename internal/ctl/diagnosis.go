@@ -35,7 +35,7 @@ func (v *View) ReturnPathProblem(key model.ServiceKey, vip netip.Addr, node mode
 		problem = fmt.Sprintf("%s drops requests for %s that come through a router: "+
 			"the interface has rp_filter=1, and lacks the default route", node, vip)
 		fix = "Set net.ipv4.conf.INTERFACE.rp_filter=2 on the nodes."
-	case ad != nil && state.Rules == nil:
+	case ad != nil && state.Rules == nil: // only a speaker with NET_ADMIN reports Rules
 		problem = fmt.Sprintf("%s does not use the gateway of L2Advertisement %s", node, ad.Name)
 		fix = "Set speaker.netAdmin: true in the chart values."
 	case ad != nil && v.unsupported(node, model.PolicyRouting) != "":
@@ -59,11 +59,12 @@ func gatewayField(ip netip.Addr) string {
 	return "gateway"
 }
 
-// NeedsAttention reports whether a reason comes with a fix. Besides failures, that includes warnings, for which Good
-// returns true.
+// NeedsAttention reports whether a reason comes with a fix. Besides failures, that includes warnings, which leave their
+// condition True.
 func NeedsAttention(why reason.Reason) bool { return FixOf(why.Code) != "" }
 
-// AnnouncedParts returns the set of parts that some node reports that it announces, with either protocol.
+// AnnouncedParts returns the set of parts that some node reports that it announces, with either protocol. A part is the
+// IPs of a Service that are announced together, usually all of them.
 func (v *View) AnnouncedParts() map[model.Part]bool {
 	out := map[model.Part]bool{}
 	for _, s := range v.Cluster.L2Statuses {
@@ -71,7 +72,7 @@ func (v *View) AnnouncedParts() map[model.Part]bool {
 			out[partOf(s)] = true
 		}
 	}
-	for key := range v.proxiedOwners {
+	for key := range v.proxiedOwners { // the owner's speaker is down, and another node answers ARP and NDP for it
 		out[key] = true
 	}
 	for key, paths := range v.BGPPaths {
@@ -90,7 +91,7 @@ func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unre
 	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
 	}
-	if svc.Contested {
+	if svc.Contested { // another controller keeps writing its own IPs to the status
 		return d.Reason, true
 	}
 	if len(svc.Assigned) == 0 {
@@ -108,7 +109,7 @@ func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unre
 	return v.whyNotAnnounced(svc.ID), true
 }
 
-// whyNoIP says why the Service of a decision has no IP in its status.
+// whyNoIP says why a Service has no IP in its status. d is the allocator's decision for the Service.
 func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
 	if cause := status.Emptied(v.Objects[d.Key], d); cause != "" {
 		return reason.New(reason.NoAddress, "it was just restored, or %s", cause)

@@ -41,9 +41,9 @@ func (v *View) FailoverTimes(nodes []model.NodeName) (times []FailoverTime) {
 	return times
 }
 
-// loadBalancingRecoveryTime returns the longest recovery time of any load-balancing bond. A backup with such a bond
-// waits this long before any takeover, because it may be missing heartbeats only because one of its own links has
-// failed.
+// loadBalancingRecoveryTime returns the longest time that any node's load-balancing bond needs to recover from the
+// failure of a link. A backup (a node that is in line to take over a VIP) with such a bond waits this long before any
+// takeover, because it may be missing heartbeats only because one of its own links has failed.
 func (v *View) loadBalancingRecoveryTime() (longest time.Duration) {
 	for _, state := range v.States {
 		if state.Failover == nil {
@@ -77,6 +77,8 @@ func failoverTimeOf(f *v1beta1.FailoverStatus, backupWait time.Duration) Failove
 	return FailoverTime{Seconds: failoverSeconds(f, recovery), Why: why}
 }
 
+// failoverSeconds returns the time from a node's last heartbeat to the takeover. The dead interval, for which a node
+// may be silent, and the recovery of a bond run concurrently, so they do not add up.
 func failoverSeconds(f *v1beta1.FailoverStatus, recovery time.Duration) float64 {
 	timing := liveness.Timing{DeadInterval: f.DeadInterval.Duration}
 	return timing.FailoverTime(recovery).Round(100 * time.Millisecond).Seconds()

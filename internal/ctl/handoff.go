@@ -38,8 +38,8 @@ func (v *View) WhyNoHandoffChain(nodes []model.NodeName) string {
 	})
 }
 
-// whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". The nodes must report their
-// rules.
+// whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". Each node's status must have
+// Rules; see WhyNoHandoff.
 func (v *View) whySubnetsDiffer(nodes []model.NodeName) string {
 	for _, node := range nodes {
 		for _, other := range v.SpeakerState(string(node)).Rules.NodesInOtherSubnets {
@@ -53,7 +53,7 @@ func (v *View) whySubnetsDiffer(nodes []model.NodeName) string {
 }
 
 // WhyVIPsLackHandoff says which VIPs of a node have no connection handoff because their nodes are too many or span
-// subnets, or returns "". The node must report its rules.
+// subnets, or returns "". The node's status must have Rules; see WhyNoHandoff.
 func (v *View) WhyVIPsLackHandoff(node model.NodeName) string {
 	for _, l := range v.SpeakerState(string(node)).Rules.Limits {
 		if l.Limit == string(ruleset.LimitChainLength) || l.Limit == string(ruleset.LimitSubnets) {
@@ -63,7 +63,9 @@ func (v *View) WhyVIPsLackHandoff(node model.NodeName) string {
 	return ""
 }
 
-// WhyNoHandoff says why a node cannot forward packets to the node that has their connection, or returns "".
+// WhyNoHandoff says why a node cannot forward packets to the node that has their connection, or returns "". In the
+// latter case, the node's status has Rules: the state of its nftables and routing rules, which is nil without
+// speaker.netAdmin.
 func (v *View) WhyNoHandoff(node model.NodeName) string {
 	if why := v.WhyDataPlanePreventsHandoff(node); why != "" {
 		return why
@@ -136,7 +138,7 @@ func (v *View) ResetWarning(node string) string {
 		"To keep TCP connections, set speaker.netAdmin: true in the chart values", node)
 }
 
-// dataPlane returns what a node's speaker reports about its data plane.
+// dataPlane returns what forwards Service traffic on a node, such as kube-proxy or Cilium, as its speaker reports it.
 func (v *View) dataPlane(node model.NodeName) model.DataPlane {
 	return model.DataPlane(v.SpeakerState(string(node)).DataPlane)
 }

@@ -22,8 +22,9 @@ func (v *View) currentFaults(reports *announce.Reports) map[model.NodeName]annou
 	return faults
 }
 
-// HarmfulFault returns the failed health check that keeps a node from serving the clients of a VIP group. It returns
-// the zero Reason if there is none, if the group has health checks disabled, or if the group is nil.
+// HarmfulFault returns the failed health check that keeps a node from serving the clients of a VIP group (IPs that have
+// the same L2 owner): the node hangs, or has IP forwarding off. Other faults are only warnings. It returns the zero
+// Reason if there is none, if the group has health checks disabled, or if the group is nil.
 func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reason {
 	fault := v.Faults[node]
 	if g == nil || g.NoHealthChecks || !fault.Harmful() {
@@ -39,7 +40,8 @@ func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
 	return healthy && !v.inOtherNetwork(g, node)
 }
 
-// MostPreferred returns the candidates with the highest Score among those for which admit returns true.
+// MostPreferred returns the candidates with the highest Score (the weight from preferredNodeSelectors) among those for
+// which admit returns true.
 func MostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
 	var out []model.NodeName
 	best := 0

@@ -13,13 +13,15 @@ import (
 
 // inOtherNetwork reports whether the speakers rule out a candidate of a VIP group because of its subnets: another
 // candidate is in the subnet of a VIP, and this one is not on that L2 segment. It applies the rule for subnets in
-// docs/development/protocol.md to what the speakers report.
+// docs/development/protocol.md to what the speakers report. A group is a set of VIPs with one owner, and its candidates
+// are the nodes that may own it.
 func (v *View) inOtherNetwork(g *announce.Group, node model.NodeName) bool {
 	state := v.States[string(node)]
 	if state == nil || state.Interfaces == nil {
 		return false // nothing is known about its interfaces
 	}
 	for i, vip := range g.Addresses {
+		// The rule does not apply if an L2Advertisement names the interfaces.
 		if candidate, _ := g.CandidateFor(i, node); candidate.Interfaces != nil {
 			continue
 		}
@@ -54,8 +56,8 @@ func (v *View) segmentOf(g *announce.Group, vip netip.Addr) []string {
 
 // subnetsBeside returns the subnets of the VIP's family that a node has on the same interface as the VIP's subnet. For
 // example, if eth0 has the default route, 10.0.1.0/24 and 10.0.2.0/24, it returns both for 10.0.1.5. Speakers report
-// only whether a subnet is on the default route's interface, so every other subnet is assumed to have an interface to
-// itself.
+// only which subnets are not on the default route's interface (SecondarySubnets), so each of those is assumed to have
+// an interface to itself.
 func subnetsBeside(state *v1beta1.ConfigurationStateStatus, vip netip.Addr) (subnets []string) {
 	onDefaultInterface := AnyContains(state.Subnets, vip) && !AnyContains(state.SecondarySubnets, vip)
 	for _, text := range state.Subnets {

@@ -20,7 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// buildSnapshot returns the planners' input, and the problems of invalid objects.
+// buildSnapshot returns the input for planning IP assignments and announcements, and the problems of invalid objects.
+// Remembered are the former IPs of Services that were deleted or, if Displaced, lost them to a pool edit.
 func buildSnapshot(c *cluster.State) (model.Snapshot, []snapshot.Problem) {
 	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
 	s, problems := snapshot.Build(objectsOf(c), options)
@@ -66,7 +67,8 @@ type Owner struct {
 	Interfaces []string // sorted
 }
 
-// ReportedOwners returns the owners of each part, sorted by node. During a switchover there may be two.
+// ReportedOwners returns the owners of each part, sorted by node. A part is the IPs of a Service that are announced
+// together, usually all of them. While it moves to another node, it may have two owners.
 func ReportedOwners(c *cluster.State) map[model.Part][]Owner {
 	byNode := func(a, b Owner) int { return cmp.Compare(a.Node, b.Node) }
 	out := map[model.Part][]Owner{}

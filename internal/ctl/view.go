@@ -25,8 +25,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// View is a snapshot of a cluster together with the planners' results for it. Callers must not modify its fields. It is
-// safe for concurrent use.
+// View is a snapshot of a cluster together with the results of the planners: the code with which the controller assigns
+// IPs (IPAM) and the speakers determine which nodes may announce them (Announce). heraldctl runs that code itself.
+// Callers must not modify the fields of a View. It is safe for concurrent use.
 type View struct {
 	Cluster  *cluster.State
 	Snapshot model.Snapshot
@@ -59,7 +60,7 @@ type View struct {
 	ready          map[placement]bool                           // where a Pod is ready
 }
 
-// SessionID identifies a BGP session. Its peer is a bgp.SessionName.
+// SessionID identifies a BGP session. Peer is the name of the BGPPeer, or PEER/GATEWAY for a default gateway.
 type SessionID struct{ Node, Peer string }
 
 // placement is a component of Herald on one node or, if node is empty, on any node.
@@ -125,6 +126,7 @@ func (v *View) addReports(reports announce.Reports) {
 	v.proxiedOwners = map[model.Part]model.NodeName{}
 	for i := range v.Snapshot.Services {
 		for _, p := range v.Parts(v.Snapshot.Services[i].Key) {
+			// An empty verdict means that some node may still announce the part.
 			if v.Proxies[p.Owner] != "" && v.Announce.Verdict(announce.ProtocolL2, p.ID).Code == "" {
 				v.proxiedOwners[p.ID] = p.Owner
 			}

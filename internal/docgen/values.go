@@ -21,7 +21,7 @@ type chartValue struct {
 	comment string
 }
 
-// chartValues lists the values of the chart. docs is the way from the page to the directory of the documentation.
+// chartValues lists the values of the chart. docs is the URL of the docs directory, absolute or relative to the page.
 func chartValues(speakerFlags []flag, docs string) (string, error) {
 	text, err := os.ReadFile(root + "charts/herald/values.yaml")
 	if err != nil {

@@ -30,7 +30,8 @@ const (
 	// admission webhook rejects writes to 1,000 Services, each backs off for up to ten times retryMax.
 	refusedPerRetry = 100
 
-	// conflictsBeforeFallback is the number of consecutive conflicts tolerated before a write's Fallback is used.
+	// conflictsBeforeFallback is the number of consecutive conflicts tolerated before a write is replaced by its
+	// Fallback. A write that replaces an IP of a Service falls back on one that only removes the old IP.
 	conflictsBeforeFallback = 2
 
 	// The Writer reverts another controller's changes to an object immediately, up to driftBurst times. Then it backs
@@ -42,8 +43,8 @@ const (
 // objectID identifies the target of a write, for backing off.
 type objectID struct {
 	kind, namespace, name string
-	// revokes is status.Write.Revokes. Revocations back off separately, so that other failing writes to the same
-	// Service do not delay them.
+	// revokes means that the write only removes IPs from a Service. Such writes back off separately, so that other
+	// failing writes to the same Service do not delay them.
 	revokes bool
 }
 
@@ -76,7 +77,8 @@ type instance struct {
 // backoff indicates when an object may be written again.
 type backoff struct {
 	until time.Time
-	// failures counts the failed writes in a row. If it is 0, until applies only to status.Write.Minor.
+	// failures counts the failed writes in a row. If it is 0, until applies only to writes that merely update counters
+	// (status.Write.Minor).
 	failures int
 	// refused means that the last failure was not a conflict.
 	refused bool
@@ -87,7 +89,8 @@ func (b backoff) needsFallback() bool {
 	return b.refused || b.failures > conflictsBeforeFallback
 }
 
-// driftBackoff indicates when another controller's change to an object may be reverted again.
+// driftBackoff indicates when another controller's change to an object may be reverted again. A write that reverts such
+// a change describes it in status.Write.Drift.
 type driftBackoff struct {
 	until time.Time
 	// reverts counts how often the Writer has reverted such a change.

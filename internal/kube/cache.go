@@ -59,7 +59,8 @@ type cachedKind struct {
 	// connecting means that the informer is waiting for the API server to accept its watch.
 	connecting atomic.Bool
 	written    lastWrite
-	// tombstones is nil if the kind has none.
+	// tombstones keeps deleted objects in List results until it is clear that they did not disappear along with their
+	// CRD. It is nil except for the kinds in keepTombstones.
 	tombstones *tombstones
 }
 
@@ -297,7 +298,8 @@ func (c *Cache) Stale() bool {
 }
 
 // OnChange registers a function that is called whenever a cached object or the sync state of a kind changes. The
-// function must not block. OnChange is meant for caches from NewViewCache.
+// function must not block. OnChange is meant for heraldctl's caches (NewViewCache), whose informers exist from the
+// start.
 func (c *Cache) OnChange(changed func()) error {
 	c.subscribe(changed)
 	handler := onContentChange(func(client.Object) { changed() })

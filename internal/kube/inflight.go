@@ -17,7 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// The leader's Writer takes these steps to ensure that an IP is never assigned twice:
+// The journal is a write-ahead log in a ConfigMap, which only one replica at a time can write. The leader's Writer
+// takes these steps to ensure that an IP is never assigned twice:
 //
 //	commit           before a batch of writes: record those that change IPs in the journal
 //	noteResponse     after each write: remove it from the journal if its outcome is known
@@ -34,8 +35,8 @@ func (w *Writer) TakeOver(ctx context.Context) error {
 	return w.journal.Take(ctx)
 }
 
-// commit records the writes that change IPs in the journal, along with any unsaved journal.Memos. If it fails, none of
-// those writes may be sent.
+// commit records the writes that change IPs in the journal, along with any unsaved memos (the former IPs that Services
+// can get back). If it fails, none of those writes may be sent.
 func (w *Writer) commit(ctx context.Context, writes []status.Write) error {
 	if w.journal == nil {
 		return nil

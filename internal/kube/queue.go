@@ -44,7 +44,8 @@ func wholeCluster() reconcile.Request {
 
 // Source returns a source that triggers a reconcile, after the debounce delay, when an object of the given kinds
 // changes. It ignores changes that cannot affect a plan or that the filters reject. It also triggers a reconcile when
-// an informer syncs, a CRD disappears or a tombstone expires, none of which produces a watch event.
+// an informer syncs, a CRD disappears or a tombstone expires, none of which produces a watch event. A tombstone is a
+// deleted object that List still returns, in case it only disappeared along with its CRD.
 //
 // Unlike the builder's Watches method, it lets the controller start before the cache has synced.
 func (c *Cache) Source(kinds []client.Object, debounce time.Duration, filters ...predicate.Predicate) source.Source {

@@ -39,7 +39,7 @@ type Selection = map[client.Object]cache.ByObject
 func ControllerSelection(namespace string) Selection {
 	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
 	return Selection{
-		// Services of all types: see stripControllerService.
+		// Services of all types: the controller must avoid their IPs, and clean up after a change of type.
 		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
@@ -54,7 +54,7 @@ func ControllerSelection(namespace string) Selection {
 		&v1beta1.BFDProfile{}:       own,
 		&v1beta1.Community{}:        own,
 
-		// There is one ServiceBGPStatus for each node and Service, so the controller does not cache them.
+		// The speakers' reports. ServiceBGPStatus is left out, because there is one for each node and Service.
 		&v1beta1.ConfigurationState{}: own,
 		&v1beta1.ServiceL2Status{}:    own,
 		&v1alpha1.BGPSession{}:        own,

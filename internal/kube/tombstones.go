@@ -153,8 +153,9 @@ func (t *tombstones) run(ctx context.Context) {
 	}
 }
 
-// expire drops the tombstones of objects that a user deleted. It returns the delay until the remaining ones should be
-// checked again, or 0 if no check is needed.
+// expire drops the tombstones of objects that a user deleted. All stay while the CRD is missing or terminating. Those
+// that predate a reinstalled CRD stay for ReinstallGrace, because they may yet be restored. expire returns the delay
+// until the remaining ones should be checked again, or 0 if no check is needed.
 func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err error) {
 	t.mu.Lock()
 	candidates := maps.Clone(t.gone) // objects deleted after this point need a new lookup of the CRD

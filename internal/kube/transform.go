@@ -167,6 +167,7 @@ func stripNode(n *corev1.Node) {
 	}
 }
 
+// stripPod strips a speaker Pod.
 func stripPod(p *corev1.Pod) {
 	owners := p.OwnerReferences
 	stripMeta(&p.ObjectMeta)
@@ -184,6 +185,7 @@ func stripPod(p *corev1.Pod) {
 	}
 }
 
+// stripNodePod strips any Pod on the speaker's own node. The egress rules need its IPs.
 func stripNodePod(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)
 	p.Spec = corev1.PodSpec{HostNetwork: p.Spec.HostNetwork}

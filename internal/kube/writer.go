@@ -56,7 +56,8 @@ type Writer struct {
 	log     *slog.Logger
 	// concurrency is the largest number of requests at a time.
 	concurrency int
-	// journal records the writes that change IPs (inflight.go). It is nil if the Writer sends none.
+	// journal records the writes that change IPs before they are sent, so that a new leader does not assign the same
+	// IPs again (inflight.go). It is nil if the Writer sends none.
 	journal *journal.Journal
 
 	backoffs map[objectID]backoff
@@ -105,8 +106,9 @@ type Outcome struct {
 	Failed int
 	// RequeueAfter is the delay until the next remaining write is due, or 0 if none remains.
 	RequeueAfter time.Duration
-	// Err is the journal's error, or else the first failure. Unless it is journal.ErrLost, the caller can carry on: it
-	// is logged already, and the objects that failed are backing off.
+	// Err is the journal's error, or else the first failure. Unless it is journal.ErrLost, which means that this
+	// replica is no longer the leader, the caller can carry on: it is logged already, and the objects that failed are
+	// backing off.
 	Err error
 }
 
@@ -140,7 +142,8 @@ func (w *Writer) Apply(ctx context.Context, writes []status.Write) Outcome {
 	out.RequeueAfter = Sooner(out.RequeueAfter, next)
 	if journalErr != nil {
 		out.Err = journalErr
-		// If the commit contained only memos, no write has failed, and nothing else would schedule a retry.
+		// If the commit contained only memos (the former IPs of Services), no write has failed, and nothing else would
+		// schedule a retry.
 		out.RequeueAfter = Sooner(out.RequeueAfter, retryMax)
 		return out
 	}

@@ -41,7 +41,8 @@ type Metrics struct {
 	Announced Latest[Announcement]
 }
 
-// Unreachable is a Service that has no LoadBalancer IP, that no node announces, or whose node is hung.
+// Unreachable is a Service that has no LoadBalancer IP, that no node announces, or whose node is hung: its kernel
+// responds, but its processes do not.
 type Unreachable struct{ Service, Reason string }
 
 // UnhealthyNode is a node that fails a health check.

@@ -33,7 +33,8 @@ type State struct {
 	Plan *announce.Result
 	// VIPs are those of the ARP and NDP responder.
 	VIPs []l2.VIPState
-	// Interfaces are the interfaces that have a carrier and are not isolated.
+	// Interfaces are the interfaces that have a carrier and are not isolated, that is, have not stopped getting answers
+	// to their probes.
 	Interfaces []string
 	Routes     bgp.Desired
 	Sessions   []bgp.SessionState

@@ -19,8 +19,9 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// handoff is the part of the loop that deals with connection handoff. It tracks the BGP handoff chains, and probes the
-// paths to the members of both L2 and BGP handoff chains.
+// handoff is the part of the loop that deals with connection handoff. The nodes that may have connections to a VIP form
+// its handoff chain, along which a TCP packet is forwarded until it reaches the node with its conntrack entry. handoff
+// tracks the BGP handoff chains, and probes the paths to the members of both L2 and BGP handoff chains.
 type handoff struct {
 	cfg     *Config
 	tracker *handoffchain.Tracker
@@ -63,9 +64,9 @@ func (h *handoff) setNetwork(network *ruleset.Network) {
 	h.tracker.SetSpeakers(network.Speakers)
 }
 
-// step returns the L2 roles merged with the BGP handoff chains. known is false until the handoff chains have been
-// determined after a start. The caller must then keep the previous speaker's rules, because incomplete ones would break
-// connections.
+// step returns the L2 roles merged with the BGP handoff chains. A role is what this node does for one VIP, as its owner
+// or as a member of its chain. known is false until the handoff chains have been determined after a start. The caller
+// must then keep the previous speaker's rules, because incomplete ones would break connections.
 func (h *handoff) step(in *ruleset.Inputs, l2 []ruleset.Role) (roles []ruleset.Role, known bool) {
 	if !in.ConnectionHandoff {
 		return l2, true

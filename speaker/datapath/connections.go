@@ -18,14 +18,16 @@ const countInterval = 10 * time.Second
 // connectionCounter counts the connections that the node still serves for VIPs that have left it.
 type connectionCounter struct {
 	scanner scanner
-	// census belongs to the current or latest scan. rolesVersion is the version of the roles when that scan began.
+	// census belongs to the current or latest scan. rolesVersion is the version of the roles when that scan began; the
+	// roles say which L2 VIPs this node owns or used to own.
 	census       *ruleset.Census
 	rolesVersion uint64
 
 	// handedOff is the number of connections in the status, as of updated.
 	handedOff int32
 	updated   time.Time
-	// idle means that the node owns no VIP, announces none with BGP, and has no handed-off connections.
+	// idle means that the node owns no VIP, announces none with BGP, and has no handed-off connections. heraldctl waits
+	// for that when it drains the node.
 	idle bool
 }
 

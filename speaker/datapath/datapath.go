@@ -49,7 +49,8 @@ type Config struct {
 	ForwardRate uint32
 	// Secret is the same on all nodes, and unknown to clients. The token in path probes derives from it.
 	Secret []byte
-	// Announceable is called when handoffchain.Ready.Announceable has changed. It must not modify the map.
+	// Announceable is called when the set of VIPs that BGP may advertise has changed: those for which the other nodes
+	// have had time to learn that this one takes part in connection handoff. It must not modify the map.
 	Announceable func(vips map[netip.Addr]bool)
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
 	Interfaces        func() []netlink.Device
@@ -86,8 +87,8 @@ type View struct {
 	HandoffChains []handoffchain.Chain
 }
 
-// New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a
-// ConnectionHandoffTimeout, the network.
+// New returns a Reconciler. It leaves the kernel alone until SetInputs, SetAssignments and, with a
+// ConnectionHandoffTimeout, SetNetwork have been called.
 func New(cfg Config) *Reconciler {
 	return &Reconciler{
 		cfg:       cfg,

@@ -14,7 +14,9 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// egressCleaner deletes the conntrack entries of stale flows: those whose source IP contradicts the egress rules.
+// egressCleaner deletes the conntrack entries of stale flows: those whose source IP contradicts the egress rules. These
+// rules SNAT the outbound connections of a Service's Pods to its VIP, but conntrack keeps the translation that a flow
+// started with.
 type egressCleaner struct {
 	scanner scanner
 	// needed means that stale flows may exist that no running scan will delete.

@@ -23,7 +23,8 @@ import (
 // with another program costs little.
 const restoreBurst = 10
 
-// kernel keeps the nftables tables and the policy routes as desired: it writes, renews and restores them.
+// kernel keeps the nftables tables and the policy routes as desired: it writes, renews and restores them. The nftables
+// rules have a lease: they stop working Config.Lease after the last write, so that a dead speaker's rules expire.
 type kernel struct {
 	cfg     *Config
 	desired ruleset.Desired
@@ -41,6 +42,8 @@ type kernel struct {
 	restores      pace.TokenBucket
 	lastThrottled time.Time
 
+	// firewall infers from packet counters whether the node's firewall drops Herald's traffic. limits tracks which
+	// limits of connection handoff, such as Config.ForwardRate, have been reached.
 	firewall ruleset.Firewall
 	limits   ruleset.Limits
 }

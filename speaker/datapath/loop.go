@@ -109,7 +109,9 @@ func (l *loop) shutdown() {
 	l.egress.scanner.wait()
 }
 
-// reconcile computes the desired rules, and passes them to the kernel and to the parts that depend on them.
+// reconcile computes the desired rules, and passes them to the kernel and to the parts that depend on them. Their main
+// input is this node's role for each VIP: whether it is the owner, and its place in the handoff chain, the nodes that
+// may have connections to the VIP.
 func (l *loop) reconcile() {
 	if l.inputs == nil || l.roles.Version == 0 {
 		return
@@ -130,6 +132,7 @@ func (l *loop) reconcile() {
 	l.support.report(interfaces)
 	l.egress.observe(&l.kernel.desired, &desired, l.kernel.lacksRules())
 	l.kernel.set(desired)
+	// Report the version even if the write failed, so that takeovers stop waiting for it.
 	l.applied.Put(l.roles.Version)
 	l.extension.Put(l.handoff.publish(in, roles, l.kernel.tablesErr == nil))
 	if !slices.Equal(in.Unreachable, l.handoff.prober.Unreachable()) {
@@ -153,7 +156,8 @@ func (l *loop) serves() bool {
 	return l.handoff.ready.Active || slices.ContainsFunc(l.roles.List, isOwner)
 }
 
-// countConnections starts a count of the connections, if one is due.
+// countConnections starts a count of the connections to this node's former L2 VIPs and to the BGP VIPs that the handoff
+// tracker watches, if one is due.
 func (l *loop) countConnections() {
 	watched := l.handoff.ready.Watched
 	tooEarly := l.kernel.written.IsZero() && len(watched) == 0

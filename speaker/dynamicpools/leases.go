@@ -31,8 +31,10 @@ import (
 // do not notice when it jumps.
 const clockCheckInterval = time.Minute
 
-// Leases is the DHCP client of a node. dynamic.Renewal decides which leases it requests, and when. It has at
-// most one request in flight for each pool and server, whatever goes wrong. All exported fields are required.
+// Leases is the DHCP client of a node. The controller lists the desired leases in each pool's status, each with a
+// made-up MAC address for its Service, and the nodes that request them (DHCP.Clients). Other nodes in the subnet step
+// in only if a renewal is overdue; see dynamic.Renewal. Leases has at most one request in flight for each pool and
+// server, whatever goes wrong. All exported fields are required.
 type Leases struct {
 	// Node is the name of this node.
 	Node model.NodeName

@@ -13,7 +13,9 @@ import (
 // This file tracks whether clients' TCP connection attempts to the VIPs are answered on this node. The results are only
 // reported; they never cause a failover.
 
-// Clients is what a node has seen of its clients; see health.Monitor.
+// Clients is what a node has seen of its clients: the connection attempts per Service, the number of SYNs that arrived
+// too fast to be examined, and the ports at which most attempts are unanswered. An attempt counts as unanswered if the
+// client retransmits its SYN.
 type Clients struct {
 	Counts     []health.Counts
 	Skipped    uint64

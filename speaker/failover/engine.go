@@ -84,7 +84,8 @@ func (e *Engine) Query(fn func(*election.Machine)) bool {
 	}
 }
 
-// Takeovers returns how often this node has taken over VIPs that another node announced before.
+// Takeovers returns how often this node has taken over VIPs that another node announced before. VIPs taken in the same
+// step count once.
 func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 
 // LongestStep returns the longest time that Run has needed for one step.
@@ -272,7 +273,8 @@ func (e *Engine) updateInterfaces() {
 	e.cfg.Changed()
 }
 
-// execute carries out a batch of work, in the order that election.Ready requires.
+// execute carries out a batch of work, in the order that election.Ready requires. Each call renews the responder's
+// lease, so that the node stops answering ARP and NDP if this loop stalls.
 func (e *Engine) execute(r *election.Ready) {
 	if r.Responder != nil {
 		e.setResponder(*r.Responder)

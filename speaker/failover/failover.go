@@ -62,7 +62,8 @@ type Interfaces interface {
 	Changed() <-chan struct{}
 }
 
-// UserSpace checks whether any process runs on another node (internal/driver/healthcheck).
+// UserSpace detects hung nodes, whose kernel responds although daemons such as the kubelet do not
+// (internal/driver/healthcheck).
 type UserSpace interface {
 	// Check begins a check of the node with this IP. It does not block.
 	Check(node model.NodeName, addr netip.Addr)
@@ -90,7 +91,8 @@ type Tap interface {
 type Rules interface {
 	// SetAssignments gives all VIPs that this node owns, has owned, or is about to take.
 	SetAssignments(*election.Assignments)
-	// Applied delivers an Assignments.Version once the rules for that version are installed in the kernel.
+	// Applied delivers an Assignments.Version once the rules for that version are installed in the kernel, or writing
+	// them has failed. Takeovers wait for it.
 	Applied() <-chan uint64
 	// SetNetwork gives what this node knows of the others.
 	SetNetwork(*election.Network)

@@ -35,7 +35,8 @@ type Node struct {
 	// State holds the fields of the ConfigurationState that come from the drivers, such as interfaces and subnets.
 	// Writes adds the others.
 	State v1beta1.ConfigurationStateStatus
-	// Status is the state of the election.
+	// Status is the state of the L2 election, including its view of other nodes. Its Synced field means that this
+	// speaker has finished joining the others.
 	election.Status
 	// L2 holds the VIPs for which the node answers ARP and NDP, and the address conflicts that it has detected.
 	L2 l2.State
@@ -149,9 +150,10 @@ func (n *Node) announcesNothing() bool {
 	return !slices.ContainsFunc(n.Sessions.States, withdrawing)
 }
 
-// unmonitoredInUse returns the unmonitored interfaces that put a VIP at risk, sorted. That is the case if all
-// interfaces on which the VIP is announced are unmonitored. The others are not worth reporting: most belong to the CNI
-// plugin, and have no other node on their link that could answer probes.
+// unmonitoredInUse returns the unmonitored interfaces that put a VIP at risk, sorted. An interface is unmonitored if no
+// other node has ever answered a probe on it. A VIP is at risk if all interfaces on which the VIP is announced are
+// unmonitored. The others are not worth reporting: most belong to the CNI plugin, and have no other node on their link
+// that could answer probes.
 func (n *Node) unmonitoredInUse() (names []string) {
 	monitored := func(name string) bool { return !slices.Contains(n.UnmonitoredInterfaces, name) }
 	for i := range n.L2.Addresses {

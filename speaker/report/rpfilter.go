@@ -16,7 +16,8 @@ import (
 // On an interface without an IPv4 address, any rp_filter other than 0 is strict: Linux drops a packet unless the route
 // to its source leads through that interface. This file finds the VIPs that no client reaches for that reason.
 
-// NeedsReach reports whether Writes needs Node.Reach, which is expensive to get.
+// NeedsReach reports whether Writes needs Node.Reach, which is expensive to get. It tells for each interface whether
+// its routes lead nowhere, only to on-link hosts, or through a router.
 func (n *Node) NeedsReach() bool {
 	return slices.ContainsFunc(n.L2.Addresses, func(s l2.VIPState) bool { return len(n.filteringInterfaces(&s)) > 0 })
 }

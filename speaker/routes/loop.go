@@ -72,7 +72,7 @@ func (r *Routes) setPlan(p plan) {
 	}
 }
 
-// updateControlPlane stores the control-plane routes, and reports whether they have changed.
+// updateControlPlane stores the routes for the control-plane VIP, and reports whether they have changed.
 func (r *Routes) updateControlPlane(c bgp.ControlPlane) bool {
 	if slices.Equal(c.Addresses, r.controlPlane.Addresses) && slices.Equal(c.Routers, r.controlPlane.Routers) {
 		return false
@@ -141,6 +141,8 @@ func (r *Routes) pollGateways() bool {
 // the next route is due to be advertised, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
 	due, nextDue := r.dueAnnouncements()
+	// Start no session while an initial route is waiting: a router with graceful restart would drop the copy of that
+	// route that it has kept from the previous speaker.
 	if r.handoffGate.Starting() {
 		return nextDue
 	}
@@ -167,7 +169,8 @@ func (r *Routes) inputs() bgp.Inputs {
 }
 
 // dueAnnouncements returns the plan's announcements that are not waiting for connection handoff, and the time until the
-// next waiting one times out, or 0 if none is waiting.
+// next waiting one times out, or 0 if none is waiting. A new route makes routers rehash established connections to this
+// node, so it waits for the rules that forward them to their original nodes.
 func (r *Routes) dueAnnouncements() ([]announce.Announcement, time.Duration) {
 	if !r.cfg.ConnectionHandoff {
 		return r.plan.announcements, 0

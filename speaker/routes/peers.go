@@ -15,8 +15,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// peers runs a bgp.Resolver with the default gateways of this node, and saves its known gateways in a file. So a
-// speaker that restarts while a default route is gone connects to the same routers.
+// peers fills in the parts of BGPPeers that depend on this node (spec.defaultGateways and spec.fromNode), and saves the
+// known gateways in a file. So a speaker that restarts while a default route is gone connects to the same routers.
 type peers struct {
 	cfg      Config
 	resolver bgp.Resolver

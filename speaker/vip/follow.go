@@ -14,9 +14,9 @@ import (
 	"github.com/heraldlb/herald/internal/sleep"
 )
 
-// Follow runs in the speaker, and polls the "speaker vip" process on the same node. Each poll reports the speaker's BGP
-// sessions. Follow calls changed with each new status, and with nil once the process has been gone for
-// controlplane.Retention. It returns nil when ctx ends.
+// Follow runs in the speaker, and polls the "speaker vip" process on the same node, which serves the control-plane VIP.
+// Each poll reports the speaker's BGP sessions. Follow calls changed with each new status, and with nil once the
+// process has been gone for controlplane.Retention. It returns nil when ctx ends.
 func Follow(
 	ctx context.Context, sessions func() []controlplane.SpeakerSession, changed func(*controlplane.Status),
 ) error {

@@ -93,7 +93,9 @@ func (k *kernel) run(ctx context.Context) error {
 	}
 }
 
-// kernelSetup holds the nftables tables and local routes that implement a set of translations.
+// kernelSetup holds the nftables tables and local routes that implement a set of translations. A translation DNATs a
+// control-plane VIP (From) to the node's own IP (To). Only a node that serves the VIP (ToSelf) has a local route for
+// it.
 type kernelSetup struct {
 	translations []controlplane.Translation
 	table        *nft.ControlPlaneTable

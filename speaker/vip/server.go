@@ -37,8 +37,9 @@ import (
 // intervals without a reply, so the outage after keepalived ends is below a second.
 const conflictProbeInterval = 250 * time.Millisecond
 
-// server serves the VIPs with a fixed attachment and fixed secrets. The daemon replaces it when either changes, or
-// after an error. Only the goroutine that runs loop uses the machine.
+// server serves the control-plane VIPs with a fixed attachment (an interface and the node's own IPs on it) and fixed
+// secrets. The daemon replaces it when either changes, or after an error. Only the goroutine that runs loop uses the
+// machine.
 type server struct {
 	*daemon
 	attachment controlplane.Attachment
@@ -232,6 +233,8 @@ func (s *server) step() {
 	s.publish(s.machine.Status())
 }
 
+// execute carries out the machine's work. Hellos let the nodes discover each other and report their state. A tickle ACK
+// makes a client of a failed node send a packet, so that its dead connection is reset.
 func (s *server) execute(work controlplane.Work) {
 	if work.Rules != nil {
 		s.kernel.desired.Put(work.Rules)
@@ -248,7 +251,8 @@ func (s *server) execute(work controlplane.Work) {
 	}
 }
 
-// publish stores the current status, and logs what has changed.
+// publish stores the current status, and logs what has changed. Nodes[0] is this node. Best and Worst are the extremes
+// of an API server's recent health.
 func (s *server) publish(next controlplane.Status) {
 	before := s.status.Swap(&next)
 	if before == nil {

@@ -61,7 +61,8 @@ func part(a string, n int) string {
 	return fmt.Sprintf("%s.split('-', 2)[%d].trim()", a, n)
 }
 
-// number is a list of one element: the numbers of the address text x.
+// number returns a CEL list whose only element is [high 64 bits, low 64 bits, family] for the address text x. Such
+// one-element lists stand in for variables: [value].map(v, ...) binds v.
 //
 // ip() and string() give the canonical text of RFC 5952; then "::" becomes the
 // groups it stands for (8 less the groups that are there, which is the number
@@ -78,7 +79,7 @@ func number(x string) string {
 		x + ".contains(':') ? 6u : 4u])"
 }
 
-// digit is the value of the n-th digit of h.
+// digit is the value of the n-th hexadecimal digit of the CEL variable h, which number binds.
 func digit(n int) string {
 	return fmt.Sprintf("'0123456789abcdef'.indexOf(h.substring(%d, %d))", n, n+1)
 }
@@ -108,7 +109,7 @@ func base(a string) string {
 	return a + ".split('/', 2)[0].trim()"
 }
 
-// hostBits is a list of one element: 128 less the length of the prefix a.
+// hostBits is a list of one element: the number of host bits of the prefix a, such as 8 for 192.0.2.0/24.
 func hostBits(a string) string {
 	return "[(" + a + ".contains(':') ? 128 : 32) - cidr(" + a + ".trim()).prefixLength()]"
 }

@@ -18,6 +18,7 @@ import (
 const vipLong = `Serves the control-plane VIP without a cluster or credentials. Requires host networking, NET_RAW
 and NET_ADMIN. Deploy it with "heraldctl vip manifest".`
 
+// vipCommand returns the subcommand that serves the VIP of the Kubernetes API servers, rather than those of Services.
 func vipCommand() *cobra.Command {
 	var c corevip.Config
 	cmd := &cobra.Command{Use: "vip", Short: "Serve the control-plane VIP", Long: vipLong}

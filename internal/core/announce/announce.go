@@ -8,7 +8,8 @@
 //	model.Snapshot --announce.Plan--> Group: key, VIPs, candidates --> core/election
 //	                             \--> Verdict(protocol, part), Explain(protocol, part, node)
 //
-// The unit of planning is a model.Part: all IPs of a Service, or one IP of a Service that has several of one family.
+// The unit of planning is a model.Part: all IPs of a Service, or a single one if its IPs are announced separately, as
+// when it has several of one family. The owner of a VIP is the one node that answers ARP and NDP for it.
 //
 // Announcements with BGP need no owner, so their plan is for one node only:
 //
@@ -25,8 +26,8 @@ import (
 
 // Result is the output of Plan.
 type Result struct {
-	// Self is the node that the plan is for. Only BGP depends on it. Groups is the same on every node, because each
-	// must know which nodes can take over.
+	// Self is the node that the plan is for. Only BGP, TerminatingBGP and Group.TerminatingPorts depend on it.
+	// Otherwise Groups is the same on every node, because each must know which nodes can take over.
 	Self model.NodeName
 
 	// Groups are the VIPs to announce with ARP and NDP, sorted by Key. A group may have no candidate.
@@ -44,10 +45,10 @@ type Result struct {
 	// byKey finds the first part of a Service.
 	byKey     map[model.ServiceKey]int
 	selection *selection
-	// users lists the parts that use each IP, in the order of unchangedFirst. If an IP is shared, the advertisements
-	// that select the first part apply to all of them.
+	// users lists the parts that use each IP, oldest first, but with just-edited Services last (see part.changed). If
+	// an IP is shared, the advertisements that select the first part apply to all of them.
 	users map[netip.Addr][]int
-	// placing caches the result of placingService for each shared IP.
+	// placing caches, for each shared IP, the Service whose endpoints determine the nodes; see placingService.
 	placing map[netip.Addr]*model.Service
 	// hosts maps each node's own IPs to that node; see model.Snapshot.Hosts.
 	hosts map[netip.Addr][]model.NodeName
@@ -142,14 +143,15 @@ type Group struct {
 	Services []model.ServiceKey
 	// IDs holds model.Service.ID of each of these Services, in the same order.
 	IDs []uint64
-	// Tentative are the VIPs that were never announced for any of the Services.
+	// Tentative are the VIPs that were never announced for any of the Services. No node announces such a VIP while
+	// another host uses it.
 	Tentative []netip.Addr
 	// Owner is the last owner recorded in the Services' status, or empty. It is only a fallback for when the speakers
-	// have no claim for the group, for example after all of them have restarted.
+	// have no gossiped claim of ownership for the group, for example after all of them have restarted.
 	Owner model.NodeName
 	// Candidates are the nodes that may own the group, sorted by name. Groups may share this slice: do not change it.
 	Candidates []Candidate
-	// HasNodeIP means that a VIP is a node's own IP. No other node is a candidate, or proxies for the owner.
+	// HasNodeIP means that a VIP is a node's own IP. No other node is a candidate, or answers on the owner's behalf.
 	HasNodeIP bool `json:",omitempty"`
 	// Local means that only nodes with endpoints are candidates (externalTrafficPolicy Local).
 	Local bool
@@ -158,7 +160,8 @@ type Group struct {
 	// Terminating are the nodes whose endpoints are all terminating but still serving, while other nodes have ready
 	// ones. They are not candidates. Sorted by name.
 	Terminating []Candidate
-	// TerminatingPorts are TCP ports of the terminating endpoints on Result.Self, if that node is in Terminating.
+	// TerminatingPorts are TCP ports of the terminating endpoints on Result.Self, if that node is in Terminating. If it
+	// owns the group, it probes them, and prefers to keep the group while they accept connections.
 	TerminatingPorts []netip.AddrPort `json:",omitempty"`
 	// Covers is parallel to Addresses: the nodes that may answer for each VIP, and on which interfaces. It is nil if
 	// that is the same for all VIPs. An owner must be able to answer for all of them.

@@ -39,7 +39,8 @@ func Partition(all []Announcement, keep func(netip.Addr) bool) (kept []Announcem
 	return kept, slices.Compact(others)
 }
 
-// planBGP fills in r.BGP. Unlike with ARP, any number of nodes may announce a VIP, so no node depends on another.
+// planBGP fills in r.BGP and r.TerminatingBGP. Unlike with ARP, any number of nodes may announce a VIP, so no node
+// depends on another.
 func (r *Result) planBGP() {
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return
@@ -82,7 +83,8 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 	}
 }
 
-// addTerminating appends to r.TerminatingBGP the routes of a Service if the node has terminating endpoints of it.
+// addTerminating appends to r.TerminatingBGP the routes of a Service if the node has only terminating endpoints of it.
+// The node may keep these routes until another one has taken over, but does not begin to advertise them.
 func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
 	i := slices.IndexFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == node.Name })
 	if i < 0 {
@@ -104,7 +106,8 @@ func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
 	}
 }
 
-// maxSuccessors limits the nodes that a speaker polls before it withdraws a route.
+// maxSuccessors limits the nodes whose healthCheckNodePort a speaker polls, to learn that one of them is ready before
+// it withdraws its own route.
 const maxSuccessors = 3
 
 // Successors returns up to maxSuccessors nodes other than Self that can advertise the VIP of a Service with
@@ -146,7 +149,8 @@ func (r *Result) placingAt(ip netip.Addr) *model.Service {
 }
 
 // bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. If node is nil, node
-// selectors are ignored. For a shared IP, the advertisements are matched against the first Service in r.users.
+// selectors are ignored. For a shared IP, the advertisements are matched against the first Service in r.users, normally
+// the oldest.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
 	svc := r.parts[r.users[ip][0]].Service
 	pools := r.selection.poolsOf(ip, svc)

@@ -14,6 +14,10 @@ import (
 )
 
 // This file finds the Reason of an Outcome in which clients do not reach a Service, or one of its IPs.
+//
+// A group is a set of VIPs for which one of its candidate nodes, the owner, answers ARP and NDP. A Path is one node's
+// BGP state for a Service: an IP family is Carried if a peer is configured to get its routes, and Reached if such a
+// session is up. Messages that begin with "but" are appended to one that names the announcing node.
 
 // noEndpointOnOwner explains that a Service with externalTrafficPolicy Local has no endpoint on the node that answers
 // for its VIP. That happens if the owner was chosen for other Services that share the VIP and have other Pods. It

@@ -16,9 +16,9 @@ import (
 // maxListed bounds how many nodes, Services or pools one message names.
 const maxListed = 5
 
-// Verdict returns the reason why no node can announce a part (see model.Part) with a protocol (ProtocolL2 or
-// ProtocolBGP). It considers only the snapshot, and not which speakers are alive. The zero Reason means that at least
-// one node can.
+// Verdict returns the reason why no node can announce a part (the IPs of a Service that are announced together) with a
+// protocol (ProtocolL2 or ProtocolBGP). It considers only the snapshot, and not which speakers are alive. The zero
+// Reason means that at least one node can.
 func (r *Result) Verdict(protocol string, id model.Part) reason.Reason {
 	// With L2, the group's candidates already tell whether any node is eligible.
 	return r.verdict(protocol, id, protocol == ProtocolL2)
@@ -114,6 +114,7 @@ func (r *Result) explainL2(p *part, node model.NodeName) reason.Reason {
 		return notSelected(node, "L2Advertisement")
 	}
 	g := &r.Groups[p.group]
+	// Services that share a node's own IP may have different Pods, so the node may be a candidate only for the others.
 	servesOnlySharers := g.HasNodeIP && !servesOn(p.Service, node)
 	if _, isCandidate := g.Candidate(node); !isCandidate || servesOnlySharers {
 		return notServed(p.Service, node)

@@ -11,11 +11,11 @@ import (
 )
 
 // A Service may have a node's own IP as its VIP. Only that node may answer ARP and NDP for it: any other node would
-// attract all of its traffic, including that from the API server.
+// attract all of its traffic, including that from the API server. That node is called the IP's host.
 
-// servedByHost narrows the parts (see model.Part) that share a node's IP to those that this node can serve. They may
-// have different Pods, and one whose Pods run elsewhere must not stop the node from announcing the others. If the IP is
-// an ordinary VIP, or if the node serves none of them, it returns all.
+// servedByHost narrows the Services (as indexes in r.parts) that share a node's IP to those that this node can serve.
+// They may have different Pods, and one whose Pods run elsewhere must not stop the node from announcing the others. If
+// the IP is an ordinary VIP, or if the node serves none of them, it returns all.
 func (r *Result) servedByHost(sharers []int) []int {
 	var served []int
 	for _, i := range sharers {
@@ -56,7 +56,8 @@ func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	})
 }
 
-// explainHost implements Verdict for a part whose group includes a node's own IP, which only that node may announce.
+// explainHost says why no node can announce a part whose group includes a node's own IP. It returns the zero Reason if
+// the host can.
 func (r *Result) explainHost(p *part, g *Group) reason.Reason {
 	if len(g.Candidates) > 0 && servesOn(p.Service, g.Candidates[0].Node) {
 		return reason.Reason{}

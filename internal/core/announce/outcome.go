@@ -52,7 +52,8 @@ func AnyActive(whole Announcer, byIP map[netip.Addr]Announcer) bool {
 	return whole.Active() || slices.ContainsFunc(slices.Collect(maps.Values(byIP)), Announcer.Active)
 }
 
-// Outcome is the announcement state of one Service, or of a part of it (see model.Part).
+// Outcome is the announcement state of one Service, or of one part of it: a single IP, if its IPs are announced
+// separately.
 type Outcome struct {
 	Announcer Announcer
 	// AnnouncerByIP takes the place of Announcer if the Service has several parts, and is nil otherwise. It leaves out
@@ -100,8 +101,8 @@ const (
 	// of a thousand Services becomes a few reports, and leaves the API server free for IP allocation.
 	ReportDelay = time.Second
 	// Debounce is how long it must stay true that nobody announces a Service, or that several nodes do. Both are
-	// inferred from missing reports, and are true for a moment while a Service comes up or a VIP moves: a new VIP is
-	// probed for a second, and its owner reports it a second later.
+	// inferred from missing or contradictory reports, and are true for a moment while a Service comes up or a VIP
+	// moves: a new VIP is probed for a second, and its owner reports it a second later.
 	Debounce = 5 * ReportDelay
 )
 
@@ -111,11 +112,11 @@ type Outcomes struct {
 	reports *Reports
 	// paths caches Result.Paths.
 	paths map[model.Part][]Path
-	// proxies caches Reports.Proxies.
+	// proxies maps each node whose speaker is down to a node that answers ARP and NDP on its behalf, if any does.
 	proxies map[model.NodeName]model.NodeName
-	// arpOnly caches Reports.arpOnly.
+	// arpOnly has the nodes that still answer ARP or NDP for their VIPs, while nothing else on them responds.
 	arpOnly map[model.NodeName]bool
-	// faults caches Reports.Faults.
+	// faults has the nodes that fail a health check.
 	faults map[model.NodeName]Fault
 }
 
@@ -159,7 +160,9 @@ func CombineOutcomes(parts []model.Part, outcomes []Outcome) Outcome {
 	return combined
 }
 
-// Outcome returns who announces a part, or why nobody does. previous is the Announcer that was recorded last.
+// Outcome returns who announces a part, or why nobody does. previous is the Announcer that was recorded last. L2 takes
+// precedence: BGP is considered only if no node reports owning the part. A Suppressed report is from an elected owner
+// that does not answer, as when another host uses the VIP.
 func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	owners := r.reports.current(id)
 	last := previous.LastOwner
@@ -292,7 +295,8 @@ func (r *Outcomes) announcingNode(paths []Path, previous model.NodeName) (model.
 	return "", false
 }
 
-// hasLiveSpeaker reports whether a node has a speaker that is likely to know the newest Services.
+// hasLiveSpeaker reports whether a node has a speaker that is likely to know the newest Services. If the kubelet has
+// lost contact with the API server, the speaker probably has too.
 func (r *Outcomes) hasLiveSpeaker(node model.NodeName) bool {
 	s := r.reports.Speakers[node]
 	return s != nil && !s.KubeletLost

@@ -12,9 +12,11 @@ import (
 // noGroup is the group of a part that is not announced with ARP and NDP.
 const noGroup = -1
 
-// part is the plan for one model.Part. A part is planned like a Service that has only the part's IPs.
+// part is the plan for one model.Part: the IPs of a Service that are announced together. Most Services have one part.
+// Some, such as those with several IPs of one family, have one for each IP, so that different nodes can announce them.
+// A part is planned like a Service that has only the part's IPs.
 type part struct {
-	// Service is whole, or a copy of it that is limited to one IP.
+	// Service is the same as the field whole, or a copy of it that is limited to one IP.
 	*model.Service
 	// whole is the Service in the snapshot.
 	whole *model.Service

@@ -60,9 +60,9 @@ func PathOf(paths []Path, node model.NodeName) *Path {
 	return &paths[i]
 }
 
-// Paths returns for each part the nodes that may announce it with BGP, by name, with the state of their sessions.
-// Services that are announced alike share a list, so the work grows with nodes plus Services. Callers must not change
-// the lists.
+// Paths returns for each part (a Service, or one of its IPs if they are announced separately) the nodes that may
+// announce it with BGP, sorted by name, with the state of their sessions. Services that are announced alike share a
+// list, so the work grows with nodes plus Services. Callers must not change the lists.
 func (r *Result) Paths(reports *Reports) map[model.Part][]Path {
 	out := map[model.Part][]Path{}
 	if len(r.snapshot.BGPAdvertisements) == 0 {
@@ -104,8 +104,8 @@ func withWaiting(paths []Path, nodes []model.NodeName) []Path {
 	return paths
 }
 
-// pathsCacheKey returns a key that Services share only if their paths are equal. It is empty if the paths depend on
-// the Service's endpoints, and so cannot be shared.
+// pathsCacheKey returns a key that Services share only if their paths are equal. It is empty if the paths depend on the
+// endpoints of the Service, or of one that shares its IP (placingService), and so cannot be shared.
 func (r *Result) pathsCacheKey(svc *model.Service) string {
 	if svc.Local || !serves(svc) {
 		return ""

@@ -12,6 +12,10 @@ import (
 
 // Plan decides which nodes may announce which VIPs. self is the node whose BGP announcements are planned, and may be
 // empty. The result refers to s, so s must not change.
+//
+// Each Service becomes one part, or one for each IP if its IPs are announced separately. Parts that share IPs form a
+// Group, for which a single node answers ARP and NDP. An int that stands for a part is an index in Result.parts, where
+// older Services come first.
 func Plan(s *model.Snapshot, self model.NodeName) Result {
 	r := Result{
 		Self:      self,
@@ -306,8 +310,9 @@ func (r *Result) moveOf(g *Group, key model.ServiceKey) model.Move {
 	return move
 }
 
-// unchangedFirst returns the parts with the changed ones last (see part.changed), and otherwise in the same
-// order.
+// unchangedFirst returns the parts with the changed ones last, and otherwise in the same order. A part is changed if it
+// shares an IP, and the controller has yet to accept an edit to its ports, selector or the like. The first part decides
+// for all, so such an edit does not affect the others.
 func (r *Result) unchangedFirst(parts []int) []int {
 	if len(parts) == 1 {
 		return parts
@@ -323,9 +328,10 @@ func (r *Result) unchangedFirst(parts []int) []int {
 	return append(unchanged, changed...)
 }
 
-// placingService returns the Service with externalTrafficPolicy Local whose endpoints determine which nodes can serve
-// a shared IP. One is enough, because core/ipam lets such Services share an IP only if they have the same Pods, or
-// if it is a node's own IP. It returns nil if any node will do. served reports whether any of the Services is served.
+// placingService returns the Service with externalTrafficPolicy Local whose endpoints determine which nodes can serve a
+// shared IP. One is enough, because core/ipam lets such Services share an IP only if they have the same Pods, or if it
+// is a node's own IP. It returns nil if any node will do. served reports whether any of the Services has a serving
+// endpoint, or needs none.
 //
 // sharers must be in the order of unchangedFirst.
 func (r *Result) placingService(sharers []int) (placing *model.Service, served bool) {

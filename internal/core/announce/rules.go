@@ -12,6 +12,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
+// This file covers two features that need kernel rules on the owner, the node that answers ARP and NDP for a VIP:
+// routing replies through a gateway, and egress IPs. With an egress IP, the owner translates (SNAT) the outbound
+// connections of a Service's Pods to its LoadBalancer IP. model.Service.Rules is the request for that, or nil.
+
 // ReturnPath returns the first L2Advertisement that names a gateway for the replies from a Service's IP on a node, or
 // nil if none does. The Service must be in the snapshot.
 func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Node) *model.L2Advertisement {

@@ -177,7 +177,8 @@ func (s *selection) selectedByAll(sets []adSet) []Candidate {
 
 // poolsOf returns the name of the pool of a Service's IP. In order of preference, that is a pool which the Service
 // names and which contains the IP, a valid pool that contains it, all pools that the Service names, and a frozen pool
-// that contains it.
+// that contains it. A Service names pools in its ip-allocated-from-pool annotation. A frozen pool, such as an invalid
+// one, assigns no new IPs, and its ranges may be incomplete.
 func (s *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
 	for _, name := range svc.AssignedPools {
 		if pool := s.pools[name]; pool != nil && pool.Contains(ip) {

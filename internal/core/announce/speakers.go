@@ -20,9 +20,9 @@ const (
 	ProtocolBGP = "bgp"
 )
 
-// ReportedPeers is the number of peers whose reachability a speaker reports in its status. So when a node fails, only
-// that many speakers write to the API server. The relation is symmetric: two speakers report on each other, or neither
-// does.
+// ReportedPeers is the number of other speakers whose reachability a speaker reports in its status. So when a node
+// fails, only that many speakers write to the API server. The relation is symmetric: two speakers report on each other,
+// or neither does.
 const ReportedPeers = 16
 
 // Speaker is the status that a node's speaker reports about itself.
@@ -34,13 +34,15 @@ type Speaker struct {
 	Hung []model.NodeName
 	// Health is what the health checks have found wrong on its node.
 	Health Health
-	// WaitingFor lists the conditions for which the node's readiness gate has been waiting unusually long.
+	// WaitingFor lists the conditions for which the readiness gate has been waiting unusually long. The gate delays
+	// announcements until the node can forward their traffic, and is unrelated to a Pod's readiness gates.
 	WaitingFor []readiness.Condition
 	// Proxying are the nodes for which it does proxy ARP and NDP, because their own speakers are down.
 	Proxying []model.NodeName
 	// ARPOnly are the nodes that answer ARP or NDP for their VIPs, while nothing else on them responds to it.
 	ARPOnly []model.NodeName
-	// DeadInterval is its speaker.failoverAfter, or 0 if it does not report that.
+	// DeadInterval is how long a node may be silent before its VIPs move (--failover-after), or 0 if it does not report
+	// that.
 	DeadInterval time.Duration
 	// Port is where it listens for other speakers, or 0 if it does not report that.
 	Port int
@@ -50,7 +52,7 @@ type Speaker struct {
 	DataPlane model.DataPlane
 	// KubeletLost means that Kubernetes has lost contact with the node's kubelet.
 	KubeletLost bool
-	// NetAdmin means that it has CAP_NET_ADMIN, and sets rules in the kernel.
+	// NetAdmin means that it has CAP_NET_ADMIN, and sets nftables and routing rules.
 	NetAdmin bool
 	// RulesProblem says which of those rules do not work. It is empty if all do.
 	RulesProblem string

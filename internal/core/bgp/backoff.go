@@ -47,14 +47,15 @@ const (
 	// InUse means that no attempt was made, because the node already has a session with the router. Herald connects as
 	// soon as that session closes, for example when the load balancer that it replaces exits.
 	InUse
-	// HeldDown means that there was no attempt, because the session is left to another program (see Conflicts).
+	// HeldDown means that there was no attempt, because another BGP daemon on the node has the session, or had it
+	// recently and may be restarting (see Conflicts).
 	HeldDown
 )
 
 // Backoff computes the delays between the connection attempts of a session. The zero value is ready to use: the first
 // attempt is due immediately.
 type Backoff struct {
-	// Connect is Timers.Connect.
+	// Connect is the BGPPeer's connectTime, or 0 if it sets none.
 	Connect time.Duration
 
 	wasUp    bool // the session has been established before

@@ -48,7 +48,7 @@ type ServicePeers struct {
 
 // Session is a desired session with a router, with everything filled in that depends on the node.
 type Session struct {
-	// Peer is the name of the BGPPeer object. For a default gateway, it is a SessionName.
+	// Peer is the name of the BGPPeer object. For a default gateway, it is PEER/GATEWAY; see SessionName.
 	Peer string
 	// Key holds the settings that cannot change while the session is up.
 	Key Key

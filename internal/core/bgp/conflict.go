@@ -91,7 +91,8 @@ func (a Adjacency) hasIPsOf(s Socket) bool {
 
 // Conflict says why a session must not connect to its router.
 type Conflict struct {
-	// Outcome is InUse or HeldDown.
+	// Outcome is InUse if Herald may connect as soon as the other session closes, or HeldDown if it must also wait for
+	// Conflicts.HoldDown.
 	Outcome Outcome
 	// Text explains the conflict to users, and how to resolve it.
 	Text string
@@ -107,7 +108,8 @@ func (c *Conflict) Error() string { return c.Text }
 // The check only applies before Herald dials. Herald never gives up an established session.
 type Conflicts struct {
 	// HoldDown is how long a session is left to another program after Check last saw it connected or connecting. That
-	// program may be restarting, or waiting to connect again.
+	// program may be restarting, or waiting to connect again. Only a privileged program whose session the router has
+	// accepted makes Check start a hold-down; a connection attempt merely extends one.
 	//
 	// 0 means that Herald is replacing the other program: it connects as soon as the session is free.
 	HoldDown time.Duration

@@ -54,8 +54,9 @@ func (n *nodeValues) fillASN(peer *model.Peer, field string, source model.NodeVa
 }
 
 // lookup returns the value of the node's annotation or label with this key. If that is not valid, it returns the
-// previous value and sets the peer's Notice. If neither is valid, it sets the peer's Problem and reports false. It also
-// reports false if key is empty. allowed describes the valid values, for those messages.
+// previous value and sets the peer's Notice, a warning. If neither is valid, it sets the peer's Problem, which keeps it
+// from connecting, and reports false. It also reports false if key is empty. allowed describes the valid values, for
+// those messages.
 func (n *nodeValues) lookup(peer *model.Peer, field, key, allowed string, valid func(string) bool) (string, bool) {
 	if key == "" {
 		return "", false

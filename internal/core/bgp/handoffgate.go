@@ -17,7 +17,8 @@ const HandoffGateLimit = 5 * time.Second
 // makes routers rehash, so some established connections move to this node. Without the rules, it would reset them
 // instead of forwarding them to their original nodes.
 //
-// Once a route has passed the gate, it is never held back again. The zero value is ready to use.
+// Once a route has passed the gate, it is not held back again as long as it stays desired. The zero value is ready to
+// use.
 type HandoffGate struct {
 	// waitingSince maps each VIP of the last Step to when it started waiting, or to the zero time if it has passed.
 	waitingSince map[netip.Addr]time.Time
@@ -25,7 +26,8 @@ type HandoffGate struct {
 }
 
 // Step returns the announcements that may be advertised now, and the time until the next waiting one times out, or 0 if
-// none is waiting. ready is handoffchain.Ready.Announceable. Step does not modify its arguments.
+// none is waiting. ready has the VIPs for which handoff is set up, and the other nodes have had time to learn that
+// (handoffchain.Ready.Announceable). Step does not modify its arguments.
 func (g *HandoffGate) Step(
 	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
 ) (due []announce.Announcement, next time.Duration) {

@@ -60,9 +60,10 @@ type End struct {
 	Send *Notification
 	// Text is the reason for users. It is empty if the speaker closed the session on purpose.
 	Text string
-	// Persistent means that the router reported a cause that needs an operator to fix it, such as a wrong AS number.
+	// Persistent means that the router reported a cause that needs an operator to fix it, such as a wrong AS number. It
+	// does not stop retries, but keeps Text in the session's status when later attempts fail differently.
 	Persistent bool
-	// Uncertain means that the cause in Text is only a guess.
+	// Uncertain means that the cause in Text is only a guess, so an earlier Persistent cause is shown instead.
 	Uncertain bool
 }
 

@@ -50,13 +50,16 @@ func Shutdown(text string) *Notification {
 // Deconfigured returns the NOTIFICATION for a peer that is no longer desired (RFC 4486).
 func Deconfigured() *Notification { return &Notification{Code: codeCease, Subcode: subDeconfigured} }
 
-// Reconfigured returns the NOTIFICATION for a peer whose Key has changed (RFC 4486).
+// Reconfigured returns the NOTIFICATION for a peer whose settings have changed in a way that needs a new connection
+// (RFC 4486).
 func Reconfigured() *Notification { return &Notification{Code: codeCease, Subcode: subConfigChanged} }
 
 // BFDDown returns the NOTIFICATION for a peer whose BFD session has failed (RFC 9384).
 func BFDDown() *Notification { return &Notification{Code: codeCease, Subcode: subBFDDown} }
 
-// endOf returns the End of a connection that the router has closed with a NOTIFICATION.
+// endOf returns the End of a connection that the router has closed with a NOTIFICATION. Its flags affect only the error
+// that users see, not the retries: a Persistent cause needs an operator and stays visible, while an Uncertain one is a
+// guess that does not replace it.
 func endOf(n Notification, localAS uint32) *End {
 	end := &End{Text: explain(n, localAS)}
 	switch n.Code {

@@ -152,8 +152,8 @@ func (r *Resolver) expand(result *resolution, peer model.Peer, routes []Gateway,
 }
 
 // admitCandidates adds the sessions with new gateways to the peers. If another peer already connects to the same
-// router, the new session gets a Problem instead of displacing it. In a new speaker Pod, every gateway is new, so the
-// oldest BGPPeer wins.
+// router, the new session gets a Problem, which keeps it from connecting and displacing the other. In a new speaker
+// Pod, every gateway is new, so the oldest BGPPeer wins.
 func (res *resolution) admitCandidates() {
 	slices.SortStableFunc(res.candidates, func(a, b model.Peer) int { return a.Created.Compare(b.Created) })
 	for _, session := range res.candidates {
@@ -208,8 +208,9 @@ func distinctSources(a, b *model.Peer) bool {
 // gateways returns the gateways that a peer has sessions with. Known gateways come first, so a new route never
 // displaces a session.
 //
-// A gateway is only forgotten once its route is gone, its session is down, and another route has replaced it. This way,
-// a failed uplink shows up as a session that is down, instead of silently disappearing.
+// A gateway that the BGPPeer still allows is only forgotten once its route is gone, its session is down, and another
+// route has replaced it. This way, a failed uplink shows up as a session that is down, instead of silently
+// disappearing.
 func (r *Resolver) gateways(peer *model.Peer, routes []Gateway, states []SessionState) []Gateway {
 	routes = slices.DeleteFunc(slices.Clone(routes), func(g Gateway) bool { return !allowsGateway(peer, g) })
 	var out []Gateway

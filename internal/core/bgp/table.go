@@ -129,7 +129,8 @@ func (t *table) changes() []Message {
 // endOfRIB returns the End-of-RIB marker of the family (RFC 4724, section 2).
 func (h *familyHop) endOfRIB() Message { return Update{Family: h.family} }
 
-// withdrawal returns the message that withdraws the prefixes, or no message if there are none.
+// withdrawal returns the message that withdraws the prefixes, or no message if there are none. An Update without a
+// NextHop is a withdrawal.
 func (h *familyHop) withdrawal(prefixes []netip.Prefix) []Message {
 	if len(prefixes) == 0 {
 		return nil

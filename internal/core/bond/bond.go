@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bond knows how long a Linux bond takes to recover when one of its members fails. A failover breaks
-// connections, and a bond that recovers does not. So the backups of a node wait for that long
-// (docs/development/protocol.md, section 4.6).
+// Package bond knows how long a Linux bond takes to recover when one of its members fails. Moving a VIP to another node
+// breaks connections, and a bond that recovers does not. So the nodes that would take over a silent node's VIPs wait
+// for that long (docs/development/protocol.md, section 4.6).
 //
 // The settings and their meanings are those of Documentation/networking/bonding.rst in the Linux sources.
 package bond

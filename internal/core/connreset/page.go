@@ -13,10 +13,10 @@ const (
 	paginateAttempts = 10
 )
 
-// Page is a subset of a node's connections: those whose client port modulo Count equals Index. The receiver replaces
-// exactly that subset. For example, a page with Index 1 and Count 3 replaces the connections from ports 1, 4, 7 and so
-// on. Each page is therefore usable on its own, even if other pages are lost, reordered or have a different Count. The
-// zero value changes nothing.
+// Page is a subset of a node's TCP connections, which it reports so that another node can reset them after a failover:
+// those whose client port modulo Count equals Index. The receiver replaces exactly that subset. For example, a page
+// with Index 1 and Count 3 replaces the connections from ports 1, 4, 7 and so on. Each page is therefore usable on its
+// own, even if other pages are lost, reordered or have a different Count. The zero value changes nothing.
 type Page struct {
 	Index, Count int
 	Connections  []model.Connection

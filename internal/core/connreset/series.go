@@ -15,7 +15,8 @@ const (
 	SeriesDuration = 20 * time.Second
 )
 
-// series is the schedule for repeating a tickle ACK, with exponential backoff.
+// series is the schedule for repeating a tickle ACK, with exponential backoff. A tickle ACK is an out-of-window TCP
+// ACK, sent to an idle client after a VIP has moved. The client replies, and the new owner resets the stale connection.
 type series struct {
 	started time.Time
 	next    time.Time     // when the next tickle ACK is due

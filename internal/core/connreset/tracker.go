@@ -12,7 +12,8 @@ import (
 )
 
 // Tracker knows the connections of this node and those that other nodes have reported. It decides when to report and
-// when to tickle them. It is not safe for concurrent use.
+// when to tickle them: to send the client a TCP ACK that provokes a reply, which the new owner of the control-plane VIP
+// answers with a reset. It is not safe for concurrent use.
 type Tracker struct {
 	self      model.NodeName
 	retention time.Duration
@@ -63,7 +64,8 @@ func (t *Tracker) NextPages(limit int) []Page {
 	return pages
 }
 
-// Receive takes a page that another node has reported.
+// Receive takes a page that another node has reported. It replaces that node's connections from the client ports that
+// the page covers.
 func (t *Tracker) Receive(now time.Time, sender model.NodeName, page Page) {
 	p := t.peers[sender]
 	if p == nil {
@@ -80,7 +82,7 @@ func (t *Tracker) Receive(now time.Time, sender model.NodeName, page Page) {
 }
 
 // Step returns the connections to tickle now, sorted. A series of tickle ACKs begins when the policy returns an Action
-// for some connections, and ends early when it returns none. Call Step about every 100 ms.
+// for some connections, and ends early when it returns the zero Action. Call Step about every 100 ms.
 func (t *Tracker) Step(now time.Time, policy Policy) []model.Connection {
 	maps.DeleteFunc(t.peers, func(_ model.NodeName, p *peer) bool { return now.Sub(p.lastReport) >= t.retention })
 	due := t.localByVIP.step(now, t.self, policy)

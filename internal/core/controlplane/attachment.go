@@ -33,7 +33,7 @@ func (i CandidateNIC) hasIP(ip netip.Addr) bool {
 // Attachment is the interface on which a node serves the VIPs, with the node's own IPs there.
 type Attachment struct {
 	Interface string
-	// Own lists the node's own IPs that the VIPs are translated to (DNAT), in the order of Config.Sorted.
+	// Own lists the node's own IPs that the VIPs are translated to (DNAT), one for each control-plane VIP, IPv4 first.
 	Own []netip.Prefix
 }
 

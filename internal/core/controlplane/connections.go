@@ -15,11 +15,14 @@ const (
 	// MaxClients is the maximum number of connections that a node records per IP family. Connections beyond this limit
 	// are not reset after a failover.
 	MaxClients = 4096
-	// pagesPerPeer is how many pages of connections a serving node sends to each peer in a HelloInterval.
+	// pagesPerPeer is how many pages of connections a serving node sends to each peer in a HelloInterval. A page is as
+	// many as fit into one hello.
 	pagesPerPeer = 12
 )
 
-// connectionResets is the state for resetting stale connections (rule 4 in the package comment).
+// connectionResets is the state for resetting the TCP connections that a move of the VIP has broken (rule 4 in the
+// package comment). Each client is sent a tickle ACK and replies with an ACK of its own, which the new owner resets.
+// Otherwise a client that only reads, such as a watch, would not notice the move.
 type connectionResets struct {
 	tracker *connreset.Tracker
 	// servers are the reachable nodes that serve, including this one. changed is when that list last changed.

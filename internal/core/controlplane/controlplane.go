@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package controlplane decides which nodes serve the control-plane VIP. It makes the plan for core/election without
-// an API server, from flags and from what the nodes tell each other.
+// Package controlplane decides which nodes serve the control-plane VIP. It makes the plan for core/election without an
+// API server, from flags and from what the nodes tell each other. The code calls that election the failover engine.
+// Both run in the "speaker vip" process, whereas "the speaker" is the separate process that announces the Services.
 //
 // It is a state machine: inputs and the time are arguments, and each Step returns one batch of Work.
 //

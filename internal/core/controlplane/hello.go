@@ -20,7 +20,8 @@ type Hello struct {
 	// Clock is the sender's time in nanoseconds. Echo is the last Clock that the sender received from the recipient, or
 	// 0. To prevent replay attacks, the recipient only accepts a hello that echoes a recent value of its own clock.
 	Clock, Echo int64
-	// Page carries a subset of the sender's connections while the sender serves the VIP (rule 4).
+	// Page carries a subset of the sender's connections while the sender serves the VIP, so that the recipient can
+	// reset them after a failover (rule 4).
 	Page connreset.Page
 }
 
@@ -57,7 +58,9 @@ type helloSender struct {
 	lastReplies time.Time
 }
 
-// Receive handles a hello. authenticated reports whether the sender used the same key as this node.
+// Receive handles a hello. authenticated reports whether the sender used the same key as this node. A hello with
+// another key or other VIPs never makes its sender a peer, but can keep this node from taking a VIP that the sender
+// serves.
 func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 	if !hello.Addr.IsValid() || hello.Addr == m.self.Addr {
 		return

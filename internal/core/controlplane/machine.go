@@ -52,7 +52,8 @@ const (
 // Work is the result of one Step. Send and Tickle are one-time actions; the other fields are the complete desired
 // state.
 type Work struct {
-	// Plan is the new plan for the failover engine. It is nil if the plan has not changed, and always nil in BGP mode.
+	// Plan is the new plan for the failover engine (package election). It is nil if the plan has not changed, and
+	// always nil in BGP mode.
 	Plan *election.Plan
 	// BGP contains the sessions that this process runs itself, as opposed to those that it yields to the speaker.
 	BGP bgp.Desired
@@ -61,7 +62,7 @@ type Work struct {
 	Rules []Translation
 	// Send are the hellos to send.
 	Send []Envelope
-	// Tickle are the connections whose clients get a tickle ACK.
+	// Tickle are the connections whose clients get a tickle ACK, which provokes a reset if the connection is stale.
 	Tickle []model.Connection
 }
 
@@ -84,8 +85,8 @@ type Machine struct {
 	vips       []netip.Addr // Config.Sorted
 	attachment Attachment
 	mac        l2.MAC // of the attachment's interface
-	// recoveryTime is the CandidateNIC.RecoveryTime of the attachment's interface. The other nodes are assumed to have
-	// similar bonds.
+	// recoveryTime is how long the attachment's interface may lose packets while a bond below it fails over. The other
+	// nodes are assumed to have similar bonds.
 	recoveryTime time.Duration
 	password     string // Host.Password
 	started      time.Time
@@ -249,13 +250,15 @@ func (m *Machine) changedPlan(now time.Time, peers []*peer) *election.Plan {
 	return plan
 }
 
-// plan gives each node a score for its health (rule 2). The election moves a VIP only to a higher score.
+// plan gives each node a score for its health (rule 2). The election moves a VIP only to a higher score. The owner
+// rates itself by its best recent health and the others by their worst, so the VIP stays if all API servers degrade
+// together.
 func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
 	// The VIPs are always tentative, that is, subject to duplicate address detection. After a power failure, no state
 	// is left to prove that they belong to this cluster.
 	group := announce.Group{Key: m.vips[0], Addresses: m.vips, Tentative: m.vips, IDs: []uint64{1}}
-	// The failover engine takes the VIP from an owner if neither its speaker vip nor its API server responds (rule 2).
-	// That is pointless if this node's API server does not respond either.
+	// The failover engine takes the VIP from an owner if neither its "speaker vip" process nor its API server responds
+	// (rule 2). NoHealthChecks turns that off: it is pointless if this node's API server does not respond either.
 	group.NoHealthChecks = m.self.Best < Responding
 	plan := &election.Plan{Speakers: map[model.NodeName]netip.AddrPort{}}
 	add := func(n *Node, health Health) {

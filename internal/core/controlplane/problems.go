@@ -41,7 +41,7 @@ type problems struct {
 
 	// missingIPs are those of Attachment.Own that the interface has lost.
 	missingIPs []netip.Prefix
-	// engine tells which nodes and API servers the failover engine cannot reach.
+	// engine tells which nodes and API servers the failover engine (package election) cannot reach.
 	engine election.Status
 
 	// A foreign node is configured with one of this node's VIPs, but with a different key or list of VIPs. For example,
@@ -155,7 +155,8 @@ func (m *Machine) receiveForeign(now time.Time, hello *Hello) {
 	}
 }
 
-// applyProblems derives this node's Problem and Ineligible from the problems, and caps its health.
+// applyProblems derives this node's Problem and Ineligible from the problems, and caps its health. An Ineligible node
+// is left out of the election, whereas one with capped health only ranks lower.
 func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	p := &m.problems
 	foreign := m.checkForeignOwner(now, reachable)
@@ -185,6 +186,7 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 }
 
 // checkLocalRoutes sets NoLocalRoutes if they have failed for localRoutesTimeout, and describes any failure.
+// NoLocalRoutes ranks the node below others that are equally healthy.
 func (m *Machine) checkLocalRoutes(now time.Time) (problem string) {
 	p := &m.problems
 	if p.servingRoutesError == "" {

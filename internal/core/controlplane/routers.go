@@ -11,7 +11,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// SpeakerSession is a BGP session that the speaker of this node wants.
+// SpeakerSession is a BGP session that the speaker of this node wants. The speaker announces the Services, and runs
+// separately from this process, "speaker vip". A router accepts only one session from the node, so the two must share
+// it.
 type SpeakerSession struct {
 	Router netip.Addr `json:"router"`
 	// Up means that the session is established.
@@ -127,7 +129,7 @@ func (m *Machine) SetSessions(states []bgp.SessionState) {
 // shouldAnnounce reports whether this node should advertise the VIP. Adding or withdrawing a route makes routers
 // rehash, which breaks connections, so the decision has hysteresis (rule 2). A node starts advertising when its worst
 // recent health matches the best of every serving node. It stops when its API server is not listening, or when another
-// node's worst recent health exceeds its own best.
+// node's worst recent health exceeds its own best. Only nodes with an established BGP session (Routed) are compared.
 func (m *Machine) shouldAnnounce(now time.Time, reachable []*peer) bool {
 	best := m.self.score(m.bestCase(now))
 	worst := m.self.score(m.self.Worst)

@@ -7,7 +7,8 @@ import "time"
 // Interval is the longest allowed time between two calls of Step.
 const Interval = 100 * time.Millisecond
 
-// The timers between neighbors. They apply between two nodes, and between speaker vip and the speaker on its node.
+// The timers between neighbors. They apply between two nodes, and between the two processes on a node: "speaker vip",
+// which serves the control-plane VIP, and the speaker, which announces the Services.
 const (
 	// HelloInterval is how often neighbors exchange their state.
 	HelloInterval = 250 * time.Millisecond
@@ -41,15 +42,16 @@ const (
 // neighbors and check its API server.
 const startupDelay = DiscoveryInterval + ProbeInterval
 
-// localRoutesTimeout is how long adding the local routes must fail before a node sets NoLocalRoutes. It spans several
-// retries, which come once a second.
+// localRoutesTimeout is how long adding the local routes must fail before a node sets NoLocalRoutes, which ranks it
+// below equally healthy nodes. It spans several retries, which come once a second.
 const localRoutesTimeout = 4 * time.Second
 
 // connectRetryTime is the time between two attempts to connect to a router. It is far below the 120 s of RFC
 // 4271, because the API server may be unreachable meanwhile.
 const connectRetryTime = time.Second
 
-// The timers for sharing a BGP session with the speaker (rule 5).
+// The timers for sharing a BGP session with the speaker. A router accepts only one from each node (rule 5 in the
+// package comment).
 const (
 	// speakerReportTTL is how long the speaker's request for a session stays valid. The speaker repeats the request
 	// every HelloInterval.

@@ -5,7 +5,7 @@
 //
 // A wrong decision takes capacity away from a Service, so a node counts as dead only if all of this is true:
 //
-//   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. Nobody waits for the others.
+//   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. No more reports are needed.
 //   - The controller's own probe of the node fails. If only the speaker is down, the probe succeeds. An answer of the
 //     kernel is enough, unless two of the reporters say that the node hangs: then its kubelet must respond.
 //   - All of its probes have failed for requiredSilence. Marking a Pod can do lasting harm: a stalled rollout
@@ -62,8 +62,9 @@ const (
 )
 
 // requiredSilence returns how long a node must fail the controller's probes before its Pods are marked. The probes
-// begin after the dead interval, so with the default of 2 s, a VM can pause for 5 s. An administrator who shortens the
-// dead interval prefers a quick reaction, so the wait shrinks with it.
+// begin after the dead interval, the time that the speakers take to declare a silent node failed. So with the default
+// of 2 s, a VM can pause for 5 s. An administrator who shortens the dead interval prefers a quick reaction, so the wait
+// shrinks with it.
 func requiredSilence(s *announce.Speaker) time.Duration {
 	if s == nil || s.DeadInterval == 0 {
 		return MaxSilence
@@ -102,7 +103,7 @@ type Snapshot struct {
 	Speakers map[model.NodeName]*announce.Speaker
 	// Endpoints are the ready endpoints of all Services, in any order.
 	Endpoints []Endpoint
-	// Served are the Services whose Pods may be marked.
+	// Served are the Services that Herald serves. Only their Pods may be marked.
 	Served map[model.ServiceKey]bool
 	// Reached holds the result of the controller's latest probe of a node. Nodes that were not probed have no entry.
 	Reached map[model.NodeName]bool

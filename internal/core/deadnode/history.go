@@ -23,7 +23,8 @@ type NodeHistory struct {
 	LastMarked time.Time
 	// SilentSince is when the node's current run of failed probes began.
 	SilentSince time.Time
-	// LastMassFailure is when the node was last dead during a mass failure; see Change.MassFailure.
+	// LastMassFailure is when the node was last dead while more than a third of the nodes were. No Pods are marked
+	// during such a failure, or shortly after it.
 	LastMassFailure time.Time
 }
 

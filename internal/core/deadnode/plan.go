@@ -13,7 +13,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Plan returns the nodes to probe or, once s.Reached has all the results that it needs, the Pods to patch.
+// Plan returns the nodes to probe or, once s.Reached has all the results that it needs, the Pods to patch. To mark a
+// Pod is to set it not ready, so that it gets no new connections.
 func Plan(s *Snapshot) Result {
 	p := newPlanner(s)
 	markable := p.markablePodsByNode()
@@ -49,7 +50,8 @@ func Plan(s *Snapshot) Result {
 // planner is a Snapshot with the indexes that Plan needs.
 type planner struct {
 	*Snapshot
-	// suspects are the nodes whose speakers count as dead (announce.Reports.Dead).
+	// suspects are the nodes whose speakers are dead according to other speakers (announce.Reports.Dead). The node
+	// itself is dead only if the controller's probe (Reached) fails too.
 	suspects map[model.NodeName]bool
 	// trusted are the nodes whose speakers' reports count, by name; see indexReports.
 	trusted []model.NodeName
@@ -59,7 +61,8 @@ type planner struct {
 	endpointsOn map[model.NodeName][]Endpoint
 	// lastReady are the Pods of Services that have no ready endpoint on a live node.
 	lastReady map[Pod]bool
-	// needsReadiness are the Pods with Endpoint.NeedsReadiness in any Service.
+	// needsReadiness are the Pods whose established connections would break if they were marked; see
+	// Endpoint.NeedsReadiness.
 	needsReadiness map[Pod]bool
 }
 
@@ -151,7 +154,7 @@ func (p *planner) markablePods(node model.NodeName) []Pod {
 	return slices.Compact(pods)
 }
 
-// recoveringNodes returns the nodes with marked Pods that no speaker reports as unreachable any more, by name.
+// recoveringNodes returns the nodes with marked Pods that no trusted speaker reports as unreachable any more, by name.
 func (p *planner) recoveringNodes() []model.NodeName {
 	var nodes []model.NodeName
 	for _, node := range p.trusted {

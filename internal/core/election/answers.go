@@ -14,7 +14,9 @@ import (
 // This file computes a group's answers. An answer (l2.VIP) tells the responder to reply to ARP or NDP requests for one
 // VIP on one interface, either as the owner (section 6.9) or as a proxy for the owner (section 6.5).
 
-// ownerAnswers returns what this node answers for a group that it owns.
+// ownerAnswers returns what this node answers for a group that it owns. A VIP that was not announced yet is probed
+// first, to check that no other host has it. Unless the L2Advertisement lists interfaces, the node also answers on the
+// macvlans of each NIC (OnShims).
 func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
 	for i, vip := range g.Addresses {
 		probe := l2.NoProbe
@@ -39,7 +41,10 @@ func (r *responderLink) ownerAnswers(g *group) (answers []l2.VIP) {
 	return answers
 }
 
-// ownerAnswer returns what this node answers for one of its VIPs on one interface.
+// ownerAnswer returns what this node answers for one of its VIPs on one interface. A probed VIP is Held, that is, not
+// announced, while it is new and this node cannot forward its traffic yet. An IPv6 VIP inherited from another load
+// balancer is also probed with ordinary solicitations (SolicitFrom), because MetalLB ignores duplicate address
+// detection.
 func (r *responderLink) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, probe l2.ProbeMode) l2.VIP {
 	answer := l2.VIP{IP: vip, Interface: nic, Probe: probe, Generation: g.generation}
 	if probe == l2.NoProbe {
@@ -103,9 +108,10 @@ func (g *group) proxiedMAC(vip netip.Addr, nic l2.Interface) l2.MAC {
 
 // probeMode decides whose reply to a probe prevents this node from announcing a VIP (section 6.9).
 //
-// For a new VIP, a reply from any host does, because it indicates an IP conflict. For a VIP that is already in use,
-// only a reply from another node does, so that a misconfigured host cannot block a failover. However, nodes are
+// For a new (Tentative) VIP, a reply from any host does, because it indicates an IP conflict. For a VIP that is already
+// in use, only a reply from another node does, so that a misconfigured host cannot block a failover. However, nodes are
 // recognized by the MAC addresses in their records. If the previous owner's record may be missing, any reply counts.
+// g.Owner is that owner according to the Services' status.
 func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 	if slices.Contains(g.Tentative, vip) {
 		return l2.ProbeAll

@@ -46,7 +46,7 @@ func (o *ownerMonitor) setStatus(now time.Time, status ownerStatus) {
 // failover is a reason for the backups to take a group from its owner.
 type failover struct {
 	cause Cause
-	// at is when the first backup takes over if the reason still holds. The others wait for their skewTime after it.
+	// at is when the first backup takes over if the reason still holds. The others follow one by one; see skewTime.
 	at time.Time
 	// probeFirst means that the new owner must probe the VIPs before announcing them, because a speaker that it cannot
 	// reach may still be answering for them (section 6.9).
@@ -54,7 +54,8 @@ type failover struct {
 }
 
 // actAsBackup handles a group that another node owns. If this node is one of the backups, it monitors the owner,
-// proxies for it (section 6.5), or takes over (section 6.6).
+// proxies for it (section 6.5), or takes over (section 6.6). To proxy is to answer ARP and NDP with the owner's MAC
+// address.
 func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	backups, monitors := e.ranker.backupDuty(g, c)
 	if !monitors {
@@ -86,8 +87,8 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	if ownerMayServe {
 		e.responder.proxy(g, c.Owner) // this goes on while the gate is closed, and while the VIPs are probed
 	}
-	// A backup normally waits for its readiness gate. But if the owner is not serving, clients already have an outage,
-	// so at the deadline the backup takes over even with a closed gate.
+	// A backup normally waits until it can forward the group's traffic (the readiness gate). But if the owner is not
+	// serving, clients already have an outage, so at the deadline the backup takes over even with a closed gate.
 	deadline := turn.Add(gateTimeout + e.grace())
 	switch {
 	case e.gate.admits(g), !ownerMayServe && !e.now.Before(deadline):

@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// claimWriter writes the claims of groups, and sends them to the speakers that must act on them (section 3.3).
+// claimWriter writes the claims of groups, and sends them to the speakers that must act on them (section 3.3). A claim
+// is the entry in the replicated table that names a VIP's owner.
 type claimWriter struct {
 	*view
 	replicator *replication.Replicator
@@ -17,7 +18,8 @@ type claimWriter struct {
 	ranker     *ranker
 }
 
-// announcedFlag tells claimWriter.write how to set Claim.Announced for each VIP.
+// announcedFlag tells claimWriter.write how to set Claim.Announced for each VIP. Announced means that clients may be
+// using the VIP, so that its owner answers without first probing for an IP conflict.
 type announcedFlag uint8
 
 const (
@@ -31,8 +33,8 @@ const (
 	announcedNone
 )
 
-// write stores a claim for all of a group's claimedIPs, and sends it to all speakers. It sets the epoch to one more
-// than the highest among the existing claims, so that the new claim supersedes them all.
+// write stores a claim for each of a group's VIPs and for its key, and sends it to all speakers. It sets the epoch to
+// one more than the highest among the existing claims, so that the new claim supersedes them all.
 func (w *claimWriter) write(g *group, c replication.Claim, flag announcedFlag) {
 	affected := w.affectedPeers(g, c)
 	ips := g.claimedIPs()
@@ -60,8 +62,8 @@ func (w *claimWriter) write(g *group, c replication.Claim, flag announcedFlag) {
 }
 
 // affectedPeers returns the live speakers that must act on a new claim, and so cannot wait for the rate-limited
-// fan-out: the old and new owners, their backups, and the target of an offer. It omits monitored peers, which receive
-// all updates immediately anyway.
+// fan-out: the old and new owners, their backups, and the target of an offer. It omits the peers that this node
+// monitors with heartbeats, which receive all updates immediately anyway.
 func (w *claimWriter) affectedPeers(g *group, next replication.Claim) []model.NodeName {
 	if len(w.cluster.speakers) <= 1+maxBackups {
 		return nil // all are monitored

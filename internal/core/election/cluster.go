@@ -17,7 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// cluster is what this speaker knows of the nodes, from the plan and from their records.
+// cluster is what this speaker knows of the nodes, from the plan (the API server's view) and from the records that
+// their speakers gossip.
 type cluster struct {
 	*view
 
@@ -26,7 +27,8 @@ type cluster struct {
 	// nodes and speakerAddrs are Plan.Nodes and Plan.Speakers.
 	nodes        []model.NodeName
 	speakerAddrs map[model.NodeName]netip.AddrPort
-	// speakers is the ring of the nodes that should run a speaker, including this one.
+	// speakers is the ring of the nodes that should run a speaker, including this one. A ring orders nodes by the
+	// hashes of their names.
 	speakers ring.Ring
 	// lastDeparture is when a node last dropped out of the ring, as when its speaker Pod is deleted.
 	lastDeparture time.Time
@@ -141,9 +143,9 @@ func (x subnetIndex) containing(ip netip.Addr) iter.Seq2[netip.Prefix, nodeSet] 
 	}
 }
 
-// ringsOf groups the candidates by score, and returns one ring per score, highest first. It omits nodes that have
-// neither a speaker Pod nor a record, which keeps the rings small if speakers run on only a few nodes of a large
-// cluster.
+// ringsOf groups the candidates by score (the weight from preferredNodeSelectors), and returns one ring per score,
+// highest first. It omits nodes that have neither a speaker Pod nor a record, which keeps the rings small if speakers
+// run on only a few nodes of a large cluster.
 func (c *cluster) ringsOf(candidates []announce.Candidate) (rings []ring.Ring) {
 	byScore := map[int][]model.NodeName{}
 	var scores []int

@@ -66,7 +66,7 @@ func (h *conflictHistory) recordDefence(now time.Time, against model.NodeName) {
 
 // resolveConflict handles a group that this node is answering for although another node's claim has superseded its own.
 // This happens at the end of every switchover, after a partition heals, and after a backup has wrongly concluded that
-// this node failed.
+// this node failed. g.serving is the superseded claim, and theirs is the one now in the table.
 func (e *elector) resolveConflict(g *group, theirs replication.Claim) {
 	if e.shouldDefend(g, theirs) {
 		e.defend(g, theirs)

@@ -168,8 +168,8 @@ func (h *connectionHandoff) unexpiredPreviousOwners(g *group, c replication.Clai
 			return true
 		}
 		failedAt, failed := h.peers.FailedSince(node, h.cluster.localClientInterfaces(g))
-		// The timeout runs from when the node fell silent. A longer dead interval delays failedAt by grace, so subtract
-		// that.
+		// The timeout runs from when the node fell silent. A dead interval above the minimum delays failedAt by the
+		// difference (grace), so subtract that.
 		return failed && h.scheduler.elapsedOrSchedule(g, failedAt, PreviousOwnerTimeout-h.grace())
 	})
 	return replication.NewPreviousOwners(nodes...)
@@ -193,7 +193,8 @@ func (h *connectionHandoff) previousOwnersToMonitor() []model.NodeName {
 	return nodes[:min(len(nodes), liveness.MaxMonitored)]
 }
 
-// updateAssignment recomputes how this node is involved in a group, after the group was reconciled.
+// updateAssignment recomputes how this node is involved in a group, after the group was reconciled. It drops a pending
+// takeover if the owner has changed, or after incomingTTL.
 func (h *connectionHandoff) updateAssignment(g *group) {
 	if !h.cfg.Rules {
 		return

@@ -71,7 +71,8 @@ type Config struct {
 	// ConnectionHandoffTimeout is how long after a move the previous owners keep serving their connections. 0 turns
 	// connection handoff off, also for BGP. It needs Rules.
 	ConnectionHandoffTimeout time.Duration
-	// Gated means that the node takes only those VIPs for which SetGate has opened the gate.
+	// Gated means that the node waits to announce a VIP until SetGate reports that it can forward the traffic. Only
+	// an overdue failover does not wait.
 	Gated bool
 }
 
@@ -112,7 +113,8 @@ type Ready struct {
 	Probes []l2.Packet
 	// Send are the messages for other speakers.
 	Send []replication.Envelope
-	// UserSpaceChecks are the nodes to check. The results go to ReceiveUserSpaceResult.
+	// UserSpaceChecks are the nodes to check for a responding process, such as kube-proxy. The results go to
+	// ReceiveUserSpaceResult.
 	UserSpaceChecks []model.NodeName
 	// Takeovers are the announced groups that this node has taken from other nodes, for logs and metrics.
 	Takeovers []Takeover
@@ -163,7 +165,8 @@ type Status struct {
 	// ARPOnly are the nodes that keep their VIPs only because they answer ARP or NDP for them, sorted. Their speakers
 	// are unreachable, and no check shows that they serve their clients.
 	ARPOnly []model.NodeName
-	// DownInterfaces are the names of this node's interfaces that have no carrier, or are isolated.
+	// DownInterfaces are the names of this node's interfaces that have no carrier, or are isolated, as when no host
+	// answers probes on them.
 	DownInterfaces []string
 	// UnmonitoredInterfaces are the names of this node's interfaces on which no other node has ever answered a probe.
 	UnmonitoredInterfaces []string

@@ -14,7 +14,8 @@ import (
 )
 
 // eligibility reports whether a node is eligible for a group, which means that it is a candidate and has a client
-// interface for every VIP. interfacesUp means that, in addition, at least one client interface is up for every VIP.
+// interface for every VIP. interfacesUp means that, in addition, at least one client interface is up for every VIP. A
+// candidate is a node that the plan allows to own the group.
 func (c *cluster) eligibility(g *group, node model.NodeName) (eligible, interfacesUp bool) {
 	// Usually only candidates have allowed interfaces, so the loop below also rejects all other nodes. But if different
 	// L2Advertisements select different nodes for each VIP (Covers), allowedInterfaces consults those per-VIP lists,
@@ -140,7 +141,8 @@ func (c *cluster) localClientInterfaces(g *group) (names []string) {
 	return names
 }
 
-// updateOnSubnet recomputes group.onSubnet. Call it before using the other functions in this file on a group.
+// updateOnSubnet recomputes group.onSubnet, which tells for each VIP whether any candidate is on its subnet. Call it
+// before using the other functions in this file on a group.
 func (c *cluster) updateOnSubnet(g *group) {
 	g.onSubnet = g.onSubnet[:0]
 	for _, vip := range g.Addresses {

@@ -55,7 +55,8 @@ func (m *Machine) SetExtension(e Extension) {
 	m.extension.Extension = e
 }
 
-// emitNetwork puts the Network into Ready if it may have changed. It emits none before this speaker has the table.
+// emitNetwork puts the Network into Ready if it may have changed. It emits none before this speaker has the table, or
+// if it maintains no nftables rules (Config.Rules).
 func (m *Machine) emitNetwork() {
 	if !m.cfg.Rules || m.sync.state == joining || !m.extension.stale {
 		return

@@ -38,7 +38,8 @@ func (ga *gate) admits(g *group) bool {
 
 // admitsClaim reports whether this node may claim an unowned group. If all its VIPs are new, the node may claim it
 // while the gate is still closed, so that the VIP probes run during the wait; delaysAnnouncement then holds back the
-// announcement. A node that has no Service rules at all must wait in any case.
+// announcement. The node must wait in any case if it has no Service rules at all (readiness.ServiceRules), or if the
+// gate has not evaluated a VIP yet.
 func (ga *gate) admitsClaim(g *group) bool {
 	mustWait := func(vip netip.Addr) bool {
 		condition, known := ga.state.Waiting[vip]
@@ -56,7 +57,8 @@ func (ga *gate) delaysAnnouncement(g *group, vip netip.Addr) bool {
 
 func (ga *gate) isOpen(vip netip.Addr) bool { return !ga.cfg.Gated || ga.state.Open[vip] }
 
-// isNew reports whether a VIP has never been announced for the Services of its group.
+// isNew reports whether a VIP has never been announced for the Services of its group, according to both their status
+// (Tentative) and the speakers' claims.
 func (ga *gate) isNew(g *group, vip netip.Addr) bool {
 	return slices.Contains(g.Tentative, vip) && !ga.wasAnnounced(g, vip)
 }

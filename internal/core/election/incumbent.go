@@ -23,7 +23,8 @@ type incumbency struct {
 	// replies is reset when a peer changes the claim, because earlier replies may have come from the previous owner's
 	// speaker and not from another program.
 	replies nodeReplies
-	// switchedOverAt is when an incumbent last accepted the group from this node.
+	// switchedOverAt is when an incumbent last accepted the group from this node. For incumbentHoldTime afterwards, no
+	// node counts as the incumbent. If several nodes answer, the group would otherwise circulate among them.
 	switchedOverAt time.Time
 }
 
@@ -95,7 +96,7 @@ func (rk *ranker) isIncumbent(g *group, node model.NodeName) bool {
 }
 
 // isInherited reports whether a VIP was assigned by another load balancer, and no speaker is known to have announced it
-// since.
+// since: the VIP is not new (Tentative), yet the Services' status records no owner (g.Owner).
 func (g *group) isInherited(vip netip.Addr) bool {
 	return g.Owner == "" && !slices.Contains(g.Tentative, vip)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// CheckInvariants returns an error if a group breaks an invariant of section 6.11. That is a bug in this package. The
-// simulation calls it after every Ready.
+// CheckInvariants returns an error if a group breaks an invariant of docs/development/protocol.md, section 6.11. That
+// is a bug in this package. The simulation calls it after every Ready.
 func (m *Machine) CheckInvariants() error {
 	for _, g := range m.plan.groups {
 		if broken := m.brokenInvariant(g); broken != "" {
@@ -40,6 +40,8 @@ func (m *Machine) brokenInvariant(g *group) string {
 	return ""
 }
 
+// answersMatchState checks the VIPs for which this node answers ARP and NDP. A proxied answer gives out the owner's MAC
+// address, a probed one is still being checked for an IP conflict, and AnswerOnly suppresses gratuitous announcements.
 func (s *groupState) answersMatchState() bool {
 	all := func(holds func(l2.VIP) bool) bool {
 		return !slices.ContainsFunc(s.answers, func(a l2.VIP) bool { return !holds(a) })
@@ -70,6 +72,7 @@ func (s *groupState) monitorMatchesState() bool {
 	return s.monitor == ownerMonitor{}
 }
 
+// servingMatchesState checks that the node has saved its own claim (serving) exactly while it answers as the owner.
 func (s *groupState) servingMatchesState() bool {
 	if s.state == Accepting {
 		return true // it may have answered until the offer came
@@ -77,7 +80,8 @@ func (s *groupState) servingMatchesState() bool {
 	return s.isServing() == (s.state.owns() && len(s.answers) > 0)
 }
 
-// stateMatchesClaim checks a group against its claim, unless the group is about to be reconciled.
+// stateMatchesClaim checks a group against its claim, unless the group is about to be reconciled. That includes a group
+// that awaitProbeResults has postponed by a nanosecond.
 func (m *Machine) stateMatchesClaim(g *group) bool {
 	pending := g.timer.armed && !g.timer.due.After(m.now.Add(time.Nanosecond))
 	if pending || g.state == Inactive {
@@ -99,7 +103,8 @@ func (m *Machine) stateMatchesClaim(g *group) bool {
 	return c.Owner == m.cfg.Self && c.OfferedTo == ""
 }
 
-// timerMatchesState checks that a group cannot stay for ever in a state that should end by itself.
+// timerMatchesState checks that a group cannot stay for ever in a state that should end by itself. A gated group, which
+// waits until this node can forward its traffic, needs no timer.
 func (m *Machine) timerMatchesState(g *group) bool {
 	switch g.state {
 	case Electing, Proxying, Accepting, Offering:

@@ -69,13 +69,14 @@ func (n *localNode) hasLostSpeakerIP(nic *nicState) bool {
 	return slices.ContainsFunc(nic.Addrs, n.isSpeakerIP) && !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 }
 
-// nicState is a NIC of this node (section 5.2).
+// nicState is a NIC of this node (section 5.2). Assigned has its current IPs, whereas Addrs may also have lost ones;
+// see withRememberedAddrs.
 type nicState struct {
 	liveness.MonitoredNIC
 
 	// isolated means that the node must not answer on the NIC. It is set when the NIC loses its carrier or the
 	// speaker's IP, or all hosts stop answering probes on it. A backup may take over during such an outage, so it stays
-	// set afterwards until a peer confirms that the table is up to date, or for resyncTimeout.
+	// set afterwards until a peer confirms that the replicated table of VIP owners is up to date, or for resyncTimeout.
 	isolated bool
 	// lastIsolated is the most recent time at which the NIC was not working or the process was paused.
 	lastIsolated time.Time
@@ -168,7 +169,7 @@ func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names
 	hasSpeakerIP := func(nic *nicState) bool { return nic.OnSubnet(n.cfg.Addr) }
 	speakerIPOnNoNIC := !slices.ContainsFunc(n.interfaces, hasSpeakerIP)
 	for _, nic := range n.interfaces {
-		// The clients of a VIP that is in no subnet of this node are expected here; see clientInterfaces.
+		// The clients of a VIP that is in no candidate's subnet are expected here; see clientInterfaces.
 		isDefault := speakerIPOnNoNIC || hasSpeakerIP(nic)
 		if slices.ContainsFunc(groups, func(g *group) bool { return n.hasVIPOn(g, nic, segments, isDefault) }) {
 			names = append(names, nic.Name)
@@ -177,8 +178,8 @@ func (n *localNode) vipInterfaces(groups []*group, segments segmentIndex) (names
 	return names
 }
 
-// hasVIPOn reports whether a VIP of a group is on the segment of a local interface, is advertised on it by name, or
-// is in no node's subnet while the interface is the default for such VIPs.
+// hasVIPOn reports whether a VIP of a group is on the segment of a local interface, is advertised on it by name, or is
+// in no candidate's subnet while the interface is the default for such VIPs.
 func (n *localNode) hasVIPOn(g *group, nic *nicState, segments segmentIndex, isDefault bool) bool {
 	for i, vip := range g.Addresses {
 		candidate, _ := g.CandidateFor(i, n.cfg.Self)

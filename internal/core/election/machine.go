@@ -132,7 +132,8 @@ func (m *Machine) Tick(now time.Time) {
 	m.peers.Tick(now)
 }
 
-// Ready does the work that is due, and returns the output.
+// Ready does the work that is due, and returns the output. It also extends the time until which the ARP and NDP
+// responder may answer; see Lease.
 func (m *Machine) Ready() Ready {
 	m.sync.renewLease()
 	if !m.running() {
@@ -151,7 +152,8 @@ func (m *Machine) Ready() Ready {
 
 // converge runs the failure detector and reconciles groups, and returns the heartbeats to send. Reconciling can change
 // which peers are monitored, so it repeats until that set is stable. A newly monitored peer thus receives its first
-// heartbeat and probe in the same step.
+// heartbeat and probe in the same step. A sweep reconciles all groups that a change of a node may affect; a lazy one
+// first waits for the current sweep to end.
 func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 	m.scheduler.work = 0
 	for {
@@ -176,7 +178,8 @@ func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 	}
 }
 
-// housekeeping runs the periodic tasks, at most once per housekeepingInterval.
+// housekeeping runs the periodic tasks, at most once per housekeepingInterval. While several nodes have failed
+// together, it reselects the monitored peers, because others that seem alive may have failed too.
 func (m *Machine) housekeeping() {
 	if m.now.Sub(m.scheduler.lastHousekeeping) < housekeepingInterval {
 		return

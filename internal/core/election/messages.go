@@ -26,7 +26,8 @@ func (m *Machine) Receive(msg *replication.Message) {
 	}
 }
 
-// ReceivePacket handles an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
+// ReceivePacket handles an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces. p.Claim is
+// the IP and MAC address that the sender gives as its own, and is unrelated to replication.Claim.
 func (m *Machine) ReceivePacket(p l2.Packet) {
 	m.peers.ReceivePacket(p)
 	ip, mac := p.Claim()
@@ -38,7 +39,8 @@ func (m *Machine) ReceivePacket(p l2.Packet) {
 	}
 }
 
-// onRecordReceived is called when the record of another node has changed.
+// onRecordReceived is called when the record of another node has changed. That may affect any group, so all are
+// reconciled (a sweep): at once if this node monitors the other, and otherwise after the current sweep.
 func (m *Machine) onRecordReceived(change replication.RecordChange) {
 	m.cluster.onRecordChanged(change)
 	m.extension.stale = true
@@ -63,7 +65,9 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 	m.scheduler.schedule(g, m.now)
 }
 
-// onHeartbeat gives a heartbeat to the failure detector, and compares its digest with that of this node's table.
+// onHeartbeat gives a heartbeat to the failure detector, and compares its digest with that of this node's table. The
+// digest is a checksum of the replicated claims and node records. It is 0 if the sender is resyncing after a pause. A
+// heartbeat that is not fresh may be a replay, so its digest is ignored.
 func (m *Machine) onHeartbeat(msg *replication.Message) {
 	sentAfter, fresh := m.peers.ReceiveHeartbeat(liveness.Heartbeat{
 		Node:         msg.Sender,

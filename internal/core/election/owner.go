@@ -13,7 +13,8 @@ import (
 )
 
 // takeOver makes this node the owner of a group: it writes a new claim and starts answering. With probeFirst, it first
-// probes all VIPs, even those that were announced before (section 6.9).
+// probes all VIPs, even those that were announced before, to check that no other node still answers for them (section
+// 6.9).
 func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFirst bool) {
 	c := replication.Claim{
 		Owner:          e.cfg.Self,
@@ -21,8 +22,8 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		PreviousOwners: e.connectionHandoff.previousOwnersAfterTakeover(g, old, cause),
 	}
 	if g.invalidClaim.holds {
-		// The old owner may have a stale plan, and consider its claim valid. Report a partition size that it cannot
-		// exceed, so that it yields.
+		// The plan no longer allows the old claim, but its owner may have a stale plan and defend it. Of two owners,
+		// the one from the larger side of a partition wins, so report a size that it cannot exceed.
 		c.PartitionSize = math.MaxUint16
 	}
 	if probeFirst {
@@ -48,8 +49,9 @@ func (e *elector) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 	e.actAsOwner(g, e.claim(g))
 }
 
-// silentOwnerIsBack reports whether the previous owner's speaker has come back while this node is still probing after a
-// SpeakerDown or NodeHung takeover. Nothing has been announced yet, so the takeover can still be undone.
+// silentOwnerIsBack reports whether the speaker of the previous owner (the rival) has come back while this node is
+// still probing after a SpeakerDown or NodeHung takeover. Nothing has been announced yet, so the takeover can still be
+// undone.
 func (e *elector) silentOwnerIsBack(g *group, c replication.Claim) bool {
 	wasSilent := g.conflicts.cause == CauseSpeakerDown || g.conflicts.cause == CauseNodeHung
 	if !wasSilent || c.Announced || g.state != Probing {
@@ -79,7 +81,8 @@ func (e *elector) abandonTakeover(g *group, c replication.Claim) {
 }
 
 // actAsOwner handles a group whose claim names this node. It keeps the claim up to date, answers for the VIPs, and
-// offers the group to a node that ranks higher (section 6.7).
+// offers the group to a node that ranks higher (section 6.7). If it can neither answer nor make an offer, it keeps the
+// claim in silence (Holding).
 func (e *elector) actAsOwner(g *group, current replication.Claim) {
 	eligible, _ := e.cluster.eligibility(g, e.cfg.Self)
 	canKeep := eligible && e.local.lifecycle == operating

@@ -96,7 +96,8 @@ func (p *groupPlan) addGroup(spec *announce.Group, firstPlan bool) *group {
 	return g
 }
 
-// updateGroup applies a change of the plan to a group.
+// updateGroup applies a change of the plan to a group. A valid claim stays valid if the Service that it names leaves
+// while others still share the VIP (departedService), but not if all Services are replaced (recreatedAt).
 func (p *groupPlan) updateGroup(g *group, spec *announce.Group) {
 	c := p.claim(g)
 	wasAllowed := g.allows(c)
@@ -120,7 +121,8 @@ func (p *groupPlan) updateGroup(g *group, spec *announce.Group) {
 	p.registerVIPs(g)
 }
 
-// detectInvalidClaim marks a group's claim as invalid if the plan, which has just changed, does not allow it.
+// detectInvalidClaim marks a group's claim as invalid if the plan, which has just changed, does not allow it. The
+// backups then take the group, unless its owner hands it over first.
 //
 // A mismatch between claim and plan is not enough without such a change, because this node's plan may be the stale one.
 // For example, a node that cannot reach the API server does not learn that a Pod has moved, and must not take the VIP
@@ -155,7 +157,8 @@ func (p *groupPlan) unregisterVIP(g *group, ip netip.Addr) {
 	}
 }
 
-// assignRings sets group.rings where it is missing, or on all groups if rebuild is set.
+// assignRings sets group.rings where it is missing, or on all groups if rebuild is set. A ring orders the candidates of
+// one score by the hashes of their names, and determines an owner's backups.
 //
 // A ring of 1,000 nodes for each of 10,000 groups would be too expensive, so groups share rings. Package announce
 // reuses one Candidates slice for many groups, and the address of its first element identifies that slice. Groups with

@@ -16,7 +16,7 @@ import (
 )
 
 // maxBackups is the number of nodes that monitor the owner of a group. If all nodes are candidates, the backups are the
-// owner's ring neighbours, which monitor it anyway.
+// owner's neighbours in the ring (the nodes in the order of their names' hashes), which monitor it anyway.
 const maxBackups = liveness.RingNeighbours
 
 // ranker chooses among the nodes: which can own a group, which are its backups, and which should get it (section 6.3).
@@ -76,9 +76,9 @@ func (rk *ranker) movePending(g *group) bool {
 }
 
 // compareNodes returns a negative number if a is a better new owner for a group than b. It prefers, in order, the
-// higher rank, a node in the VIPs' subnets, and the node that owns fewer siblings (failovers pass nil for these). The
-// last two are not part of the rank, because they do not justify moving a VIP that is in use. Ties are broken by the
-// same hash as in MetalLB, so that a migrated cluster keeps its owners.
+// higher rank, a node in the VIPs' subnets, and the node that owns fewer siblings, which are the Service's other IPs of
+// the same family (failovers pass nil). The last two are not part of the rank, because they do not justify moving a VIP
+// that is in use. Ties are broken by the same hash as in MetalLB, so that a migrated cluster keeps its owners.
 func (rk *ranker) compareNodes(g *group, a, b model.NodeName, siblings siblingCounts) int {
 	if order := rk.rank(g, b).compare(rk.rank(g, a)); order != 0 {
 		return order
@@ -138,9 +138,9 @@ func (rk *ranker) backups(g *group, owner model.NodeName) []model.NodeName {
 	return backups
 }
 
-// fallbackProxy returns the node that proxies for an owner without backups, as with externalTrafficPolicy Local and a
-// single Pod. It is the nearest ready speaker in the ring that has a working interface on the owner's segment, or empty
-// if there is none.
+// fallbackProxy returns the node that answers with the owner's MAC address while the owner's speaker is down, if there
+// are no backups, as with externalTrafficPolicy Local and a single Pod. It is the nearest ready speaker in the ring
+// that has a working interface on the owner's segment, or empty if there is none.
 func (rk *ranker) fallbackProxy(g *group, owner model.NodeName) model.NodeName {
 	if g.HasNodeIP {
 		return "" // the owner's kernel answers for its own IP

@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// elector applies the rules of section 6.2. It decides the State of each group, and every move of a VIP.
+// elector applies the rules of docs/development/protocol.md, section 6.2. It decides the State of each group, and every
+// move of a VIP. A group is a set of VIPs with one owner, and its claim is the replicated entry that names that owner.
 type elector struct {
 	*view
 	replicator        *replication.Replicator
@@ -70,7 +71,8 @@ func (e *elector) observe(g *group, c replication.Claim) {
 	e.expireHoldDown(g)
 }
 
-// applyRules applies the first rule that matches. This is the table of section 6.2.
+// applyRules applies the first rule that matches. This is the table of section 6.2. The isServing case is a conflict:
+// this node still answers as the owner, although the claim no longer names it.
 func (e *elector) applyRules(g *group, c replication.Claim) {
 	switch {
 	case e.sync.state == joining || e.local.lifecycle == restarting:
@@ -92,7 +94,8 @@ func (e *elector) applyRules(g *group, c replication.Claim) {
 
 // elect claims an unowned group when it is this node's turn (section 6.4). All nodes compute the same order, and each
 // waits one claimTimeout per node ahead of it. The best node claims immediately, the second best after one claimTimeout
-// if it has seen no claim by then, and so on.
+// if it has seen no claim by then, and so on. A node stays out while its table may be stale after a pause (resyncing),
+// or while the readiness gate holds it back.
 func (e *elector) elect(g *group, c replication.Claim) {
 	if e.sync.state == resyncing || !e.ranker.canOwn(g, e.cfg.Self) || !e.gate.admitsClaim(g) {
 		g.becomeUnowned()
@@ -144,7 +147,8 @@ func (e *elector) reconcileDueGroups() {
 }
 
 // sweep schedules every group that a change to a node may affect. Groups that this node owns or backs up go to the
-// front of the queue, because a failover may be due. The rest are scheduled in batches, sweepPause apart.
+// front of the queue, because a failover may be due. The rest are scheduled in batches, sweepPause apart. A group is
+// skipped if it is out of scope: its owner has enough closer backups that this node cannot be one.
 func (e *elector) sweep() {
 	s := e.scheduler
 	batchTime := func(index int) time.Time { return e.now.Add(time.Duration(index/sweepBatch) * sweepPause) }

@@ -66,7 +66,8 @@ func (r *responderLink) emit(ready *Ready) {
 	ready.Responder = &desired
 }
 
-// updateSettings updates what the responder must know besides the VIPs.
+// updateSettings updates what the responder must know besides the VIPs. A node that is off the cluster network cannot
+// reach Pods on other nodes, so it ignores its peers' VIP probes, which lets them take its VIPs.
 func (r *responderLink) updateSettings(monitored []model.NodeName) {
 	old := r.settings
 	next := l2.Desired{PeerMACs: r.updatePeerMACs(monitored), IgnorePeerProbes: r.local.offClusterNetwork()}

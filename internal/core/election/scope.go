@@ -11,7 +11,9 @@ import (
 )
 
 // This file is an optimisation that does not affect any decision. It provides a cheap test that this node cannot be one
-// of a group's backups. In a large cluster that is true of nearly all groups, and a sweep can skip them.
+// of a group's backups. In a large cluster that is true of nearly all groups, and a sweep (the pass over all groups
+// after a node has changed) can skip them. The backups are the maxBackups suitable nodes nearest to the owner in the
+// ring, which orders nodes by the hashes of their names.
 
 // maxScopeSearch is the number of ring positions after which the search for the end of a scope gives up. The scope is
 // then the whole ring.
@@ -25,7 +27,7 @@ const maxScopeSearch = 32
 type scope struct {
 	// ahead and behind are the lengths of the two parts of the arc, as differences of ring.Position.Hash.
 	ahead, behind uint64
-	// pass is the scheduler.pass for which they were computed.
+	// pass is the scheduler.pass for which they were computed. Liveness and node records do not change within a pass.
 	pass uint64
 }
 
@@ -58,7 +60,9 @@ func (rk *ranker) resetScopes(groups []*group) {
 	}
 }
 
-// updateScope caches the ring position of a group's owner, and reports whether this node can ignore the group.
+// updateScope caches the ring position of a group's owner, and reports whether this node can ignore the group. It
+// cannot if the group is offered to it, if it has just lost a conflict over the group, or if clients may still have its
+// MAC address.
 func (rk *ranker) updateScope(g *group, c replication.Claim) (outOfScope bool) {
 	if g.scope.owner.Node != c.Owner {
 		g.scope.owner = ring.PositionOf(c.Owner)

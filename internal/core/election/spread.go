@@ -27,6 +27,7 @@ func (a siblingCount) compare(b siblingCount) int {
 // Counting existing claims is not enough. When a Service is created with three IPs, all three are elected at the same
 // time, and could end up on one node. So each node simulates the elections in key order: the second IP avoids the
 // predicted owner of the first, and the third avoids both. Nodes with the same claims and peers reach the same result.
+// Likewise, a pending offer counts for its target only if the sibling comes earlier in that order.
 func (e *elector) predictSiblingCounts(g *group) siblingCounts {
 	if len(g.Siblings) == 0 {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// State is what this node does for a VIP group (section 6.1). The claim on the group decides which row it is in:
+// State is what this node does for a VIP group (section 6.1). The group's claim, which is its entry in the table that
+// the speakers replicate, decides which row it is in:
 //
 //	this speaker takes no part     Inactive
 //
@@ -43,8 +44,9 @@ const (
 	Backup
 	// Proxying means that the owner's speaker is down, and that this node answers with the owner's MAC address.
 	Proxying
-	// Accepting means that the owner has offered the group to this node, which waits for its connection handoff rules.
-	// Meanwhile it keeps the duties of a backup, if it is one.
+	// Accepting means that the owner has offered the group to this node, which waits for the nftables rules that
+	// forward existing connections to that owner (connection handoff). Meanwhile it keeps the duties of a backup, if it
+	// is one.
 	Accepting
 	// Probing means that this node owns the group, and checks that no other host has its VIPs before it announces them.
 	Probing
@@ -57,7 +59,7 @@ const (
 	Holding
 )
 
-// hasDuty reports whether a node in this state owns the group, or may have to take it at any moment.
+// hasDuty reports whether a node in this state owns the group, may have to take it at any moment, or is Inactive.
 func (s State) hasDuty() bool { return s != Unowned && s != Observer }
 
 // String returns the name of the state.

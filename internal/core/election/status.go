@@ -26,7 +26,8 @@ type statusReporter struct {
 // Status returns what this speaker reports. Callers must not change its slices.
 func (m *Machine) Status() Status { return m.reporter.status }
 
-// update recomputes the status, and sets Ready.Changed and Ready.Alarm.
+// update recomputes the status, and sets Ready.Changed and Ready.Alarm. An alarm has the status written to the API
+// server without delay.
 func (r *statusReporter) update(ready *Ready) {
 	old := *r
 	status := Status{
@@ -58,14 +59,14 @@ func (r *statusReporter) update(ready *Ready) {
 	if !status.equal(&old.status) {
 		ready.Changed = true
 	}
-	// During a correlated failure, one ordinary report a little later covers all nodes.
+	// When several nodes fail together, as with a rack, one ordinary report a little later covers them all.
 	failuresChanged := !slices.Equal(failed, old.failed) || !slices.Equal(status.Hung, old.status.Hung)
 	if failuresChanged && !r.peers.CorrelatedFailure() {
 		ready.Alarm = true
 	}
 }
 
-// proxiedOwners returns the nodes that this one proxies for, sorted.
+// proxiedOwners returns the owners whose speakers are down, and with whose MAC addresses this node answers, sorted.
 func (r *statusReporter) proxiedOwners() (owners []model.NodeName) {
 	for _, g := range r.plan.groups {
 		if g.monitor.owner != "" && len(g.answers) > 0 {
@@ -77,7 +78,7 @@ func (r *statusReporter) proxiedOwners() (owners []model.NodeName) {
 }
 
 // arpOnlyOwners returns the owners that have stopped a takeover by answering its VIP probe, and have shown no other
-// sign of life lately, sorted.
+// sign of life lately, sorted. Such a sign is a heartbeat, or a check that finds the node serving clients (LastServed).
 func (r *statusReporter) arpOnlyOwners() (owners []model.NodeName) {
 	for _, g := range r.plan.groups {
 		owner := g.conflicts.rival

@@ -12,7 +12,9 @@ import (
 // offersPerSwitchover is the number of offers, each for offerTime, after which an owner backs off.
 const offersPerSwitchover = 3
 
-// switchover is an owner's decision on whether to offer a group, and to which node (section 6.7).
+// switchover is an owner's decision on whether to offer a group, and to which node (section 6.7). An offer is a planned
+// move: the owner names the target in its claim (OfferedTo), and keeps answering until the target accepts by writing a
+// claim of its own.
 type switchover struct {
 	// to is the node that the group is offered to now. It is empty if the owner makes no offer.
 	to model.NodeName
@@ -91,7 +93,8 @@ func (e *elector) retransmitOffer(g *group, c replication.Claim, to model.NodeNa
 	e.scheduler.schedule(g, g.offers.lastSent.Add(offerRetransmitInterval))
 }
 
-// canAcceptOffer reports whether a claim offers a group to this node, and this node can own it.
+// canAcceptOffer reports whether a claim offers a group to this node, and this node can own it. It cannot while its
+// table may be stale after a pause (resyncing), or before it can forward the group's traffic (the gate).
 func (e *elector) canAcceptOffer(g *group, c replication.Claim) bool {
 	if c.OfferedTo != e.cfg.Self || e.sync.state == resyncing {
 		return false
@@ -99,7 +102,8 @@ func (e *elector) canAcceptOffer(g *group, c replication.Claim) bool {
 	return g.hasService(c.ServiceID) && e.ranker.canOwn(g, e.cfg.Self) && e.gate.admits(g)
 }
 
-// acceptOffer takes a group that is offered to this node, as soon as it can hand off the owner's connections.
+// acceptOffer takes a group that is offered to this node, as soon as the rules that forward existing connections to the
+// old owner are in the kernel, are not needed, or have timed out.
 func (e *elector) acceptOffer(g *group, c replication.Claim) {
 	if e.connectionHandoff.prepare(g, c) {
 		e.takeOver(g, c, CauseSwitchover, false)

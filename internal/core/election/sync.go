@@ -12,8 +12,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// syncState indicates whether a speaker can trust its table (section 5.1). With a stale table, it could answer for VIPs
-// that have moved to another node.
+// syncState indicates whether a speaker can trust its table, the replicated list of VIP owners and node records
+// (section 5.1). Heartbeats carry a digest of it. With a stale table, it could answer for VIPs that have moved to
+// another node.
 //
 //	          a peer has the same digest,                   the process was paused
 //	          or a timeout
@@ -247,7 +248,9 @@ func (s *synchronizer) stage() replication.Stage {
 }
 
 // updateIsolation isolates a NIC that does not work, and ends the isolation when the wait for the table times out.
-// Usually a heartbeat ends it sooner; see onMatchingDigest.
+// Usually a heartbeat ends it sooner; see onMatchingDigest. The node does not answer on an isolated NIC. A NIC on which
+// no host has ever answered (not Verified) stays in use, but counts as having an outage, so that this node loses
+// conflicts between two owners.
 func (s *synchronizer) updateIsolation(nic *nicState) {
 	hasPeers := len(s.cluster.speakerAddrs) > 0
 	if hasPeers && (s.peers.Isolated(nic.Name) || s.local.hasLostSpeakerIP(nic)) {

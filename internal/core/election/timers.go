@@ -14,9 +14,10 @@ const (
 	DefaultConnectionHandoffTimeout = time.Hour
 )
 
-// The fixed timers of the election (section 7). A node may be paused for up to the dead interval, so timers that wait
-// for another node scale with it in one of two ways. A "stretched" timer is raised to the dead interval if that is
-// longer. "Plus grace" adds the amount by which the dead interval exceeds its minimum: 1.75 s by default.
+// The fixed timers of the election (section 7). The dead interval is the configurable time for which a node may be
+// silent before it counts as failed. A node may be paused for that long, so timers that wait for another node scale
+// with it in one of two ways. A "stretched" timer is raised to the dead interval if that is longer. "Plus grace" adds
+// the amount by which the dead interval exceeds its minimum: 1.75 s by default.
 const (
 	// firstContactTimeout is how long a joining speaker waits for a heartbeat from a ready one. It is short, because a
 	// ready speaker responds within milliseconds, and if there is none, no VIP is being answered in the meantime.
@@ -42,8 +43,8 @@ const (
 	// second one does. It is also the basis of offerTime and holdDownTime. Without grace, it is how long a newly
 	// monitored owner has to respond.
 	takeoverTimeout = 300 * time.Millisecond
-	// gateTimeout, plus grace, is how long a backup whose readiness gate is closed leaves a failover to the others. It
-	// exceeds every skewTime, and covers one sync of kube-proxy.
+	// gateTimeout, plus grace, is how long a backup that cannot forward traffic yet (its readiness gate is closed)
+	// leaves a failover to the others. It exceeds every skewTime, and covers one sync of kube-proxy.
 	gateTimeout = 2 * time.Second
 	// staleRecordTimeout, plus grace, is how long an owner has to correct a record that shows its interface as down.
 	// That takes a round trip, or a round of anti-entropy if a message is lost.
@@ -88,8 +89,9 @@ const (
 	// survive a shorter outage, such as the pause of a VM. MetalLB resets them after about the same time.
 	PreviousOwnerTimeout = 5 * time.Second
 
-	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent (see incumbent.go).
-	// It is far longer than a claim takes to arrive, and two conflict checks of the responder span it.
+	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent: the node on which
+	// another load balancer still answers, and which therefore gets the VIP. It is far longer than a claim takes to
+	// arrive, and two conflict checks of the responder span it.
 	incumbentConfirmTime = 800 * time.Millisecond
 	// incumbentTTL is how long a node's reply for a VIP is remembered. It exceeds the 5 s between the responder's
 	// checks of an ongoing conflict.
@@ -104,8 +106,8 @@ const (
 	housekeepingInterval = time.Second
 	// probeResultInterval is how often a speaker reads the results of its VIP probes while any are running.
 	probeResultInterval = 100 * time.Millisecond
-	// sweepPause is the time between two batches of a sweep. It is far below the heartbeat interval, and lets the
-	// speaker handle messages in between.
+	// sweepPause is the time between two batches of a sweep, the pass over all groups after a node has changed. It is
+	// far below the heartbeat interval, and lets the speaker handle messages in between.
 	sweepPause = 20 * time.Millisecond
 )
 
@@ -128,7 +130,8 @@ func (v *view) offerTime() time.Duration {
 // switchoverTime is how long an owner makes offers before it backs off.
 func (v *view) switchoverTime() time.Duration { return offersPerSwitchover * v.offerTime() }
 
-// holdDownTime is the shortest hold-down for a winner that this node did not monitor; see conflictHistory.winner.
+// holdDownTime is the minimum time for which this node ignores failed probes of an unmonitored node to which it has
+// yielded a group; see conflictHistory.winner.
 func (v *view) holdDownTime() time.Duration { return 2 * v.takeoverTimeoutWithGrace() }
 
 // skewTime is how much later than the first backup the backup with this index takes over (the Skew_Time of VRRP, RFC

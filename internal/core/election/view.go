@@ -25,7 +25,8 @@ type view struct {
 // alive reports whether a node is this one, or one whose speaker is alive.
 func (v *view) alive(node model.NodeName) bool { return v.peers.Alive(node) || node == v.cfg.Self }
 
-// claim returns the effective claim for a group (section 3.1), which is the first of these that exists:
+// claim returns the effective claim for a group, that is, for a set of VIPs with one owner (section 3.1). A claim names
+// that owner, and has epoch 0 if no speaker has written it. The result is the first of these that exists:
 //
 //  1. the claim on the group's key;
 //  2. a claim on another of its VIPs, as after two groups were merged;
@@ -45,7 +46,8 @@ func (v *view) claim(g *group) replication.Claim {
 	return c
 }
 
-// wasAnnounced reports whether some owner has announced a VIP for a Service of the group, so that clients may use it.
+// wasAnnounced reports whether some owner has announced a VIP for a Service of the group, so that clients may use it. A
+// claim left by an earlier Service with the same IP is not enough.
 func (v *view) wasAnnounced(g *group, vip netip.Addr) bool {
 	c := v.table.Claim(vip)
 	recordedOnService := !slices.Contains(g.Tentative, vip) // the controller has seen the VIP announced

@@ -16,7 +16,7 @@
 //	plan, conntrack ----> local.go: which chains this node belongs to --------> Membership, to the other speakers
 //	                                        |
 //	other speakers' Memberships,            v
-//	heartbeats, path probes ----> peers.go: which other nodes count ----------> Chains, to package ruleset
+//	heartbeats, path probes ----> tracker.go: which other nodes count --------> Chains, to package ruleset
 //
 // The package has no I/O and reads no clock; speaker/datapath drives it.
 package handoffchain
@@ -104,7 +104,7 @@ type Chain struct {
 // Ready is the output of one step of a Tracker.
 type Ready struct {
 	// Known is false after a start, until conntrack has been checked for connections that predate this speaker. Until
-	// then only Watched is set, and the caller must leave the previous speaker's rules in place.
+	// then only Watched and TimedOut are set, and the caller must leave the previous speaker's rules in place.
 	Known bool
 	// Chains are those for which this node needs rules, sorted by VIP.
 	Chains []Chain

@@ -11,7 +11,8 @@ import (
 )
 
 // peer is another node. It stays in its handoff chains while its speaker is down, because its conntrack entries and
-// rules are still in the kernel.
+// rules are still in the kernel. A handoff chain consists of the nodes that pass a BGP VIP's packet along, in the order
+// of their names' hashes, until it reaches the one that tracks its connection.
 type peer struct {
 	position ring.Position
 	// membership is the last Membership that the node published with its handoff rules installed, or zero if there is

@@ -13,7 +13,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// Tracker keeps the chains of one node. Call Step after each input, and at Next. It is not safe for concurrent use.
+// Tracker keeps the handoff chains of one node. A VIP's chain consists of the nodes that pass a packet along until it
+// reaches the one that tracks its connection. Call Step after each input, and at Next. It is not safe for concurrent
+// use.
 type Tracker struct {
 	cfg  Config
 	self ring.Position
@@ -33,7 +35,8 @@ type Tracker struct {
 // NewTracker returns a Tracker that knows no VIP and no other speaker.
 func NewTracker(cfg Config) *Tracker { return &Tracker{cfg: cfg, self: ring.PositionOf(cfg.Self)} }
 
-// Step returns the chains as of a time, and the work that is due.
+// Step returns the chains as of a time, and the work that is due. After a start, it returns no chains while any VIP is
+// unchecked, that is, until conntrack has been searched for connections that predate this speaker.
 func (t *Tracker) Step(now time.Time) Ready {
 	t.now = now
 	t.next = time.Time{}
@@ -121,7 +124,9 @@ func (t *Tracker) failedMonitored() map[model.NodeName]bool {
 	return nodes
 }
 
-// addChain adds the chain of a VIP to Ready, unless it is too long or spans subnets.
+// addChain adds the chain of a VIP to Ready, unless it is too long or spans subnets. In a settled chain, the last node
+// returns a packet that no member tracks to the node where it entered, which usually resets the connection. In an
+// unsettled one, it drops the packet.
 func (t *Tracker) addChain(ready *Ready, v *localVIP, m *members) {
 	nodes := m.reachable
 	// v.inDoubt is from the previous step, so SettleTime counts from the first step at which there is no doubt.
@@ -166,8 +171,8 @@ func (t *Tracker) awaitsSpeakers() bool {
 	return anyUnseen && !t.passed(t.started.Add(startSettleTime))
 }
 
-// peerBounds returns the IPs at which the members of the chains can change, sorted. Thousands of VIPs usually lie
-// between the same two.
+// peerBounds returns the IPs at which the members of the chains can change, sorted: the bounds of the IP ranges in the
+// peers' memberships. Thousands of VIPs usually lie between the same two.
 func (t *Tracker) peerBounds() (bounds []netip.Addr) {
 	for _, p := range t.peers {
 		bounds = append(bounds, p.membership.VIPs...)

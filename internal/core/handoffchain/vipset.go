@@ -11,9 +11,9 @@ import (
 // with externalTrafficPolicy Local. It is odd, so that a set which is cut off there has no upper end.
 const MaxBounds = 511
 
-// VIPSet is a set of VIPs, stored as the sorted bounds of half-open ranges: the first element begins a range, the
-// second one is the first IP after it, and so on. With an odd number of elements, the last range has no end. IPv4 sorts
-// before IPv6.
+// VIPSet is the set of VIPs whose handoff chains a node is a member of, because it may have connections to them. It is
+// stored as the sorted bounds of half-open ranges: the first element begins a range, the second one is the first IP
+// after it, and so on. With an odd number of elements, the last range has no end. IPv4 sorts before IPv6.
 //
 // A range also covers the IPs between VIPs, up to the next VIP that is not in the set. So the set of a node that
 // announces everything has one element, and does not change when a Service is added.

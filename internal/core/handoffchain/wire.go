@@ -7,11 +7,13 @@ import (
 	"strings"
 )
 
-// On the wire, a Membership is the extension of a node's record: the byte wireFormat, and then Addr and the bounds of
-// VIPs, each as one byte with its length followed by the IP.
+// On the wire, a Membership is the opaque extension of a node's gossiped record: the byte wireFormat, and then Addr and
+// the bounds of VIPs, each as one byte with its length followed by the IP. The bounds are ascending IPs that
+// alternately begin and end a range; see VIPSet.
 const wireFormat = "\x01"
 
-// Encode returns the wire form of a Membership. It is empty unless the node is Forwarding.
+// Encode returns the wire form of a Membership. It is empty unless the node has its handoff rules installed
+// (Forwarding).
 func (m Membership) Encode() string {
 	if !m.Forwarding {
 		return ""

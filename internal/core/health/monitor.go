@@ -26,7 +26,8 @@ const (
 )
 
 // Monitor counts the connection attempts that arrive at one node, and finds the ports at which most get no answer. It
-// is not safe for concurrent use.
+// sees only SYNs, so an attempt is unanswered if its SYN is retransmitted, and answered otherwise. The results are only
+// reported, and never move a VIP. It is not safe for concurrent use.
 type Monitor struct {
 	directory Directory
 	now       time.Time
@@ -165,7 +166,8 @@ func (m *Monitor) extendFailure(port Port) {
 	}
 }
 
-// addAttempt records an attempt, if it is for a watched Service that admits the client.
+// addAttempt records an attempt, unless no Service has the port, the Service has opted out, or its
+// loadBalancerSourceRanges exclude the client.
 func (m *Monitor) addAttempt(id attemptID, syn *SYN) {
 	svc := m.serviceAt(id.target)
 	if svc == nil || svc.NoHealthChecks || !svc.Admits(id.client.Addr()) {

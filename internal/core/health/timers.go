@@ -4,7 +4,8 @@ package health
 
 import "time"
 
-// The timers of a Monitor.
+// The timers of a Monitor, which sees only the SYNs for VIPs, and infers from a retransmission that a client got no
+// answer.
 const (
 	// minRetransmitGap is the shortest time between a SYN and its retransmission. TCP waits a second (RFC 6298 section
 	// 2.1). A copy that arrives sooner is a duplicate, or comes from Windows, which retries a refused connection.
@@ -14,7 +15,7 @@ const (
 	// forgetTime is how long an unanswered attempt is remembered after its last SYN, so that it counts only once. Linux
 	// waits up to 32 seconds between retransmissions.
 	forgetTime = 35 * time.Second
-	// minWindow is the shortest time over which the attempts to a port are compared.
+	// minWindow is the shortest time over which the answered and unanswered attempts to a port are compared.
 	minWindow = 3 * time.Second
 	// maxWindow is when a window with too few attempts is discarded.
 	maxWindow = 30 * time.Second

@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// advertisement is an L2Advertisement or BGPAdvertisement, reduced to what matters for sharing an IP.
+// advertisement is an L2Advertisement or BGPAdvertisement, reduced to what matters for sharing an IP. A Service that
+// joins an IP must not change how it is announced for the others.
 type advertisement struct {
 	*model.Scope
 	// class is the same for advertisements that announce an IP identically: they differ only in

@@ -13,7 +13,8 @@ import (
 type finder func(p *planner, svc *service, f model.Family) allocation
 
 // finders returns the strategies to try for svc, in order of preference. If svc requests a specific IP in one of the
-// families, that IP is the only option.
+// families, that IP is the only option. Otherwise its IP from before a restore from backup comes first. A keepOnly
+// request needs no new IP, and gets no other.
 func (svc *service) finders(families ...model.Family) []finder {
 	if slices.ContainsFunc(families, svc.requestsIP) {
 		return []finder{(*planner).findRequested}
@@ -27,7 +28,8 @@ func (svc *service) finders(families ...model.Family) []finder {
 	}
 }
 
-// choose is the second pass for one Service: it allocates the IPs that svc lacks.
+// choose is the second pass for one Service: it allocates the IPs that svc lacks. The first pass has decided which IPs
+// it keeps. An untouched Service gets none: there are no pools, or another load balancer handles it.
 //
 // With RequireDualStack, a Service without any IP gets both or none. One that has an IP keeps it
 // while it waits for the other.
@@ -153,7 +155,7 @@ func (p *planner) rankReserved(svc *service, reserved *reservedIP) reservedRank 
 	return lastUsedByOther
 }
 
-// findPrevious finds an IP that svc had before it was deleted or displaced.
+// findPrevious finds an IP that svc had before it was deleted, or displaced by a change of the pools.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	for _, ip := range p.previousIPs[svc.spec.Key] {
 		if model.FamilyOf(ip) != f || p.ledger.reserved[ip] != nil {
@@ -176,7 +178,8 @@ func (p *planner) findShared(svc *service, f model.Family) allocation {
 	return allocation{}
 }
 
-// mayJoin reports whether svc may be placed on a shared slot without having requested its IP.
+// mayJoin reports whether svc may be placed on a shared slot (an IP or pending DHCP lease, with its users) without
+// having requested its IP.
 //
 // Being compatible with the current users is not enough. They may have kept an IP that has since been reserved, or that
 // the pool now excludes, and such an IP must not attract more Services.
@@ -256,8 +259,8 @@ func (p *planner) candidates(svc *service) []*pool {
 	return out
 }
 
-// mayUse reports whether the pool is a candidate for svc: the one that it requests, or else
-// any eligible pool with autoAssign.
+// mayUse reports whether the pool is a candidate for svc: the one that it requests, or else any eligible pool with
+// autoAssign. A frozen pool, such as an invalid one, allocates nothing new.
 func (svc *service) mayUse(p *pool) bool {
 	if svc.request.pool != nil {
 		return svc.request.pool == p

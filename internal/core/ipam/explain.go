@@ -41,6 +41,10 @@ func becausef(code reason.Code, format string, args ...any) reason.Reason {
 // reason returns the reason and message of the Allocated condition of svc. It must be called after all IPs have been
 // allocated. Messages contain usage figures such as "4 of 4 used", and figures taken halfway through a plan would
 // change in the next one, causing a needless write.
+//
+// An untouched Service is left as it is, because there are no pools or another load balancer handles it. It is an
+// intruder if that load balancer gave it an IP that Herald has assigned to another Service. A refused request cannot be
+// met whatever other Services do. A frozen pool allocates nothing new, but Services keep their IPs.
 func (p *planner) reason(svc *service) reason.Reason {
 	missing := svc.missing()
 	fromFrozenPool := func(f model.Family) bool { return svc.has[f].pool.frozen() }
@@ -72,7 +76,9 @@ func (p *planner) reason(svc *service) reason.Reason {
 	return because(reason.AddressAssigned, svc.describe())
 }
 
-// reasonForMissing returns the reason of a Service whose request is valid, but which lacks an IP.
+// reasonForMissing returns the reason of a Service whose request is valid, but which lacks an IP. If it has one family
+// and does not require dual stack (bothOrNothing), that is SecondFamilyMissing, unless the missing IP is the only one
+// that it requests.
 func (p *planner) reasonForMissing(svc *service, missing []model.Family) reason.Reason {
 	var code reason.Code
 	var why string
@@ -133,8 +139,8 @@ func (svc *service) describe() string {
 	return strings.Join(parts, " and ")
 }
 
-// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. For subrequests (see
-// subrequests.go), mergedReason does that.
+// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any. A Service with several
+// IPs of one family is planned as separate subrequests, for which mergedReason does that.
 func (svc *service) keepsSuffix() string {
 	if text := svc.describe(); text != "" && !svc.isSubrequest {
 		return "; the Service keeps " + text

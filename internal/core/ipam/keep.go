@@ -25,9 +25,9 @@ type precedence int
 
 const (
 	unedited        precedence = iota
-	superseded                 // see service.superseded
+	superseded                 // Herald has since assigned one of its IPs to another Service
 	uneditedForeign            // another controller may have written its IPs
-	edited                     // see service.edited
+	edited                     // its model.SharingProperties differ from the recorded ones
 	editedForeign
 )
 
@@ -55,7 +55,8 @@ func (p *planner) keepAll() {
 			}
 		}
 	}
-	// Untouched Services come last, so that no Service loses an IP to them.
+	// Untouched Services, whose IPs the plan leaves as they are (another load balancer's, for example), come last, so
+	// that no Service loses an IP to them.
 	for i := range p.services {
 		if svc := &p.services[i]; svc.untouched {
 			for _, ip := range svc.spec.Assigned {
@@ -66,7 +67,8 @@ func (p *planner) keepAll() {
 }
 
 // compareRecords finds the Services whose status has an IP that Herald has since assigned to another Service, and marks
-// them as superseded or as intruders. It compares the times at which Herald recorded each assignment.
+// them as superseded or, if they are untouched and another controller wrote the IP, as intruders. It compares the times
+// at which Herald recorded each assignment.
 func (p *planner) compareRecords() {
 	latest := make(map[netip.Addr]time.Time, len(p.services)) // when Herald last assigned each IP
 	for i := range p.services {
@@ -116,7 +118,7 @@ func (p *planner) keep(svc *service) {
 
 // leftRequestedPool reports whether an IP that svc got from its requested pool now belongs to a different pool, for
 // example because an administrator moved the range. The loss of that IP is then due to the pools and not to the
-// Service, so the Service counts as displaced.
+// Service, so the Service counts as displaced: it prefers that IP if it needs one again.
 func (svc *service) leftRequestedPool(now *pool) bool {
 	requested := svc.request.pool
 	return requested != nil && requested != now && slices.Contains(svc.spec.AssignedPools, requested.Name)
@@ -157,8 +159,9 @@ func (s *slot) whyEvicted(svc *service) string {
 
 // poolOfAssigned returns the pool of svc.spec.Assigned[i]. If no pool lets svc keep that IP, why is the explanation.
 //
-// The ranges of a frozen pool may be unknown, in which case only the ip-allocated-from-pool annotation links the IP to
-// it. Tenants can forge that annotation, so it is consulted only if no valid pool lets svc keep the IP.
+// A frozen pool, such as an invalid one, allocates nothing, but lets Services keep their IPs. Its ranges may be
+// unknown, in which case only the ip-allocated-from-pool annotation links the IP to it. Tenants can forge that
+// annotation, so it is consulted only if no valid pool lets svc keep the IP.
 func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
 	ip := svc.spec.Assigned[i]
 	if valid := p.pools.poolOf(ip); valid != nil {
@@ -212,7 +215,8 @@ func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
 	return first
 }
 
-// whyUndesired explains why the Service's own spec rules out an assigned IP. It returns "" if it does not.
+// whyUndesired explains why the Service's own spec rules out an assigned IP. It returns "" if it does not. A refused
+// request, such as one for an unknown pool, rules out nothing.
 func (svc *service) whyUndesired(ip netip.Addr, from *pool) string {
 	f := model.FamilyOf(ip)
 	switch {

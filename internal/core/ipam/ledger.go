@@ -8,7 +8,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// ledger records which Services and reservations have which IPs.
+// ledger records which Services and reservations have which IPs. Each run of Plan builds a new one, and only adds to
+// it.
 type ledger struct {
 	pools *poolIndex
 	slots map[netip.Addr]*slot // the IPs in use; a pending lease has its slot in newLease
@@ -16,10 +17,11 @@ type ledger struct {
 	shared map[sharingKey]*sharedSlots
 
 	reserved map[netip.Addr]*reservedIP
-	// formerUsers are the recently deleted or displaced Services that had an IP, and may come back for it.
+	// formerUsers are the Services that had an IP until they were deleted or displaced by a pool change, and may come
+	// back for it.
 	formerUsers map[netip.Addr][]model.ServiceKey
-	// lastChoice contains the former IPs of restored Services (model.Service.RestoredIPs). Like the IPs in formerUsers,
-	// they go to other Services only when the pool has nothing else.
+	// lastChoice contains the former IPs of Services restored from a backup (model.Service.RestoredIPs). Like the IPs
+	// in formerUsers, they go to other Services only when the pool has nothing else.
 	lastChoice map[netip.Addr]bool
 	// listed contains the IPs that Services list in spec.externalIPs without having been assigned them.
 	listed map[netip.Addr]bool
@@ -27,10 +29,10 @@ type ledger struct {
 	hosts map[netip.Addr][]model.NodeName
 }
 
-// slot is an IP or a pending lease, with the Services that have it.
+// slot is an IP or a pending DHCP lease, with the Services that have it.
 type slot struct {
 	resource
-	pool   *pool                   // nil if only untouched Services have it
+	pool   *pool                   // nil if the plan manages none of the users; see service.untouched
 	key    string                  // the sharing key of the users
 	users  []*service              // in the order in which they kept or got it
 	oldest *service                // the oldest of the users
@@ -156,8 +158,8 @@ func (l *ledger) newSlot(svc *service, r resource, from *pool) *slot {
 	return s
 }
 
-// countUsed updates the counters for an IP that gets its first user. The pool that the IP was
-// allocated from may be frozen or nil, and so differ from the valid pool that contains the IP.
+// countUsed updates the counters for an IP that gets its first user. The pool that the IP was allocated from may be nil
+// or frozen (invalid, for example), and so differ from the valid pool that contains the IP.
 func (l *ledger) countUsed(ip netip.Addr, from *pool) {
 	f := model.FamilyOf(ip)
 	if from != nil {

@@ -11,7 +11,8 @@ import (
 )
 
 // noteOccupied records which occupied IPs lie in the pool, and returns those that the pool must not allocate. A node's
-// IP remains allocatable if the pool lists it individually.
+// IP remains allocatable if the pool lists it individually. An IP is occupied if it is in use although Herald has not
+// assigned it.
 func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
 		if !p.Contains(o.IP) {
@@ -92,7 +93,8 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 	return ""
 }
 
-// yieldsTo reports whether svc must give up an assigned IP to its occupant. See model.OccupiedKind.
+// yieldsTo reports whether svc must give up an assigned IP to its occupant. It always yields an IP of the API server,
+// and the control-plane VIP only if that was never announced for svc (Tentative).
 func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 	switch o.Kind {
 	case model.ClusterAddress, model.ServiceAddress:

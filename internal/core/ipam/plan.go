@@ -33,12 +33,12 @@ type planner struct {
 	services     []service      // oldest first
 	reservations []*reservation // oldest first
 
-	// previousIPs are the IPs that a Service had before it was deleted or displaced.
+	// previousIPs are the IPs that a Service had before it was deleted, or displaced by a change to the pools.
 	previousIPs map[model.ServiceKey][]netip.Addr
 }
 
-// service is a Service of the snapshot or a subrequest of one (see subrequests.go), with what the planner has decided
-// for it so far.
+// service is a Service of the snapshot or a subrequest of one, with what the planner has decided for it so far. A
+// Service that may get several IPs of one family is split into one subrequest per IP (see subrequests.go).
 type service struct {
 	// original is the Service as it appears in the snapshot, and spec is the version that is planned. In spec,
 	// Request.Addresses also includes requestedExternal, and a subrequest sees only its own IPs.
@@ -51,7 +51,7 @@ type service struct {
 	has      [2]allocation // indexed by family
 	// namedBy are the reservations without selectors that list the Service by name.
 	namedBy []*reservation
-	// requestedExternal are the entries of spec.externalIPs that count as a request.
+	// requestedExternal are the entries of spec.externalIPs that count as a request, because they lie in a pool.
 	requestedExternal []netip.Addr
 	// isSubrequest means that the Service was split. Its subrequests are adjacent in planner.services.
 	isSubrequest bool

@@ -29,7 +29,7 @@ type pool struct {
 	newLeases     []newLease
 	pendingLeases int
 
-	occupied []model.Occupied // IPs that the pool does not allocate, sorted
+	occupied []model.Occupied // IPs that are in use outside Herald, and so are not allocated; sorted
 	nodeIPs  []model.Occupied // IPs of nodes that the pool lists one by one, and so does allocate
 
 	// ads are the advertisements that select the pool, sorted so that those which announce an IP identically are
@@ -40,11 +40,12 @@ type pool struct {
 // empty reports whether the pool has neither an IP nor room for a lease.
 func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
-// frozen reports whether the pool allocates no new IPs, while Services keep those that they have. It is also true for a
-// nil pool, which stands for one that does not exist.
+// frozen reports whether the pool allocates no new IPs, while Services keep those that they have. That is the case
+// while it is invalid, not ready or being deleted. It is also true for a nil pool, which stands for one that does not
+// exist.
 func (p *pool) frozen() bool { return p == nil || p.Frozen || p.RecoveringLeases }
 
-// admits reports whether the pool's serviceAllocation selects svc.
+// admits reports whether the pool's serviceAllocation (Pin) selects svc.
 func (p *pool) admits(svc *service) bool {
 	return p.Pin == nil || p.Pin.Allows(svc.ns.Namespace, svc.spec.Labels)
 }

@@ -11,13 +11,15 @@ import (
 // allowance is the quota of one namespace in one pool and family.
 type allowance struct {
 	limit int64
-	// charged is what counts against the limit: what the namespace's Services use, or its reservations hold.
+	// charged is what counts against the limit: the IPs and pending DHCP leases that the namespace's Services use, or
+	// its reservations hold. A shared IP counts once.
 	charged map[resource]struct{}
 }
 
 func (a *allowance) exhausted() bool { return int64(len(a.charged)) >= a.limit }
 
-// allowance returns the quota of a namespace, or nil if it has no limit.
+// allowance returns the quota of a namespace, or nil if it has no limit. If the pool has quotas, a namespace that is
+// not in the cache yet gets a limit of 0.
 func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 	if len(p.Quotas) == 0 {
 		return nil

@@ -64,6 +64,7 @@ func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
 	switch {
 	case r.Invalid != "":
 		add(because(reason.BadField, r.Invalid))
+	// overLimit means that older reservations have used up the number that the namespace may have.
 	case r.overLimit && len(r.ips) < desired:
 		add(becausef(reason.ReservationQuota, "%s, and already has that many older IPReservations",
 			r.ns.describeReservationLimit()))
@@ -102,7 +103,8 @@ func (r *reservation) whyShort(f model.Family) reason.Reason {
 	return because(reason.ReservationShort, r.pool.whyShort(r.ns, f))
 }
 
-// reservedIPStatus returns the state and the users of a reserved IP.
+// reservedIPStatus returns the state and the users of a reserved IP. The IP is Waiting if only Services that the
+// reservation does not select use it. They are not evicted.
 func (p *planner) reservedIPStatus(reserved *reservedIP) Held {
 	out := Held{Address: reserved.ip, Last: slices.Clone(reserved.lastUsers)}
 	if reserved.pool != nil {

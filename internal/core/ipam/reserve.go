@@ -17,7 +17,7 @@ type reservedIP struct {
 	by        *reservation
 	ip        netip.Addr
 	pool      *pool    // nil if no valid pool contains the IP
-	lastUsers []string // see Held.Last
+	lastUsers []string // names of the reservation's Services that use the IP, or were the last to
 }
 
 // reservation is an IPReservation from the snapshot, together with the IPs that it holds so far. A reservation either
@@ -158,7 +158,7 @@ func (p *planner) addReservedIP(r *reservation, ip netip.Addr, lastUsers ...stri
 // fill reserves the IPs that r still lacks. A reservation for a number of IPs takes those that its Services use, then
 // those that they used before, and finally free ones.
 //
-// fill runs before the second pass, and again after it to pick up the IPs that Services got in that pass.
+// fill runs before Services get new IPs (choose), and again afterwards to pick up those IPs.
 func (p *planner) fill(r *reservation) {
 	if r.Invalid != "" || r.overLimit {
 		return
@@ -192,8 +192,8 @@ func (p *planner) fillFromServices(r *reservation) {
 	}
 }
 
-// fillFromFormerUsers fills r with unused IPs that its deleted or displaced Services had. Their labels are not
-// remembered, so they are matched as if they had none.
+// fillFromFormerUsers fills r with unused IPs that its Services had until they were deleted, or displaced by a pool
+// change. Their labels are not remembered, so they are matched as if they had none.
 func (p *planner) fillFromFormerUsers(r *reservation) {
 	for _, former := range r.ns.remembered {
 		for _, ip := range former.Addresses {
@@ -204,7 +204,7 @@ func (p *planner) fillFromFormerUsers(r *reservation) {
 	}
 }
 
-// fillFromFreeIPs fills r with the lowest unclaimed IPs of its pool.
+// fillFromFreeIPs fills r with the lowest free IPs of its pool, except those that a Service may come back for.
 func (p *planner) fillFromFreeIPs(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]

@@ -47,8 +47,8 @@ func (p *planner) rememberRestored() {
 	}
 }
 
-// restoreAll runs choose for the restored Services that can get a former IP. A Service that requests a new IP waits for
-// its usual turn, or it could take the former IP of another one.
+// restoreAll allocates IPs to the restored Services that can get a former IP. A Service that requests a new IP waits
+// for its usual turn, or it could take the former IP of another one.
 func (p *planner) restoreAll() {
 	for i := range p.services {
 		svc := &p.services[i]

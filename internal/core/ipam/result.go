@@ -60,6 +60,8 @@ func countUser(subs []service) {
 	}
 }
 
+// decision returns the desired allocation of a Service or subrequest. An untouched Service keeps its IPs as they are,
+// because another load balancer manages them or there are no pools.
 func (p *planner) decision(svc *service) Decision {
 	d := Decision{
 		Key:        svc.spec.Key,
@@ -112,7 +114,7 @@ func (d *Decision) addIPs(svc *service) {
 		d.Addresses = append(d.Addresses, a.ip)
 		switch {
 		case a.added && slices.Contains(svc.spec.Assigned, a.ip):
-			// The Service lost this IP in the first pass and got it back in the second, so nothing has changed.
+			// The Service lost this IP in keepAll and got it back in choose, so nothing has changed.
 			d.Cleared = slices.DeleteFunc(d.Cleared, func(c Cleared) bool { return c.Address == a.ip })
 		case a.added:
 			d.Added = append(d.Added, a.ip)
@@ -168,8 +170,8 @@ func (r *Result) DecisionOf(key model.ServiceKey) *Decision {
 	return &r.Services[i]
 }
 
-// Displaced returns the IPs that a Service loses because the pools no longer allow them. It omits IPs that Herald has
-// not assigned.
+// Displaced returns the IPs that a Service loses because the pools no longer allow them. It returns nil if the Service
+// is being deleted, or if another controller may have written any of its IPs (Foreign).
 func (r *Result) Displaced(svc *model.Service) (ips []netip.Addr) {
 	if svc.Foreign || svc.Deleting {
 		return nil

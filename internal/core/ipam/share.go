@@ -9,7 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// conflict is why a Service cannot share a slot. The zero value means that it can.
+// conflict is why a Service cannot share a slot: an IP or pending DHCP lease that other Services have. The zero value
+// means that it can.
 type conflict struct {
 	code reason.Code
 	with *service // the conflicting user of the slot

@@ -17,15 +17,16 @@ import (
 type space struct {
 	ranges    []model.Range // sorted and disjoint
 	skipBuggy bool          // skip IPs that end in .0 or .255
-	total     int64         // number of IPs and new leases; saturates at math.MaxInt64
+	total     int64         // number of IPs, plus DHCP leases still to be had; saturates at math.MaxInt64
 	used      int64         // number of those that Services use
 	reserved  int64         // number of unused IPs that are reserved
-	// firstOccupied is a clause for messages that names the first occupied IP and its user.
+	// firstOccupied is a clause for messages that names the first IP that is left out of ranges because something else,
+	// such as a node, uses it.
 	firstOccupied string
 
-	unlisted  cursor // skips claimed IPs, and those in ledger.listed
-	unclaimed cursor // skips claimed IPs; see ledger.claimed
-	untaken   cursor // skips only IPs that are taken
+	unlisted  cursor // like unclaimed, but also skips IPs that Services list in spec.externalIPs
+	unclaimed cursor // like untaken, but also skips IPs that a former user may come back for
+	untaken   cursor // skips IPs that a Service or a reservation has
 }
 
 // cursor is a position in a space. No IP below it is free.

@@ -32,8 +32,9 @@ func (x *poolIndex) requestedExternalIPs(spec *model.Service) []netip.Addr {
 	return ips
 }
 
-// mayBeInFrozenPool reports whether ip may belong to a frozen pool. The ranges of such a pool can be incomplete, so it
-// is enough that the Service already has ip and its annotation names a frozen pool.
+// mayBeInFrozenPool reports whether ip may belong to a frozen pool: one that is invalid, not ready or being deleted.
+// The ranges of such a pool can be incomplete, so it is enough that the Service already has ip and its annotation names
+// a frozen pool.
 func (x *poolIndex) mayBeInFrozenPool(spec *model.Service, ip netip.Addr) bool {
 	isFrozen := func(name string) bool { return x.byName[name] != nil && x.byName[name].frozen() }
 	if slices.Contains(spec.Assigned, ip) && slices.ContainsFunc(spec.AssignedPools, isFrozen) {
@@ -91,7 +92,7 @@ func (svc *service) keptBesideExternalIP(ip netip.Addr) bool {
 		!svc.spec.RecordOf(ip).External
 }
 
-// requestsOnlyExternalIPs reports whether a Service requests IPs of a family, but none with an annotation.
+// requestsOnlyExternalIPs reports whether a Service requests IPs of a family, but only in spec.externalIPs.
 func (svc *service) requestsOnlyExternalIPs(f model.Family) bool {
 	return hasFamily(svc.requestedExternal, f) && !hasFamily(svc.original.Request.Addresses, f)
 }
@@ -146,8 +147,8 @@ func (p *planner) explicitSubrequests(svc *service) []service {
 	return subs
 }
 
-// automaticSubrequests returns a subrequest for each family in which no annotation requests an IP. It is assigned one
-// as usual, unless spec.externalIPs lists one of that family.
+// automaticSubrequests returns a subrequest for each family in which neither an annotation nor spec.loadBalancerIP
+// requests an IP. It is assigned one as usual, unless spec.externalIPs lists one of that family.
 func (p *planner) automaticSubrequests(svc *service) []service {
 	var subs []service
 	for _, f := range svc.families {
@@ -165,7 +166,8 @@ func (p *planner) automaticSubrequests(svc *service) []service {
 	return subs
 }
 
-// keptSubrequests returns a subrequest for each IP that a Service keeps because its entire request was refused.
+// keptSubrequests returns a subrequest for each IP that a Service keeps because its entire request was refused. A
+// request is refused if the configuration rules it out, not if it has to wait for another Service.
 func keptSubrequests(svc *service, ips []netip.Addr) []service {
 	var subs []service
 	for _, ip := range ips {

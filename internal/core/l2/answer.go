@@ -46,8 +46,9 @@ func (m *Machine) answer(now time.Time, t *target, nic Interface, in *Packet) (P
 	return t.answerSolicitation(nic, in)
 }
 
-// repliesTo reports whether the state of the target allows a reply to a request. A proxy ignores address probes: their
-// sender wants to know whether the owner's speaker itself answers.
+// repliesTo reports whether the state of the target (a VIP on one interface) allows a reply to a request. A proxy,
+// which answers with another node's MAC, ignores address probes (duplicate address detection): their sender wants to
+// know whether the owner's speaker itself answers.
 func (t *target) repliesTo(in *Packet) bool {
 	if !t.proxiedMAC().isZero() {
 		return !in.isAddressProbe()
@@ -55,7 +56,8 @@ func (t *target) repliesTo(in *Packet) bool {
 	return t.state == announcing
 }
 
-// proxiedMAC returns the MAC address of the other node for which the target answers now, or zero.
+// proxiedMAC returns the MAC address of the other node for which the target answers now, or zero. That node is an owner
+// whose speaker is down, or the previous owner while this node still probes the VIP.
 func (t *target) proxiedMAC() MAC {
 	switch {
 	case t.state == proxying:

@@ -75,8 +75,8 @@ type budget struct {
 	livenessProbes window
 	replies        window // only with Config.Limit
 
-	// vips is the number of targets. newVIPs counts those that are still being probed, or are sending their initial
-	// burst of announcements.
+	// vips is the number of targets: a VIP counts once for each interface. newVIPs counts those that are still being
+	// probed, or are sending their initial burst of announcements.
 	vips, newVIPs int
 }
 
@@ -117,7 +117,8 @@ func (cfg *Config) share() int {
 	return cfg.Limit / 3
 }
 
-// allows reports whether the given number of packets may be sent at priority p. ip selects the ARP or NDP budget.
+// allows reports whether the given number of packets may be sent at priority p. ip selects the ARP or NDP budget. A
+// Config.Rate of 0 allows everything.
 func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) bool {
 	b := m.budgetFor(ip)
 	announcements := b.announcements.count(now) + packets
@@ -143,8 +144,8 @@ func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) 
 	return announcements <= rate && (isQuiet || firstInSecond)
 }
 
-// AdmitProbe reports whether a liveness probe may be sent now, and counts it. Only Config.Limit refuses one, and only
-// if it is ARP.
+// AdmitProbe reports whether a liveness probe may be sent now, to test whether another host is reachable. ARP probes
+// are counted, and only Config.Limit refuses one. NDP probes are neither counted nor refused.
 func (m *Machine) AdmitProbe(now time.Time, p *Packet) bool {
 	return p.TargetIP.Is6() || m.arp.livenessProbes.admit(now, m.cfg.share())
 }

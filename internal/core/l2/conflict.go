@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// rivalClaim is another host's claim on the VIP of a target. Only one host is remembered at a time, because a second
-// one would not change the conflict.
+// rivalClaim is another host's claim on the VIP of a target (a VIP on one interface). A host claims an IP by sending an
+// ARP or NDP packet that maps it to its MAC. Only one host is remembered at a time, because a second one would not
+// change the conflict.
 //
 // Two nodes of the cluster may claim one VIP for a moment, while it moves between them or after a network partition
 // heals. So a claim on an announced VIP is a conflict only if it is seen again later. The Machine sends conflict checks
-// for that, because the other host may have no reason to send anything by itself:
+// (requests for the VIP) for that, because the other host may have no reason to send anything by itself:
 //
 //	seen ── check every Recheck ─┬─> seen again after Confirm: a conflict ── check every 5 Recheck ─┐
 //	                             └─> no reply: the claim expires <──────────────────────────────────┘
@@ -78,6 +79,7 @@ func (m *Machine) handleClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	if t.state != announcing && !t.blocksProbing(in, fromPeer) {
 		return
 	}
+	// The reply may come from a switch's ARP cache, so probe the node by unicast before believing it.
 	if fromPeer && t.needsConfirmation(mac) {
 		m.confirmWith(now, t, mac)
 		return

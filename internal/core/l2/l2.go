@@ -78,7 +78,8 @@ type VIP struct {
 	// to a unicast probe.
 	PreviouslyAnnounced bool
 	// Held keeps a VIP with Probe from being announced, even after its probes have ended or if Config.Probe is 0. It
-	// has no effect on a VIP that is announced already.
+	// has no effect on a VIP that is announced already. The election sets it while the node waits to be able to forward
+	// the VIP's traffic.
 	Held bool
 	// SolicitFrom is an IPv6 address of the interface. If it is valid, each probe is accompanied by an ordinary
 	// neighbour solicitation from this address. That detects MetalLB and nodes that do proxy NDP, which answer ordinary
@@ -96,7 +97,8 @@ type VIP struct {
 	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a switchover, because
 	// clients follow the last announcement that they receive. Clearing it restarts the announcements.
 	AnswerOnly bool
-	// OnShims makes the node also answer on the shims of the interface, once it announces the VIP. See Shim.
+	// OnShims makes the node also answer on its macvlan interfaces (shims) on top of Interface, once it announces the
+	// VIP. See Shim.
 	OnShims bool
 }
 
@@ -120,7 +122,8 @@ type Desired struct {
 	// ReceiveAll makes the driver receive and report all ARP and NDP packets on the interfaces in use, not only replies
 	// and packets about VIPs.
 	ReceiveAll bool
-	// IgnorePeerProbes makes the node ignore the address probes of other nodes, so that they can take its VIPs.
+	// IgnorePeerProbes makes the node ignore the address probes of other nodes, so that they can take its VIPs. It is
+	// set while the NIC with the speaker's IP reaches no other host.
 	IgnorePeerProbes bool
 }
 

@@ -23,7 +23,7 @@ type Machine struct {
 
 	routers map[int]*router // by the index of the interface
 
-	shims         []Shim // from the last Set
+	shims         []Shim // this node's macvlan interfaces, from the last Set
 	recentSenders recentSenders
 
 	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
@@ -144,7 +144,8 @@ func (t *target) mustBeReplaced(vip VIP) bool {
 	return t.Probe != vip.Probe && !passedProbing && !probesStillCount
 }
 
-// isHeld reports whether the probes of a target have ended, and only VIP.Held keeps it from being announced.
+// isHeld reports whether the probes of a target have ended, and only VIP.Held keeps it from being announced. The caller
+// sets Held while the node waits to be able to forward the VIP's traffic.
 func (t *target) isHeld() bool { return t.state == probing && t.due.IsZero() }
 
 // isProxy reports whether the target exists to answer for another node, even if that has ended.

@@ -26,7 +26,8 @@ func LinkLocal(m MAC) netip.Addr {
 }
 
 // IsLinkProbe reports whether the packet may be a link probe of another speaker: a neighbour solicitation for a
-// link-local address that is sent to a multicast group, but in a unicast frame.
+// link-local address that is sent to a multicast group, but in a unicast frame. Speakers send these to test whether a
+// node is reachable on a segment; see package liveness.
 func (p *Packet) IsLinkProbe() bool {
 	toGroup := p.Kind == Solicitation && p.DestIP.IsMulticast() && !p.isAddressProbe()
 	return toGroup && p.Dst.IsUnicast() && p.TargetIP.IsLinkLocalUnicast()

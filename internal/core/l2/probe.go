@@ -31,7 +31,8 @@ const (
 	probeBatchInterval = 10 * time.Millisecond
 )
 
-// startProbing starts duplicate address detection for a target, with the next batch that has room.
+// startProbing starts duplicate address detection for a target (a VIP on one interface), with the next batch that has
+// room.
 func (m *Machine) startProbing(now time.Time, t *target) {
 	if now.Sub(m.probeBatchAt) >= probeBatchInterval {
 		m.probeBatchAt = now
@@ -54,7 +55,9 @@ func (m *Machine) startProbing(now time.Time, t *target) {
 	m.wakeBy(t.due)
 }
 
-// continueProbing takes the next step for a target that is probing or contested. It appends a probe if one is due.
+// continueProbing takes the next step for a target that is probing or contested. It appends a probe if one is due. A
+// contested target has found another host with its VIP, and starts over. A Held one is not announced after its last
+// probe, but waits for the caller.
 func (m *Machine) continueProbing(now time.Time, t *target, out []Packet) []Packet {
 	if t.state == contested {
 		m.startProbing(now, t)

@@ -10,14 +10,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// schedule says what a target sends next, and when. Announcements come first as a burst (Config.Repeats), then as a
-// periodic refresh.
+// schedule says what a target (a VIP on one interface) sends next, and when. Announcements come first as a burst
+// (Config.Repeats), then as a periodic refresh.
 type schedule struct {
 	burstStart time.Time
 	// step is the index of the next entry of Config.Repeats; past their end, a refresh is next. While the target is
 	// probing, it is the number of probes sent.
 	step      int
-	defending bool      // the next announcement defends the VIP, and does not count as a step
+	defending bool      // the next announcement counters another host's use of the VIP, and does not count as a step
 	replyDue  bool      // the request form of a gratuitous ARP has been sent, and the reply form is next
 	due       time.Time // when the next packet is due; zero if none is
 }
@@ -176,7 +176,8 @@ func (m *Machine) priority(t *target) priority {
 	return refreshPriority
 }
 
-// checkFollows reports whether a conflict check follows the next announcement of a target.
+// checkFollows reports whether a conflict check follows the next announcement of a target. The check is a request for
+// the VIP, to which any other host that has it replies.
 func (m *Machine) checkFollows(now time.Time, t *target) bool {
 	switch {
 	case t.defending:

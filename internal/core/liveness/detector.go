@@ -48,7 +48,7 @@ func New(cfg Config, directory Directory) *Detector {
 	return d
 }
 
-// Tick sets the current time.
+// Tick sets the current time, and so begins a step, which Ready ends.
 func (d *Detector) Tick(now time.Time) {
 	d.now = now
 	d.overdueSince = now.Add(-d.timing.overdueAfter())
@@ -68,6 +68,7 @@ func (d *Detector) Ready() Ready {
 		d.nextHeartbeats = next
 	}
 	d.next = d.nextHeartbeats
+	// The active peers are mainly those that this node monitors, or that monitor it. Memberlist judges the others.
 	for _, p := range d.peers.active {
 		d.heartbeats.updateResting(p)
 		d.heartbeats.updateSpeakerState(p)

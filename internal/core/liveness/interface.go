@@ -82,7 +82,9 @@ func (nic *nicState) onRequest(sender target) {
 	}
 }
 
-// nicSet sends probes on the NICs of this node, and finds out from reference hosts whether each of them works.
+// nicSet sends probes on the NICs of this node, and finds out from reference hosts whether each of them works. A
+// reference host is a third party that is known to answer. If it does while a peer does not, the fault is the peer's;
+// if none does, it may be this node's.
 type nicSet struct {
 	*step
 	peers      *peerSet
@@ -90,7 +92,7 @@ type nicSet struct {
 	// silentARP limits the ARP requests on interfaces on which nothing answers. A switch counts them against its ARP
 	// rate limit even while it is not forwarding.
 	silentARP pace.TokenBucket
-	// vipInterfaces is Demand.VIPInterfaces.
+	// vipInterfaces names the local interfaces on whose segments there is a VIP.
 	vipInterfaces []string
 }
 
@@ -142,8 +144,9 @@ func (n *nicSet) upInterface(name string) *nicState {
 }
 
 // referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
-// They come in tiers, of which none is empty: peers that answer link probes, the gateway and a client, and the kernels
-// of peers. Each unanswered round adds a tier, so ARP is sent only if nothing else gets a reply.
+// They come in tiers, of which none is empty: peers that answer link probes (NDP for their link-local address), the
+// gateway and a client, and the kernels of peers (ARP or NDP for their own IP). Each unanswered round adds a tier, so
+// ARP is sent only if nothing else gets a reply.
 func (n *nicSet) referenceHosts(nic *nicState, suspect *peer) (tiers [][]target) {
 	var links, others, kernels []target
 	for _, p := range n.peers.active {
@@ -179,7 +182,8 @@ func (n *nicSet) answersLinkProbes(p *peer, path *path) bool {
 }
 
 // probeReferenceHosts sends a round of probes to the reference hosts because a path is unanswered, unless another path
-// has just caused one. The interface becomes silent when too many rounds have been unanswered for the recovery time.
+// has just caused one. The interface becomes silent when too many rounds have been unanswered for recoveryTime, which
+// is how long a bond may need to replace a failed member, or 0.
 func (n *nicSet) probeReferenceHosts(
 	nic *nicState, tiers [][]target, unanswered *path, recoveryTime time.Duration,
 ) {

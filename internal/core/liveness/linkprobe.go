@@ -83,6 +83,7 @@ func (pr *prober) needsKernelProbe(p *peer, path *path, missed bool) bool {
 }
 
 // mayProbeKernel reports whether unanswered link probes on a path leave a question that only a kernel probe can answer.
+// A path is verified once it has answered a probe, and a peer is overdue while its heartbeats are late.
 func (pr *prober) mayProbeKernel(p *peer, path *path) bool {
 	switch {
 	case path.verified() && !path.byLinkProbe: // only the kernel answers

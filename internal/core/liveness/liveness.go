@@ -94,7 +94,8 @@ type Heartbeat struct {
 
 	// Routine is set on a heartbeat to send if the receiver is not waiting for it, so that it need not wake up.
 	Routine bool
-	// InSync is set on a received heartbeat if its sender has the same table as this node.
+	// InSync is set on a received heartbeat if its sender has the same replicated table (package replication) as this
+	// node.
 	InSync bool
 	// Queued is how long a received heartbeat has waited on this node.
 	Queued time.Duration

@@ -26,13 +26,15 @@ type pathSpec struct {
 	target
 	// remoteDown means that the peer reports its interface as down, with or without a carrier.
 	remoteDown bool
-	// remoteIsolated means that the peer reports its interface as isolated, so the fault may also be at this end.
+	// remoteIsolated means that the peer reports its interface as isolated: it has a carrier, but no host answers
+	// there. So the fault may also be at this end.
 	remoteIsolated bool
-	// remoteRecoveryTime is the RecoveryTime of the peer's interface.
+	// remoteRecoveryTime is how long the peer's interface may lose packets while its bond fails over, or 0.
 	remoteRecoveryTime time.Duration
 	// carriesHeartbeats means that the heartbeats of the peer take this path.
 	carriesHeartbeats bool
-	// linkLocal is the target of link probes. It is not valid if the MAC address of the peer's interface is unknown.
+	// linkLocal is the target of link probes: neighbour solicitations that the peer's speaker answers too, unlike the
+	// kernel probes for addr. It is not valid if the MAC address of the peer's interface is unknown.
 	linkLocal netip.Addr
 	// remoteHasNoIP means that the peer's interface has no IP, not even a link-local one.
 	remoteHasNoIP bool

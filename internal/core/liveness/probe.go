@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// maxMisses is the number of missed probes at which a path has failed if it needsFastProbes. Any other path may
-	// miss twice as many.
+	// maxMisses is the number of missed probes at which a path has failed if it needsFastProbes: the peer's heartbeat
+	// is overdue, or it reports its end as down. Any other path may miss twice as many.
 	maxMisses = 6
 	// maxUnverifiedProbes is the number of routine probes after which a path that has never answered is probed only
 	// every slowProbeInterval.
 	maxUnverifiedProbes = 10
 )
 
-// prober schedules the probes on the paths to the monitored peers, and derives their pathState.
+// prober schedules the probes on the paths to the monitored peers, and derives their pathState. A path leads from a
+// local NIC to a peer's NIC on the same segment, and is verified once it has answered. A NIC is silent if no host
+// answers on it any more.
 type prober struct {
 	*step
 	peers *peerSet
@@ -116,7 +118,8 @@ func (pr *prober) probe(p *peer, path *path) {
 }
 
 // onUnansweredProbe counts an unanswered probe as a miss if this end of the path is known to work, and probes the
-// reference hosts (see nicSet.referenceHosts) so that this is known for the next one.
+// reference hosts (third parties such as the gateway; see nicSet.referenceHosts) so that this is known for the next
+// one.
 func (pr *prober) onUnansweredProbe(nic *nicState, p *peer, path *path) {
 	references := pr.nics.referenceHosts(nic, p)
 	hasReferences := len(references) > 0

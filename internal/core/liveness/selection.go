@@ -23,7 +23,8 @@ const (
 
 // Demand tells SelectPeers which peers matter to this node.
 type Demand struct {
-	// Self is this node, and Speakers is the ring of all nodes that should run a speaker.
+	// Self is this node, and Speakers is the ring of all nodes that should run a speaker, in the order of the hashes of
+	// their names.
 	Self     model.NodeName
 	Speakers ring.Ring
 	// Wanted are peers whose failure the caller must act on, most urgent first, possibly with duplicates. Of those that
@@ -45,7 +46,7 @@ type priority uint8
 
 const (
 	normalPriority priority = iota
-	lowPriority             // see peer.lowPriority
+	lowPriority             // monitored only to find out whether it is part of a CorrelatedFailure
 )
 
 // selector chooses the peers to monitor.

@@ -11,6 +11,7 @@ import (
 )
 
 // maxLowPriorityHeartbeats is the number of heartbeats per interval that all low-priority peers which are down share.
+// Such peers are monitored only to find out whether they have failed together with others.
 const maxLowPriorityHeartbeats = 2
 
 // SpeakerState is the state of another node's speaker (docs/development/protocol.md, section 4.2).
@@ -43,7 +44,8 @@ type heartbeats struct {
 	start time.Time // of the first Tick
 	// rotation counts through the low-priority peers that are down; see maxLowPriorityHeartbeats.
 	rotation int
-	// idle means that the monitored peers may rest.
+	// idle means that no failover depends on this node, so the monitored peers may rest: it stops asking for their
+	// heartbeats.
 	idle bool
 }
 
@@ -197,7 +199,8 @@ func (b *heartbeats) emit(p *peer) {
 }
 
 // updateResting lets an idle node do without the heartbeats of a peer, much like the Demand mode of BFD (RFC 5880
-// section 6.6). It asks for them again when in doubt, and once per restingSyncInterval to compare the tables.
+// section 6.6). It asks for them again when in doubt, and once per restingSyncInterval to compare the replicated
+// tables.
 func (b *heartbeats) updateResting(p *peer) {
 	healthy := p.member && p.inSync && !b.overdue(p)
 	confirmed := healthy && b.now.Sub(p.provenAliveAt) < restingSyncInterval

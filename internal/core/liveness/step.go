@@ -4,7 +4,8 @@ package liveness
 
 import "time"
 
-// step is what all parts of a Detector share: the time, the timers that follow from the Config, and the output.
+// step is what all parts of a Detector share: the time, the timers that follow from the Config, and the output. One
+// step lasts from Detector.Tick to Detector.Ready.
 type step struct {
 	cfg    Config
 	timing Timing

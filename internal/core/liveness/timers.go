@@ -4,7 +4,8 @@ package liveness
 
 import "time"
 
-// The fixed timers of liveness. Timing derives those that depend on the dead interval.
+// The fixed timers of liveness. Timing derives those that depend on the dead interval: how long a peer may send no
+// heartbeat and answer no probe.
 const (
 	// DefaultDeadInterval is the Config.DeadInterval that users get by default. It outlasts the pause of a virtual
 	// machine during a snapshot or a live migration.
@@ -34,15 +35,16 @@ const (
 	// survivorTime is how long a heartbeat proves that its sender has survived a correlated failure. It is short,
 	// because the sender may be the next one to fail.
 	survivorTime = time.Second
-	// restingSyncInterval is how often an idle node asks a resting peer for a heartbeat, to compare their tables. An
-	// idle node owns nothing, so a late repair does no harm.
+	// restingSyncInterval is how often an idle node, which otherwise does without heartbeats, asks a peer for one to
+	// compare their replicated tables. An idle node owns nothing, so a late repair does no harm.
 	restingSyncInterval = 10 * time.Second
 	// discoveryTime is how long a speaker that starts needs to find the others. It assumes no partition meanwhile.
 	discoveryTime = 3 * time.Second
 
 	// minFlapProbeInterval is the lower bound of Timing.flapProbeInterval.
 	minFlapProbeInterval = 25 * time.Millisecond
-	// watchProbeInterval is the time between two probes of a node that answers them while its speaker is silent.
+	// watchProbeInterval is the time between two probes of a node that answers link probes (see linkprobe.go) while its
+	// speaker is silent.
 	watchProbeInterval = 200 * time.Millisecond
 	// routineProbeInterval is the time between two probes on a path that the heartbeats do not take, and on one that
 	// has failed. The loss of such a segment is noticed up to this much later. It also paces kernel probes, because

@@ -20,7 +20,8 @@ const (
 //	|------------------|-----------------------|----------------|--------------------|
 //	 HeartbeatInterval  <-------------------------- outage -------------------------->
 type Timing struct {
-	// DeadInterval is from MinDeadInterval to MaxDeadInterval.
+	// DeadInterval is how long a peer may send no heartbeat and answer no probe: from MinDeadInterval to
+	// MaxDeadInterval.
 	DeadInterval time.Duration
 }
 
@@ -29,7 +30,7 @@ func (t Timing) HeartbeatInterval() time.Duration {
 	return min(max(t.DeadInterval/heartbeatsPerDeadInterval, MinHeartbeatInterval), maxHeartbeatInterval)
 }
 
-// Grace is by how much the dead interval exceeds MinDeadInterval.
+// Grace is by how much the dead interval exceeds MinDeadInterval. The election extends its own timeouts by it.
 func (t Timing) Grace() time.Duration { return t.DeadInterval - MinDeadInterval }
 
 // overdueAfter is how long after the last heartbeat of a peer this node starts to probe it. The next heartbeat comes
@@ -52,7 +53,7 @@ func (t Timing) outage(recoveryTime time.Duration) (wait time.Duration) {
 }
 
 // FailoverTime returns how long after the last heartbeat of a failed node its first backup takes over. recoveryTime is
-// that of the node's bond, or 0.
+// how long the node's bond may need to replace a failed member, or 0.
 func (t Timing) FailoverTime(recoveryTime time.Duration) time.Duration {
 	return max(t.HeartbeatInterval()+t.outage(recoveryTime), t.SuspectAfter())
 }
@@ -66,8 +67,8 @@ func (t Timing) subscriptionTime() time.Duration {
 	return requestsPerSubscription * t.HeartbeatInterval()
 }
 
-// fastProbeInterval is the time between two probes on a path that needsFastProbes. It is chosen so that the last
-// probe is missed just when the outage has lasted long enough.
+// fastProbeInterval is the time between two probes on a path to an overdue peer. It is chosen so that the last probe is
+// missed just when the outage has lasted long enough.
 func (t Timing) fastProbeInterval() time.Duration {
 	return (t.FailoverTime(0) - t.overdueAfter()) / (maxMisses + 1)
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// topology derives the probe paths to other nodes from their records and the local interfaces.
+// topology derives the probe paths to other nodes from their records and the local interfaces. A path leads from a
+// local NIC to a peer's NIC on the same L2 segment. A record lists the NICs that a node has published by gossip.
 type topology struct {
 	directory Directory
 	nics      *nicSet

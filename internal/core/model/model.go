@@ -267,8 +267,8 @@ type Service struct {
 	// its IPs. The zero value means that nothing was recorded.
 	SharingProperties SharingProperties `json:",omitzero"`
 
-	// NoHealthChecks means that the Service's clients are not watched, and that its VIPs stay on a hung node
-	// (annotation health-checks).
+	// NoHealthChecks means that the Service is not watched for unanswered TCP connections, and that its VIPs stay on a
+	// hung node (annotation health-checks).
 	NoHealthChecks bool `json:",omitempty"`
 	// SourceRanges is spec.loadBalancerSourceRanges, normalized by Outermost. If it is empty, all clients are allowed.
 	SourceRanges []netip.Prefix `json:",omitempty"`

@@ -12,6 +12,7 @@ import (
 type Move struct {
 	To NodeName
 	At time.Time // when it was requested
-	// IP limits the request to the VIPs that have the same owner as this one. The zero Addr means all VIPs.
+	// IP limits the request to the VIPs that have the same owner (announcing node) as this one. The zero Addr means all
+	// VIPs.
 	IP netip.Addr `json:",omitzero"`
 }

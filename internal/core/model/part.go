@@ -82,6 +82,7 @@ func (s *Snapshot) inOldPrefix(ip netip.Addr) bool {
 	return false
 }
 
+// hasSeveralOwners reports whether the records name different owners. s.Owner is the owner of one of the IPs.
 func (s *Service) hasSeveralOwners() bool {
 	return slices.ContainsFunc(s.Records, func(r IPRecord) bool { return r.Owner != "" && r.Owner != s.Owner })
 }

@@ -76,7 +76,7 @@ func (s *Scope) SelectsPool(name string) bool {
 	return s.AllPools || slices.Contains(s.Pools, name)
 }
 
-// Allows reports whether the pin admits a Service with these labels in the namespace.
+// Allows reports whether the pin, a pool's spec.serviceAllocation, admits a Service with these labels in the namespace.
 func (p *Pin) Allows(namespace Namespace, serviceLabels map[string]string) bool {
 	return p.AllowsNamespace(namespace) &&
 		(len(p.ServiceSelectors) == 0 || MatchesAny(p.ServiceSelectors, serviceLabels))

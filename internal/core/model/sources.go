@@ -64,7 +64,8 @@ type Lease struct {
 	Server netip.Addr
 	// Since is when the lease was last granted or renewed, and Until is when it expires.
 	Since, Until time.Time
-	// Unconfirmed is an IP other than Address that too few nodes report, or zero. Only a pool's status has it.
+	// Unconfirmed is an IP other than Address that a node reports for this lease, but that too few nodes have
+	// confirmed, or zero. It is set only in a pool's status, not in a node's report.
 	Unconfirmed netip.Addr
 	// Problem, if not empty, says why the last request failed.
 	Problem string

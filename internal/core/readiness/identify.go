@@ -17,7 +17,8 @@ type Observation struct {
 	Translated bool
 }
 
-// Identify returns the node's data plane after an observation. Only positive evidence changes it.
+// Identify returns the node's data plane after an observation. Only positive evidence changes it. Cilium's interface
+// alone is none, because Cilium may be only the CNI. ProxyMode is set only if kube-proxy itself has reported one.
 func (n Node) Identify(o Observation) model.DataPlane {
 	switch {
 	case o.Redirected && n.CiliumInterface:

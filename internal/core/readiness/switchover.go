@@ -10,8 +10,9 @@ import (
 )
 
 // Switchover keeps the BGP route of a node whose endpoints are all terminating until a successor can take the traffic.
-// A successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, so Switchover
-// waits for the same health check node port, with the same limits. It is not safe for concurrent use.
+// A successor is another node with a ready endpoint. It advertises the VIP only when its Gate opens, normally once its
+// kube-proxy reports an endpoint at the Service's health check node port. So Switchover waits for the same port, for a
+// limited time. It is not safe for concurrent use.
 type Switchover struct {
 	// Port returns the best of the successors' last answers at a health check node port.
 	Port func(port uint16) PortState

@@ -9,7 +9,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// antiEntropy decides when to send sync requests (docs/development/protocol.md, section 3.4).
+// antiEntropy decides when to send sync requests (docs/development/protocol.md, section 3.4). They repair lost updates:
+// a request carries a checksum for each hash bucket of the table, and the reply has the entries of the buckets that
+// differ.
 type antiEntropy struct {
 	// requests holds the backoff state of the last sync request for each peer.
 	requests map[model.NodeName]syncRequest

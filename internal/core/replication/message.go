@@ -18,15 +18,16 @@ type Message struct {
 	Clock, Echo  uint64
 	Monitoring   bool
 	DeadInterval time.Duration
-	// Digest is the Table.Digest of the sender of a heartbeat. It is 0 if the sender was paused, so that its table may
-	// be stale.
+	// Digest is the Table.Digest of the sender of a heartbeat. It is 0 if the sender's process was paused, so that its
+	// table may be stale.
 	Digest uint64
 	// Routine means that the message is a heartbeat that may wait for the receiver's next step. Queued is how long it
 	// has waited; the receiver's driver sets that.
 	Routine bool
 	Queued  time.Duration
 
-	// Records and Claims are entries of the sender's table.
+	// Records and Claims are entries of the sender's table. A record describes a node, and a claim names the owner of a
+	// VIP.
 	Records []NodeRecord
 	Claims  []Claim
 	// SyncReply means that the entries answer a sync request. Otherwise they are updates.

@@ -143,7 +143,8 @@ func (r *Replicator) startFanout() {
 	o.forArc = Message{}
 }
 
-// addToFanout adds a message to the current batch, without the entries that have been superseded while they waited.
+// addToFanout adds a message to the current batch, without the entries that have been superseded while they waited. If
+// sending it would take longer than maxFanoutTime, its claims are left to anti-entropy.
 func (r *Replicator) addToFanout(msg Message, to []model.NodeName) {
 	msg.Sender = r.cfg.Self
 	msg.Records = slices.DeleteFunc(msg.Records, func(record NodeRecord) bool {

@@ -12,8 +12,9 @@
 // carries a digest of the sender's table, and a receiver whose own digest differs requests the differing entries. A new
 // speaker obtains the table in the same way.
 //
-// This package does not know why a claim was written; package election does. It has no I/O and reads no clock.
-// Package driver/gossip encodes and sends its messages.
+// This package does not know why a claim was written; package election does. It has no I/O and reads no clock. Package
+// driver/gossip encodes and sends its messages. A speaker's plan is what it derives from Kubernetes: the VIPs, and the
+// nodes that may own them.
 package replication
 
 import (

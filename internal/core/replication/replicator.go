@@ -87,7 +87,8 @@ func (r *Replicator) InCluster(node model.NodeName) bool {
 	return found || node == r.cfg.Self
 }
 
-// Track notes that a VIP is in the plan: anti-entropy covers its claim from now on.
+// Track notes that a VIP is in the plan, which this speaker derives from its view of the Services: anti-entropy covers
+// its claim from now on.
 func (r *Replicator) Track(vip netip.Addr) {
 	r.table.Track(vip)
 	delete(r.untracked, vip)
@@ -168,8 +169,9 @@ type Changes struct {
 // Receive merges the entries of a message from another speaker, and answers a sync request. The heartbeat in a message
 // is left to the caller.
 //
-// resyncing means that this speaker is recovering from a pause. Its heartbeats then carry no digest, so peers cannot
-// detect that it has newer entries. To compensate, it replies to every superseded claim with the winning one.
+// resyncing means that this speaker is recovering from a pause of its process. Its heartbeats then carry no digest, so
+// peers cannot detect that it has newer entries. To compensate, it replies to every superseded claim with the winning
+// one.
 func (r *Replicator) Receive(msg *Message, resyncing bool) (changes Changes) {
 	if !msg.Empty() && !msg.SyncReply {
 		r.antiEntropy.lastUpdate = r.now

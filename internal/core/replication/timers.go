@@ -7,7 +7,8 @@ import "time"
 // The timers of replication.
 const (
 	// minSyncBackoff and maxSyncBackoff bound the time between two sync requests to a peer while neither table changes.
-	// Tables stay different for as long as the two plans do, so the requests must become rare.
+	// Tables stay different for as long as the two speakers' plans (the VIPs that they know from Kubernetes) do, so the
+	// requests must become rare.
 	minSyncBackoff = 25 * time.Millisecond
 	maxSyncBackoff = 2 * time.Second
 	// updateQuietTime is how long after the last received update a speaker assumes that no more are in flight.

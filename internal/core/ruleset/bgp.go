@@ -12,7 +12,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// Network is an election.Network in which each speaker's extension has been decoded into its handoff chain membership.
+// Network is an election.Network in which each speaker's extension (opaque gossiped data) has been decoded into its
+// handoff chain membership. A VIP's handoff chain lists the nodes that may have connections to it. A packet that
+// reaches a node without its conntrack entry is forwarded along the chain.
 type Network struct {
 	Self       model.NodeName
 	Addr       netip.Addr
@@ -52,7 +54,9 @@ func HandoffVIPs(in *Inputs, l2 []Role) (vips []handoffchain.VIP) {
 }
 
 // WithHandoffChains merges the BGP handoff chains into a copy of the L2 roles. For a VIP that uses both protocols, the
-// BGP handoff chain replaces the one formed by the owner and the previous owners.
+// BGP handoff chain replaces the one formed by the owner and the previous owners. A role is marked Unsettled if the
+// members may disagree about the chain. The last node then drops packets of unknown connections, so that clients
+// retransmit instead of being reset.
 func WithHandoffChains(l2 []Role, bgp []handoffchain.Chain, network *Network) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))

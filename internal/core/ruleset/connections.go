@@ -9,8 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Census counts the connections that a node still serves for VIPs that have moved away. Use a new one for each
-// conntrack scan, and call Add for each entry.
+// Census counts the connections that a node still serves for VIPs that have moved away: other nodes forward their
+// packets here (connection handoff). Use a new Census for each conntrack scan, and call Add for each entry.
 type Census struct {
 	// HandedOff counts the connections to VIPs of which the node is a previous owner, and to the watched ones.
 	HandedOff int
@@ -32,7 +32,8 @@ func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 	return c
 }
 
-// Watch adds the VIPs of handoffchain.Ready.Watched. Call it once, before Add.
+// Watch adds the BGP VIPs that the node has withdrawn, or has yet to check for connections (see
+// handoffchain.Ready.Watched). NewCensus finds only those of L2 mode. Call Watch once, before Add.
 func (c *Census) Watch(vips []netip.Addr) {
 	c.Watched = make(map[netip.Addr]int, len(vips))
 	for _, vip := range vips {

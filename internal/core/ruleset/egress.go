@@ -15,7 +15,8 @@ type EgressRequest struct {
 	Service model.ServiceKey
 	// VIP is invalid if the Service has no IP of this family.
 	VIP netip.Addr
-	// AwaitsIP means that the Service has no IP of any family yet.
+	// AwaitsIP means that the Service has no IP of any family yet. The Pods' SYNs are then dropped, so that a
+	// retransmission can succeed. If the Service only has an IP of the other family, they are reset instead.
 	AwaitsIP bool
 	// Pods are the IPs of the Pods. There is at least one.
 	Pods []netip.Addr

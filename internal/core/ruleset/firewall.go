@@ -17,9 +17,10 @@ type Traffic string
 
 // The kinds of Traffic.
 const (
-	// TrafficEgress is the packets from Pods with an egress IP. They traverse the forward hook.
+	// TrafficEgress is the packets from Pods that use a VIP as their source IP. They traverse the forward hook.
 	TrafficEgress Traffic = "egress"
-	// TrafficGateway is the replies that are marked for a gateway. They traverse the forward hook.
+	// TrafficGateway is the replies that a packet mark (see MarkMask) routes to the gateway of an L2Advertisement. They
+	// traverse the forward hook.
 	TrafficGateway Traffic = "gateway"
 )
 

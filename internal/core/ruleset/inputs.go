@@ -26,9 +26,10 @@ type Inputs struct {
 
 	// The remaining fields describe the node itself. NewInputs leaves them empty.
 
-	// ConnectionHandoff means that the feature is enabled.
+	// ConnectionHandoff means that the feature is enabled: after a VIP has moved, the packets of established
+	// connections are forwarded to the node that has their conntrack entry (see Role).
 	ConnectionHandoff bool
-	// Unreachable are the nodes that forwarded packets skip: see Prober.
+	// Unreachable are the nodes that connection handoff skips, because probes to them are lost; see Prober.
 	Unreachable []model.NodeName
 	// Unsupported is what the node's kernel cannot do.
 	Unsupported []Unsupported
@@ -77,7 +78,8 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 	return in
 }
 
-// bgpVIPs returns Inputs.BGP.
+// bgpVIPs returns Inputs.BGP. A VIP counts as announced even if this node has only terminating endpoints for it
+// (TerminatingBGP), because the node may keep the route until another one has taken over.
 func bgpVIPs(plan *announce.Result) (vips []handoffchain.VIP) {
 	announced := map[netip.Addr]bool{}
 	for _, a := range slices.Concat(plan.BGP, plan.TerminatingBGP) {

@@ -13,7 +13,8 @@ import (
 // limitReportTime is how long a timeout or a rate-limited packet remains in the status.
 const limitReportTime = 10 * time.Minute
 
-// Limit is a limit of connection handoff.
+// Limit is a limit of connection handoff, which keeps TCP connections alive when a VIP moves: packets are forwarded
+// along a chain of nodes until they reach the one that has their conntrack entry (see Role).
 type Limit string
 
 // The limits, as a ConfigurationState names them.
@@ -35,7 +36,7 @@ type ReachedLimit struct {
 type Limits struct {
 	tooLong       []netip.Addr
 	acrossSubnets []netip.Addr
-	// timedOut are the VIPs of the last timeout.
+	// timedOut are the VIPs whose chains this node left at lastTimeout, although it still had connections to them.
 	timedOut    []netip.Addr
 	lastTimeout time.Time
 	lastDrop    time.Time

@@ -75,8 +75,9 @@ type probedNode struct {
 	blocked *Probe
 }
 
-// SetRoles selects the paths to test: those to the other members of this node's handoff chains (see Role). An owner in
-// L2 mode also tests the path to one other node, so that a problem is reported before the first VIP moves.
+// SetRoles selects the paths to test: those to the other members of this node's handoff chains (see Role), except for
+// chains that it has left (RelayOnly). An owner in L2 mode also tests the path to one other node for each IP family, so
+// that a problem is reported before the first VIP moves.
 func (p *Prober) SetRoles(in *Inputs, roles []Role, network *Network) {
 	paths := map[model.NodeName][]Probe{}
 	var sampled [2]bool // by model.Family

@@ -45,9 +45,11 @@ type Role struct {
 	// Before and After are the members that precede and follow this node in the handoff chain. Roles may share these
 	// slices.
 	Before, After []Member
-	// RelayOnly means that this node has left the VIP's BGP handoff chain; see Desired.RelayOnly.
+	// RelayOnly means that this node has recently left the VIP's BGP handoff chain. It only passes on packets from
+	// members whose rules are outdated.
 	RelayOnly bool
-	// Unsettled means that the members may disagree about the order of the handoff chain.
+	// Unsettled means that the members may disagree about the order of the handoff chain. A packet may then miss the
+	// node with its conntrack entry, so the last node drops it instead of sending it back to be reset.
 	Unsettled bool
 }
 

@@ -51,7 +51,8 @@ type Address struct {
 	Quota string `json:"quota,omitempty"`
 	// Announced is the reason of the heraldlb.io/Announced condition, as far as it is about this IP.
 	Announced string `json:"announced,omitempty"`
-	// Separate means that the IP is announced independently of the Service's other IPs.
+	// Separate means that the IP is announced independently of the Service's other IPs, as when the Service has several
+	// IPs of one family.
 	Separate bool `json:"separate,omitempty"`
 }
 
@@ -101,7 +102,7 @@ func List(v *ctl.View, f Filter) ([]Address, error) {
 	return out, nil
 }
 
-// lister describes IPs for one call of Addresses: who announces them, their reservations and their quotas.
+// lister describes IPs for one call of List: who announces them, their reservations and their quotas.
 type lister struct {
 	view     *ctl.View
 	routings map[routingKey]routing // a cache
@@ -169,8 +170,8 @@ func (l *lister) address(svc *model.Service, ip netip.Addr, pool string, routed 
 	if a.Separate && a.Announced != "" {
 		a.Announced = string(cmp.Or(l.view.AnnouncementFailure(id).Code, reason.Announcing))
 	}
-	// A node reports whole parts (see model.Part). If advertisements cover only one IP of a part, it answers only for
-	// that one.
+	// An L2 owner is reported for a whole part: the IPs of a Service that are announced together. If L2Advertisements
+	// cover only one IP of a dual-stack Service, the owner does not answer for the other.
 	if g, ok := l.view.Announce.Group(id); ok && !g.Has(ip) {
 		return a
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// reservationOf returns the reservation that holds an IP, or nil.
+// reservationOf returns the allocator's result for the IPReservation that holds an IP, or nil.
 func (l *lister) reservationOf(ip netip.Addr) *ipam.Holding {
 	for i := range l.view.IPAM.Reservations {
 		h := &l.view.IPAM.Reservations[i]
@@ -73,7 +73,8 @@ func (l *lister) namespace(name string) model.Namespace {
 	return model.Namespace{Name: name}
 }
 
-// quotaUsed counts the IPs of a pool and family that the Services and reservations of a namespace have.
+// quotaUsed counts the distinct IPs of a pool and family that the allocator plans for the Services and reservations of
+// a namespace, whether or not they are in a status yet.
 func (l *lister) quotaUsed(p *model.Pool, namespace string, f model.Family) int {
 	used := map[netip.Addr]bool{}
 	add := func(ip netip.Addr) {

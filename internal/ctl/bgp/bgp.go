@@ -23,7 +23,7 @@ import (
 // Session is a BGP session between a node and a router that is configured, or reported by the node, or both.
 type Session struct {
 	Node string `json:"node"`
-	// Peer is the name of the BGPPeer. For a default gateway, it is a bgp.SessionName.
+	// Peer is the name of the BGPPeer or, if that peers with the node's default gateways, PEER/GATEWAY.
 	Peer    string `json:"peer"`
 	Address string `json:"address,omitempty"`
 	// State is the state of RFC 4271, section 8.2.2. It is empty if the node has not reported the session.
@@ -82,7 +82,7 @@ type Filter struct {
 	Namespace  string           // of Services; applies only to routes
 }
 
-// admits reports whether the filter selects a session, given by its node and its bgp.SessionName.
+// admits reports whether the filter selects a session, given by its node and its name (see Session.Peer).
 func (f *Filter) admits(node, session string) bool {
 	peer, _ := corebgp.SplitName(session)
 	return ctl.Matches(f.Node, node) && ctl.Matches(f.Peer, peer)

@@ -30,7 +30,8 @@ const (
 	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
 )
 
-// describeConnections returns nil if no node advertises the Service with BGP.
+// describeConnections describes the connections to p, the IPs of a Service that are announced together. It returns nil
+// if no node advertises them with BGP.
 func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	svc := p.Service
 	paths := v.BGPPaths[p.ID]
@@ -94,7 +95,8 @@ func handedOffConnections(v *ctl.View, svc *model.Service, nodes []model.NodeNam
 }
 
 // ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have reached, and for
-// each problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
+// each problem with their firewalls. These may concern other VIPs. Each node's status must have Rules, the state of its
+// nftables rules, as it does if WhyNoHandoffChain has returned "".
 func ruleWarnings(v *ctl.View, nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {

@@ -84,7 +84,9 @@ func Explain(v *ctl.View, f Filter) (*Explanation, error) {
 	return e, nil
 }
 
-// TracePaths returns a Path for each node and router that a valid filter selects.
+// TracePaths returns a Path for each node and router that a valid filter selects. svc is a Service restricted to the
+// IPs that are announced together, usually all. A reason that does not depend on the node, such as a missing
+// advertisement, gives a single Path without a Node.
 func TracePaths(v *ctl.View, svc ctl.Part, f Filter) []Path {
 	verdict := v.Announce.Verdict(announce.ProtocolBGP, svc.ID)
 	if verdict.Code != "" && verdict.Code != reason.NoCandidate {
@@ -263,7 +265,7 @@ func routesMissing(v *ctl.View, reported *Session, desired *corebgp.Session, pla
 			expected++
 		}
 	}
-	// Above the limit for ServiceBGPStatus objects, speakers report only approximate counts.
+	// In a cluster that is too large for ServiceBGPStatus objects, speakers report only approximate route counts.
 	if _, approximate := v.StatusLimit(); approximate && status.Roughly(reported.Prefixes, expected) {
 		return false
 	}

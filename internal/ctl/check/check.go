@@ -131,7 +131,7 @@ type checker struct {
 	Check
 	view *ctl.View
 	net  Network
-	svc  ctl.Part
+	svc  ctl.Part // the Service, restricted to the IPs that are announced together with Address
 
 	// Set by checkStatus.
 	owner      model.NodeName // the node that reports that it answers for the VIP; empty if there is none

@@ -74,7 +74,7 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 	}
 	view := ctl.NewView(c)
 	var clients []explain.ClientReport
-	if s.from == "" {
+	if s.from == "" { // a dump has no metrics
 		metrics, err := s.speakerMetrics(c.Namespace)
 		if err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// checkHelmArgs rejects arguments after -- that would not do what the user expects. For example, --dry-run would apply
-// only to Helm, and heraldctl would still delete MetalLB.
+// checkHelmArgs checks the arguments after --, which heraldctl migrate passes to Helm, and rejects those that would not
+// do what the user expects. For example, --dry-run would apply only to Helm, and heraldctl would still delete MetalLB.
 func checkHelmArgs(heraldctlFlags *pflag.FlagSet, args []string) error {
 	for i, arg := range args {
 		name, value := splitFlag(arg)

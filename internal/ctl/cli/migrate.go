@@ -71,7 +71,7 @@ func migrateCommand(s *source) *cobra.Command {
 
 // fromMetalLB runs the remaining steps of the migration from MetalLB, or of its rollback.
 func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
-	o := m.options
+	o := m.options // the default Goal is Takeover, which stops MetalLB but leaves it installed
 	o.HelmArgs = helmArgs
 	switch {
 	case len(helmArgs) > 0 && cmd.ArgsLenAtDash() != 0:
@@ -198,7 +198,8 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	return planner, nil
 }
 
-// checkServices runs Herald's planners on MetalLB's configuration, and fails if a Service would break.
+// checkServices computes what Herald would assign and announce with the configuration of the MetalLB installation that
+// was found, and fails if a Service would break.
 func checkServices(ctx context.Context, api client.Client, found migrate.Found, warn func(string)) error {
 	state, err := cluster.Read(ctx, api, cluster.ReadOptions{
 		Namespace:       found.Namespace,

@@ -38,6 +38,7 @@ func rootCommand(s *source) *cobra.Command {
 		Long:    long,
 		Version: version,
 	}
+	// Users of the cluster write much of what is printed, and must not send escape sequences to the terminal.
 	cmd.SetOut(render.EscapeControls(os.Stdout))
 	cmd.SetErr(render.EscapeControls(os.Stderr))
 	cmd.AddCommand(

@@ -43,7 +43,7 @@ func statusCommand(s *source) *cobra.Command {
 		Example: statusExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.operations = true
+			s.operations = true // also read the leader's Lease and kube-proxy's configuration
 			if watch {
 				return watchStatus(cmd, s, output)
 			}
@@ -62,7 +62,7 @@ func printStatus(cmd *cobra.Command, s *source, output render.Format) error {
 	if err != nil {
 		return err
 	}
-	if !c.Absent { // the status reports that, and the notes would only repeat it
+	if !c.Absent { // if Herald has no Pods, the status says so, and the notes would only repeat it
 		printNotes(cmd, c)
 	}
 	report := status.New(ctl.NewView(c))

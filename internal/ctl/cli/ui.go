@@ -44,7 +44,7 @@ func uiCommand(s *source) *cobra.Command {
 		Example: uiExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.operations = true
+			s.operations = true // also read the leader's Lease and kube-proxy's configuration
 			l, err := listen(cmd.Context(), port, cmd.Flags().Changed("port"))
 			if err != nil {
 				return err
@@ -74,8 +74,8 @@ func listen(ctx context.Context, port int, exact bool) (net.Listener, error) {
 	return l, err
 }
 
-// startUpdates gives the server the view of the dump. Without a dump, it reads the cluster once, and then starts a
-// goroutine that keeps the server up to date until the command's context ends.
+// startUpdates gives the server the view of the dump that --from names. Without a dump, it reads the cluster once, and
+// then starts a goroutine that keeps the server up to date until the command's context ends.
 func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 	if s.from != "" {
 		c, err := s.loadDump(cmd)

@@ -7,7 +7,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// collectDecodeErrors copies each object's decode errors to c.DecodeErrors. A dump would otherwise lose them, because
+// collectDecodeErrors copies each object's decode errors to c.DecodeErrors. A custom resource whose spec or status is
+// malformed is decoded with that part empty, and carries the error. A dump would otherwise lose these errors, because
 // the objects omit them from their JSON.
 func (c *State) collectDecodeErrors() {
 	for name, obj := range c.customResources() {

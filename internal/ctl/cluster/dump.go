@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Write writes a dump in the given format, json or yaml.
+// Write writes a dump, which commands can read with --from in place of a cluster. The format is json or yaml.
 func Write(w io.Writer, c *State, format string) error {
 	var data []byte
 	var err error
@@ -32,7 +32,7 @@ func Write(w io.Writer, c *State, format string) error {
 	return nil
 }
 
-// Load reads a dump in JSON or YAML. It returns an error if the dump has a format other than Format.
+// Load reads a dump in JSON or YAML. It returns an error if the version of the dump's layout is not Format.
 func Load(r io.Reader) (*State, error) {
 	data, err := io.ReadAll(r)
 	if err != nil {

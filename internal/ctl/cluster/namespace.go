@@ -35,7 +35,8 @@ func (r *reader) readNamespaceAndPools() {
 	}
 }
 
-// listSpeakerDaemonSets returns the speaker DaemonSets of all namespaces, including those of MetalLB's chart.
+// listSpeakerDaemonSets returns the speaker DaemonSets of all namespaces, including those of MetalLB's chart. The
+// client filters the list by label; see kube.ViewSelection.
 func (r *reader) listSpeakerDaemonSets() []appsv1.DaemonSet {
 	var list appsv1.DaemonSetList
 	err := r.from.List(r.ctx, &list)

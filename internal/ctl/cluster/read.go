@@ -193,7 +193,8 @@ func (r *reader) readServices(also model.ServiceKey) {
 	}
 }
 
-// readJournal reads the IPs that the controller keeps for deleted Services.
+// readJournal reads the ConfigMap with the IPs that the controller keeps for deleted Services, and for displaced ones,
+// which lost their IPs to a pool edit.
 func (r *reader) readJournal() {
 	c := r.state
 	var stored corev1.ConfigMap
@@ -201,8 +202,8 @@ func (r *reader) readJournal() {
 		"Services") {
 		return
 	}
-	// An entry that has expired, or whose Service has an IP again, stays in the journal until the next write. The
-	// controller ignores it.
+	// An entry that has expired, or whose deleted Service is back and has an IP, stays in the journal until the next
+	// write. The controller ignores it.
 	hasIP := map[model.ServiceKey]bool{}
 	for _, s := range c.Services {
 		hasIP[KeyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
@@ -226,7 +227,7 @@ func (r *reader) readJournal() {
 // addPods stores Herald's Pods, and the flags that they run with.
 func (r *reader) addPods() {
 	c := r.state
-	for _, p := range byName(r.objs.SpeakerPods) {
+	for _, p := range byName(r.objs.SpeakerPods) { // despite the name, it also has the controller's Pods
 		r.addPod(p)
 	}
 	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")

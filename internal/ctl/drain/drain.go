@@ -60,7 +60,8 @@ func (d Drain) started() bool {
 }
 
 // Check returns an error if draining the node would leave a Service unannounced. With wait, it also returns one if
-// connection handoff does not work on the nodes involved.
+// connection handoff does not work on the nodes involved. That feature keeps TCP connections alive: the nodes that take
+// over forward their packets to the drained node.
 func (d Drain) Check(wait bool) error {
 	node := string(d.node)
 	if !d.view.HasNode(node) {
@@ -118,7 +119,8 @@ func checkSuccessors(node model.NodeName, switchovers []switchover) error {
 		node, render.Enumerate(orphans, maxNamedServices), orphans[0], api.AnnotationDrain)
 }
 
-// l2Switchovers returns a switchover for the oldest Service of each VIP group that the node owns.
+// l2Switchovers returns a switchover for the oldest Service of each VIP group (IPs that move together) that the node
+// owns. It omits groups that have only the node's own IPs.
 func (d Drain) l2Switchovers() (out []switchover) {
 	for i := range d.view.Announce.Groups {
 		g := &d.view.Announce.Groups[i]

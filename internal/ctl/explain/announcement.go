@@ -115,7 +115,8 @@ func (e partExplanation) l2WithOwners(owners []ctl.Owner) announcement {
 	return a
 }
 
-// l2WithoutOwner finds out why no node answers for the Service.
+// l2WithoutOwner finds out why no node answers for the Service. It first asks whether the configuration allows any node
+// (Verdict), then whether such a node has a ready speaker, and finally what the heraldlb.io/Announced condition says.
 func (e partExplanation) l2WithoutOwner() announcement {
 	why := e.view.Announce.Verdict(announce.ProtocolL2, e.part.ID)
 	if why.Code == "" {
@@ -157,6 +158,7 @@ func (e partExplanation) bgpAnnouncement() announcement {
 		case p.Reason == reason.NoSession && a.code == "", p.Reason == reason.ProxyNotReady:
 			a.code = p.Reason
 		}
+		// With externalTrafficPolicy Local, it would not help to fix a node that has no endpoint.
 		if p.Configured() || e.couldServe(p.Node) {
 			e.advise(p.Fix)
 		}

@@ -27,7 +27,8 @@ const maxSpeakersAsked = 32
 // MetricsReader returns the metrics of one of Herald's Pods, in the text format of Prometheus.
 type MetricsReader func(ctx context.Context, pod string) ([]byte, error)
 
-// ClientReport is what one speaker has seen of the clients of a Service since it started.
+// ClientReport counts the TCP connection attempts to a Service that one speaker has seen since it started. An attempt
+// counts as answered if the client did not retransmit its SYN.
 type ClientReport struct {
 	node                 model.NodeName
 	answered, unanswered int64

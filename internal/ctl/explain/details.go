@@ -81,7 +81,7 @@ func describeEndpoints(svc *model.Service) string {
 	return fmt.Sprintf("has %s: %s", render.Plural(total, "serving endpoint"), render.Enumerate(places, 5))
 }
 
-// ruleLines reports the state of the nftables rules that the Service's annotations request, and adds advice on them.
+// ruleLines says whether the Service's Pods use its VIP as their egress IP, if it requests that, and adds advice.
 func (e *explanation) ruleLines() []string {
 	why := e.view.Announce.Rules(e.svc, e.view.Speakers)
 	if why.Code == "" {

@@ -104,7 +104,8 @@ func (e *explanation) adviseOnNodes(code reason.Code, groups []nodeGroup) {
 	}
 }
 
-// couldServe reports whether the Service's externalTrafficPolicy lets a node serve its traffic.
+// couldServe reports whether the Service's externalTrafficPolicy lets a node serve its traffic. With Local, that takes
+// an endpoint on the node, and "" matches the endpoints that have no node.
 func (e *explanation) couldServe(node string) bool {
 	onNode := func(ep model.NodeEndpoints) bool { return string(ep.Node) == node }
 	return !e.svc.Local || slices.ContainsFunc(e.svc.Endpoints, onNode)
@@ -224,7 +225,8 @@ func (e *explanation) deadNodeLines() []string {
 }
 
 // deadNodesWithEndpoints returns the dead nodes that have endpoints of the Service, each with whether any of these is
-// ready. A node with a proxy is left out: only its speaker is down.
+// ready. A node is dead if other speakers cannot reach it. One for which another node answers ARP and NDP (Proxies) is
+// left out: only its speaker is down.
 func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 	out := map[model.NodeName]bool{}
 	for _, slice := range e.view.Cluster.EndpointSlices {

@@ -65,7 +65,7 @@ func applyList[T metav1.Object](l chartLists, value string, list *[]T, live *clu
 		case i < 0:
 			want.SetCreationTimestamp(live.Taken)
 			objects = append(objects, want)
-		case !chartobject.IsCurrent(objects[i], want):
+		case !chartobject.IsCurrent(objects[i], want): // the entry has changed; until then, manual edits are kept
 			want.SetCreationTimestamp(objects[i].GetCreationTimestamp())
 			objects[i] = want
 		}
@@ -125,7 +125,8 @@ func deletedFrom[T metav1.Object](l chartLists, value, kind string, objects []T)
 	return names
 }
 
-// checkRenumbering fails if a Service would lose an IP that it has from a pool.
+// checkRenumbering fails if a Service would lose an IP that it has from a pool. It only warns if the IP is from another
+// load balancer, and Herald would replace it.
 func checkRenumbering(r renumbering) preflight.Result {
 	switch {
 	case len(r.Dropped) > 0:

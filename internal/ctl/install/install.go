@@ -279,6 +279,8 @@ func (in *Installer) createNamespace(ctx context.Context) error {
 	return client.IgnoreAlreadyExists(in.Client.Create(ctx, namespace))
 }
 
+// checkOnNodes runs the checks that need temporary Pods. For each new range, a node in its subnet uses ARP or NDP to
+// find out whether other hosts have its first IPs.
 func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	fmt.Fprintln(in.Out, "Pulling the images and checking the nodes")
 	ownPorts := in.speakerPorts(ctx, p.workloads)

@@ -80,6 +80,7 @@ func (c *Cluster) tryImages(ctx context.Context, w *workloads) (preflight.Report
 }
 
 // inspectNodes runs "speaker preflight" as the init container of a DaemonSet, so that Kubernetes selects the nodes.
+// Each Pod returns its report as JSON in its termination message.
 func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Reports, error) {
 	if !w.hasSpeakers() {
 		return preflight.Reports{}, nil

@@ -47,8 +47,9 @@ func (w *workloads) addPortChecks(check *corev1.Container) {
 	}
 }
 
-// speakerPorts returns the ports that the release's own speakers hold, by node. A speaker that keeps crashing holds
-// none. If the Pods cannot be listed, the checks that follow fail too, and report why.
+// speakerPorts returns the ports that the release's own speakers hold, by node, so that an upgrade does not report them
+// as conflicts. A speaker that keeps crashing holds none. If the Pods cannot be listed, the checks that follow fail
+// too, and report why.
 func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]preflight.Port {
 	if !w.hasSpeakers() {
 		return nil
@@ -64,7 +65,7 @@ func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]p
 		}
 		for _, p := range pod.Spec.Containers[0].Ports {
 			ports[pod.Spec.NodeName] = append(ports[pod.Spec.NodeName], portOf(p))
-			if kube.IsGossipPort(p) { // the UDP entry may be missing
+			if kube.IsGossipPort(p) { // Helm 3 merges ports by number, so an upgrade may have lost the UDP entry
 				p.Protocol = corev1.ProtocolUDP
 				ports[pod.Spec.NodeName] = append(ports[pod.Spec.NodeName], portOf(p))
 			}

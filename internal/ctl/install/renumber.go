@@ -38,12 +38,15 @@ func planRenumbering(c, next *cluster.State) renumbering {
 	for i := range v.Snapshot.Services {
 		svc := &v.Snapshot.Services[i]
 		d := v.IPAM.DecisionOf(svc.Key)
+		// svc.Assigned are the IPs in the status, and d.Addresses those that the allocator would assign. Contested
+		// means that another controller keeps writing the status.
 		if len(svc.Assigned) == 0 || svc.Deleting || svc.Contested || d.Reason.Code == reason.OtherLoadBalancer {
 			continue
 		}
 		isLost := func(ip netip.Addr) bool {
 			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
 		}
+		// IPs are another load balancer's if no annotation names their pool, and no current pool contains them.
 		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, poolIPs.Contains)
 		getsIP := len(d.Addresses) > 0 || d.Reason.Code == reason.LeasePending
 		switch {

@@ -14,7 +14,7 @@ import (
 
 // poolValues are the chart values that create pools.
 type poolValues struct {
-	// Addresses is a list or a comma-separated string.
+	// Addresses and DHCP are shorthands for a pool in L2 mode. Addresses is a list or a comma-separated string.
 	Addresses any  `json:"addresses"`
 	DHCP      bool `json:"dhcp"`
 	Pools     []struct {

@@ -81,7 +81,7 @@ func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
 	outcome := "upgraded"
 	undo := in.Helm.printed("rollback")
 	if !p.upgrade {
-		// No session was up before, and the routers may not be configured yet.
+		// Any problem of Herald's Pods counts. BGP sessions do not, because the routers may not be configured yet.
 		scope = func(f status.Finding) bool { return status.OfComponents(f) || (isNew(f) && !status.OfSessions(f)) }
 		outcome = "installed"
 		undo = in.Helm.printed("uninstall")

@@ -24,7 +24,8 @@ type workloads struct {
 	speaker    appsv1.DaemonSet
 	// isolated is true if a NetworkPolicy keeps clients away from the controller.
 	isolated bool
-	// lists are the objects that the controller will apply.
+	// lists are the pools, advertisements and other objects in the chart values. The controller, not Helm, creates
+	// them.
 	lists chartLists
 }
 

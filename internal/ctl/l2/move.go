@@ -37,12 +37,14 @@ type Move struct {
 	With []model.ServiceKey `json:"with,omitempty"`
 }
 
+// part identifies the IPs that move: m.IP or, if that is zero, all of the Service's.
 func (m Move) part() model.Part { return model.Part{Service: m.Service, IP: m.IP} }
 
 // Subject names what moves, for a sentence: a Service, or one of its IPs.
 func (m Move) Subject() string { return describePart(m.part()) }
 
-// newMove returns the Move of a part in a group, without From and To.
+// newMove returns the Move of a part, without From and To. g is its VIP group: the IPs that must have the same owner,
+// with all Services that share them.
 func newMove(id model.Part, g *announce.Group) Move {
 	return Move{Service: id.Service, IP: id.IP, With: sharers(g, id.Service)}
 }
@@ -270,7 +272,8 @@ func Balance(v *ctl.View) []Move {
 	return out
 }
 
-// closestSiblings returns the siblings of a VIP group from its own pool or, if there are none, all of them.
+// closestSiblings returns the siblings of a VIP group from its own pool or, if there are none, all of them. Siblings
+// are the Service's other IPs of the same family, which should be on other nodes.
 func closestSiblings(g *announce.Group) (ips []netip.Addr) {
 	anyOfSamePool := slices.ContainsFunc(g.Siblings, func(s announce.Sibling) bool { return s.SamePool })
 	for _, s := range g.Siblings {

@@ -48,6 +48,7 @@ func scale(r ref, replicas int) action {
 	return setField(fmt.Sprintf("scale %s to %d", r, replicas), r, replicas, "spec", "replicas")
 }
 
+// stopDaemonSet removes a DaemonSet's Pods by selecting a label that no node has.
 func stopDaemonSet(r ref) action {
 	return setField(fmt.Sprintf("stop %s by adding the %s node selector", r, labelStopped), r, "true",
 		"spec", "template", "spec", "nodeSelector", labelStopped)
@@ -82,6 +83,7 @@ func awaitRollout(r ref, timeout time.Duration) action {
 	return awaitWorkload("wait for the rollout of "+r.String(), r, timeout, (*object).rolledOut)
 }
 
+// awaitFirstPod waits until a DaemonSet has a ready Pod. It does not work for a Deployment.
 func awaitFirstPod(r ref) action {
 	hasReadyPod := func(o *object) bool { return o.Status.NumberReady > 0 }
 	return awaitWorkload(fmt.Sprintf("wait until %s has a ready Pod", r), r, defaultTimeout, hasReadyPod)
@@ -91,6 +93,8 @@ func awaitNoPods(r ref) action {
 	return awaitWorkload(fmt.Sprintf("wait until %s has no Pods", r), r, defaultTimeout, (*object).hasNoPods)
 }
 
+// awaitWorkload returns an action that waits until a Deployment or DaemonSet meets a condition. The function that it
+// passes to poll.Until returns what it is waiting for, or "" when it is done.
 func awaitWorkload(description string, r ref, timeout time.Duration, condition func(*object) bool) action {
 	return action{
 		description: description,

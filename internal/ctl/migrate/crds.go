@@ -21,8 +21,9 @@ import (
 // crd is a CustomResourceDefinition. It is unstructured so that a backup keeps fields that heraldctl does not know.
 type crd = unstructured.Unstructured
 
-// backup is the content of the rollback file: a List that kubectl replace also accepts. YAML keys are sorted, so kind
-// is on the last line, and a truncated file lacks it.
+// backup is the content of the rollback file, which holds MetalLB's CRDs from before Herald's replaced them. It is a
+// List that kubectl replace also accepts. YAML keys are sorted, so kind is on the last line, and a truncated file lacks
+// it.
 type backup struct {
 	APIVersion string `json:"apiVersion"`
 	Items      []*crd `json:"items"`

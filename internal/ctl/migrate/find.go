@@ -59,12 +59,14 @@ type Found struct {
 	// Deleting is true once --finish has begun to delete MetalLB. A rollback is no longer possible.
 	Deleting bool
 
-	// webhooks are MetalLB's ValidatingWebhookConfigurations. webhooksRelaxed is true if any has annotationRelaxed.
+	// webhooks are MetalLB's ValidatingWebhookConfigurations. webhooksRelaxed is true if a migration has set their
+	// failurePolicy to Ignore, and has not restored it.
 	webhooks        []ref
 	webhooksRelaxed bool
 	// unsupported has an error for each object that would stop working, or keep Herald from working.
 	unsupported []error
-	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements.
+	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements. --finish deletes
+	// them.
 	leftovers []ref
 	// poolCRDUID is the UID of the IPAddressPool CRD. It ties a rollback file to its cluster.
 	poolCRDUID types.UID
@@ -82,6 +84,8 @@ func (f *Found) passedPreflight() bool {
 
 func (f *Found) heraldDeployed() bool { return f.Herald.Ready && !f.HeraldRelease.Incomplete() }
 
+// heraldOnDefaultPorts reports whether Herald is installed without the temporary ports that let its speakers share the
+// nodes with MetalLB's.
 func (f *Found) heraldOnDefaultPorts() bool {
 	return f.Herald.exists() && f.Herald.Port != sideBySidePort
 }
@@ -92,7 +96,8 @@ type Workload struct {
 	PodLabels k8slabels.Set
 	// HasPods is true until all Pods of a DaemonSet are gone.
 	HasPods bool
-	// Ready is true for a workload that has Pods, all of them ready and up to date.
+	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date, and for Herald's controller once
+	// it is rolled out. It is never set for MetalLB's controller.
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
 	Stopped bool

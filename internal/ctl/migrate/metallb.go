@@ -81,6 +81,8 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		return nil, err
 	}
 	steps = remaining(steps)
+	// A run that resumes after Herald's installation has begun skips the checks, unless it is about to deploy the
+	// user's Helm arguments, which may have changed, or finds configuration that Herald does not support.
 	deploysHelmArgs := len(m.HelmArgs) > 0 && redeploys(f, newRelease(f, m.Options))
 	if f.passedPreflight() && !deploysHelmArgs && f.checkSupported() == nil {
 		return steps, nil

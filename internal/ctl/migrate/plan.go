@@ -9,7 +9,7 @@
 //	controller    stops             -                    no IPs are assigned for a moment
 //	definitions   -                 replaces the CRDs
 //	side by side  speakers go on    starts on other ports, and also answers ARP and NDP, on the same nodes.
-//	                                BGP routers refuse its sessions, and it retries twice a second
+//	                                It leaves the BGP sessions to MetalLB, and retries twice a second
 //	takeover      speakers stop     has the BGP sessions half a second later
 //	ports         -                 restarts on the usual ports, one node after the other
 //	check         -                 passes the heraldctl status checks
@@ -40,8 +40,8 @@ const (
 )
 
 // sideBySideValues returns the chart values with which Herald can run on the same nodes as MetalLB. It uses other
-// ports, and takes the BGP sessions as soon as MetalLB has closed them. It probes often, so that it knows which node
-// answers for a VIP when the speaker of that node starts, however late.
+// ports, and takes the BGP sessions as soon as MetalLB has closed them. It sends ARP and NDP probes for the VIPs often,
+// so that even if one of its speakers starts late, it knows on which node MetalLB answers.
 func sideBySideValues() []string {
 	return []string{
 		"prometheus.metricsPort=9130",
@@ -58,7 +58,9 @@ func rollbackValues() []string {
 	return append(sideBySideValues(), "speaker.noBFD=true")
 }
 
-// allSteps returns the steps of the migration from MetalLB in order, including those that are done.
+// allSteps returns the steps of the migration from MetalLB in order, including those that are done. hasBackup means
+// that a valid file with this cluster's MetalLB CRDs exists. A rollback undoes the steps that have done or needsUndo
+// set, and the preflight checks send each step's rehearse actions as dry runs.
 func allSteps(f Found, o Options, hasBackup bool) []Step {
 	r := newRelease(f, o)
 	steps := []Step{saveDefinitions(f, r, hasBackup), stopController(f), replaceDefinitions(f, r, hasBackup)}

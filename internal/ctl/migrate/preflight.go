@@ -192,6 +192,7 @@ func rehearseRelease(
 			errs = append(errs, fmt.Errorf("cannot install Herald: %s: %w", r, err))
 		}
 	}
+	// Helm stores each revision in such a Secret. Revisions start at 1, so this name is free.
 	helmRecord := ref{kindSecret, namespace, "sh.helm.release.v1.herald.v0"}
 	submit(helmRecord, helmRecord.stub())
 	for _, u := range rendered {

@@ -57,7 +57,8 @@ func (c Cluster) helmClient(namespace string) helm.Client {
 	return helm.Client{Runner: c.Helm, Release: releaseName, Namespace: namespace}
 }
 
-// valueFlags returns, in increasing precedence, the inherited values, the user's arguments and the overrides.
+// valueFlags returns, in increasing precedence, the inherited values, the user's arguments and the overrides. Overrides
+// are the temporary KEY=VALUE settings of a step, such as ports that do not clash with MetalLB's.
 func (r release) valueFlags(overrides ...string) (flags []string) {
 	set := func(values ...string) {
 		for _, value := range values {

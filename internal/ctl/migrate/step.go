@@ -14,9 +14,9 @@ type Step struct {
 	Title string
 	// number is the position among all steps, so it stays the same when a run resumes or rolls back.
 	number int
-	// done is true if the step is complete.
+	// done is true if the state of the cluster shows that the step is complete.
 	done bool
-	// needsUndo is true if a rollback must undo the step even if it is not done.
+	// needsUndo is true if a rollback must undo the step even if it is not done, as after an interruption halfway.
 	needsUndo bool
 	do, undo  []action
 	// rehearse lists the actions of do that the preflight checks send as server-side dry runs.

@@ -15,7 +15,8 @@ import (
 )
 
 // CheckTakeover predicts what would break if Herald took over a cluster that MetalLB serves. It returns an error for
-// each object that Herald considers invalid, and for each IP that a Service would lose.
+// each object that Herald considers invalid, and for each IP that a Service would lose. v.IPAM has what Herald's
+// allocator would decide, whereas Service.Assigned has the IPs that MetalLB assigned.
 func CheckTakeover(v *ctl.View) error {
 	var errs []error
 	for _, p := range v.Problems {

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// redeploys reports whether the remaining steps upgrade an existing release.
+// redeploys reports whether the remaining steps upgrade an existing release. restartOnDefaultPorts is the last step
+// that runs helm upgrade.
 func redeploys(f Found, r release) bool {
 	return f.HeraldRelease.Exists() && !f.Deleting && !restartOnDefaultPorts(f, r).done
 }

@@ -78,5 +78,6 @@ func Plural(n int, thing string) string {
 	return fmt.Sprintf("%d %ss", n, thing)
 }
 
-// UnreachableCauses lists why a node of the control plane may be unreachable for the others.
+// UnreachableCauses lists why a node of the control plane may be unreachable for the others. "speaker vip" is the
+// command that serves the control-plane VIP.
 const UnreachableCauses = "the node is down, speaker vip has stopped, or a firewall blocks it"

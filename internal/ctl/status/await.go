@@ -133,9 +133,10 @@ func tenantCanCause(v *ctl.View, f Finding) bool {
 	}
 	namespace, name, _ := strings.Cut(f.Name, "/")
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}
+	// The verdict is why no node may announce the IPs, whichever speakers are alive. It is empty if some node may.
 	verdict := v.Verdict(id).Code
 	if svc, ok := v.Announce.Service(id); ok && verdict == reason.NoCandidate {
-		return svc.Local // with the Cluster policy, the administrator has ruled out all nodes
+		return svc.Local // externalTrafficPolicy; with Cluster, the administrator has ruled out all nodes
 	}
 	overwritten := f.Text == kubestatus.Overwritten(v.Objects[id.Service])
 	return verdict != "" || overwritten || len(v.IPAM.DecisionOf(id.Service).Addresses) == 0

@@ -27,8 +27,8 @@ type ControlPlane struct {
 	Text string `json:"text"`
 }
 
-// checkControlPlane sets the ControlPlane field from the speakers' reports, and adds their findings. A dead node counts
-// as a participant, but its report is ignored.
+// checkControlPlane sets the ControlPlane field from the speakers' reports, and adds their findings. A dead node, which
+// other speakers cannot reach, counts as a participant, but the health in its last report is ignored.
 func (s *Status) checkControlPlane(v *ctl.View) {
 	c := ControlPlane{Nodes: []string{}}
 	warned := map[string]bool{} // unreachable nodes that have a warning already

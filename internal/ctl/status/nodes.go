@@ -56,11 +56,12 @@ func (s *Status) checkKernels(v *ctl.View) {
 	})
 }
 
-// checkHandoffLimits warns about the limits of connection handoff that the nodes have reached.
+// checkHandoffLimits warns about the limits of connection handoff that the nodes have reached. Handoff keeps
+// connections alive when a VIP moves, by forwarding their packets to the node that accepted them.
 func (s *Status) checkHandoffLimits(v *ctl.View) { s.warnOfRules(v, ctl.LimitProblems) }
 
-// warnOfRules warns about the problems that problemsOf finds in the current reports of the nodes' rules. Many nodes
-// usually have the same problem, so each problem gets one warning.
+// warnOfRules warns about the problems that problemsOf finds in the speakers' current reports on their nftables and
+// routing rules. Many nodes usually have the same problem, so each problem gets one warning.
 func (s *Status) warnOfRules(v *ctl.View, problemsOf func(*v1beta1.RulesStatus) []string) {
 	nodesWith := map[string][]model.NodeName{}
 	for _, node := range slices.Sorted(maps.Keys(v.Speakers)) {
@@ -81,7 +82,8 @@ func (s *Status) warnOfRules(v *ctl.View, problemsOf func(*v1beta1.RulesStatus) 
 	}
 }
 
-// checkDrainedNodes warns about the nodes that are out of service, so that nobody forgets to put them back.
+// checkDrainedNodes warns about the nodes that heraldctl drain (not kubectl drain) has taken out of service, so that
+// nobody forgets to put them back.
 func (s *Status) checkDrainedNodes(v *ctl.View) {
 	for i := range v.Snapshot.Nodes {
 		node := string(v.Snapshot.Nodes[i].Name)
@@ -97,8 +99,8 @@ func (s *Status) checkDrainedNodes(v *ctl.View) {
 	}
 }
 
-// checkFailover lists the failover times, and warns about bonds that are too slow to wait for. Both concern only L2
-// mode.
+// checkFailover lists the failover times, and warns about bonds that recover from a failed link too slowly for failover
+// to wait for them. Both concern only L2 mode.
 func (s *Status) checkFailover(v *ctl.View) {
 	if len(v.Snapshot.L2Advertisements) == 0 {
 		return
@@ -126,7 +128,8 @@ func (s *Status) checkFailover(v *ctl.View) {
 	}
 }
 
-// checkFastFailover warns about the first node whose dead interval is under a second without working handoff.
+// checkFastFailover warns about the first node whose dead interval is under a second without working handoff. The dead
+// interval is how long a node may be silent before its VIPs move.
 func (s *Status) checkFastFailover(v *ctl.View, nodes []model.NodeName) {
 	for _, node := range nodes {
 		interval := v.Speakers[node].DeadInterval

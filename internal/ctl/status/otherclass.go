@@ -51,7 +51,7 @@ func unannouncedIPsOfServices(v *ctl.View) map[netip.Addr]bool {
 			ips[occupied.IP] = true
 		}
 	}
-	for _, listing := range v.Snapshot.Listings {
+	for _, listing := range v.Snapshot.Listings { // IPs that are only in a Service's spec.externalIPs
 		ips[listing.IP] = true
 	}
 	for i := range v.Snapshot.Services {

@@ -278,7 +278,8 @@ func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 	}
 }
 
-// describeProxy says what happens to the VIPs of a node whose speaker is down, while another node is its proxy.
+// describeProxy says what happens to the VIPs of a node whose speaker is down, while the node proxy answers ARP and NDP
+// on its behalf.
 func describeProxy(proxy model.NodeName) string {
 	return fmt.Sprintf("the node keeps its addresses, and %s answers on its behalf", proxy)
 }
@@ -375,12 +376,13 @@ func (s *Status) checkServices(v *ctl.View) {
 		svc := &v.Snapshot.Services[i]
 		about := named(kindService, svc.Key.String())
 		s.Services.Total++
-		if why := v.Announce.Rules(svc, v.Speakers); why.Code != "" && !why.Good() {
+		if why := v.Announce.Rules(svc, v.Speakers); why.Code != "" && !why.Good() { // egress IP is not in effect
 			s.warning(about, why.Code, "%s", why.Text)
 		}
 		if why := ctl.UnansweredClients(v.Objects[svc.Key]); why.Code != "" {
 			s.warning(about, why.Code, "%s", why.Text)
 		}
+		// The lease is a DHCP lease. Contested means that another controller keeps overwriting the Service's IPs.
 		if why := v.IPAM.DecisionOf(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem(about, why.Code, "%s", why.Text)
 		} else if ctl.NeedsAttention(why) && len(svc.Assigned) > 0 && !svc.Contested { // checkParts reports the others
@@ -392,8 +394,8 @@ func (s *Status) checkServices(v *ctl.View) {
 	}
 }
 
-// checkParts adds a problem for each part of a Service (see model.Part) that clients cannot reach, and reports whether
-// they reach all. announced is the result of AnnouncedParts.
+// checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether they reach all. A
+// part is a set of IPs that are announced together. announced is the result of AnnouncedParts.
 func (s *Status) checkParts(v *ctl.View, key model.ServiceKey, announced map[model.Part]bool) (reachable bool) {
 	reachable = true
 	for _, p := range v.Parts(key) {

@@ -55,7 +55,8 @@ func PrintStatus(w io.Writer, s *controlplane.Status, format render.Format) erro
 	return err
 }
 
-// nodeLines returns the table of the nodes that take part in serving the control-plane VIP.
+// nodeLines returns the table of the nodes that take part in serving the control-plane VIP. Best is the best health
+// that a node's API server has had recently.
 func nodeLines(s *controlplane.Status) []string {
 	lines := []string{"NODE\tADDRESS\tAPI SERVER\tSERVES"}
 	for _, n := range s.Nodes {
@@ -73,7 +74,8 @@ func nodeLines(s *controlplane.Status) []string {
 	return lines
 }
 
-// routerLines returns the table of the BGP sessions that announce the control-plane VIP.
+// routerLines returns the table of the BGP sessions that announce the control-plane VIP. A session is held by "speaker
+// vip", the process that serves this VIP, unless that leaves it to the node's regular speaker.
 func routerLines(s *controlplane.Status) []string {
 	lines := []string{"ROUTER\tSESSION\tHELD BY"}
 	for _, r := range s.Routers {

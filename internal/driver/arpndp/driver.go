@@ -65,15 +65,15 @@ func New(cfg l2.Config, log *slog.Logger) *Driver {
 }
 
 // Set takes the whole desired state. It is idempotent, and may be called before Run. When it returns, the driver
-// answers for exactly the desired VIPs, except those that it must probe first. It announces new VIPs soon after. The
-// caller must not modify desired afterwards.
+// answers for exactly the desired VIPs, except those that it must first probe for another host that uses them. It
+// announces new VIPs soon after. The caller must not modify desired afterwards.
 func (d *Driver) Set(desired l2.Desired) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	vipsChanged := d.machine.Set(time.Now(), desired)
 	probingChanged := desired.ReceiveAll != d.desired.ReceiveAll ||
 		!slices.Equal(desired.ProbeInterfaces, d.desired.ProbeInterfaces)
-	shimsChanged := !slices.Equal(desired.Shims, d.desired.Shims)
+	shimsChanged := !slices.Equal(desired.Shims, d.desired.Shims) // the node's macvlan interfaces
 	if vipsChanged || probingChanged || shimsChanged {
 		d.desired = desired
 		d.desiredChanged = true
@@ -118,8 +118,9 @@ func interfacesOf(desired l2.Desired) []int {
 	return indices
 }
 
-// SendProbe sends a liveness probe (see l2.NewRequest) or the reply to one at once, or drops it. It needs no lease. The
-// interface must be among l2.Desired.ProbeInterfaces.
+// SendProbe sends a liveness probe or the reply to one at once, or drops it. A liveness probe is an ARP or NDP request
+// that tests whether another host is reachable (see l2.NewRequest). It needs no lease. The interface must be among
+// l2.Desired.ProbeInterfaces.
 func (d *Driver) SendProbe(p l2.Packet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -128,8 +129,9 @@ func (d *Driver) SendProbe(p l2.Packet) {
 	}
 }
 
-// Received delivers the unicast replies and link probes to this node and, while l2.Desired.ReceiveAll is set, all
-// other packets. The channel must have only one reader.
+// Received delivers the unicast replies to this node, the link probes of other speakers (unicast frames that solicit a
+// link-local address) and, while l2.Desired.ReceiveAll is set, all other packets. The channel must have only one
+// reader.
 func (d *Driver) Received() <-chan l2.Packet { return d.received }
 
 // socketFor returns the socket for the protocol of a packet, or nil unless Run is running. The caller holds mu.

@@ -39,7 +39,7 @@ type group struct {
 }
 
 // solicitedVIPs returns the IPv6 VIPs, once for each interface that must receive solicitations for them: their own, and
-// its shims.
+// its shims. A shim is a macvlan of the node, through which Pods with a macvlan on the same NIC reach the node.
 func solicitedVIPs(desired l2.Desired) (vips []l2.VIP) {
 	for _, vip := range desired.VIPs {
 		if vip.IP.Is4() {

@@ -114,7 +114,8 @@ func (p *Ping) updateSocket(sockets map[int]*socket, protocol int) error {
 	return s.attach(program)
 }
 
-// spans returns the spans that contain the IPs of a protocol.
+// spans returns a few ranges that cover the last 32 bits of the IPs of a protocol. They may cover other IPs too, so
+// answer checks again.
 func (p *Ping) spans(protocol int) []span {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -175,7 +176,8 @@ func (p *Ping) allows(ip netip.Addr) bool {
 	return found && p.budget.Take(time.Now(), 1)
 }
 
-// announces reports whether the driver answers for an IP with its own MAC on the interface with this index.
+// announces reports whether the driver answers for an IP with its own MAC on the interface with this index. It is false
+// while the driver's lease has expired, as after a pause in which the VIP may have failed over.
 func (d *Driver) announces(ip netip.Addr, index int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

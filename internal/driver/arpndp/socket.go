@@ -85,7 +85,8 @@ func networkOrder(protocol int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(protocol)))
 }
 
-// setFilter makes the kernel pass only packets from these interfaces that are replies, or about an IP in the spans.
+// setFilter makes the kernel pass only packets from these interfaces that are unicast replies, link probes of other
+// speakers, or about an IP in the spans, which are ranges that cover the VIPs.
 func (s *socket) setFilter(interfaces []int, spans []span) error {
 	if s.spans != nil && slices.Equal(s.spans, spans) && slices.Equal(s.interfaces, interfaces) {
 		return nil

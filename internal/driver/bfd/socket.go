@@ -95,7 +95,7 @@ func configure(raw syscall.RawConn, device string, options ...option) error {
 type portKey struct {
 	number    int // portControl or portMultihop
 	v6        bool
-	device    string // see bfd.Key.Device
+	device    string // the VRF or interface to bind to; empty for none
 	linkLocal bool   // device is the interface of a link-local router, not a VRF
 }
 

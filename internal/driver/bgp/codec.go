@@ -160,7 +160,8 @@ func chunks(prefixes []netip.Prefix, size int) [][]netip.Prefix {
 	return append(out, prefixes[start:])
 }
 
-// updates returns the messages for an Update, as many as its prefixes need.
+// updates returns the messages for an Update, as many as its prefixes need. An Update without a next hop is a
+// withdrawal, and one without prefixes is End-of-RIB.
 func (e *encoder) updates(u bgp.Update) []*packet.BGPMessage {
 	if len(u.Prefixes) == 0 {
 		return []*packet.BGPMessage{packet.NewEndOfRib(routeFamily(u.Family))}

@@ -79,7 +79,8 @@ func (c *conflicts) save() {
 	}
 }
 
-// adjacencyOf returns the Adjacency of a connection from local to router, with the port and the device of e.
+// adjacencyOf returns the Adjacency of a connection from local to router, with the port and the device of e. An
+// Adjacency is what a router identifies a session by, so two programs cannot use the same one.
 func adjacencyOf(e bgp.Endpoint, local, router netip.Addr) bgp.Adjacency {
 	a := bgp.Adjacency{
 		Local:  local.WithZone(""),

@@ -78,7 +78,8 @@ func addressesByAge(iface *net.Interface) []netip.Prefix {
 	return append(v4, v6...)
 }
 
-// localFor returns the addresses of the connection, with the candidates for the next hops of a session.
+// localFor returns the addresses of the connection, with the candidates for the next hops of a session. Floating means
+// that the kernel chose a source address that looks like a floating IP, which may move to another node.
 func (c *conn) localFor(desired *bgp.Session) bgp.Local {
 	local := c.local
 	local.Interface4 = bgp.NextHop(c.addresses, model.IPv4, desired.NextHop4)

@@ -21,7 +21,8 @@ import (
 // dial connects to a router, which it discovers first if the session is unnumbered. It returns at the latest when ctx
 // ends. Its errors are for users: they say what is wrong and name the router.
 //
-// It calls check before it sends anything to the router's port. If that returns a conflict, this is the error.
+// It calls check before it sends anything to the router's port. If that returns a conflict, because another program on
+// the node peers with the router, this is the error.
 func dial(ctx context.Context, e bgp.Endpoint, check func(router netip.Addr) *bgp.Conflict) (*conn, error) {
 	address := e.Address
 	var discovery *routerDiscovery
@@ -83,7 +84,7 @@ func configure(fd int, e bgp.Endpoint, address netip.Addr) error {
 	if err := setIPOptions(fd, address); err != nil {
 		return err
 	}
-	if err := tagSocket(fd); err != nil {
+	if err := tagSocket(fd); err != nil { // lets conflict detection tell Herald's sockets from others
 		return err
 	}
 	if e.Device != "" {

@@ -33,7 +33,9 @@ type peering struct {
 
 func newPeering(s *session, conn *conn) *peering {
 	desired := s.getDesired()
-	refusedBefore := s.snapshot().Closed > 0 // perhaps because of the format of the OPEN
+	// Closed counts the connections that ended before Established. The router may have refused the format of the OPEN
+	// (RFC 9072), so DelayOpen lets it send its OPEN first, and the reply uses the same format.
+	refusedBefore := s.snapshot().Closed > 0
 	cfg := bgp.Config{Session: desired, Local: conn.localFor(&desired), DelayOpen: refusedBefore, WasUp: s.wasUp}
 	m := bgp.NewMachine(cfg, time.Now())
 	m.Set(desired.Routes)

@@ -30,8 +30,8 @@ const (
 
 // reader reads messages from a stream.
 //
-// It skips the body of every UPDATE. Herald installs no routes, so a full table
-// or a malformed route costs only the copying by the kernel.
+// It skips the body of every UPDATE. Herald installs no routes, so a full table or a malformed route costs only the
+// copying by the kernel.
 type reader struct {
 	r      *bufio.Reader
 	header [headerLength]byte

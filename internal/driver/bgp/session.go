@@ -20,7 +20,7 @@ import (
 // session connects to one router, and reconnects whenever the connection ends.
 type session struct {
 	key              bgp.Key
-	problem          string // see bgp.Session.Problem
+	problem          string // a configuration error; if set, the session never connects
 	conflicts        *conflicts
 	onChange         func() // called when state has changed in more than its message counters
 	log              *slog.Logger
@@ -31,9 +31,9 @@ type session struct {
 	probe            latest.Signal           // contact the router now: send a KEEPALIVE, or try to connect
 
 	// Only the goroutine of run uses these.
-	wasUp           bool      // see bgp.Config.WasUp
+	wasUp           bool      // it was established before, so its OPEN must not claim a graceful restart
 	lastErrorAt     time.Time // when state.LastError was set
-	persistentCause string    // the last bgp.End.Text with Persistent since the session was up
+	persistentCause string    // the last misconfiguration that the router reported since the session was up
 
 	mu         sync.Mutex // guards all below
 	desired    bgp.Session
@@ -65,7 +65,8 @@ func newSession(desired *bgp.Session, conflicts *conflicts, log *slog.Logger, on
 	}
 }
 
-// canUpdate reports whether the session can take the desired settings without a new connection.
+// canUpdate reports whether the session can take the desired settings without a new connection. The key holds the
+// settings whose change resets a session, such as the addresses and the password.
 func (s *session) canUpdate(desired *bgp.Session) bool {
 	return s.key == desired.Key && s.problem == desired.Problem
 }
@@ -112,6 +113,7 @@ func (s *session) snapshot() bgp.SessionState {
 }
 
 // updateState calls update on the session's state while it holds mu. It maintains Since and Closed, and calls onChange.
+// Closed counts the connections that have ended before Established since the session was last up.
 func (s *session) updateState(update func(*bgp.SessionState)) {
 	s.mu.Lock()
 	before := s.state

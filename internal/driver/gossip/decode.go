@@ -71,7 +71,7 @@ func (d *Decoder) Decode(payload []byte) (Event, error) {
 	}
 }
 
-// decodeHello is Decode for the port of the hellos.
+// decodeHello is Decode for hellos, by which the nodes for the control-plane VIP discover each other on another port.
 func (d *Decoder) decodeHello(payload []byte) (*controlplane.Hello, error) {
 	var envelope wireEnvelope[cbor.RawMessage]
 	if err := d.mode.Unmarshal(payload, &envelope); err != nil {
@@ -135,6 +135,7 @@ func (v *validator) message(w *wireMessage[wireRecord, wireClaim]) *replication.
 	return msg
 }
 
+// claim converts a statement of which node owns a VIP. An omitted owner is the sender, and an empty one is no owner.
 func (v *validator) claim(w *wireClaim, sender model.NodeName) replication.Claim {
 	owner := sender
 	if w.Owner != nil {
@@ -192,6 +193,7 @@ func (v *validator) networkInterface(w *wireInterface) replication.NICRecord {
 	return iface
 }
 
+// page converts a subset of the sender's connections to the control-plane VIP.
 func (v *validator) page(w *wirePage) connreset.Page {
 	page := connreset.Page{Index: int(w.Index), Count: int(w.Count)}
 	for _, c := range w.Connections {

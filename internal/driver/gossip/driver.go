@@ -133,8 +133,9 @@ func (d *Driver) send(payload []byte, to ...model.NodeName) {
 // Events is where messages and changes of membership arrive. It has one reader.
 func (d *Driver) Events() <-chan Event { return d.events }
 
-// RoutineHeartbeats returns the messages with Routine set that have arrived since the last call. They cause no Event.
-// It has one caller.
+// RoutineHeartbeats returns the heartbeats that their senders marked as not urgent (Routine), and that have arrived
+// since the last call. They wait in a socket of their own and cause no Event, which saves a wakeup for each. It must
+// not be called concurrently.
 func (d *Driver) RoutineHeartbeats() (heartbeats []*replication.Message) {
 	for range eventBacklog { // a flood must not hold up the caller
 		datagram, arrival, ok := d.transport.routine.receive()

@@ -27,8 +27,9 @@ const (
 // encodedMessage is a wireMessage whose entries are encoded already.
 type encodedMessage = wireMessage[cbor.RawMessage, cbor.RawMessage]
 
-// EncodeMessage returns the payloads of as many datagrams as a message needs. Each one repeats the header fields, so it
-// is a complete message by itself.
+// EncodeMessage returns the payloads of as many datagrams as a message needs for its entries: records, which describe
+// nodes, and claims, which name the owners of VIPs. Each datagram repeats the header fields, so it is a complete
+// message by itself.
 func EncodeMessage(msg *replication.Message) [][]byte {
 	header := encodedMessage{
 		Routine:      msg.Routine,
@@ -89,7 +90,7 @@ func (p *packer) flush() {
 	p.used = 0
 }
 
-// encodeHello returns the payload of one datagram.
+// encodeHello returns the payload of the datagram in which a node for the control-plane VIP reports its state.
 func encodeHello(hello *controlplane.Hello) []byte {
 	w := &wireHello{
 		Name:          hello.Name,

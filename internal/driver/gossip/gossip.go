@@ -34,7 +34,8 @@ type Config struct {
 	Bind netip.AddrPort
 	// Secret encrypts the packets of memberlist, and authenticates the datagrams.
 	Secret []byte
-	// DeadInterval is that of the heartbeats. Memberlist keeps an unresponsive member for at least this long.
+	// DeadInterval is how long a speaker may miss heartbeats before it counts as dead. Memberlist keeps an unresponsive
+	// member for at least this long.
 	DeadInterval time.Duration
 	Logger       *slog.Logger
 }
@@ -42,7 +43,7 @@ type Config struct {
 // Event is a message from another speaker, or a change of membership. Exactly one of Message and Node is set.
 // The consumer may keep all of it.
 type Event struct {
-	// Message is a heartbeat, or concerns the table of claims.
+	// Message is a heartbeat, or replicates the table of node records and VIP owners.
 	Message *replication.Message
 	// Node is the node whose speaker has joined (Alive), or has left or failed.
 	Node  model.NodeName

@@ -19,7 +19,8 @@ import (
 const (
 	// helloBacklog is how many received hellos may wait for the consumer.
 	helloBacklog = 256
-	// unauthenticatedRate is how many datagrams with a wrong tag are decoded and passed on in a second.
+	// unauthenticatedRate is how many datagrams with a wrong HMAC are decoded and passed on in a second. They let a
+	// node notice that another one has a different key.
 	unauthenticatedRate = 20
 	// helloWriteTimeout is how long Send waits for room in the socket.
 	helloWriteTimeout = 5 * time.Millisecond

@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routineSocket queues routine heartbeats until they are read. Nothing waits on it, so their arrival wakes no thread.
-// It shares its port with the main socket (SO_REUSEPORT), and routineFilter tells the kernel which one gets a datagram.
+// routineSocket queues routine heartbeats, which their senders marked as not urgent, until the speaker wakes up for
+// another reason. Nothing waits on it, so their arrival wakes no thread. It shares its port with the main socket
+// (SO_REUSEPORT), and routineFilter tells the kernel which one gets a datagram.
 type routineSocket struct {
 	*udpSocket
 
@@ -32,7 +33,8 @@ type timestampMessage struct {
 }
 
 // routineFilter returns a classic BPF program that selects the second socket of a port for routine heartbeats, and the
-// first one for all other datagrams. Only a routine heartbeat has 0 as the first key of its body.
+// first one for all other datagrams. A speaker's message is the byte magic and a CBOR array of type and body. The body
+// is a map, whose first key is 0 only in a routine heartbeat.
 func routineFilter() []unix.SockFilter {
 	const (
 		loadByte       = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS

@@ -51,7 +51,7 @@ type transport struct {
 	// sendSocket sends the messages. It is not shared with memberlist, because packets for hosts that do not answer
 	// ARP fill the buffer of their socket.
 	sendSocket *udpSocket
-	routine    *routineSocket
+	routine    *routineSocket // shares the port of udp, and queues the heartbeats that are not urgent
 
 	signer          *authenticator // for outgoing datagrams; Driver.mu guards it
 	verifier        *authenticator // for the goroutine of read
@@ -144,7 +144,7 @@ func (t *transport) read(receive func(payload []byte)) {
 			return
 		case err != nil || n == 0:
 			continue
-		case buf[0] == magic:
+		case buf[0] == magic: // a speaker's message; no packet of memberlist begins with this byte
 			if payload, authentic := t.verifier.verify(buf[:n]); authentic {
 				receive(payload)
 			}

@@ -31,9 +31,10 @@ const (
 	maxSlowdown      = 4
 )
 
-// memberlistConfig returns the settings of memberlist for a group with so many peers. No failover waits for
-// memberlist, unless a node fails together with all 16 that monitor it. With five nodes, the last survivor learns of a
-// failure after 4 to 6 s (2 to 3 s with the shortest dead interval), and with a hundred after about 15 s.
+// memberlistConfig returns the settings of memberlist for a group with so many peers. Speakers detect failures with
+// their own heartbeats, which time out after the dead interval. So no failover waits for memberlist, unless a node
+// fails together with all that monitor it. With five nodes, the last survivor then learns of a failure after 4 to 6 s
+// (2 to 3 s with the shortest dead interval), and with a hundred after about 15 s.
 func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = string(d.cfg.NodeName)
@@ -65,7 +66,7 @@ func (d *Driver) memberlistConfig(peers int) *memberlist.Config {
 	return c
 }
 
-// secretKey derives memberlist's AES-128 key from the shared secret as MetalLB does: the first half of its SHA-256.
+// secretKey derives memberlist's AES-128 key from the shared secret: the first half of its SHA-256.
 func secretKey(secret []byte) []byte {
 	sum := sha256.Sum256(secret)
 	return sum[:16]

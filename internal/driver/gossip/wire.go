@@ -20,10 +20,11 @@ type wireEnvelope[Body any] struct {
 	Body Body
 }
 
-// wireMessage is a replication.Message. The decoder uses it with wireRecord and wireClaim. The encoder uses it with
+// wireMessage is a replication.Message: a heartbeat, entries of the table that the speakers replicate, or checksums
+// that request the entries that differ. The decoder uses it with wireRecord and wireClaim. The encoder uses it with
 // entries that are encoded already, because it needs their sizes to fill datagrams.
 type wireMessage[Record, Claim any] struct {
-	Routine    bool           `cbor:"0,keyasint,omitempty"` // must come first; see routineFilter
+	Routine    bool           `cbor:"0,keyasint,omitempty"` // not urgent; must come first for routineFilter
 	Sender     model.NodeName `cbor:"1,keyasint"`
 	Clock      uint64         `cbor:"2,keyasint,omitempty"`
 	Echo       uint64         `cbor:"3,keyasint,omitempty"`
@@ -38,7 +39,7 @@ type wireMessage[Record, Claim any] struct {
 	DeadInterval uint16 `cbor:"11,keyasint,omitempty"`
 }
 
-// wireClaim is a replication.Claim. Key 7 is retired.
+// wireClaim is a replication.Claim, which names the owner of a VIP. Key 7 is retired.
 type wireClaim struct {
 	VIP   []byte `cbor:"1,keyasint"`
 	Epoch uint64 `cbor:"2,keyasint"`
@@ -52,7 +53,7 @@ type wireClaim struct {
 	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`
 }
 
-// wireRecord is a replication.NodeRecord. Keys 4 and 6 to 11 are retired.
+// wireRecord is a replication.NodeRecord, which a speaker publishes about its node. Keys 4 and 6 to 11 are retired.
 type wireRecord struct {
 	Node       model.NodeName  `cbor:"1,keyasint"`
 	Version    uint64          `cbor:"2,keyasint"`
@@ -74,7 +75,7 @@ type wireInterface struct {
 	MemberMACs   [][]byte `cbor:"7,keyasint,omitempty"`
 }
 
-// wirePage is a connreset.Page.
+// wirePage is a connreset.Page: the connections to the control-plane VIP whose client port modulo Count is Index.
 type wirePage struct {
 	Index       uint16           `cbor:"1,keyasint,omitempty"`
 	Count       uint16           `cbor:"2,keyasint,omitempty"`
@@ -88,7 +89,8 @@ type wireConnection struct {
 	Client, Server []byte
 }
 
-// wireHello is a controlplane.Hello.
+// wireHello is a controlplane.Hello, in which a node for the control-plane VIP reports its state. Best and Worst are
+// the extremes of its API server's recent health. Echo returns the recipient's last Clock, to prevent replays.
 type wireHello struct {
 	Name          string   `cbor:"1,keyasint,omitempty"`
 	Addr          []byte   `cbor:"2,keyasint"`

@@ -29,7 +29,7 @@ const (
 	apiServerName = "kubernetes.default.svc"
 )
 
-// APIServer polls /readyz of this node's API server: every controlplane.ProbeInterval, or as often as it responds.
+// APIServer polls /readyz of this node's API server every controlplane.ProbeInterval, one request at a time.
 type APIServer struct {
 	url     string
 	files   controlplane.Credentials

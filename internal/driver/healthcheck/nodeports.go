@@ -61,8 +61,9 @@ func NewNodePorts() *NodePorts {
 	}
 }
 
-// Set replaces the ports to poll, each with the nodes to query. A port's result is the best answer from any of its
-// nodes. Set discards the results of all other ports, and does not block.
+// Set replaces the ports to poll, each with the nodes to query: this node, or those that are to take over its BGP
+// traffic. A port's result is the best answer from any of its nodes, in the order Serving, NotServing, Unresponsive,
+// NoAnswer. Set discards the results of all other ports, and does not block.
 func (n *NodePorts) Set(ports map[uint16][]NodeIPs) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -21,7 +21,8 @@ const (
 	podPortTimeout = time.Second
 )
 
-// PodPorts probes TCP ports of Pods like a kubelet's tcpSocket probe: it opens a connection, and closes it again.
+// PodPorts probes TCP ports of Pods like a kubelet's tcpSocket probe: it opens a connection, and closes it again. The
+// speaker probes terminating Pods, so that it gives up their VIPs as soon as they stop accepting connections.
 type PodPorts struct {
 	accepts func(context.Context, netip.AddrPort) bool
 	ports   latest.Value[[]netip.AddrPort]

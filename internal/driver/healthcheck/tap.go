@@ -42,8 +42,9 @@ type TapConfig struct {
 	VIPs []netip.Addr
 }
 
-// Tap reads the SYNs of clients, with packet sockets whose filters run in the kernel. It sends nothing, and needs
-// CAP_NET_RAW. Its methods are safe for concurrent use.
+// Tap reads the SYNs of clients, with packet sockets whose filters run in the kernel. Package health takes a
+// retransmitted SYN as a sign that the client got no answer. It sends nothing, and needs CAP_NET_RAW. Its methods are
+// safe for concurrent use.
 type Tap struct {
 	log     *slog.Logger
 	configs latest.Value[TapConfig]

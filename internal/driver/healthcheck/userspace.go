@@ -89,8 +89,9 @@ func (u *UserSpace) Run(ctx context.Context) error {
 	}
 }
 
-// check returns the best result from a node's daemons. It keeps waiting for kube-proxy after the kubelet has responded,
-// because only kube-proxy's response can show that the node forwards Service traffic.
+// check returns the best result from a node's daemons; results are ordered from worst to best. It keeps waiting for
+// kube-proxy after the kubelet has responded, because only kube-proxy's response can show that the node forwards
+// Service traffic.
 func (u *UserSpace) check(ctx context.Context, addr netip.Addr) liveness.UserSpaceResult {
 	ctx, cancel := context.WithTimeout(ctx, liveness.UserSpaceTimeout)
 	var requests sync.WaitGroup

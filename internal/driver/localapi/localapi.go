@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package localapi is the node-local API of "speaker vip", the component that serves the control-plane VIP. The
-// speaker and heraldctl read its status, and the speaker reports its BGP sessions.
+// Package localapi is the node-local API of "speaker vip", the component that serves the control-plane VIP. The speaker
+// and heraldctl read its status, and the speaker reports the BGP sessions that it wants. A router accepts only one
+// session from a node, so the two processes must agree on which of them connects.
 //
 // It uses an abstract Unix socket (unix(7)), which belongs to the network namespace: Pods with hostNetwork need no
 // volume, and nobody else can reach it. The server writes the status as JSON, and the client may answer with its

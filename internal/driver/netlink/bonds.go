@@ -16,7 +16,8 @@ import (
 )
 
 // bondsByIndex returns, by ifindex, the bond that carries the packets of each interface that has one: the bond itself,
-// and the VLANs, macvlans and bridges on top of it. A bridge over several bonds gets the slowest one.
+// and the VLANs, macvlans and bridges on top of it. A bridge over several bonds gets the one that takes longest to
+// recover from the failure of a member.
 func bondsByIndex(links []rtnl.Link) map[int]bond.Bond {
 	bonds := map[int]bond.Bond{}
 	for _, link := range links {
@@ -53,8 +54,8 @@ func toBond(b *rtnl.Bond, links []rtnl.Link) bond.Bond {
 	return out
 }
 
-// memberMACs returns the MAC addresses of the members of a load-balancing bond that differ from the bond's, sorted:
-// the members swap them when one fails.
+// memberMACs returns the MAC addresses of the members of a load-balancing bond that differ from the bond's. They are
+// sorted so that the result stays the same when a member fails and the members swap addresses.
 func memberMACs(b bond.Bond, links []rtnl.Link) (macs []l2.MAC) {
 	if !b.BalancesLoad() {
 		return nil

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package netlink reads and changes the kernel's network configuration through netlink(7). It has five parts:
+// Package netlink reads and changes the kernel's network configuration through netlink(7). Its main parts are:
 //
 //   - Watcher and DefaultGateways report the node's interfaces, their IP addresses and its default routes.
 //   - SetPolicyRoutes routes marked packets through a gateway, for symmetric routing.

@@ -33,8 +33,9 @@ const (
 //	ip rule add priority 32001 fwmark MARK/0x103f lookup TABLE proto kernel
 //	ip route add default via GATEWAY dev INTERFACE onlink table TABLE proto kernel
 //
-// So the gateway replaces only the default route. Package nft sets the marks; without them these rules do nothing.
-// Each of the gateway's Sources gets the same two rules with "from SOURCE" in place of the mark.
+// So the gateway replaces only the default route. Package nft sets the marks; without them these rules do nothing. A
+// data plane that bypasses netfilter sends unmarked replies, so each VIP in the gateway's Sources gets the same two
+// rules with "from VIP" in place of the mark.
 //
 // It is idempotent and needs CAP_NET_ADMIN. It continues after a failure, and returns all errors joined.
 func SetPolicyRoutes(gateways []ruleset.Gateway) error {

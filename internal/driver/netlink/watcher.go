@@ -33,7 +33,7 @@ const (
 	// retryDelay is the time until the subscription is opened again after an error.
 	retryDelay = time.Second
 
-	// These documentation addresses (RFC 5737, RFC 3849) have no route but the default one.
+	// These documentation addresses (RFC 5737, RFC 3849) are assumed to have no route but the default one.
 	unusedIPv4 = "192.0.2.255"
 	unusedIPv6 = "2001:db8:ffff:ffff::1"
 )

@@ -69,7 +69,8 @@ func NewARPTable(vip, own netip.Addr) *ARPTable {
 // Present reports whether the kernel has the rules of the last Write, and no others.
 func (t *ARPTable) Present() bool { return t.fingerprint().matches(t.table) }
 
-// Write replaces the rules and the lease (see the package comment) atomically. It deletes a table that is empty.
+// Write replaces the rules and renews the lease atomically. The lease is a set that contains the VIP for
+// ControlPlaneLease; the rules match nothing after that. It deletes a table that is empty.
 func (t *ARPTable) Write() error {
 	var conn nftables.Conn
 	if !t.vip.IsValid() {

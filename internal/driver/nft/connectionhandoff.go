@@ -17,9 +17,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// The TTL, or IPv6 hop limit, records a packet's stage in its handoff chain (see ruleset.Role). Clients start at 64,
-// 128 or 255 and are assumed to be fewer than 50 hops away, so their packets never arrive with these values. Each "dup"
-// decrements the TTL.
+// Connection handoff keeps connections alive when a VIP's traffic moves to another node. The nodes that may have
+// connections to the VIP form its handoff chain. If the entry node, which receives a packet from the client, has no
+// conntrack entry for it, the packet goes to the head of the chain, and from node to node until one has the entry. If
+// none does, the last node returns it to the entry node. See ruleset.Role.
+//
+// The TTL, or IPv6 hop limit, records the stage that a packet has reached. Clients start at 64, 128 or 255 and are
+// assumed to be fewer than 50 hops away, so their packets never arrive with these values. Each "dup" decrements the
+// TTL.
 const (
 	// searchTTL is set by the entry node, when the packet starts its search for the node with its conntrack entry.
 	searchTTL = 205
@@ -58,6 +63,10 @@ type handoffRules struct {
 
 // addConnectionHandoff adds the rules that forward packets without a conntrack entry along their handoff chain. It
 // returns a match for the VIPs that have such rules, or nil if there are none.
+//
+// DropUnsettled has the VIPs whose chains end here while the members may disagree about the order. Their packets reach
+// the final drop, because returning one that has skipped a member could reset a working connection. RelayOnly has the
+// VIPs whose chains this node has just left: it forwards only the packets that come from other nodes.
 func (t *speakerTable) addConnectionHandoff(desired *ruleset.Desired) (toHandoffVIPs exprs) {
 	toHead := t.filterForwards(desired.ToHead)
 	toNext := t.filterForwards(desired.ToNext)
@@ -144,7 +153,8 @@ func (h *handoffRules) addForwards(toHead, toNext []ruleset.Forward) {
 	}
 }
 
-// addToEntryNode adds the rules for the last node of a handoff chain; see ruleset.Desired.ToEntryNode.
+// addToEntryNode adds the rules for the last node of a handoff chain. A packet does not identify its entry node, so
+// every other member gets a copy, unless this node is the entry node itself.
 func (h *handoffRules) addToEntryNode(fanOuts []ruleset.FanOut) {
 	for i, fanOut := range fanOuts {
 		if !h.has(fanOut.VIPs[0]) {

@@ -39,7 +39,7 @@ type ControlPlaneTable struct {
 	vips []controlPlaneVIP
 }
 
-// controlPlaneVIP is a Translation with its sets.
+// controlPlaneVIP is a Translation, the DNAT from the VIP (From) to the node's own IP (To), with its sets.
 type controlPlaneVIP struct {
 	controlplane.Translation
 	family ipFamily
@@ -118,7 +118,8 @@ func (t *ControlPlaneTable) addLocalReset(v *controlPlaneVIP) {
 	}
 }
 
-// addClientReset adds the rules that record the clients of a VIP, and let tickle ACKs for them pass.
+// addClientReset adds the rules that record the clients of a VIP, and let tickle ACKs for them pass. After the VIP has
+// moved, such an ACK makes an idle client send a packet, which the new owner answers with a RST (see package tickle).
 func (t *ControlPlaneTable) addClientReset(v *controlPlaneVIP) {
 	recordIn := t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT)
 	// Local connections are recorded on their way out. During a switchover, the kernel may answer the new owner's

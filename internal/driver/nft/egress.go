@@ -16,7 +16,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// egressRules is a ruleset.Egress with the match for the packets of its Pods.
+// egressRules is a ruleset.Egress with the match for the packets of its Pods. The Pods of a Service use its VIP, the
+// egress IP, as their source IP outside the cluster. Interfaces are the NICs on which this node announces the VIP and
+// translates; there are none unless it owns the VIP. Exits are the NICs on which untranslated packets are blocked:
+// Interfaces, those of the default route, and those in the VIP's subnet.
 type egressRules struct {
 	*ruleset.Egress
 	fromPods exprs
@@ -87,7 +90,8 @@ func (t *speakerTable) acceptTranslated(guard chain, all []egressRules) {
 
 // refuseUntranslated blocks the packets that acceptTranslated has not accepted. The first packet of a connection is
 // dropped, so that a retransmission succeeds once this node owns the VIP. A TCP connection that can never be translated
-// is reset: it was established with another source IP, or its Service only has an IP of the other family.
+// is reset: it was established with another source IP, or its Service only has an IP of the other family. A Service
+// that has no IP at all (AwaitsIP) may still get one of this family.
 func refuseUntranslated(guard chain, e egressRules) {
 	neverTranslated := matchTCP()
 	if e.VIP.IsValid() || e.AwaitsIP {

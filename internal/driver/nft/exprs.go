@@ -49,8 +49,8 @@ const (
 	ack = 0x10
 )
 
-// exprs is a part of a rule: a match or an action. Functions named load... put a value into register 1, and the
-// following expression, such as equal or inSet, tests it.
+// exprs is a part of a rule: a match or an action. Functions named load... put a value into register 1, unless they are
+// given another one, and the following expression, such as equal or inSet, tests it.
 type exprs = []expr.Any
 
 // ipFamily has what differs between IPv4 and IPv6.
@@ -265,7 +265,8 @@ func (f ipFamily) loadConntrackDestination(direction uint32) exprs {
 	return exprs{&expr.Ct{Key: f.ctDestinationKey, Register: unix.NFT_REG_1, Direction: direction}}
 }
 
-// hasStatus matches the packets whose connection has a status bit, and lacksStatus the others.
+// hasStatus matches the packets whose connection has a status bit, and lacksStatus those whose connection does not.
+// Neither matches a packet without a conntrack entry.
 func hasStatus(bit uint32) exprs { return matchConntrackBit(expr.CtKeySTATUS, bit, expr.CmpOpNeq) }
 
 func lacksStatus(bit uint32) exprs { return matchConntrackBit(expr.CtKeySTATUS, bit, expr.CmpOpEq) }
@@ -332,8 +333,9 @@ func goTo(c chain) exprs { return exprs{&expr.Verdict{Kind: expr.VerdictGoto, Ch
 
 func rejectWithReset() exprs { return exprs{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}} }
 
-// untrackTickle hides tickle ACKs, which have the sequence number 0, from connection tracking. Otherwise the clients'
-// answers would belong to connections that are not translated.
+// untrackTickle hides tickle ACKs, which have the sequence number 0, from connection tracking. Herald sends them from
+// the VIP to make idle clients answer (see package tickle). A tracked one would create an entry without DNAT, and the
+// client's answer would not be translated.
 func untrackTickle() exprs {
 	return slices.Concat(
 		matchTCP(),

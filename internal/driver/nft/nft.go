@@ -38,7 +38,8 @@ type transaction struct {
 	table  *nftables.Table
 	chains []*nftables.Chain
 	rules  []*nftables.Rule
-	// leasedSets are the names of the sets that expire. The rules that depend on them also end at the deadline.
+	// leasedSets are the names of the sets that expire. The rules that depend on them also stop matching at deadline, a
+	// wall-clock time, because loading a saved ruleset restarts the timeouts of sets.
 	leasedSets []string
 	deadline   deadline
 }

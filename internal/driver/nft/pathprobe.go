@@ -19,12 +19,13 @@ import (
 	"github.com/heraldlb/herald/internal/core/tcpip"
 )
 
-// A ruleset.Probe is a TCP ACK for the discard port of a VIP. Its source port is the ID, its acknowledgment number
-// is Settings.ProbeToken, and its data is the next hop for the echo.
+// A ruleset.Probe tests whether connection handoff can forward a client's packets to another node, whose kernel echoes
+// the probe. It is a TCP ACK for the discard port of a VIP. Its source port is the ID, its acknowledgment number is
+// Settings.ProbeToken, which clients do not know, and its data is the sender's IP, the next hop for the echo.
 const (
 	discardPort = 9
 	// probeTTL is the TTL of a probe. It is 1, so that a node without the echo rule discards the probe instead of
-	// routing it. echoTTL is the TTL with which an echo arrives.
+	// routing it. echoTTL is the TTL with which an echo arrives, after "dup" has decremented it.
 	probeTTL = 1
 	echoTTL  = 2
 	// maxEchoes is the size of the set with the IDs of echoed probes.

@@ -31,8 +31,9 @@ func modules(names ...string) string {
 	return fmt.Sprintf("the modules %s (%s)", strings.Join(names, ", "), options)
 }
 
-// ProbeControlPlane tests whether the kernel supports the control-plane VIP's optional rules. It does not affect
-// traffic.
+// ProbeControlPlane tests whether the kernel supports the control-plane VIP's optional rules, which reset the
+// connections of local processes (LocalReset) and of clients (ClientReset) after the VIP moves. A nil field means
+// supported or inconclusive. It does not affect traffic.
 func ProbeControlPlane(vips []netip.Addr) controlplane.Unsupported {
 	var translations []controlplane.Translation
 	for _, vip := range vips {
@@ -73,7 +74,7 @@ func onlyRefusal(err error) error {
 // kernel only validates rules against their hook at commit time. To keep the rules from affecting traffic in between,
 // each is restricted to packets of length 0.
 //
-// Its errors are those of Probe.
+// If the kernel does not support the rules, the error quotes kernelNeeds. Any other failure is ErrInconclusive.
 func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
 	t.table.Name = probeTableName
 	matchesNothing := slices.Concat(loadMeta(expr.MetaKeyLEN), equal(make([]byte, 4)))

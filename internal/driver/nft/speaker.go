@@ -29,9 +29,11 @@ const speakerTableName = "herald-speaker"
 type Settings struct {
 	// Lease is how long the rules work after they were written.
 	Lease time.Duration
-	// ForwardRate limits connection handoff, in packets per second for each IP family. It must not be 0.
+	// ForwardRate limits connection handoff, which forwards packets to the node that has their conntrack entry. It is
+	// in packets per second for each IP family. It must not be 0.
 	ForwardRate uint32
-	// ProbeToken is the same on all nodes, and unknown to clients. Only probes that have it are echoed.
+	// ProbeToken is the same on all nodes, and unknown to clients. Nodes test the path for connection handoff with
+	// probe packets, and echo only those that have the token.
 	ProbeToken uint32
 }
 
@@ -161,7 +163,9 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	t.addGateways(desired.Gateways, leavesCluster)
 }
 
-// addGateways adds the rules that mark packets for policy routing (driver/netlink).
+// addGateways adds the rules that mark packets for policy routing (driver/netlink), so that traffic from a gateway's
+// VIPs uses that gateway instead of the default route. A gateway's Pods use a VIP as their egress IP. The first packet
+// of such a connection is matched by the Pod's IP, because conntrack has no SNAT for it yet.
 func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exprs) {
 	if !slices.ContainsFunc(gateways, func(g ruleset.Gateway) bool { return t.has(g.To.Addr) }) {
 		return

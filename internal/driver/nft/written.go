@@ -29,7 +29,8 @@ type writtenTable struct {
 	counters    map[string]counter // by comment
 	// countingChains are those that have a rule with one of the counters.
 	countingChains []*nftables.Chain
-	// limitChain has the rules that count the packets over Settings.ForwardRate. It is nil if there is none.
+	// limitChain has the rules that count the packets over Settings.ForwardRate, the limit for forwarding to other
+	// nodes (connection handoff). It is nil if there is none.
 	limitChain *nftables.Chain
 	chains     []*nftables.Chain
 	sets       []*nftables.Set
@@ -55,8 +56,9 @@ func (w Written) Intact() bool {
 	return true
 }
 
-// Counts returns how many packets have entered and left the node's firewall since the tables were written. It leaves
-// out a table that it cannot read.
+// Counts returns how many packets have entered and left the node's firewall since the tables were written. The firewall
+// is the rules of other programs; a lower count after it suggests that they drop Herald's traffic. It leaves out a
+// table that it cannot read.
 func (w Written) Counts() map[ruleset.Path]ruleset.Count {
 	counts := map[ruleset.Path]ruleset.Count{}
 	for _, t := range w.tables {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package chartobject labels and recognizes the objects that the chart values define. The controller applies them, and
-// heraldctl predicts what it will do.
+// Package chartobject labels and recognizes the objects that the Helm chart's values define. The controller applies
+// them, and heraldctl predicts what it will do.
 package chartobject
 
 import (
@@ -31,7 +31,8 @@ type Entry struct {
 	Spec   map[string]any    `json:"spec"`
 }
 
-// Object returns the object for an entry of the named value, without its kind and namespace.
+// Object returns the object for an entry of the named chart value, such as "ipAddressPools", without its kind and
+// namespace.
 func (e Entry) Object(value string) *unstructured.Unstructured {
 	text, _ := json.Marshal(e) // cannot fail: the entry was decoded from JSON
 	labels := map[string]string{}

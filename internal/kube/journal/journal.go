@@ -18,7 +18,8 @@
 // This costs one request for each reconcile that assigns IPs, and none in a converged cluster. See
 // docs/development/decisions/0006-allocation-journal.md.
 //
-// The ConfigMap also carries the IPs of recently deleted Services from one leader to the next; see SetRemembered.
+// The ConfigMap also carries memos from one leader to the next: the IPs of Services that were recently deleted, or that
+// lost them to a pool edit. See SetRemembered.
 package journal
 
 import (

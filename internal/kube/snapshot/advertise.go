@@ -87,7 +87,8 @@ func (b *builder) l2Advertisements(
 
 // selectsOtherInterfaces reports whether the current spec differs from the accepted one by naming different interfaces,
 // or the same interfaces on different nodes. Validating such an edit requires the reports of all speakers, which a
-// speaker does not have.
+// speaker does not have. So a speaker (Options.FollowController) keeps using the accepted spec, the last valid one that
+// the controller has recorded in status.accepted, until the controller accepts the edit.
 func selectsOtherInterfaces(x versions[v1beta1.L2AdvertisementSpec]) bool {
 	if x.accepted == nil || len(x.current.Interfaces) == 0 {
 		return false
@@ -119,8 +120,8 @@ func (v *validator) l2Advertisement(
 	return ad
 }
 
-// gateway parses the optional gateway of one family. An invalid gateway is reported and ignored, and leaves the
-// advertisement usable.
+// gateway parses the optional gateway of one family. An edit that adds an invalid gateway is rejected. If there is no
+// accepted version to fall back on, the advertisement takes effect without the gateway.
 func (v *validator) gateway(field, text string, family model.Family) netip.Addr {
 	if text == "" {
 		return netip.Addr{}

@@ -20,6 +20,8 @@ import (
 // withdraw a route nor leak a new one. So a range stays aggregated if it lies within accepted, the prefixes recorded in
 // status.accepted.aggregates. If a pool shrinks from 192.0.2.0/24 to 192.0.2.0/28, the /24 is still advertised. If the
 // pool gains 198.51.100.0/28, that range gets host routes.
+//
+// Frozen pools (invalid, waiting for their ranges, or being deleted) are skipped: their ranges may be incomplete.
 func (v *validator) limitAggregates(ad *model.BGPAdvertisement, pools []model.Pool, accepted []netip.Prefix) {
 	for i := range pools {
 		p := &pools[i]
@@ -57,7 +59,8 @@ func (v *validator) acceptAggregate(ad *model.BGPAdvertisement, pool string, r m
 	return true
 }
 
-// entryOf returns a range of a pool as it was before DHCP leases were excluded from it.
+// entryOf returns the entry of spec.addresses that a range comes from. The two differ if a DHCP pool has leased an IP
+// within the entry: Ranges then has the pieces around that IP, and LeasedElsewhere the whole entry.
 func entryOf(p *model.Pool, r model.Range) model.Range {
 	for _, entry := range p.LeasedElsewhere {
 		if entry.Contains(r.From) {

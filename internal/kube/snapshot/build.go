@@ -27,8 +27,8 @@ type Options struct {
 	// IgnoreExcludeLB lets nodes announce even if they have the node.kubernetes.io/exclude-from-external-load-balancers
 	// label.
 	IgnoreExcludeLB bool
-	// FollowController defers an edit that selects other interfaces until the controller has accepted it. Speakers set
-	// it, because they cannot see the interfaces of other nodes.
+	// FollowController defers an edit of an L2Advertisement that selects other interfaces until the controller has
+	// accepted it. Speakers set it, because they cannot see the interfaces of other nodes.
 	FollowController bool
 }
 
@@ -58,9 +58,9 @@ func (p Problem) compare(other Problem) int {
 	)
 }
 
-// Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never
-// fails: if a spec is unusable, the last valid version stays in effect. If there is none, a pool is frozen, and any
-// other object is left out.
+// Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never fails:
+// if a spec is unusable, the last valid version, which the controller records in status.accepted, stays in effect. If
+// there is none, a pool is frozen (it allocates no IPs, but Services keep theirs), and any other object is left out.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	s, problems, _ := BuildAndAccept(o, opt)
 	return s, problems

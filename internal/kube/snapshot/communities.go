@@ -44,7 +44,9 @@ func (t aliasTable) release(object string) {
 	maps.DeleteFunc(t, func(_ string, a alias) bool { return a.definedIn == object })
 }
 
-// communities returns the aliases that Community objects define.
+// communities returns the aliases that Community objects define. If two define the same name, the earlier one in objs
+// wins. However, objects that have fallen back on their last valid spec (status.accepted) claim its names first, so an
+// edit cannot take a name from another object; see untilSettled.
 func (b *builder) communities(objs []*v1beta1.Community) aliasTable {
 	aliases := aliasTable{}
 	for _, obj := range objs {

@@ -17,7 +17,7 @@ import (
 )
 
 // DeadNodes returns the part of the input of deadnode.Plan that comes from the cluster. The caller adds what the
-// controller itself knows.
+// controller itself knows. That plan decides which Pods to mark not ready because their node is dead.
 func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
 	s := deadnode.Snapshot{
 		Now:      now,
@@ -55,6 +55,8 @@ func HasUDPPort(slice *discoveryv1.EndpointSlice) bool {
 }
 
 // appendReadyEndpoints appends the endpoints of a slice that are ready, belong to a Service, and are on a node.
+// needsReadiness means that marking them not ready breaks established connections: kube-proxy deletes the conntrack
+// entries of UDP flows, and with externalTrafficPolicy Local, the node loses the VIP or the route.
 func appendReadyEndpoints(
 	out []deadnode.Endpoint, slice *discoveryv1.EndpointSlice, needsReadiness bool,
 ) []deadnode.Endpoint {

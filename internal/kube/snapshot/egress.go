@@ -17,8 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// datapathRules returns what the egress annotation of a Service requests, or nil if nothing. localPods are the
-// Pods on this speaker's node.
+// datapathRules returns what the egress annotation of a Service requests, or nil if nothing. The annotation makes the
+// Service's Pods use its LoadBalancer IPs as their source IPs. localPods are the Pods on this speaker's node. The IPs
+// to translate come from them, because a tenant may be able to forge endpoints.
 func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, localPods []*corev1.Pod) *model.Rules {
 	value, given := obj.Annotations[api.AnnotationEgress]
 	switch {

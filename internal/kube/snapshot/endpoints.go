@@ -81,8 +81,8 @@ func anyReady(s *discoveryv1.EndpointSlice) bool {
 	return false
 }
 
-// isServing reports whether an endpoint of a slice has an IP, and is ready or terminating. Like kube-proxy, Herald
-// ignores endpoints that are host names.
+// isServing reports whether an endpoint of a slice has an IP, and is ready or still serves while it terminates. Like
+// kube-proxy, Herald ignores endpoints that are host names.
 func isServing(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) bool {
 	if s.AddressType == discoveryv1.AddressTypeFQDN || len(e.Addresses) == 0 {
 		return false
@@ -109,8 +109,9 @@ func (m slicesByService) servesFamily(key model.ServiceKey, family model.Family)
 // maxTerminatingPorts limits the ports that a speaker probes for one Service. It takes the lowest ones.
 const maxTerminatingPorts = 8
 
-// terminatingPorts returns model.Service.TerminatingPorts. Speakers connect to these from the host network, so it omits
-// loopback, link-local and multicast IPs, which no Pod has.
+// terminatingPorts returns, by node, the TCP ports of the endpoints that are terminating but still serving. A speaker
+// probes them, and gives up the VIP when they stop accepting connections. It connects from the host network, so the
+// result omits loopback, link-local and multicast IPs, which no Pod has.
 func (m slicesByService) terminatingPorts(key model.ServiceKey) (byNode map[model.NodeName][]netip.AddrPort) {
 	for _, s := range m[key] {
 		numbers := TCPPorts(s)

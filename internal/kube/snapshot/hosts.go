@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// HostIndex finds the node to which an IP belongs.
+// HostIndex finds the host of a LoadBalancer IP: the node, if any, that has the IP as its own address.
 type HostIndex struct {
 	// byIP has the first node, by name, that uses each IP.
 	byIP map[netip.Addr]model.NodeName
@@ -49,7 +49,8 @@ func NewHostIndex(o Objects) HostIndex {
 	return x
 }
 
-// Hosts returns the new value of Record.Hosts for a Service with the given IPs.
+// Hosts returns the host of each of a Service's IPs that has one. old is what the controller last recorded in the
+// Service's status conditions.
 //
 // A recorded host is forgotten only when the node is known to have different IPs. Deleting a Node object, for example,
 // does not remove the IP from the machine, so another node that announced it would cause an address conflict.
@@ -76,7 +77,8 @@ func HostConditionType(ip netip.Addr, host model.NodeName) string {
 	return IPName(ip) + "." + api.ConditionPrefixHost + string(host)
 }
 
-// addHost adds the node that a condition type names, if the type is a result of HostConditionType.
+// addHost adds the node that a condition type names, if the type is a result of HostConditionType. The caller has split
+// the type after its slash, into prefix and host.
 func (r *Record) addHost(prefix string, host model.NodeName) {
 	name, isHost := strings.CutSuffix(prefix, "."+api.ConditionPrefixHost)
 	if !isHost {

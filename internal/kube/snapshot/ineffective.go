@@ -89,7 +89,7 @@ func (b *builder) noteIneffective(s *model.Snapshot) {
 //
 // A node that has not reported its interfaces is normally assumed to have the named ones, so that restarting a speaker
 // does not invalidate an advertisement. needsProof turns that assumption off for an edit of the interfaces. Otherwise a
-// typo such as "eht0" would become the accepted version whenever one speaker was down.
+// typo such as "eht0" would replace the last valid version of the spec whenever one speaker was down.
 func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts, needsProof bool) {
 	selected := v.selectedNodes(nodes, &ad.Scope)
 	notFound := len(selected) > 0 && ad.Interfaces != nil && !facts.hasInterface(selected, ad.Interfaces)
@@ -119,7 +119,8 @@ func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []mode
 }
 
 // checkSubnets adds hints about a pool outside the subnets of all nodes: a DHCP server that no node can reach, or a
-// range that is announced only with ARP and NDP. The latter may be intended, if a router has a route to a node.
+// range that is announced only with ARP and NDP. The latter may be intended, if a router has a route to a node. It
+// skips the ranges of a Frozen pool, which may be incomplete, and those that follow the network's IPv6 prefix (Prefix).
 func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFacts) {
 	if len(facts.subnets) == 0 {
 		return

@@ -13,8 +13,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// moveRequest parses the annotation "NODE TIME [IP]" that asks to move VIPs of a Service to another node. It ignores
-// a malformed one: heraldctl writes the annotation, and notices if nothing moves.
+// moveRequest parses the annotation "NODE TIME [IP]" that asks to move VIPs of a Service to another node. TIME is when
+// the request was made, not a schedule: speakers ignore old requests. A malformed annotation is ignored: heraldctl
+// writes the annotation, and notices if nothing moves.
 func moveRequest(obj *corev1.Service) model.Move {
 	text, ok := obj.Annotations[api.AnnotationL2MoveTo]
 	if !ok {

@@ -80,7 +80,8 @@ func (x *occupants) add(text string, occupant model.Occupied) *model.Occupied {
 	return &occupant
 }
 
-// Well-known ports that nodes need, but that do not appear in Node or EndpointSlice objects.
+// Well-known ports that nodes need, but that do not appear in Node or EndpointSlice objects. A Service whose
+// LoadBalancer IP is a node's own address cannot use them, or any other port in Occupied.Ports.
 const (
 	etcdClientPort = 2379
 	etcdPeerPort   = 2380
@@ -168,7 +169,8 @@ func (x *occupants) addOtherLoadBalancers(services []*corev1.Service, opt Option
 	}
 }
 
-// listings returns model.Snapshot.Listings. It must be called after all occupants have been added.
+// listings returns the unoccupied pool IPs that a Service lists in spec.externalIPs but has not been assigned. It must
+// be called after all occupants have been added.
 func (x *occupants) listings(services []*corev1.Service) (out []model.Listing) {
 	for _, s := range services {
 		if len(s.Spec.ExternalIPs) == 0 {

@@ -55,14 +55,15 @@ func bfdInterval(millis *int32) time.Duration {
 	return time.Duration(ptr.Deref(millis, defaultBFDIntervalMillis)) * time.Millisecond
 }
 
-// peers returns the valid BGPPeers, sorted by name. profiles are the names of the BFDProfiles.
+// peers returns the usable BGPPeers, sorted by name. After an invalid edit, a peer falls back on its last valid spec,
+// which the controller has saved in status.accepted; see inEffect. profiles are the names of the BFDProfiles.
 func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer {
 	var out []model.Peer
 	for _, obj := range objs {
 		convert := func(v *validator, spec *v1beta1.BGPPeerSpec) model.Peer {
 			p := v.peer(obj, spec)
 			if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
-				// The peer stays in use, because deleting a profile must not end sessions. See bgp.Plan.
+				// Unlike fail, reject leaves the peer usable: deleting a profile must not end sessions. See bgp.Plan.
 				v.reject(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
 					"%s", unknownName(KindBFDProfile, profiles))
 			}
@@ -145,7 +146,8 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 	return p
 }
 
-// checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family.
+// checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family. An
+// address that differs by node has the family of the subnets that it must be within.
 func (v *validator) checkPeerAddresses(spec *v1beta1.BGPPeerSpec, p *model.Peer) {
 	router := model.FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
 	source := model.FamilyExample(p.SourceAddress, p.FromNode.SourceAddress.Within)

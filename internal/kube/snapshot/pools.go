@@ -18,13 +18,17 @@ import (
 	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
-// pools converts the IPAddressPools, which are sorted oldest first, and returns them sorted by name.
+// pools converts the IPAddressPools, which are sorted oldest first, and returns them sorted by name. Of two pools that
+// overlap, the second to claim the range is invalid. An invalid pool falls back on its last valid spec
+// (status.accepted). Without one, it is returned frozen: it assigns no new IPs, but Services keep theirs.
 func (b *builder) pools(objs []*v1beta1.IPAddressPool) []model.Pool {
 	// Static pools claim their ranges first, so that a prefix or a lease from the network cannot freeze them.
 	static := slices.DeleteFunc(slices.Clone(objs), isDynamic)
 	dynamic := slices.DeleteFunc(slices.Clone(objs), func(obj *v1beta1.IPAddressPool) bool { return !isDynamic(obj) })
 	objs = slices.Concat(static, dynamic)
 
+	// Pools that fell back in an earlier call (see untilSettled) claim their accepted ranges before all others. An
+	// overlap thus invalidates the pool that was edited, even if that is the older one.
 	claims := &poolClaims{claimants: map[string]bool{}}
 	for _, obj := range objs {
 		if id := (ObjectID{Kind: KindPool, Name: obj.Name}); b.fellBack[id] {

@@ -31,7 +31,9 @@ type Record struct {
 	// Tentative are the IPs that have never been announced. Speakers do not start to announce a tentative IP while
 	// another host on the network uses it.
 	Tentative []netip.Addr
-	// SharingDigest identifies the sharing properties under which the Service got or kept the IPs, if it had any.
+	// SharingDigest identifies the sharing properties (sharing key, ports, traffic policy and so on) under which the
+	// Service got or kept the IPs, if it had any. If Services on one IP come into conflict, it shows which one changed
+	// and must give up the IP.
 	SharingDigest string
 	// Announcer is the node that last announced the Service. Like the speakers' reports, it survives a change of IP.
 	Announcer announce.Announcer
@@ -198,7 +200,9 @@ func (r Record) TentativeOf(assigned []netip.Addr) []netip.Addr {
 // Covers reports whether ip is one of the recorded IPs.
 func (r Record) Covers(ip netip.Addr) bool { return slices.Contains(r.IPs, ip) }
 
-// applyRecord fills in the fields of s that come from the Record of obj. s.Assigned must be set.
+// applyRecord fills in the fields of s that come from the Record of obj. s.Assigned must be set. The Service is Foreign
+// if it has an IP that Herald has not recorded as its own, and Contested if Herald has stopped overwriting the IPs that
+// another controller keeps writing.
 func applyRecord(s *model.Service, obj *corev1.Service) {
 	r := RecordOf(obj)
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })

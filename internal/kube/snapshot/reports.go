@@ -82,7 +82,7 @@ func unsupportedReports(all []v1beta1.UnsupportedFeature) map[model.Feature]stri
 	return problems
 }
 
-// egressReports converts the list of a speaker to announce.Speaker.Egress.
+// egressReports maps each Service for which a speaker reports egress rules to their problem, or to "" if they work.
 func egressReports(list []v1beta1.EgressStatus) map[model.ServiceKey]string {
 	if len(list) == 0 {
 		return nil
@@ -114,8 +114,9 @@ func healthReport(h *v1beta1.HealthStatus) announce.Health {
 	return out
 }
 
-// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. It omits those that
-// have neither an interface nor a known reason.
+// serviceReports returns the L2 reports on each part of a Service, sorted by node and then by time. A part is the whole
+// Service, or one IP if its IPs are announced separately. A report with a reason but no interfaces is Suppressed: the
+// node does not answer. Such a report is omitted if the reason is unknown.
 func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.Part][]announce.Report {
 	out := make(map[model.Part][]announce.Report, len(statuses))
 	for _, s := range statuses {

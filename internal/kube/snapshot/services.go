@@ -95,6 +95,8 @@ func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
 }
 
 // setEndpoints fills in where the endpoints of a Service are, and which of its IPs and ports they cannot serve.
+// Portless means that no endpoint has a port that the Service names, and Unserved that none serves an IP's family.
+// Neither applies to a Service that is announced regardless of its endpoints (Everywhere).
 func setEndpoints(s *model.Service, obj *corev1.Service, endpoints slicesByService) {
 	s.Endpoints = endpoints.perNode(s.Key)
 	if len(s.Endpoints) == 0 || s.Everywhere {

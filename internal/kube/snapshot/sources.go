@@ -28,7 +28,8 @@ const (
 )
 
 // prefixSource converts a pool that follows an IPv6 prefix, and returns and claims its ranges in the current and the
-// old prefix. The pool is frozen until its status has a prefix.
+// old prefix. The old prefix is the one from before the network was renumbered. The pool assigns no IPs until the
+// controller has written a prefix to its status.
 func (v *validator) prefixSource(
 	spec *v1beta1.IPv6Prefix, observed *v1beta1.IPv6PrefixStatus, claimed *rangeClaims,
 ) (*model.PrefixSource, []model.Range) {

@@ -74,7 +74,8 @@ func AnnouncedExternally(svc *corev1.Service, record snapshot.Record, now time.T
 	return servicePatch(svc, next)
 }
 
-// stillTentative returns the IPs of a Service that remain tentative after an outcome.
+// stillTentative returns the IPs of a Service that remain tentative after an outcome. An IP is tentative from its
+// assignment until it is first announced.
 func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, inUse []netip.Addr) []netip.Addr {
 	if outcome.Announcer.Active() {
 		return nil
@@ -139,8 +140,8 @@ func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Wri
 	return w, needed
 }
 
-// Rules returns the write for the heraldlb.io/Rules condition of a Service, and whether it is needed. The zero Reason
-// removes the condition.
+// Rules returns the write for the heraldlb.io/Rules condition of a Service, and whether it is needed. The condition
+// says whether the nftables rules for the Service's egress IP are in effect. The zero Reason removes the condition.
 func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
 	if svc.DeletionTimestamp != nil {
 		return Write{}, false

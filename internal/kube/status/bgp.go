@@ -34,7 +34,7 @@ const maxListedServices = 1000
 type Sessions struct {
 	States []bgp.SessionState
 	BFD    map[string]BFD // by session name
-	// Waiting are the Services whose routes are held back, sorted.
+	// Waiting are the Services whose routes are held back until the node can forward their traffic, sorted.
 	Waiting []model.ServiceKey
 	// Rough allows the reported number of sent prefixes to be off by up to 10%. Otherwise each new Service in a large
 	// cluster would cause a write from every node.
@@ -130,7 +130,8 @@ func sessionWrite(current, desired *v1alpha1.BGPSession, rough bool) (Write, boo
 // Roughly reports whether a count that was written differs from the actual one by at most a tenth.
 func Roughly(written, actual int) bool { return 10*max(written-actual, actual-written) <= actual }
 
-// bgpSession returns the desired object for one session, without the lists of Services.
+// bgpSession returns the desired object for one session, without Status.Waiting. state.Peer is the session's name: that
+// of its BGPPeer, or PEER/GATEWAY for a session with a default gateway.
 func (s Speaker) bgpSession(state *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession {
 	since := metav1.NewTime(state.Since.Truncate(time.Second))
 	peer, gateway := bgp.SplitName(state.Peer)

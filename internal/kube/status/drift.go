@@ -63,8 +63,8 @@ func allocatedByHerald(svc *corev1.Service) bool {
 }
 
 // Emptied returns a message for Write.Drift if a Service has lost its ingress list or its Allocated condition, and d
-// assigns it an IP that it had before. Otherwise it returns "". A single occurrence may just be a restore from a
-// backup, so the Writer shows the message only if this happens repeatedly.
+// assigns it an IP that it had before, according to its assigned-at annotation. Otherwise it returns "". A single
+// occurrence may just be a restore from a backup, so the Writer shows the message only if this happens repeatedly.
 func Emptied(svc *corev1.Service, d *ipam.Decision) string {
 	assignedAt := snapshot.AssignedAt(svc)
 	hadBefore := slices.ContainsFunc(d.Addresses, func(ip netip.Addr) bool {

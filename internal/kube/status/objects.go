@@ -34,7 +34,8 @@ type ControllerOptions struct {
 	// Pools have the IPv6 prefixes and DHCP leases that the status of each pool should show (see dynamic.Next),
 	// and the quotas.
 	Pools []model.Pool
-	// Accepted are the versions to record. All other objects keep their status.accepted.
+	// Accepted has the specs to save in status.accepted, on which an object falls back after an invalid edit. Objects
+	// without an entry keep their status.accepted.
 	Accepted snapshot.Accepted
 }
 

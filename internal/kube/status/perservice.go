@@ -16,9 +16,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// syncReports returns the writes that leave this node with exactly the desired reports of one kind. There is one report
-// for each part of a Service (see model.Part), and statusOf returns its status. A report is never updated: an outdated
-// one is deleted, and a new one is created, which takes only one request.
+// syncReports returns the writes that leave this node with exactly the desired reports of one kind, ServiceL2Status or
+// ServiceBGPStatus. There is one report per Service, or per IP if they have separate L2 owners (see model.Part), and
+// statusOf returns its status. A report is never updated: an outdated one is deleted, and a new one is created, which
+// takes only one request.
 func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statusOf func(T) any) []Write {
 	missing := make(map[model.Part]T, len(desired))
 	for _, obj := range desired {

@@ -21,7 +21,8 @@ import (
 )
 
 // allocationRecord returns the Record that a Service has once the decision is written, except for the sharing
-// properties and the hosts: see setSharing and setHosts.
+// properties and the hosts: see setSharing and setHosts. A Record is the controller's state for a Service, stored as
+// one condition per fact. A new IP is tentative until a node announces it.
 func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	old := snapshot.RecordOf(svc)
 	assigned := snapshot.Assigned(svc)
@@ -101,8 +102,9 @@ func ipState(r snapshot.Record, ip netip.Addr) reason.Reason {
 	return reason.New(reason.IPEstablished, "the Service uses %s", ip)
 }
 
-// setSharing records the sharing properties. If the allocator left the Service untouched, they are just the digest from
-// the existing Record, without a description, and the condition is left as it is.
+// setSharing records the sharing properties, such as the sharing key and ports, under which the Service has its IPs. If
+// the allocator left the Service untouched, they are just the digest from the existing Record, without a description,
+// and the condition is left as it is.
 func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.Time) {
 	switch {
 	case sharing.Digest == "":

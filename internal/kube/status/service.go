@@ -126,7 +126,8 @@ func serviceWrite(pending change, now time.Time, force bool) (Write, bool) {
 		w.Drift = cmp.Or(revocation.Drift, Emptied(svc, d))
 	}
 	if revokes {
-		// Try to replace the IP in one write first, so that DNS controllers never see a Service without an IP.
+		// Try to replace the IP in one write first, so that DNS controllers never see a Service without an IP. If that
+		// write is rejected or keeps conflicting, the Writer sends the revocation alone.
 		w.Fallback = &revocation
 	}
 	if !slices.Equal(snapshot.Assigned(svc), d.Addresses) {

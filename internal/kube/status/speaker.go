@@ -91,8 +91,8 @@ func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 }
 
 // SpeakerState returns the write for the ConfigurationState of a speaker, and whether it is needed. observed is what
-// the speaker knows about its node and its peers. Until the speaker is synced it does not know which peers are
-// reachable, so the lists that were written before stay.
+// the speaker knows about its node and the other speakers. Until it has finished joining them (synced), the existing
+// lists of unreachable and hung nodes stay. A hung node's kernel responds, but its processes do not.
 func SpeakerState(
 	speaker Speaker, current []*v1beta1.ConfigurationState, problems []snapshot.Problem,
 	observed v1beta1.ConfigurationStateStatus, synced bool, now time.Time,

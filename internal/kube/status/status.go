@@ -31,8 +31,9 @@ type Write struct {
 	Create bool
 	// Delete means that Object is deleted. There is no Patch then.
 	Delete bool
-	// Patch goes to the status subresource. Unless Create or Revokes is set, it carries the resource version of
-	// Object, so that a decision made on a stale snapshot fails instead of undoing a newer change.
+	// Patch goes to the status subresource. Unless Create or Revokes is set, or the write comes from Uninstalled, it
+	// carries the resource version of Object, so that a decision made on a stale snapshot fails instead of undoing a
+	// newer change.
 	Patch     []byte
 	PatchType types.PatchType
 	// Complete reports whether a newly created object already has its status, in which case Patch is skipped. Herald's
@@ -47,7 +48,7 @@ type Write struct {
 	// other writes to the object have failed.
 	Revokes bool
 	// Fallback, if set, is sent instead of this write after the API server has rejected a write to the object, or after
-	// repeated conflicts.
+	// repeated conflicts. For example, a write that replaces an IP falls back on only removing the old one.
 	Fallback *Write
 	// Drift describes the change by another controller that this write reverts, or is empty. Repeated writes with
 	// Drift back off exponentially.
@@ -56,7 +57,8 @@ type Write struct {
 	Urgent bool
 	// Minor means that the write only updates counters, and may be delayed for a moment.
 	Minor bool
-	// ChangesIPs means that the write changes the IPs of a Service. It is recorded in the journal before it is sent.
+	// ChangesIPs means that the write changes the IPs of a Service. It is recorded in the journal before it is sent, so
+	// that a new leader does not assign the same IPs to another Service.
 	ChangesIPs bool
 	// Addresses are all IPs that the Service has after a write with ChangesIPs.
 	Addresses []netip.Addr

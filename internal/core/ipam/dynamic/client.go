@@ -19,8 +19,8 @@ const (
 	clientTurn = time.Minute
 )
 
-// chooseClients returns the nodes that act as the pool's DHCP clients, sorted. It keeps the current ones
-// if possible. The server cannot tell the nodes apart, so all of them get the same lease.
+// chooseClients returns the nodes that act as the pool's DHCP clients, sorted. It keeps the current ones if possible.
+// The nodes use the same synthetic MAC address for a Service, so all of them get the same lease.
 //
 // While requests fail, the nodes take turns, and turnEnds is not zero. The clock determines whose turn
 // it is, so a server that is down causes only one status update per turn.

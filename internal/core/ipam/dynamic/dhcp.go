@@ -13,9 +13,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// prepareLeases prepares the DHCP pools of s for ipam.Plan. It assigns each granted lease to the
-// Service that waited for it, and removes the leases that no Service uses from the pool's ranges.
-// ipam.Plan then decides which Services may request the remaining leases.
+// prepareLeases prepares the DHCP pools of s for ipam.Plan. It assigns each granted lease to the Service that waited
+// for it, and removes the leases that no Service uses from the pool's ranges. ipam.Plan then decides which Services may
+// request new leases. Each range of a DHCP pool is one leased IP. A pool that was recreated without its status is
+// marked RecoveringLeases, so that Services keep their IPs.
 //
 // It modifies the elements of s.Pools, s.Services and s.Reservations, but no slice within them.
 func prepareLeases(s *model.Snapshot) {
@@ -65,7 +66,7 @@ func rejectReservations(reservations []model.Reservation, pool string) {
 	}
 }
 
-// occupant returns what occupies ip.
+// occupant returns what uses ip outside of Herald's allocation, such as a node.
 func occupant(s *model.Snapshot, ip netip.Addr) (model.Occupied, bool) {
 	return find(s.Occupied, func(o model.Occupied) bool { return o.IP == ip })
 }

@@ -30,7 +30,8 @@ type leaseReport struct {
 	expired bool // the node reports a lease that has ended
 }
 
-// leaseReports returns what each of the nodes reports about a lease of the pool.
+// leaseReports returns what each of the nodes reports about a lease of the pool. A lease is identified by MAC, the
+// synthetic address by which the DHCP server knows its Service.
 func leaseReports(
 	s *model.Snapshot, p *model.Pool, lease *model.Lease, nodes []NodeReport, now time.Time,
 ) []leaseReport {
@@ -65,7 +66,8 @@ func unconfirmedIP(live []leaseReport, accepted netip.Addr) netip.Addr {
 	return other.Address
 }
 
-// leaseProblem explains why a lease is not granted or not renewed, or returns "". lease is the result of the vote.
+// leaseProblem explains why a lease is not granted or not renewed, or returns "". lease is what a quorum of the nodes
+// agrees on (leaseVote). Its renewal is overdue from rebindingTime, DHCP's T2.
 func leaseProblem(live []leaseReport, lease model.Lease, now time.Time) string {
 	problem := ""
 	if len(live) == 0 {

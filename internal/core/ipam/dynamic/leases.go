@@ -19,7 +19,8 @@ import (
 const recoveryGracePeriod = 5 * time.Minute
 
 // nextLeases returns the desired DHCP status of a pool: the nodes that act as clients, and the leases that Services use
-// or wait for. Each lease is updated by a leaseVote.
+// or wait for. The speakers talk to the server, and a lease changes only if enough of their reports agree; see
+// leaseVote.
 //
 // It also returns when the clients next rotate, a renewal becomes overdue or a lease expires, whichever is first. That
 // time is zero if there is no such event.
@@ -144,7 +145,7 @@ func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip n
 	return ""
 }
 
-// LeasedIPs returns the IPs of all DHCP pools.
+// LeasedIPs returns the IPs of all DHCP pools. Each range of such a pool is one leased IP.
 func LeasedIPs(s *model.Snapshot) (ips []netip.Addr) {
 	for i := range s.Pools {
 		if p := &s.Pools[i]; p.DHCP != nil {

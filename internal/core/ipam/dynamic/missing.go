@@ -15,8 +15,8 @@ import (
 const restartGracePeriod = 2 * time.Minute
 
 // MissingReports tracks how long each node has been without a report, so that a restarting speaker still counts towards
-// the quorum. A report is deleted together with its speaker's Pod. During a rollout on two nodes, the remaining speaker
-// would otherwise appear to be the only one, and could decide alone.
+// the quorum for DHCP leases and IPv6 prefixes. A report is deleted together with its speaker's Pod. During a rollout
+// on two nodes, the remaining speaker would otherwise appear to be the only one, and could decide alone.
 //
 // The zero value is ready to use. It assumes that all nodes had a report until the first call to Await.
 type MissingReports struct {
@@ -24,7 +24,8 @@ type MissingReports struct {
 }
 
 // Await returns the reports, plus a placeholder with Awaited set for each node whose report has been missing for less
-// than restartGracePeriod. The result is sorted by node. again is when the next placeholder expires, or the zero time.
+// than restartGracePeriod. A report without subnets counts as missing. The result is sorted by node. again is when the
+// next placeholder expires, or the zero time.
 func (m *MissingReports) Await(
 	nodes []model.Node, reports []NodeReport, now time.Time,
 ) (_ []NodeReport, again time.Time) {

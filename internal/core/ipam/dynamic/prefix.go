@@ -11,7 +11,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
-// prefixVote is a vote of the nodes on the prefixes of one pool.
+// prefixVote is a vote of the nodes on the prefixes of a pool that follows the network's IPv6 prefix. A node reports a
+// prefix as preferred if routers advertise it as such, and not as deprecated.
 type prefixVote struct {
 	within netip.Prefix // see model.PrefixSource.Within
 	// voters are the nodes that have any prefix that the pool may follow.
@@ -64,7 +65,11 @@ func (v *prefixVote) abandoned(prefix netip.Prefix) bool {
 	return !v.eligible(prefix) || v.majority(func(r NodeReport) bool { return !slices.Contains(r.Preferred, prefix) })
 }
 
-// nextPrefix returns the prefixes of a pool after a vote of the nodes. Without a majority, they stay as they are.
+// nextPrefix returns the prefixes of a pool after a vote of the nodes. Without a majority, they stay as they are,
+// except that Old expires.
+//
+// Services get their IPs in Current, and also keep those in Old until OldUntil. Unused remembers the other prefixes
+// that were preferred, so that they are not mistaken for new ones.
 func nextPrefix(p model.PrefixSource, reports []NodeReport, now time.Time) *model.PrefixSource {
 	vote := newPrefixVote(p.Within, reports)
 	preferred := vote.preferred()

@@ -20,7 +20,8 @@ const (
 type Situation struct {
 	// Listed is the lease in the status of its pool.
 	Listed model.Lease
-	// ClientRank is the node's index in the pool's list of DHCP clients, or -1 if it is not a client.
+	// ClientRank is the node's index in the pool's list of DHCP clients, or -1 if it is not a client. The controller
+	// chooses a few nodes as clients. Each requests the same lease, and the status lists what a quorum of them reports.
 	ClientRank int
 	// InSubnet means that the node has an interface on which it can request the lease.
 	InSubnet bool
@@ -96,7 +97,8 @@ func (r *Renewal) Due(now time.Time) time.Time {
 	return r.renewAt
 }
 
-// disputed reports whether the pool's status or another node disagrees with this node about the IP.
+// disputed reports whether the pool's status or another node disagrees with this node about the IP. Unconfirmed is an
+// IP that too few nodes report.
 func (r *Renewal) disputed() bool {
 	listed := &r.situation.Listed
 	return listed.Address != r.own.Address || listed.Unconfirmed.IsValid()
