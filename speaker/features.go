@@ -15,7 +15,9 @@ import (
 	"github.com/heraldlb/herald/speaker/routes"
 )
 
-// features holds the hooks through which optional features attach to a speaker. Hooks must not block.
+// features holds the hooks through which optional features attach to a speaker. These are the alpha features: prefix
+// pools, DHCP pools, and the kernel rules for connection handoff, gateways and egress IPs. Hooks must not block. They
+// are called from several goroutines, so hooks of different kinds may run concurrently.
 type features struct {
 	// beforePlan may replace the snapshot from which the plan is made. afterPlan gets the finished plan.
 	beforePlan, afterPlan []func(*planned)
@@ -26,7 +28,8 @@ type features struct {
 	view   []func(map[string]any)
 }
 
-// featureHost provides the dependencies of the optional features. Each feature adds its hooks and tasks to drivers.
+// featureHost provides the dependencies of the optional features. Each feature adds its hooks to drivers.features, and
+// its goroutines to drivers.tasks.
 type featureHost struct {
 	opts    Options
 	log     *slog.Logger
@@ -35,7 +38,7 @@ type featureHost struct {
 	drivers *drivers
 
 	watcher   *netlink.Watcher
-	routes    *routes.Routes
+	routes    *routes.Routes // advertises VIPs over BGP
 	dataPlane *healthcheck.DataPlane
 	// responderChanged are notified when the state of the ARP/NDP responder has changed.
 	responderChanged []latest.Signal

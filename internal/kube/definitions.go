@@ -27,6 +27,9 @@ const ReinstallGrace = time.Minute
 //	terminating or absent                 stays in effect, and an error is reported
 //	created less than ReinstallGrace ago  stays in effect if it predates the CRD, because it may be restored
 //	created earlier                       counts as deleted
+//
+// The Cache keeps a missing object in effect as a tombstone, and reconciliation continues. Pools have no tombstones:
+// the controller freezes a missing pool that may be restored, and pauses allocation if RemainingGrace fails.
 type Definitions func(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error)
 
 // RemainingGrace returns how much of ReinstallGrace is left for the named CRD. If the result is 0, missing objects

@@ -57,9 +57,9 @@ func Reconfigured() *Notification { return &Notification{Code: codeCease, Subcod
 // BFDDown returns the NOTIFICATION for a peer whose BFD session has failed (RFC 9384).
 func BFDDown() *Notification { return &Notification{Code: codeCease, Subcode: subBFDDown} }
 
-// endOf returns the End of a connection that the router has closed with a NOTIFICATION. Its flags affect only the error
-// that users see, not the retries: a Persistent cause needs an operator and stays visible, while an Uncertain one is a
-// guess that does not replace it.
+// endOf describes why the router has closed a connection with a NOTIFICATION. The flags of the result affect only the
+// error that users see, not the retries: a Persistent cause needs an operator and stays visible, while an Uncertain one
+// is a guess that does not replace an earlier Persistent cause.
 func endOf(n Notification, localAS uint32) *End {
 	end := &End{Text: explain(n, localAS)}
 	switch n.Code {

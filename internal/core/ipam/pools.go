@@ -30,7 +30,7 @@ type pool struct {
 	pendingLeases int
 
 	occupied []model.Occupied // IPs that are in use outside Herald, and so are not allocated; sorted
-	nodeIPs  []model.Occupied // IPs of nodes that the pool lists one by one, and so does allocate
+	nodeIPs  []model.Occupied // node IPs that are allocatable because the pool lists them individually
 
 	// ads are the advertisements that select the pool, sorted so that those which announce an IP identically are
 	// adjacent (see advertisement.class). It is empty if no Service has a sharing key.
@@ -41,8 +41,9 @@ type pool struct {
 func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
 // frozen reports whether the pool allocates no new IPs, while Services keep those that they have. That is the case
-// while it is invalid, not ready or being deleted. It is also true for a nil pool, which stands for one that does not
-// exist.
+// while it is invalid, not ready or being deleted, and while a recreated DHCP pool recovers its leases from the IPs of
+// its Services. A nil pool, which stands for one that does not exist, also counts as frozen, but that does not let
+// Services keep its IPs.
 func (p *pool) frozen() bool { return p == nil || p.Frozen || p.RecoveringLeases }
 
 // admits reports whether the pool's serviceAllocation (Pin) selects svc.
@@ -133,8 +134,8 @@ func (p *pool) rank() int {
 	return p.Pin.Priority
 }
 
-// poolOf returns the pool whose ranges contain ip, or nil. It ignores frozen pools.
-// The pool may still exclude ip as buggy or occupied.
+// poolOf returns the pool whose ranges contain ip, or nil. It ignores frozen pools. The pool may still exclude ip as
+// buggy (ending in .0 or .255) or occupied.
 func (x *poolIndex) poolOf(ip netip.Addr) *pool {
 	byFrom := func(r poolRange, ip netip.Addr) int { return r.From.Compare(ip) }
 	i, found := slices.BinarySearchFunc(x.ranges, ip, byFrom)
@@ -177,7 +178,7 @@ type namespace struct {
 
 	services   []*service            // oldest first; filled only if the cluster has reservations
 	byName     map[string][]*service // index of services; nil until a reservation names a Service
-	remembered []model.Remembered    // recently deleted or displaced Services, sorted by key
+	remembered []model.Remembered    // Services that were recently deleted or lost IPs to pool edits; sorted by key
 
 	reservations int64          // number of reservations that are within reservationLimit, or hold an IP
 	selecting    []*reservation // those of them that have selectors, or admit all Services

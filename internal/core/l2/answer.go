@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Step handles a received packet. It returns the packet to send in response, if any. It may make Next earlier.
+// Step handles a received packet. It returns the packet to send in response, if any. It may schedule work for Tick, so
+// the caller must check Next afterwards.
 func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	claimedIP, senderMAC := in.Claim()
 	m.learnRouter(now, &in)
@@ -31,6 +32,7 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 		}
 		return Packet{}, false
 	}
+	// A node that is cut off from the cluster network leaves its peers' probes unanswered, so they can take its VIPs.
 	if m.ignorePeerProbes && in.isAddressProbe() && m.isPeer(senderMAC) {
 		return Packet{}, false
 	}
@@ -57,7 +59,7 @@ func (t *target) repliesTo(in *Packet) bool {
 }
 
 // proxiedMAC returns the MAC address of the other node for which the target answers now, or zero. That node is an owner
-// whose speaker is down, or the previous owner while this node still probes the VIP.
+// whose speaker is down, or the previous owner while this node still probes the VIP and no third node has claimed it.
 func (t *target) proxiedMAC() MAC {
 	switch {
 	case t.state == proxying:

@@ -75,7 +75,8 @@ func (m *Machine) isProxyReply(in *Packet) bool {
 }
 
 // askForRouter returns a request that finds out whether the host that has claimed the VIP of a target is the gateway.
-// Only that host receives it. There is at most one per Config.Recheck on each interface.
+// Only that host receives it. Each interface sends at most one per Config.Recheck, the interval between conflict
+// checks, and it counts against the rate limit for announcements. Other nodes of the cluster are not asked.
 func (m *Machine) askForRouter(now time.Time, t *target, in *Packet) (Packet, bool) {
 	_, mac := in.Claim()
 	r := m.routers[in.Interface]

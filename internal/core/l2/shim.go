@@ -16,8 +16,8 @@ const (
 	maxShimDelay = 500 * time.Millisecond
 )
 
-// Shim is a macvlan interface of this node. Pods with a macvlan on the same NIC cannot exchange packets with the NIC
-// itself, so they can only reach their node through a shim.
+// Shim is a macvlan interface of this node, which Herald discovers but does not create. Pods with a macvlan on the same
+// NIC cannot exchange packets with the NIC itself, so they can only reach their node through a shim.
 //
 // A shim also receives the LAN's broadcasts, but clients on the LAN should not learn its MAC address, which may
 // disappear. The kernel delivers their requests on the NIC first, and then on the shim. So the node only answers a
@@ -58,7 +58,8 @@ func (m *Machine) noteSender(now time.Time, in *Packet) {
 }
 
 // answerOnShim returns the reply to a request that has arrived only on a shim, for a VIP that the node announces on the
-// shim's NIC. It ignores address probes, because the reply to one may be a multicast that reaches the LAN.
+// shim's NIC. The VIP must have OnShims set, which means that its L2Advertisement lists no interfaces. It ignores
+// address probes, because the reply to one may be a multicast that reaches the LAN.
 func (m *Machine) answerOnShim(now time.Time, in *Packet) (Packet, bool) {
 	i := slices.IndexFunc(m.shims, func(s Shim) bool { return s.Interface.Index == in.Interface })
 	if i < 0 {

@@ -10,7 +10,9 @@ import (
 )
 
 // This file says how much longer than usual a peer may be silent because a bond may be recovering from the failure of a
-// member: the peer's bond, or that of this node (docs/development/protocol.md, section 4.6).
+// member: the peer's bond, or that of this node (docs/development/protocol.md, section 4.6). A peer is monitored if
+// this node probes it instead of relying on memberlist alone. Each probe takes a path from a local NIC to one of the
+// peer's.
 
 // downAfter is how long a peer may go without sending a heartbeat before its speaker is Down. The extra time for bonds
 // no longer applies once the path that carries the heartbeats has failed, because its probes have already allowed for a
@@ -23,7 +25,7 @@ func (s *step) downAfter(p *peer) time.Duration {
 	return s.timing.FailoverTime(p.recoveryTime)
 }
 
-// SuspectTime returns how long the silent speaker of a monitored node is Suspect at most.
+// SuspectTime returns how long the silent speaker of a monitored node can stay Suspect before it is Down.
 func (d *Detector) SuspectTime(node model.NodeName) time.Duration {
 	var recoveryTime time.Duration
 	if p := d.peers.byName[node]; p != nil {
@@ -49,8 +51,10 @@ func (t *topology) heartbeatRecoveryTime(node model.NodeName) (longest time.Dura
 	return longest
 }
 
-// awaitRecovery keeps a peer that is not monitored alive for one more dead interval (--failover-after) after memberlist
-// has declared it dead. Memberlist needs about as long for that as a slow bond needs to recover.
+// awaitRecovery keeps a peer that is not monitored alive after memberlist has declared it dead, if a bond at either end
+// may be recovering: memberlist gives up in about the time that a slow bond needs. The peer is treated as if it had
+// just sent a heartbeat, so it gets roughly the dead interval (--failover-after) or the recovery time, whichever is
+// longer.
 func (d *Detector) awaitRecovery(p *peer) {
 	if p.monitored {
 		return

@@ -14,14 +14,15 @@ import (
 const maxSharingDescription = 1000
 
 // SharingProperties are the properties of a Service on which other Services with the same IP rely: its sharing key,
-// traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them when it
-// assigns the IP, so it can later tell which Service has changed. That Service loses the IP if it now conflicts.
+// traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them in a
+// condition of the Service when it assigns the IP, so it can later tell which Service has changed. That Service loses
+// the IP if it now conflicts.
 //
 // The zero value means that the Service shares nothing, or that nothing was recorded.
 type SharingProperties struct {
 	// Digest is a hash of all the properties. ChangedTo compares nothing else.
 	Digest string
-	// Description lists all but the key for people. It is not recorded, so it is empty after reading a record.
+	// Description lists all but the key for people. It is written as the condition's message, but never read back.
 	Description string `json:"-"`
 }
 

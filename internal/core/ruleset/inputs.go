@@ -11,11 +11,13 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Inputs is the configuration from which a node's rules are derived. Unlike Roles, it does not depend on the election.
+// Inputs is the configuration from which a node's nftables and policy routing rules are derived. Unlike Roles, it does
+// not depend on which node currently owns a VIP.
 type Inputs struct {
 	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
 	Egress []EgressRequest
-	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
+	// ReturnPaths has the VIPs whose replies go to the gateway that their L2Advertisement names, bypassing the default
+	// route.
 	ReturnPaths []ReturnPath
 	// BGP lists the VIPs that any node advertises over BGP, sorted. Announced is set if this node does.
 	BGP []handoffchain.VIP

@@ -22,6 +22,8 @@ const addressesExample = `  heraldctl addresses -n shop --pool web
   heraldctl addresses -o jsonpath='{.addresses[*].address}'
   heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'`
 
+// addressesCommand returns heraldctl addresses, which reads the cluster or, with --from, a dump. The reasons in its
+// wide output are those of the Announced condition.
 func addressesCommand(s *source) *cobra.Command {
 	var f addresses.Filter
 	var output render.Format
@@ -33,7 +35,7 @@ func addressesCommand(s *source) *cobra.Command {
 		Example: addressesExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, model.ServiceKey{})
+			v, err := s.view(cmd, model.ServiceKey{}) // no extra Service to read besides the load balancers
 			if err != nil {
 				return err
 			}

@@ -139,7 +139,8 @@ func (d Drain) l2Switchovers() (out []switchover) {
 	return out
 }
 
-// canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate.
+// canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate. That takes another
+// node with a ready speaker, no harmful fault, and a suitable subnet and interface.
 func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	if c.Node == d.node || d.view.Dead[c.Node] || !d.view.CanServe(g, c.Node) {
 		return false
@@ -151,7 +152,8 @@ func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
 	return g.IdleReason(c.Node, speaker).Code != reason.NodeNoInterface
 }
 
-// bgpSwitchovers returns a switchover for each part of a Service (see model.Part) that the node announces with BGP.
+// bgpSwitchovers returns a switchover for each part of a Service that the node announces with BGP. A part is the whole
+// Service, or one of its IPs if they are announced separately.
 func (d Drain) bgpSwitchovers() (out []switchover) {
 	for i := range d.view.Snapshot.Services {
 		for _, p := range d.view.Parts(d.view.Snapshot.Services[i].Key) {
@@ -170,7 +172,8 @@ func (d Drain) bgpSwitchovers() (out []switchover) {
 	return out
 }
 
-// isOnlyPath reports whether a path announces an IP family of a Service that none of its other paths announces.
+// isOnlyPath reports whether a path announces an IP family of a Service that none of its other paths announces. A path
+// describes how one node advertises the Service to its routers.
 func isOnlyPath(own *announce.Path, paths []announce.Path) bool {
 	for family, reached := range own.Reached {
 		replaces := func(p announce.Path) bool { return p.Node != own.Node && p.Announces() && p.Reached[family] }

@@ -29,7 +29,8 @@ type poolValues struct {
 // poolRange is a range from the values.
 type poolRange struct {
 	model.Range
-	// l2 is true if the range has no other way to be announced than ARP or NDP.
+	// l2 is true if the values announce the range only with ARP or NDP. The preflight checks then compare it with the
+	// nodes' subnets.
 	l2 bool
 }
 
@@ -67,8 +68,8 @@ func parseRanges(texts []string, l2 bool) (ranges []poolRange, err error) {
 	return ranges, nil
 }
 
-// ValidateAddresses checks the items of --addresses. Unlike a pool, it rejects a CIDR with host bits: whoever writes
-// 192.168.2.130/24 rarely means the whole LAN.
+// ValidateAddresses checks the items of --addresses. It rejects a CIDR with host bits, although an IPAddressPool
+// accepts one: whoever writes 192.168.2.130/24 rarely means the whole LAN.
 func ValidateAddresses(texts []string) error {
 	for _, text := range texts {
 		ips, err := parseRange(text)

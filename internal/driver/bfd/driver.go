@@ -10,8 +10,8 @@
 // When the timer fires, the Driver reads the queued packets before it checks the detection time. So after a pause of
 // the process, it does not declare a router dead whose packets are waiting to be read.
 //
-// All sessions of an address family and a device share two sockets. One receives at UDP port 3784 (RFC 5881) or 4784
-// (RFC 5883), the other sends.
+// All sessions of an address family and a device (a VRF, or the interface of a link-local router) share a pair of
+// sockets, called a port. One receives at UDP port 3784 (RFC 5881) or 4784 (RFC 5883), the other sends.
 //
 // It needs no capability, except for sessions with a Device on kernels before 5.7: those need CAP_NET_RAW.
 package bfd
@@ -141,8 +141,9 @@ func (d *Driver) apply(ctx context.Context) (hasSessions bool) {
 	return len(desiredKeys) > 0
 }
 
-// open opens the sockets of a port, unless they are open. Ports of different devices share their UDP port number. The
-// caller holds mu.
+// open opens the sockets of a port, unless they are open. Ports of different devices share their UDP port number.
+// SO_REUSEADDR is set only in that case, so that the first bind fails if another BFD daemon is running. The caller
+// holds mu.
 func (d *Driver) open(ctx context.Context, key portKey) error {
 	if d.ports[key] != nil {
 		return nil
@@ -193,7 +194,7 @@ func (d *Driver) readOne(p *port, fd uintptr) bool {
 		return false
 	}
 	if in.Packet.Multiplier == 0 {
-		return true // not BFD
+		return true // not valid BFD: receive has left Packet zero
 	}
 	in.Device = p.key.device
 	in.Multihop = p.key.number == portMultihop
@@ -255,7 +256,7 @@ func (d *Driver) send(o *bfd.Outgoing) {
 	default:
 		d.report(o.Key, fmt.Errorf("send BFD packets: %w", err))
 		if p.stale() {
-			d.close(key) // Run opens the port again
+			d.close(key) // its device was deleted or recreated; Run opens the port again
 		}
 	}
 }

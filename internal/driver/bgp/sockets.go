@@ -17,8 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// This file reads the TCP sockets of all processes on the node with sock_diag(7), which needs no capability. The
-// netlink library cannot filter such a list in the kernel.
+// This file reads the TCP sockets of all processes on the node with sock_diag(7), which needs no capability. They show
+// whether another BGP daemon already has a session with a router; see bgp.Conflicts. The requests are built by hand,
+// because the netlink library cannot filter sockets in the kernel.
 
 // Constants of linux/inet_diag.h.
 const (
@@ -66,8 +67,8 @@ func openSockets(remote netip.Addr) ([]bgp.Socket, error) {
 	return sockets, err
 }
 
-// dump returns a message for each TCP socket that is in one of the states, and that the bytecode selects, if there is
-// any. It always lists both families, because IPv6 sockets can carry IPv4, too.
+// dump returns a message for each TCP socket that is in one of the states and matches bytecode. A nil bytecode matches
+// all sockets. It always lists both families, because IPv6 sockets can carry IPv4, too.
 func dump(states uint32, bytecode []byte) (all [][]byte, errs error) {
 	const sizeofSocketID = 48
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
@@ -133,7 +134,9 @@ func parseSocket(b []byte) bgp.Socket {
 }
 
 // isPrivileged reports whether the socket in a struct inet_diag_msg belongs to root, or to a user that also listens on
-// the BGP port. The latter covers FRR and BIRD, which often drop root privileges after binding that port.
+// the BGP port. The latter covers FRR and BIRD, which often drop root privileges after binding that port. Any user's
+// session keeps Herald from connecting while it is open, but only a privileged one starts a hold-down, which outlasts
+// the socket.
 func isPrivileged(b []byte) bool {
 	if binary.NativeEndian.Uint32(b[offsetInode:]) == 0 {
 		return false // no process has the socket, so the user ID means nothing

@@ -2,9 +2,9 @@
 
 // Package snapshot converts Kubernetes objects to a model.Snapshot.
 //
-// All parsing and validation happens here, so the planners work with well-formed, typed values. A field that cannot be
-// parsed, or that conflicts with another object, results in a Problem for exactly one object and does not affect the
-// others. The package is pure: the same objects, in any order, yield the same result.
+// All parsing and validation happens here, so the planners (ipam.Plan and announce.Plan) work with well-formed, typed
+// values. A field that cannot be parsed, or that conflicts with another object, results in a Problem for exactly one
+// object and does not affect the others. The package is pure: the same objects, in any order, yield the same result.
 package snapshot
 
 import (
@@ -27,12 +27,12 @@ type Object interface {
 // Objects is the content of the caches at one moment. The objects are shared with the caches, and must not be changed.
 // The lists are in no particular order.
 type Objects struct {
-	Services       []*corev1.Service // the controller reads those of all types
+	Services       []*corev1.Service // the controller reads Services of all types, to avoid their IPs
 	EndpointSlices []*discoveryv1.EndpointSlice
 	Nodes          []*corev1.Node
 	Namespaces     []*corev1.Namespace
-	// APIServers are the endpoints of the default/kubernetes Service. Only the controller reads them and the
-	// ResourceQuotas.
+	// APIServers are the endpoints of the default/kubernetes Service, whose IPs must not be allocated. Speakers read
+	// neither them nor the ResourceQuotas.
 	APIServers     []*discoveryv1.EndpointSlice
 	ResourceQuotas []*corev1.ResourceQuota
 	// NodePods are the Pods on the speaker's own node. Only a speaker with NET_ADMIN reads them.
@@ -52,7 +52,7 @@ type Objects struct {
 
 	ConfigurationStates []*v1beta1.ConfigurationState // what each component reports about itself
 	L2Statuses          []*v1beta1.ServiceL2Status
-	BGPStatuses         []*v1beta1.ServiceBGPStatus // only a speaker reads them
+	BGPStatuses         []*v1beta1.ServiceBGPStatus // the controller lists them only to delete orphans
 	BGPSessions         []*v1alpha1.BGPSession
 	SpeakerPods         []*corev1.Pod
 }

@@ -25,7 +25,7 @@ type leaseReport struct {
 	// Lease is the zero value if the node does not report the lease. Its Address is cleared if the reported lease has
 	// expired, or the pool cannot accept the IP.
 	model.Lease
-	mayVote bool // the node can request the lease, or its report is awaited
+	mayVote bool // the node can request the lease, or has no report because its speaker may be restarting
 	dead    bool // see NodeReport.Dead
 	expired bool // the node reports a lease that has ended
 }
@@ -67,11 +67,11 @@ func unconfirmedIP(live []leaseReport, accepted netip.Addr) netip.Addr {
 }
 
 // leaseProblem explains why a lease is not granted or not renewed, or returns "". lease is what a quorum of the nodes
-// agrees on (leaseVote). Its renewal is overdue from rebindingTime, DHCP's T2.
+// agrees on (two, if there are that many; see leaseVote). Its renewal is overdue from rebindingTime, DHCP's T2.
 func leaseProblem(live []leaseReport, lease model.Lease, now time.Time) string {
 	problem := ""
 	if len(live) == 0 {
-		problem = lease.Problem // new clients have not asked yet
+		problem = lease.Problem // keep the last problem until a live speaker reports on the lease
 	}
 	holders := filter(live, func(r leaseReport) bool {
 		return r.Address.IsValid() && r.Address == lease.Address && r.Problem == ""
@@ -93,10 +93,11 @@ func failure(reports []leaseReport, lease model.Lease) string {
 	if failed, ok := find(reports, func(r leaseReport) bool { return r.Problem != "" }); ok {
 		return failed.Problem
 	}
+	// No report has lease.Address at this point, so an IP other than lease.Unconfirmed means that the nodes disagree.
 	thirdIP := func(r leaseReport) bool { return r.Address.IsValid() && r.Address != lease.Unconfirmed }
 	switch {
 	case slices.ContainsFunc(reports, func(r leaseReport) bool { return r.expired }):
-		return problemOverdue // a slow clock makes a new lease look expired
+		return problemOverdue // even a new lease looks expired if the speaker's clock is far behind
 	case slices.ContainsFunc(reports, thirdIP):
 		return problemDisagree
 	}
