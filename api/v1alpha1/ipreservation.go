@@ -85,7 +85,7 @@ type IPReservationSpec struct {
 	Services []string `json:"services,omitempty"`
 
 	// serviceSelectors selects the Services that may use the reserved addresses by label, in addition to those listed
-	// in services. A Service must match at least one selector.
+	// in services. A Service is selected if it matches any of the selectors.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64

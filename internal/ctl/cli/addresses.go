@@ -16,14 +16,13 @@ import (
 const addressesLong = `Lists LoadBalancer IPs with their Services, pools and announcing nodes.
 
 SINCE is when the IP was assigned; "<TIME" means at or before TIME. "-" means none or unknown.
--o wide adds interfaces, sharing keys, reasons and quotas.`
+-o wide adds interfaces, sharing keys, quotas, and the reason of the Announced condition.`
 
 const addressesExample = `  heraldctl addresses -n shop --pool web
   heraldctl addresses -o jsonpath='{.addresses[*].address}'
   heraldctl addresses -o json | jq -r '.addresses[] | select(.nodes == null).address'`
 
-// addressesCommand returns heraldctl addresses, which reads the cluster or, with --from, a dump. The reasons in its
-// wide output are those of the Announced condition.
+// addressesCommand returns heraldctl addresses, which reads the cluster or, with --from, a dump.
 func addressesCommand(s *source) *cobra.Command {
 	var f addresses.Filter
 	var output render.Format

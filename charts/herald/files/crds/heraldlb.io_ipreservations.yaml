@@ -114,7 +114,7 @@ spec:
               serviceSelectors:
                 description: |-
                   serviceSelectors selects the Services that may use the reserved addresses by label, in addition to those listed
-                  in services. A Service must match at least one selector.
+                  in services. A Service is selected if it matches any of the selectors.
                 items:
                   description: |-
                     LabelSelector selects objects that match all of matchLabels and matchExpressions. An empty selector matches
