@@ -171,8 +171,8 @@ func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, n
 	return err
 }
 
-// requestMove annotates the Services of a move. Even if it fails, it returns those that it has annotated, so that the
-// caller can clean up.
+// requestMove annotates the Services of a move. Even if it fails, it returns those that it may have annotated, so that
+// the caller can clean up: a patch can take effect although its response is lost.
 func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
 	var annotated []model.ServiceKey
 	request := m.To + " " + now.UTC().Format(time.RFC3339)
@@ -180,6 +180,7 @@ func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([
 		request += " " + m.IP.String()
 	}
 	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
+		annotated = append(annotated, key)
 		err := setMoveAnnotation(ctx, c, key, &request)
 		if apierrors.IsForbidden(err) {
 			err = fmt.Errorf("%w (requires permission to patch Services)", err)
@@ -187,7 +188,6 @@ func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([
 		if err != nil {
 			return annotated, fmt.Errorf("move Service %s: %w", key, err)
 		}
-		annotated = append(annotated, key)
 	}
 	return annotated, nil
 }
@@ -221,8 +221,9 @@ func waitForMove(ctx context.Context, c client.Client, namespace string, m Move)
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return fmt.Errorf("interrupted: %s may still move to node %q", m.Subject(), m.To)
 			}
-			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that an "+
-				"interface that the L2Advertisement allows is up on node %q, and that the node clocks are synchronized",
+			return fmt.Errorf("%s has not moved to node %q after %s: node %s answers. Check that node %q is "+
+				"reachable (heraldctl status), that it has a working interface that the L2Advertisement allows, "+
+				"and that the node clocks are synchronized",
 				m.Subject(), m.To, moveTimeout, render.OrDash(strings.Join(lastSeen, " and ")), m.To)
 		case <-tick.C:
 		}

@@ -139,3 +139,20 @@ func TestApplyMoveInterrupted(t *testing.T) {
 		}
 	})
 }
+
+func TestApplyMoveLosesResponse(t *testing.T) {
+	t.Parallel()
+	server := moveServer{owner: "n1"}
+	c := ctltest.NewClient(t, func(r *http.Request) (any, error) {
+		_, err := server.handle(r)
+		return nil, errors.Join(err, errors.New("the response was lost"))
+	})
+	move := l2.Move{Service: ctltest.Key("shop/web"), From: "n1", To: "n2"}
+
+	if err := l2.ApplyMove(t.Context(), c, "lb", move, ctltest.Now()); err == nil {
+		t.Error("ApplyMove succeeded, want an error")
+	}
+	if len(server.patches) != 2 {
+		t.Errorf("patches = %q, want the request and its removal", server.patches)
+	}
+}
