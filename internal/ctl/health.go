@@ -33,11 +33,12 @@ func (v *View) HarmfulFault(g *announce.Group, node model.NodeName) reason.Reaso
 	return fault.Reason
 }
 
-// CanServe reports whether a candidate of a VIP group has a ready speaker and no harmful fault, and is not ruled out by
-// its subnets. For example, if another candidate is in the VIP's subnet, a node outside that L2 segment is ruled out.
+// CanServe reports whether a candidate of a VIP group has a ready, reachable speaker and no harmful fault, and is not
+// ruled out by its subnets. For example, if another candidate is in the VIP's subnet, a node outside that L2 segment is
+// ruled out.
 func (v *View) CanServe(g *announce.Group, node model.NodeName) bool {
-	healthy := !v.Down(api.ComponentSpeaker, string(node)) && v.HarmfulFault(g, node).Code == ""
-	return healthy && !v.inOtherNetwork(g, node)
+	alive := !v.Down(api.ComponentSpeaker, string(node)) && !v.Dead[node]
+	return alive && v.HarmfulFault(g, node).Code == "" && !v.inOtherNetwork(g, node)
 }
 
 // MostPreferred returns the candidates with the highest Score (the weight from preferredNodeSelectors) among those for

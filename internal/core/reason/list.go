@@ -164,7 +164,7 @@ func allocationReasons() []Info {
 		{
 			Code: AddressKept, Subject: Allocated, Good: true,
 			Meaning: "The Service keeps its IP, but the pool is invalid, not ready, or being deleted.",
-			Fix:     "Fix the pool.",
+			Fix:     "Fix the pool, or recreate it once it is deleted.",
 		},
 		{
 			Code: SecondFamilyMissing, Subject: Allocated, Good: true,
@@ -179,7 +179,7 @@ func allocationReasons() []Info {
 		{
 			Code: NoEligiblePool, Subject: Allocated,
 			Meaning: "No pool is eligible for the Service.",
-			Fix: "Change a pool's serviceAllocation or IP families. Request autoAssign: " +
+			Fix: "Create a pool, or change a pool's serviceAllocation or IP families. Request autoAssign: " +
 				"false pools with the metallb.io/address-pool annotation.",
 		},
 		{

@@ -117,7 +117,7 @@ func bgpFix(v *ctl.View, id model.Part, code reason.Code) string {
 	}
 	// The standard advice for this reason is about L2.
 	if _, hasL2 := v.Announce.Group(id); hasL2 {
-		return "If the Service needs only layer 2, see heraldctl explain service. " +
+		return "If the Service needs only layer 2, see heraldctl explain service " + id.Service.String() + ". " +
 			"Otherwise create a BGPAdvertisement that selects the Service."
 	}
 	return "Create a BGPAdvertisement that selects the Service and its pool."

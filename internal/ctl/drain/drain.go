@@ -142,7 +142,7 @@ func (d Drain) l2Switchovers() (out []switchover) {
 // canTakeOver reports whether the VIPs of a group would stay reachable if they moved to a candidate. That takes another
 // node with a ready speaker, no harmful fault, and a suitable subnet and interface.
 func (d Drain) canTakeOver(g *announce.Group, c announce.Candidate) bool {
-	if c.Node == d.node || d.view.Dead[c.Node] || !d.view.CanServe(g, c.Node) {
+	if c.Node == d.node || !d.view.CanServe(g, c.Node) {
 		return false
 	}
 	speaker := d.view.Speakers[c.Node]
@@ -210,8 +210,8 @@ func (d Drain) Progress(wait bool) (Progress, error) {
 	}
 	state := d.view.States[node]
 	if state == nil || d.view.Dead[d.node] {
-		text := fmt.Sprintf("No speaker is reporting from node %s. Routers keep its routes until their timers expire.",
-			node)
+		text := fmt.Sprintf("No speaker is reporting from node %s. "+
+			"Any BGP peers keep its routes until their timers expire.", node)
 		return Progress{Done: true, Text: text}, nil
 	}
 	// Until the report has Drained set, it may predate the annotation, so Rules.Idle cannot be trusted.

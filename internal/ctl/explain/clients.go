@@ -132,7 +132,8 @@ func (e *explanation) clientLines() (lines []string) {
 		lines = append(lines,
 			fmt.Sprintf("no client packets have arrived on %s since the speaker started", render.Enumerate(asked, 5)))
 		if len(e.causes) == 0 {
-			lines = append(lines, "if a client has tried to connect, the fault is in the network upstream of the node")
+			lines = append(lines,
+				"if a client tried to connect more than a few seconds ago, check the network upstream of the node")
 		}
 		if len(e.svc.SourceRanges) > 0 {
 			lines = append(lines, "clients outside loadBalancerSourceRanges are not counted")
