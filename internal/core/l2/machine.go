@@ -3,6 +3,7 @@
 package l2
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -96,13 +97,11 @@ func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 			changed = true
 		}
 	}
-	for key, t := range m.targets { // in any order
-		if t.lastSet != m.setCount {
-			changed = true
-			delete(m.targets, key)
-		}
+	if len(m.targets) == len(m.order) {
+		return changed
 	}
-	return changed
+	maps.DeleteFunc(m.targets, func(_ targetKey, t *target) bool { return t.lastSet != m.setCount })
+	return true
 }
 
 // setVIP creates or updates the target for a VIP, and appends it to m.order. It reports whether the target is new.

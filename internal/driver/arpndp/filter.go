@@ -5,7 +5,6 @@
 package arpndp
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
@@ -65,12 +64,15 @@ func lastBits(ip netip.Addr) uint32 {
 func spansOf(values []uint32) []span {
 	slices.Sort(values)
 	var cuts []int // a cut at i separates values[i-1] from values[i]
-	for i := 1; i < len(values); i++ {
-		cuts = append(cuts, i)
-	}
 	gap := func(cut int) uint32 { return values[cut] - values[cut-1] }
-	slices.SortStableFunc(cuts, func(a, b int) int { return cmp.Compare(gap(b), gap(a)) })
-	cuts = cuts[:min(len(cuts), maxSpans-1)]
+	for i := 1; i < len(values); i++ { // keep the widest gaps so far, in descending order
+		place := len(cuts)
+		for place > 0 && gap(cuts[place-1]) < gap(i) {
+			place--
+		}
+		cuts = slices.Insert(cuts, place, i)
+		cuts = cuts[:min(len(cuts), maxSpans-1)]
+	}
 	cuts = append(cuts, len(values))
 	slices.Sort(cuts)
 
