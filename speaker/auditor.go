@@ -18,18 +18,25 @@ import (
 // out first, and bounds the work during a burst of changes.
 const auditDelay = 100 * time.Millisecond
 
+// auditRest is the delay as a multiple of the duration of the last update, if that is longer. It leaves a speaker that
+// lacks CPU to its heartbeats.
+const auditRest = 10
+
 // runAudit updates the audit log after each change. It returns nil when ctx ends.
 func (s *speaker) runAudit(ctx context.Context) error {
+	var took time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.planner.notify.audit:
 		}
-		if !sleep.For(ctx, auditDelay) {
+		if !sleep.For(ctx, max(auditDelay, auditRest*took)) {
 			return nil
 		}
+		start := time.Now()
 		s.updateAudit()
+		took = time.Since(start)
 	}
 }
 
