@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
@@ -32,6 +34,9 @@ type Engine struct {
 	takeovers   atomic.Uint64
 	longestStep atomic.Int64 // a time.Duration
 	bonds       atomic.Pointer[[]bond.Bond]
+
+	// keepaliveMu guards the machine's Keepalive, which Machine.Tick and Machine.Lease use too.
+	keepaliveMu sync.Mutex
 
 	// The rest belongs to the goroutine of Run.
 	machine     *election.Machine
@@ -101,6 +106,8 @@ func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	keepaliveTimer := time.NewTimer(liveness.MaxStepTime)
+	go e.keepAlive(keepaliveTimer)
 	done := ctx.Done()
 	optional := e.optionalInputs()
 	for !e.machine.Done() {
@@ -131,7 +138,9 @@ func (e *Engine) Run(ctx context.Context) error {
 		case <-timer.C:
 			e.step(func() {})
 		}
-		timer.Reset(time.Until(e.machine.Next()))
+		untilNext := max(0, time.Until(e.machine.Next()))
+		timer.Reset(untilNext)
+		keepaliveTimer.Reset(untilNext + e.machine.Keepalive().Interval())
 	}
 	return nil
 }
@@ -160,8 +169,7 @@ func (e *Engine) optionalInputs() (in optionalInputs) {
 
 // step gives the machine the time, one input and all queued packets, and carries out the work that results.
 func (e *Engine) step(input func()) {
-	now := time.Now()
-	e.machine.Tick(now)
+	now := e.tick()
 	for _, heartbeat := range e.cfg.Gossip.RoutineHeartbeats() { // they are older than the input
 		e.machine.Receive(heartbeat)
 	}
@@ -285,7 +293,7 @@ func (e *Engine) execute(r *election.Ready) {
 	if r.Assignments != nil {
 		e.cfg.Rules.SetAssignments(r.Assignments)
 	}
-	e.cfg.Responder.Lease(e.machine.Lease())
+	e.renewLease()
 	for _, probe := range r.Probes {
 		e.cfg.Responder.SendProbe(probe)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,7 @@ type testNode struct {
 	stop    func()
 	answers bool // with its own MAC address
 	pods    fakePodPorts
+	lease   atomic.Pointer[time.Time]
 }
 
 // fakePodPorts records the ports to probe as events of a node.
@@ -77,6 +79,8 @@ func (n *testNode) Set(w l2.Desired) {
 	}
 	n.Responder.Set(w)
 }
+
+func (n *testNode) Lease(until time.Time) { n.lease.Store(&until) }
 
 func (n *testNode) Send(to []model.NodeName, msg *replication.Message) {
 	if len(msg.Claims) > 0 && msg.Claims[0].Owner == n.name && msg.Claims[0].OfferedTo == "" {
@@ -180,6 +184,33 @@ func expectSwitchover(t *testing.T, p *pair) {
 func TestSwitchover(t *testing.T) {
 	t.Parallel()
 	withPair(t, expectSwitchover)
+}
+
+// A speaker that is busy with one step for longer than the dead interval stays reachable, and keeps its lease. If the
+// step never ends, both stop.
+func TestKeepalives(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, p *pair) {
+		endStep := make(chan struct{})
+		defer close(endStep)
+		go p.nodes["a"].engine.Query(func(*election.Machine) { <-endStep })
+		wantAlive := func(want bool) {
+			t.Helper()
+			synctest.Wait()
+			p.nodes["b"].engine.Query(func(m *election.Machine) {
+				if got := m.Liveness().Nodes[0].Up; got != want {
+					t.Errorf("b sees a as alive: %v, want %v", got, want)
+				}
+			})
+			if got := time.Now().Before(*p.nodes["a"].lease.Load()); got != want {
+				t.Errorf("a has a lease: %v, want %v", got, want)
+			}
+		}
+		time.Sleep(liveness.MaxStepTime - time.Second)
+		wantAlive(true)
+		time.Sleep(2 * time.Second)
+		wantAlive(false)
+	})
 }
 
 // During a rolling upgrade, a peer sends unknown fields and unknown types of messages. The two speakers still agree on

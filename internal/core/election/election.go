@@ -36,6 +36,7 @@
 //	ranking.go     the order of nodes, and so the reasons for a switchover       section 6.3
 //	extension.go   access to the table and to liveness for optional features     section 3.2
 //	sync.go        what a speaker may do after a start or a pause                section 5
+//	keepalive.go   heartbeats during a long step                                 section 5.3
 //	timers.go      all timers                                                    section 7
 package election
 

@@ -36,6 +36,7 @@ type Machine struct {
 	reporter          *statusReporter    // the Status
 	elector           *elector           // the rules
 
+	keepalive Keepalive
 	extension extensionState
 	ready     Ready // collects the output of the current step
 }
@@ -122,19 +123,20 @@ func (m *Machine) addOutputParts() {
 	}
 }
 
-// Tick sets the current time. A long gap since the last Tick tells the machine that its process was paused.
+// Tick sets the current time. A long gap since the last Tick or Keepalive.Beat tells the machine that its process
+// was paused.
 func (m *Machine) Tick(now time.Time) {
-	previous := m.now
 	m.now = now
 	m.replicator.Tick(now)
-	m.sync.detectPause(previous)
-	m.sync.expireResync()
+	m.sync.detectPause(m.keepalive.lastRun)
 	m.peers.Tick(now)
+	m.startKeepalive()
 }
 
 // Ready does the work that is due, and returns the output. It also extends the time until which the ARP and NDP
 // responder may answer; see Lease.
 func (m *Machine) Ready() Ready {
+	m.sync.expireResync() // after the inputs, which may include the awaited heartbeat
 	m.sync.renewLease()
 	if !m.running() {
 		return Ready{}
@@ -252,6 +254,9 @@ func (m *Machine) Next() time.Time {
 	}
 	return next
 }
+
+// Work returns how much the last step has done, in the units of maxWorkPerStep. Simulations derive its duration from it.
+func (m *Machine) Work() int { return m.scheduler.work }
 
 // SetMember records whether memberlist considers the speaker of a node alive.
 func (m *Machine) SetMember(node model.NodeName, member bool) {

@@ -67,7 +67,7 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 
 // onHeartbeat gives a heartbeat to the failure detector, and compares its digest with that of this node's table. The
 // digest is a checksum of the replicated claims and node records. It is 0 if the sender is resyncing after a pause. A
-// heartbeat that is not fresh may be a replay, so its digest is ignored.
+// heartbeat that is not fresh may be a replay, so its digest is ignored. A keepalive has none.
 func (m *Machine) onHeartbeat(msg *replication.Message) {
 	sentAfter, fresh := m.peers.ReceiveHeartbeat(liveness.Heartbeat{
 		Node:         msg.Sender,
@@ -75,11 +75,12 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 		Echo:         msg.Echo,
 		Monitoring:   msg.Monitoring,
 		DeadInterval: msg.DeadInterval,
+		Keepalive:    msg.Keepalive,
 		InSync:       msg.Digest == m.table.Digest(),
 		Queued:       msg.Queued,
 	})
 	switch {
-	case !fresh:
+	case !fresh, msg.Keepalive:
 	case msg.Digest == 0:
 		m.sync.onPeerPaused(msg.Sender, sentAfter)
 	case msg.Digest == m.table.Digest():
@@ -97,19 +98,30 @@ func (m *Machine) onHeartbeat(msg *replication.Message) {
 func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
 	m.ready.Send = m.replicator.Flush()
 	for _, h := range heartbeats {
-		msg := replication.Message{
-			Sender:       m.cfg.Self,
+		heartbeat := heartbeatEnvelope(m.cfg.Self, h)
+		// A resyncing speaker sends no digest. Otherwise two speakers that were paused together would confirm each
+		// other's stale tables.
+		if m.sync.state == resyncing {
+			heartbeat.Routine = false
+		} else {
+			heartbeat.Digest = m.table.Digest()
+		}
+		m.ready.Send = append(m.ready.Send, heartbeat)
+	}
+}
+
+// heartbeatEnvelope returns the message for a heartbeat, without a digest.
+func heartbeatEnvelope(sender model.NodeName, h liveness.Heartbeat) replication.Envelope {
+	return replication.Envelope{
+		To: []model.NodeName{h.Node},
+		Message: replication.Message{
+			Sender:       sender,
 			Clock:        h.Clock,
 			Echo:         h.Echo,
 			Monitoring:   h.Monitoring,
+			Keepalive:    h.Keepalive,
 			DeadInterval: h.DeadInterval,
-		}
-		// A resyncing speaker sends no digest. Otherwise two speakers that were paused together would confirm each
-		// other's stale tables.
-		if m.sync.state != resyncing {
-			msg.Digest = m.table.Digest()
-			msg.Routine = h.Routine
-		}
-		m.ready.Send = append(m.ready.Send, replication.Envelope{To: []model.NodeName{h.Node}, Message: msg})
+			Routine:      h.Routine,
+		},
 	}
 }

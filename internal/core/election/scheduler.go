@@ -11,8 +11,8 @@ import (
 // The work per step is limited, so that heartbeats go out on time however many groups there are. One unit is the cost
 // of evaluating one node for one group. Counting units instead of measuring time keeps simulations deterministic.
 const (
-	// maxWorkPerStep takes about 10 ms.
-	maxWorkPerStep   = 15_000
+	// maxWorkPerStep takes about 4 ms.
+	maxWorkPerStep   = 5_000
 	workPerNode      = 1
 	workPerTieBreak  = 2
 	workPerReconcile = 12

@@ -53,7 +53,7 @@ type synchronizer struct {
 	// of their own. Both are valid only while resyncing.
 	resumedAt   time.Time
 	pausedPeers nodeSet
-	// lease is the result of Machine.Lease.
+	// lease is the time to which the last step has extended Machine.Lease.
 	lease time.Time
 }
 
@@ -79,7 +79,7 @@ func (s *synchronizer) becomeResyncing() {
 
 // Lease returns the time at which the responder must stop answering, unless another step extends it. If the election
 // stalls while the responder keeps running, the node thus falls silent before a backup takes over. Call it after Ready.
-func (m *Machine) Lease() time.Time { return m.sync.lease }
+func (m *Machine) Lease() time.Time { return pace.Later(m.sync.lease, m.keepalive.lease) }
 
 func (s *synchronizer) renewLease() {
 	if s.state != resyncing {
@@ -93,12 +93,15 @@ func (s *synchronizer) maxStepGap() time.Duration {
 	return pauseThreshold + s.peers.StrictestTiming().Grace()
 }
 
-// detectPause begins to resync if the time since the previous tick was long enough for a backup to take over.
-func (s *synchronizer) detectPause(previousTick time.Time) {
-	// The wall clock counts too: the monotonic clock stands still while a virtual machine is suspended.
-	monotonicGap := s.now.Sub(previousTick)
-	wallClockGap := s.now.Round(0).Sub(previousTick.Round(0))
-	paused := max(monotonicGap, wallClockGap) >= s.maxStepGap()
+// gap returns the time between two moments. The wall clock counts too: the monotonic clock stands still while a virtual
+// machine is suspended.
+func gap(from, to time.Time) time.Duration {
+	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
+}
+
+// detectPause begins to resync if the time since the process last ran was long enough for a backup to take over.
+func (s *synchronizer) detectPause(lastRun time.Time) {
+	paused := gap(lastRun, s.now) >= s.maxStepGap()
 	if paused && s.state != joining && !s.peers.Alone() {
 		s.becomeResyncing()
 	}

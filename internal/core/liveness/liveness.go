@@ -89,6 +89,9 @@ type Heartbeat struct {
 	Echo uint64
 	// Monitoring means that the sender monitors the receiver, and so asks for its heartbeats.
 	Monitoring bool
+	// Keepalive means that the sender is in the middle of a long step, and has read nothing since it began. Its Echo
+	// may therefore be up to MaxStepTime older.
+	Keepalive bool
 	// DeadInterval is that of the sender, and tells how often it needs heartbeats. 0 means MinDeadInterval.
 	DeadInterval time.Duration
 

@@ -129,7 +129,11 @@ func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh b
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
 		b.sendHeartbeat(p)
 	}
-	if echoAge >= uint64(b.timing.maxEchoAge()) {
+	maxEchoAge := b.timing.maxEchoAge()
+	if h.Keepalive {
+		maxEchoAge += MaxStepTime
+	}
+	if echoAge >= uint64(maxEchoAge) {
 		return time.Time{}, false
 	}
 	// Steps are at most an interval apart. Any other value is due to a pause of this process, or to a clock step.
@@ -181,14 +185,8 @@ func (b *heartbeats) sendHeartbeat(p *peer) {
 // emit puts a heartbeat for a peer into Ready. It replaces an earlier one of this step: routine heartbeats are read
 // later than others, so the peer might take the two in the wrong order.
 func (b *heartbeats) emit(p *peer) {
-	h := Heartbeat{
-		Node:         p.name,
-		Clock:        b.clock(),
-		Echo:         p.lastClock,
-		Monitoring:   p.needsHeartbeats(),
-		DeadInterval: b.timing.DeadInterval,
-		Routine:      p.inSync && !b.overdue(p),
-	}
+	h := b.heartbeatFor(p)
+	h.Routine = p.inSync && !b.overdue(p)
 	i := slices.IndexFunc(b.ready.Heartbeats, func(earlier Heartbeat) bool { return earlier.Node == p.name })
 	if i < 0 {
 		b.ready.Heartbeats = append(b.ready.Heartbeats, h)
@@ -196,6 +194,30 @@ func (b *heartbeats) emit(p *peer) {
 	}
 	h.Routine = h.Routine && b.ready.Heartbeats[i].Routine
 	b.ready.Heartbeats[i] = h
+}
+
+func (b *heartbeats) heartbeatFor(p *peer) Heartbeat {
+	return Heartbeat{
+		Node:         p.name,
+		Clock:        b.clock(),
+		Echo:         p.lastClock,
+		Monitoring:   p.needsHeartbeats(),
+		DeadInterval: b.timing.DeadInterval,
+	}
+}
+
+// AppendKeepalives appends a keepalive for each peer that gets heartbeats. Before sending one, add the time
+// since Tick to its Clock.
+func (d *Detector) AppendKeepalives(keepalives []Heartbeat) []Heartbeat {
+	for _, p := range d.peers.active {
+		if d.heartbeats.getsHeartbeats(p) {
+			h := d.heartbeats.heartbeatFor(p)
+			h.Keepalive = true
+			h.Routine = true
+			keepalives = append(keepalives, h)
+		}
+	}
+	return keepalives
 }
 
 // updateResting lets an idle node do without the heartbeats of a peer, much like the Demand mode of BFD (RFC 5880

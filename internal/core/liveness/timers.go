@@ -17,6 +17,8 @@ const (
 	MaxDeadInterval = 10 * time.Second
 	// PartitionMemory is how long a speaker remembers that it could not reach others; see Detector.PartitionSize.
 	PartitionMemory = 10 * time.Second
+	// MaxStepTime is for how long keepalives cover one step of a speaker. After that, the speaker counts as stuck.
+	MaxStepTime = 10 * time.Second
 
 	// MinHeartbeatInterval and maxHeartbeatInterval bound Timing.HeartbeatInterval. There is an upper bound because,
 	// after a start or an outage, a speaker also needs heartbeats to confirm that its replicated table is current.

@@ -22,6 +22,14 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
 // TokenBucket is a rate limiter. It starts full.
 type TokenBucket struct {
 	// Rate is the number of tokens that the bucket gains per second. It must be positive.

@@ -13,10 +13,11 @@ import (
 type Message struct {
 	Sender model.NodeName
 
-	// Clock, Echo, Monitoring and DeadInterval are those of liveness.Heartbeat. Clock is 0 unless the message is a
-	// heartbeat.
+	// Clock, Echo, Monitoring, Keepalive and DeadInterval are those of liveness.Heartbeat. Clock is 0 unless the message
+	// is a heartbeat.
 	Clock, Echo  uint64
 	Monitoring   bool
+	Keepalive    bool
 	DeadInterval time.Duration
 	// Digest is the Table.Digest of the sender of a heartbeat. It is 0 if the sender's process was paused, so that its
 	// table may be stale.

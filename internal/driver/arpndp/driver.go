@@ -24,6 +24,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -41,6 +42,8 @@ type Driver struct {
 	wake     latest.Signal  // wakes up Run
 	changed  latest.Signal  // see Changed
 	received chan l2.Packet // see Received
+	// lease is nil if there is no limit. It is outside mu, so that renewing it never waits for Set.
+	lease atomic.Pointer[time.Time]
 
 	mu             sync.Mutex // guards all below
 	machine        *l2.Machine
@@ -50,7 +53,6 @@ type Driver struct {
 	filterErr      error      // from attaching a packet filter; it ends Run
 	revision       uint64     // of the state machine, when changed was last signalled
 	nextWakeup     time.Time  // when the timer of Run fires
-	lease          time.Time  // see Lease; zero means no limit
 }
 
 // New returns a Driver that does nothing until Run. cfg sets the timers of announcements and probes.
@@ -148,21 +150,21 @@ func (d *Driver) socketFor(p *l2.Packet) *socket {
 // The lease protects against a paused process, whose VIPs may have failed over in the meantime. Without it, the driver
 // would resume by answering the requests queued in its sockets, before Set could remove those VIPs.
 func (d *Driver) Lease(until time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !leased(time.Now(), d.lease) {
+	expired := !d.leased(time.Now())
+	d.lease.Store(&until)
+	if expired {
 		d.wake.Notify() // announcements may be due
 	}
-	d.lease = until
 }
 
-// leased reports whether a lease is still valid. It compares the wall clock, too, because the monotonic clock stops
+// leased reports whether the lease is still valid. It compares the wall clock, too, because the monotonic clock stops
 // while a virtual machine is suspended.
-func leased(now, until time.Time) bool {
-	if until.IsZero() {
+func (d *Driver) leased(now time.Time) bool {
+	until := d.lease.Load()
+	if until == nil {
 		return true
 	}
-	return now.Before(until) && now.Round(0).Before(until.Round(0))
+	return now.Before(*until) && now.Round(0).Before(until.Round(0))
 }
 
 // State returns the observed state of all VIPs, and the conflicts.
@@ -258,7 +260,7 @@ func (d *Driver) announce() {
 	for {
 		now := time.Now()
 		d.mu.Lock()
-		if !leased(now, d.lease) {
+		if !d.leased(now) {
 			d.mu.Unlock()
 			return // until Lease wakes Run
 		}
@@ -292,7 +294,7 @@ func (d *Driver) scheduleWakeup() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.nextWakeup = d.machine.Next()
-	if d.nextWakeup.IsZero() || !leased(time.Now(), d.lease) {
+	if d.nextWakeup.IsZero() || !d.leased(time.Now()) {
 		d.nextWakeup = time.Now().Add(time.Hour)
 	}
 	return max(0, time.Until(d.nextWakeup))
@@ -316,7 +318,7 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 	}
 	reply, ok := d.machine.Step(now, p)
 	d.notify()
-	if !ok || !leased(now, d.lease) {
+	if !ok || !d.leased(now) {
 		return nil
 	}
 	return frameOf(&reply)

@@ -181,5 +181,5 @@ func (p *Ping) allows(ip netip.Addr) bool {
 func (d *Driver) announces(ip netip.Addr, index int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return leased(time.Now(), d.lease) && d.machine.Announces(ip, index)
+	return d.leased(time.Now()) && d.machine.Announces(ip, index)
 }

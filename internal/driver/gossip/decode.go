@@ -116,6 +116,7 @@ func (v *validator) message(w *wireMessage[wireRecord, wireClaim]) *replication.
 		Clock:        w.Clock,
 		Echo:         w.Echo,
 		Monitoring:   w.Monitoring,
+		Keepalive:    w.Keepalive,
 		Digest:       w.Digest,
 		SyncReply:    w.SyncReply,
 		Forward:      w.Forward,

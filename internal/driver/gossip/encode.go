@@ -37,6 +37,7 @@ func EncodeMessage(msg *replication.Message) [][]byte {
 		Clock:        msg.Clock,
 		Echo:         msg.Echo,
 		Monitoring:   msg.Monitoring,
+		Keepalive:    msg.Keepalive,
 		Digest:       msg.Digest,
 		SyncReply:    msg.SyncReply,
 		Forward:      msg.Forward,

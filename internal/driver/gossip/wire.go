@@ -37,6 +37,7 @@ type wireMessage[Record, Claim any] struct {
 	Checksums  []uint64       `cbor:"10,keyasint,omitempty"`
 	// DeadInterval is in milliseconds.
 	DeadInterval uint16 `cbor:"11,keyasint,omitempty"`
+	Keepalive    bool   `cbor:"12,keyasint,omitempty"`
 }
 
 // wireClaim is a replication.Claim, which names the owner of a VIP. Key 7 is retired.

@@ -159,6 +159,7 @@ type history struct {
 func runHistory(seed uint64, deadInterval time.Duration) (failure string, met limitation) {
 	h := newHistory(seed, deadInterval, 2, 3, 3, 3, 4, 6)
 	h.start()
+	h.slowDownSpeakers(seed)
 	for range 1 + h.rng.IntN(3) {
 		h.injectFault(shortFaults(), toleratedFlap, time.Second, 5*time.Second)
 		h.Run(h.upTo(1500 * ms))
@@ -201,6 +202,18 @@ func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history 
 		h.failure = cmp.Or(h.failure, fmt.Sprintf(format, args...))
 	})
 	return h
+}
+
+// slowDownSpeakers limits the CPU of all speakers in every seventh history. An idle step then takes up to a fifth of a
+// heartbeat interval, and a busy one several times as long.
+func (h *history) slowDownSpeakers(seed uint64) {
+	if seed%7 != 3 {
+		return
+	}
+	scale := float64(liveness.MinHeartbeatInterval) / float64(h.timing.HeartbeatInterval())
+	for _, node := range h.Nodes() {
+		h.SetCPU(node, scale*pick(h.rng, 2.5, 5, 20))
+	}
 }
 
 // settle waits for the end of all faults, and checks that the cluster converges.

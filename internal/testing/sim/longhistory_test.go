@@ -41,6 +41,7 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 	h := newHistory(seed, deadIntervalFor(seed), sizes...)
 	h.start()
 	h.Run(pick(h.rng, 0, verificationTime))
+	h.slowDownSpeakers(seed)
 	limits := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, 25 * time.Second}
 	for range 1 + h.rng.IntN(3) {
 		switch h.rng.IntN(4) {

@@ -25,6 +25,8 @@ type node struct {
 	ports     [2]Port   // on LAN and Second
 	bond      bond.Bond // below both ports
 	clockSkew time.Duration
+	// millicores is the CPU of its election, or 0 if there is no limit.
+	millicores float64
 
 	kernelDown bool // it is powered off, or paused as a whole
 	rebooted   bool // it has been powered off since its last speaker started

@@ -23,6 +23,7 @@
 //	sim.go                the cluster, and its event loop
 //	node.go               what a test does to a node, and what it reads from one
 //	speaker.go            one step of a speaker
+//	cpu.go                speakers whose steps take time
 //	apiserver.go          the API server and the controller
 //	memberlist.go         the model of memberlist
 //	network.go            switches and kernels

@@ -27,9 +27,12 @@ type speaker struct {
 	receiveAll bool      // see l2.Desired.ReceiveAll
 
 	timer   time.Duration      // when the event of armTimer is due; 0 if there is none
-	queued  []input            // what has arrived while the speaker was paused
+	queued  []input            // what has arrived while the speaker was paused or busy
 	routine []routineHeartbeat // heartbeats to deliver at the next step
 	members []member           // in the order of Cluster.nodes
+
+	busy           bool // a step has begun, and takes time; see Cluster.SetCPU
+	claimsReceived int  // in the current step
 
 	rulesAppliedAt time.Duration // when the kernel will have applied the latest nftables rules
 }
@@ -87,16 +90,17 @@ func (s *speaker) claim(vip netip.Addr) replication.Claim {
 }
 
 // step gives the speaker of a node the time and an input, and carries out its output, as speaker/failover does. The
-// input is dropped if no speaker runs, and queued if it is paused.
+// input is dropped if no speaker runs, and queued if it is paused or busy.
 func (c *Cluster) step(n *node, in input) {
 	s := n.speaker
 	if s == nil {
 		return
 	}
-	if n.paused {
+	if n.paused || s.busy {
 		s.queued = append(s.queued, in)
 		return
 	}
+	s.claimsReceived = 0
 	var ready election.Ready
 	if c.WrapStep == nil {
 		ready = s.stepElection(c.clock(n), in)
@@ -107,9 +111,19 @@ func (c *Cluster) step(n *node, in input) {
 	if c.cfg.Fingerprint {
 		c.fingerprint.step(c.now, n.name, s.election, &ready)
 	}
+	if n.millicores > 0 {
+		c.finishStepLater(n, ready)
+	} else {
+		c.finishStep(n, &ready)
+	}
+}
+
+// finishStep makes the output of a step take effect, and schedules the next step.
+func (c *Cluster) finishStep(n *node, ready *election.Ready) {
+	s := n.speaker
 	s.lease = s.election.Lease()
 	s.nextStep = s.election.Next()
-	c.carryOut(n, &ready)
+	c.carryOut(n, ready)
 	if s.election.Done() {
 		c.removeSpeaker(n)
 		return
@@ -250,7 +264,10 @@ func (c *Cluster) send(from *node, e *replication.Envelope) {
 				s.routine = append(s.routine, routineHeartbeat{Message: e.Message, arrival: c.clock(to)})
 				return
 			}
-			c.step(to, func(m *election.Machine) { m.Receive(&e.Message) })
+			c.step(to, func(m *election.Machine) {
+				to.speaker.claimsReceived += len(e.Claims)
+				m.Receive(&e.Message)
+			})
 		})
 	}
 }

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/sim"
+)
+
+// Three speakers have thousands of VIPs and little CPU, and one of them is out for 10 s. The failover must not make
+// them so slow that they cause more failovers.
+func TestOverloadEnds(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: one goroutine runs all nodes, so the race detector only makes it slow")
+	}
+	for _, tc := range []struct {
+		name       string
+		set        outage
+		millicores float64
+		settleTime time.Duration
+	}{
+		// The election's share of a limit of 50 millicores, while everything else competes with it.
+		{name: "stall", set: (*world).PauseSpeaker, millicores: 12, settleTime: 30 * time.Second},
+		{name: "cut cable", set: portOutage(sim.LAN, sim.Unplugged), millicores: 12, settleTime: 30 * time.Second},
+		{name: "even less CPU", set: portOutage(sim.LAN, sim.Unplugged), millicores: 4, settleTime: 90 * time.Second},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			w := &world{Cluster: newSlowCluster(4000, tc.millicores), fail: t.Fatalf}
+			before := w.AllAnswering()
+			w.interrupt("n1", tc.set, 10*time.Second)
+			w.Run(tc.settleTime)
+			w.wantAtRest()
+			for vip, owners := range w.AllAnswering() {
+				if before[vip][0] != "n1" && owners[0] != before[vip][0] {
+					t.Fatalf("%v has left the healthy node %s for %s", vip, before[vip][0], owners[0])
+				}
+			}
+		})
+	}
+}
+
+// A speaker whose steps outlast the dead interval keeps its VIPs, and answers for them without a break.
+func TestLongStepsMoveNothing(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		w.SetCPU(owner, 0.02) // an idle step takes 2.5 s
+		for end := w.Now() + time.Minute; w.Now() < end; {
+			w.wantServedFor(time.Second, w.vip)
+			if state := w.State(w.other(owner), w.vip); state != election.Backup {
+				w.fail("at %v, the backup is %v", w.Now(), state)
+			}
+		}
+		w.SetCPU(owner, 0)
+		return nil
+	})
+}
+
+// Keepalives do not hide a speaker whose step never ends.
+func TestStuckSpeakerLosesItsVIPs(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		w.SetCPU(owner, 0.0001)
+		w.Run(liveness.MaxStepTime + election.DefaultProxyTimeout + 5*time.Second)
+		w.wantMovedFrom(w.vip, owner)
+		w.SetCPU(owner, 0)
+		w.Start(owner)
+		return nodeList{owner}
+	})
+}
+
+// newSlowCluster returns three converged speakers with default timers, whose CPU is limited from now on.
+func newSlowCluster(vips int, millicores float64) *sim.Cluster {
+	c := sim.New(sim.Config{
+		Seed:         1,
+		Nodes:        3,
+		Large:        true,
+		DeadInterval: liveness.DefaultDeadInterval,
+		ProxyTimeout: election.DefaultProxyTimeout,
+	})
+	groups := make([]announce.Group, vips)
+	for i := range groups {
+		groups[i] = c.NewGroup(sim.LAN, uint16(256+i))
+	}
+	c.SetGroups(groups...)
+	c.Start(c.Nodes()...)
+	c.Run(15 * time.Second)
+	for _, node := range c.Nodes() {
+		c.SetCPU(node, millicores)
+	}
+	return c
+}
+
+// wantAtRest checks for 10 s that a sample of the VIPs is served, and that every VIP keeps its only owner.
+func (w *world) wantAtRest() {
+	const sampleEvery = 40
+	before := w.AllAnswering()
+	for end := w.Now() + 10*time.Second; w.Now() < end; {
+		answering := w.AllAnswering()
+		for i, g := range w.Groups() {
+			if owners := answering[g.Key]; len(owners) != 1 || !slices.Equal(owners, before[g.Key]) {
+				w.fail("at %v, %v answer for %v; it was on %v", w.Now(), owners, g.Key, before[g.Key])
+			}
+			if i%sampleEvery == 0 {
+				w.wantServedWithin(0, g.Key)
+			}
+		}
+	}
+}
