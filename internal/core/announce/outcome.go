@@ -16,7 +16,8 @@ import (
 
 // AnnouncingText is the message for a node that announces a Service with a protocol.
 func AnnouncingText(node model.NodeName, protocol string) string {
-	return fmt.Sprintf("announcing from node %q with protocol %q", node, protocol)
+	// This runs for every Service in every reconcile. Neither name can contain a character that %q would escape.
+	return `announcing from node "` + string(node) + `" with protocol "` + protocol + `"`
 }
 
 // NodeText describes a node of the cluster in a message about an IP conflict.
@@ -92,7 +93,7 @@ func (o Outcome) partial(why reason.Reason) Outcome {
 func announcedBy(node model.NodeName, protocol string) Outcome {
 	return Outcome{
 		Announcer: Announcer{Protocol: protocol, Node: node},
-		Reason:    reason.New(reason.Announcing, "%s", AnnouncingText(node, protocol)),
+		Reason:    reason.Reason{Code: reason.Announcing, Text: AnnouncingText(node, protocol)},
 	}
 }
 

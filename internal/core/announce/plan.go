@@ -29,14 +29,11 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 		r.addParts(&s.Services[i])
 	}
 	r.findSharers()
-	r.Groups = make([]Group, 0, len(s.Services))
-	for _, members := range r.components() {
-		r.addGroup(members)
-	}
-	slices.SortFunc(r.Groups, func(a, b Group) int { return a.Key.Compare(b.Key) })
-	for g := range r.Groups {
-		for _, id := range r.Groups[g].Parts {
-			r.part(id).group = g
+	r.Groups = []Group{}
+	if len(s.L2Advertisements) > 0 {
+		r.Groups = make([]Group, 0, len(s.Services))
+		for _, c := range r.components() {
+			r.addGroup(c.key, c.members)
 		}
 	}
 	r.planBGP()
@@ -69,20 +66,29 @@ func (r *Result) findSharers() {
 	}
 }
 
-// components returns the sets of parts (see model.Part) that are connected through shared IPs, each with the oldest
-// Service first. Services without an IP are left out.
-func (r *Result) components() [][]int {
+// component is a set of parts (see model.Part) that are connected through shared IPs.
+type component struct {
+	// key is the result of groupKey.
+	key netip.Addr
+	// members has the oldest Service first.
+	members []int
+}
+
+// components returns the components, sorted by key. Services without an IP are left out.
+func (r *Result) components() []component {
 	search := componentSearch{
 		plan:         r,
 		visitedParts: make([]bool, len(r.parts)),
-		visitedIPs:   make(map[netip.Addr]bool, len(r.users)),
+		visitedIPs:   map[netip.Addr]bool{},
 	}
-	var components [][]int
+	components := make([]component, 0, len(r.parts))
 	for i := range r.parts {
 		if !search.visitedParts[i] && len(r.parts[i].Assigned) > 0 {
-			components = append(components, search.from(i))
+			members := search.from(i)
+			components = append(components, component{key: r.groupKey(members), members: members})
 		}
 	}
+	slices.SortFunc(components, func(a, b component) int { return a.key.Compare(b.key) })
 	return components
 }
 
@@ -99,7 +105,7 @@ func (s *componentSearch) from(start int) []int {
 	members := []int{start}
 	for next := 0; next < len(members); next++ { // members is also the queue
 		for _, ip := range s.plan.parts[members[next]].Assigned {
-			if s.visitedIPs[ip] {
+			if _, shared := s.plan.placing[ip]; !shared || s.visitedIPs[ip] {
 				continue
 			}
 			s.visitedIPs[ip] = true
@@ -116,12 +122,12 @@ func (s *componentSearch) from(start int) []int {
 }
 
 // addGroup appends the group of one component to r.Groups, if an L2Advertisement covers one of its IPs.
-func (r *Result) addGroup(component []int) {
+func (r *Result) addGroup(key netip.Addr, component []int) {
 	covered := r.coveredIPs(component)
 	if len(covered) == 0 {
 		return
 	}
-	g := Group{Key: r.groupKey(component), Covers: r.nodesPerVIP(covered)}
+	g := Group{Key: key, Covers: r.nodesPerVIP(covered)}
 	for _, c := range covered {
 		g.Addresses = append(g.Addresses, c.ip)
 		if r.isTentative(c.ip) {
@@ -138,14 +144,20 @@ func (r *Result) addGroup(component []int) {
 		selected = r.onlyHosts(&g, selected)
 	}
 	for _, i := range members {
+		r.parts[i].group = len(r.Groups)
 		r.parts[i].selected = selected
 		g.addPart(&r.parts[i])
 		if g.Siblings == nil {
 			g.Siblings = r.siblingsOf(&r.parts[i])
 		}
 	}
-	g.Move = r.requestedMove(&g)
-	g.NoHealthChecks = r.healthChecksDisabled(&g)
+	if only := r.parts[members[0]].whole; len(g.Services) == 1 {
+		g.Move = g.moveOf(only)
+		g.NoHealthChecks = only.NoHealthChecks
+	} else {
+		g.Move = r.requestedMove(&g)
+		g.NoHealthChecks = r.healthChecksDisabled(&g)
+	}
 
 	placing, served := r.placingService(r.unchangedFirst(members))
 	switch {
@@ -279,13 +291,10 @@ func (r *Result) healthChecksDisabled(g *Group) bool {
 // requestedMove returns the latest request to move the VIPs of a group. One namespace cannot move the Services of
 // another, so the result is zero unless the latest request of each namespace names the same node.
 func (r *Result) requestedMove(g *Group) model.Move {
-	if len(g.Services) == 1 {
-		return r.moveOf(g, g.Services[0])
-	}
 	var latest model.Move
 	byNamespace := map[string]model.Move{}
 	for _, key := range g.Services {
-		move := r.moveOf(g, key)
+		move := g.moveOf(r.service(key))
 		if other, seen := byNamespace[key.Namespace]; !seen || move.At.After(other.At) {
 			byNamespace[key.Namespace] = move
 		}
@@ -302,8 +311,8 @@ func (r *Result) requestedMove(g *Group) model.Move {
 }
 
 // moveOf returns the request of one Service to move a group. It is zero if the request names an IP of another group.
-func (r *Result) moveOf(g *Group, key model.ServiceKey) model.Move {
-	move := r.service(key).Move
+func (g *Group) moveOf(svc *model.Service) model.Move {
+	move := svc.Move
 	if move.IP.IsValid() && !g.Has(move.IP) {
 		return model.Move{}
 	}

@@ -152,6 +152,9 @@ func mergeCandidates(a, b Candidate) Candidate {
 // if its VIPs come from several pools, or if different advertisements select its Services. An advertisement that
 // is in several sets contributes its weights once.
 func (s *selection) selectedByAll(sets []adSet) []Candidate {
+	if len(sets) == 1 {
+		return s.nodes[sets[0]]
+	}
 	sets = sorted.Set(sets)
 	var key adSet
 	for _, set := range sets {
