@@ -62,6 +62,9 @@ func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.D
 // revocation is a write that only removes IPs (Revokes), or one that replaces them. The latter has a Fallback, which
 // only removes them, and is sent instead if the API server rejects the replacement.
 func (cs *contests) follow(services []model.Service, plan []ipam.Decision, writes []status.Write, now time.Time) {
+	if len(cs.byID) == 0 && !slices.ContainsFunc(plan, clearsIPs) {
+		return
+	}
 	onRevoked := map[model.ServiceKey]func(){}
 	for i := range services {
 		svc := &services[i]
@@ -89,6 +92,8 @@ func (cs *contests) follow(services []model.Service, plan []ipam.Decision, write
 		}
 	}
 }
+
+func clearsIPs(d ipam.Decision) bool { return len(d.Cleared) > 0 }
 
 // decisionOf returns the decision about a Service that was in the snapshot of the plan.
 func decisionOf(plan []ipam.Decision, key model.ServiceKey) *ipam.Decision {

@@ -130,7 +130,7 @@ func (m *memory) newMemo(r model.Remembered, now time.Time) journal.Memo {
 // follow notes the Services that a plan displaces: they lose IPs that the pools no longer allow. Call it after update
 // and before the plan is applied, so that the memos are stored before the IPs are revoked.
 func (m *memory) follow(services []model.Service, plan *ipam.Result, now time.Time) {
-	if m.window <= 0 || !slices.ContainsFunc(plan.Services, func(d ipam.Decision) bool { return len(d.Cleared) > 0 }) {
+	if m.window <= 0 || !slices.ContainsFunc(plan.Services, clearsIPs) {
 		return
 	}
 	added := false

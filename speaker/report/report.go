@@ -198,17 +198,17 @@ func SecondarySubnets(
 // once the speaker has reported the limit, the count must fall a fifth below it. Otherwise one Service that comes and
 // goes would create and delete all the objects.
 func exceedsBGPStatusLimit(p Plan, reported []*v1beta1.ConfigurationState, limit int32) bool {
-	objects := 0
-	for i := range p.Snapshot.Services {
-		if p.Plan.CoveredByBGP(p.Snapshot.Services[i].Key) {
-			objects += len(p.Snapshot.Nodes)
-		}
-	}
 	exceededBefore := slices.ContainsFunc(reported, func(s *v1beta1.ConfigurationState) bool {
 		return s.Status.BGPStatusLimit != nil && *s.Status.BGPStatusLimit == limit
 	})
 	if exceededBefore {
 		limit -= limit / 5
+	}
+	objects := 0
+	for i := 0; i < len(p.Snapshot.Services) && objects <= int(limit); i++ {
+		if p.Plan.CoveredByBGP(p.Snapshot.Services[i].Key) {
+			objects += len(p.Snapshot.Nodes)
+		}
 	}
 	return objects > int(limit)
 }

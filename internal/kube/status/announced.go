@@ -50,14 +50,19 @@ func Announced(
 	if before == nil && outcome.Reason.Code == reason.NoAddress {
 		return Write{}, false // the condition heraldlb.io/Allocated says that there is no IP
 	}
-	next := editableCopy(svc)
 	if snapshot.LeftToOtherLB(svc) { // Herald does not know whether the IP is announced
+		next := editableCopy(svc)
 		removeConditions(next, api.ConditionAnnounced)
 		recordAnnouncer(next, record, announce.Outcome{}, record.Tentative, now)
 		return servicePatch(svc, next)
 	}
+	tentative := stillTentative(svc, record, outcome, inUse)
+	if showsReason(before, outcome.Reason, svc) && recordsAnnouncer(record, outcome, tentative) {
+		return Write{}, false // true for nearly all Services, and much faster than computing an empty patch
+	}
+	next := editableCopy(svc)
 	setReason(&next.Status.Conditions, api.ConditionAnnounced, outcome.Reason, svc, now)
-	recordAnnouncer(next, record, outcome, stillTentative(svc, record, outcome, inUse), now)
+	recordAnnouncer(next, record, outcome, tentative, now)
 	w, needed := servicePatch(svc, next)
 	if needed && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionAnnounced) {
 		w.Events = announcementEvents(before, outcome.Reason)
@@ -95,14 +100,19 @@ func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Out
 func recordAnnouncer(
 	svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, tentative []netip.Addr, now time.Time,
 ) {
-	sameAnnouncers := outcome.Announcer == r.Announcer && maps.Equal(outcome.AnnouncerByIP, r.AnnouncerByIP)
-	if sameAnnouncers && slices.Equal(tentative, r.Tentative) {
+	if recordsAnnouncer(r, outcome, tentative) {
 		return
 	}
 	r.Announcer = outcome.Announcer
 	r.AnnouncerByIP = outcome.AnnouncerByIP
 	r.Tentative = tentative
 	setRecord(svc, r, now)
+}
+
+// recordsAnnouncer reports whether a Record already has the announcers of an outcome, and the given tentative IPs.
+func recordsAnnouncer(r snapshot.Record, outcome announce.Outcome, tentative []netip.Addr) bool {
+	sameAnnouncers := outcome.Announcer == r.Announcer && maps.Equal(outcome.AnnouncerByIP, r.AnnouncerByIP)
+	return sameAnnouncers && slices.Equal(tentative, r.Tentative)
 }
 
 // announcementEvents reports a new owner once, and a failure once per cause. Every new Service briefly has no IP and

@@ -131,12 +131,16 @@ func setHosts(svc *corev1.Service, hosts map[netip.Addr]model.NodeName, now time
 func setFacts(svc *corev1.Service, prefix string, desired facts, now time.Time) {
 	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {
 		_, stays := desired[c.Type]
-		hasPrefix := strings.HasPrefix(c.Type, prefix) || strings.Contains(c.Type, "."+prefix)
-		return hasPrefix && !stays
+		return hasFactPrefix(c, prefix) && !stays
 	})
 	for _, kind := range slices.Sorted(maps.Keys(desired)) {
 		why := desired[kind]
 		c := metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: string(why.Code), Message: why.Text}
 		setCondition(&svc.Status.Conditions, c, now)
 	}
+}
+
+// hasFactPrefix reports whether the type of a condition starts with prefix, optionally preceded by an IP.
+func hasFactPrefix(c metav1.Condition, prefix string) bool {
+	return strings.HasPrefix(c.Type, prefix) || strings.Contains(c.Type, "."+prefix)
 }

@@ -98,6 +98,16 @@ func OwnCondition(c metav1.Condition) bool {
 	return domain == api.GroupHerald || strings.HasSuffix(domain, "."+api.GroupHerald)
 }
 
+// AboutAnnouncement reports whether a condition of a Service says who announces it, and with what result. The
+// allocation of IPs does not depend on such a condition.
+func AboutAnnouncement(c metav1.Condition) bool {
+	switch c.Type {
+	case api.ConditionAnnounced, api.ConditionClientsAnswered, api.ConditionRules:
+		return true
+	}
+	return hasFactPrefix(c, api.ConditionPrefixL2) || hasFactPrefix(c, api.ConditionPrefixBGP)
+}
+
 // removeConditions removes the conditions of the given types from an editableCopy.
 func removeConditions(svc *corev1.Service, kinds ...string) {
 	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {

@@ -152,6 +152,21 @@ func setCondition(list *[]metav1.Condition, c metav1.Condition, now time.Time) b
 
 // setReason is setCondition for a condition of obj that shows a reason. It is True if the reason is good.
 func setReason(list *[]metav1.Condition, kind string, why reason.Reason, obj metav1.Object, now time.Time) bool {
+	return setCondition(list, conditionOf(kind, why, obj), now)
+}
+
+// showsReason reports whether setReason would leave a condition as it is. c may be nil.
+func showsReason(c *metav1.Condition, why reason.Reason, obj metav1.Object) bool {
+	if c == nil {
+		return false
+	}
+	desired := conditionOf(c.Type, why, obj)
+	desired.LastTransitionTime = c.LastTransitionTime
+	return *c == desired
+}
+
+// conditionOf returns the condition of obj that shows a reason.
+func conditionOf(kind string, why reason.Reason, obj metav1.Object) metav1.Condition {
 	c := metav1.Condition{
 		Type:               kind,
 		Status:             metav1.ConditionFalse,
@@ -162,7 +177,7 @@ func setReason(list *[]metav1.Condition, kind string, why reason.Reason, obj met
 	if why.Good() {
 		c.Status = metav1.ConditionTrue
 	}
-	return setCondition(list, c, now)
+	return c
 }
 
 // conditionChanged reports whether the condition of the given type is new, or has a different reason or message.
