@@ -82,6 +82,8 @@ type allocationReconciler struct {
 	// page serves the latest plan at /debug/plan.
 	page telemetry.PlanPage
 
+	converter snapshot.Converter
+
 	guard    *guard    // keeps IPs assigned while their pool is missing, but may come back
 	memory   *memory   // remembers former IPs, so that Services can get them back
 	audit    *auditLog // logs each IP that a Service gains or loses
@@ -109,11 +111,12 @@ type allocationReconciler struct {
 
 // SetupWithManager registers the reconciler and its watches.
 func (r *allocationReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	announcementsOnly := kube.ConditionUpdates(status.AboutAnnouncement)
 	isAPIServers := predicate.NewPredicateFuncs(kube.IsAPIServerEndpoints)
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("allocation").
 		WithOptions(kube.Pace{Interval: allocationInterval}.Options()).
-		WatchesRawSource(r.cache.Source(allocationKinds(), 0)).
+		WatchesRawSource(r.cache.Source(allocationKinds(), 0, predicate.Not(announcementsOnly))).
 		WatchesRawSource(r.cache.Source([]client.Object{&discoveryv1.EndpointSlice{}}, 0, isAPIServers)).
 		Complete(r)
 }
@@ -242,7 +245,7 @@ func (r *allocationReconciler) plan(
 	frozenPools []string,
 ) (writes []status.Write, expiry time.Duration) {
 	started := time.Now()
-	snap, problems, accepted := snapshot.BuildAndAccept(objs, r.opts.Options)
+	snap, problems, accepted := r.converter.Build(objs, r.opts.Options, started)
 	for _, name := range frozenPools {
 		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true, Missing: true})
 	}

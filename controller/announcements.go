@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/record"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -37,6 +38,8 @@ const (
 	// announcementsRest is the pause after a reconcile, as a multiple of its duration. It limits the reconciler to a
 	// tenth of a core, as long as each reconcile is quick.
 	announcementsRest = 9
+	// announcementsMaxRest is short, because a long reconcile spends most of its time waiting for its writes.
+	announcementsMaxRest = 500 * time.Millisecond
 )
 
 // A rewording is an update to an Announced condition that stays False. While many speakers start, the explanation for
@@ -73,6 +76,7 @@ type announcementReconciler struct {
 	opts    Options
 	metrics *telemetry.Metrics
 
+	converter snapshot.Converter
 	// observations carries the state of the debouncer from one reconcile to the next.
 	observations map[subject]observation
 	health       healthWatcher
@@ -82,10 +86,11 @@ type announcementReconciler struct {
 
 // SetupWithManager registers the reconciler and its watches.
 func (r *announcementReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	paced := kube.Pace{Interval: announcementsInterval, Rest: announcementsRest, MaxRest: announcementsMaxRest}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("announcements").
-		WithOptions(kube.Pace{Interval: announcementsInterval, Rest: announcementsRest}.Options()).
-		WatchesRawSource(r.cache.Source(allKinds(), announcementsDebounce)).
+		WithOptions(paced.Options()).
+		WatchesRawSource(r.cache.Source(allKinds(), announcementsDebounce, predicate.Not(kube.CounterUpdates()))).
 		Complete(r)
 }
 
@@ -128,7 +133,7 @@ func unreachableServices(services []*corev1.Service, o Options) []telemetry.Unre
 
 // decide returns the writes to send now, and how long it is until time alone changes that, or 0 if it never does.
 func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([]status.Write, time.Duration) {
-	snap, _ := snapshot.Build(objs, r.opts.Options)
+	snap, _, _ := r.converter.Build(objs, r.opts.Options, now)
 	plan := announce.Plan(&snap, "")
 	reports := snapshot.Reports(objs)
 	debounce := newDebouncer(r.observations, now)

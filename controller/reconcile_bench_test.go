@@ -4,18 +4,23 @@ package controller
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -105,4 +110,83 @@ func benchmarkReconcile(b *testing.B, n, gone int) {
 			b.Fatalf("%d writes for one new Service", len(writes))
 		}
 	}
+}
+
+// announced returns a cluster of n Services that three nodes announce with ARP, and whose conditions are up to date.
+func announced(b *testing.B, n int) snapshot.Objects {
+	b.Helper()
+	o := converged(n)
+	o.L2Advertisements = []*v1beta1.L2Advertisement{{ObjectMeta: o.Pools[0].ObjectMeta}}
+	for i := range 3 {
+		name := fmt.Sprint("node", i)
+		o.Nodes = append(o.Nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		o.ConfigurationStates = append(o.ConfigurationStates, &v1beta1.ConfigurationState{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{api.LabelNodeName: name}},
+			Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
+		})
+	}
+	for _, svc := range o.Services {
+		svc.Status.Conditions[2].Status = metav1.ConditionTrue
+		svc.Status.Conditions = append(svc.Status.Conditions, metav1.Condition{
+			Type:    api.ConditionAnnounced,
+			Status:  metav1.ConditionTrue,
+			Reason:  string(reason.Announcing),
+			Message: announce.AnnouncingText("node1", announce.ProtocolL2),
+		})
+		o.EndpointSlices = append(o.EndpointSlices, &discoveryv1.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: svc.Namespace,
+				Name:      svc.Name,
+				Labels:    map[string]string{discoveryv1.LabelServiceName: svc.Name},
+			},
+			AddressType: discoveryv1.AddressTypeIPv4,
+			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: new("node1")}},
+		})
+		o.L2Statuses = append(o.L2Statuses, &v1beta1.ServiceL2Status{
+			ObjectMeta: metav1.ObjectMeta{Name: svc.Name, Labels: map[string]string{api.LabelNode: "node1"}},
+			Status: v1beta1.ServiceL2StatusStatus{
+				Node:             "node1",
+				ServiceName:      svc.Name,
+				ServiceNamespace: svc.Namespace,
+				Interfaces:       []v1beta1.InterfaceInfo{{Name: "eth0"}},
+			},
+		})
+	}
+	return o
+}
+
+// BenchmarkOneChange measures each reconciler after one of 4,000 Services has changed, excluding cache reads.
+func BenchmarkOneChange(b *testing.B) {
+	opts := Options{Options: snapshot.Options{Namespace: "metallb-system"}}
+	measure := func(b *testing.B, objs snapshot.Objects, reconcile func() []status.Write) {
+		b.Helper()
+		b.ReportAllocs()
+		for b.Loop() {
+			rand.Shuffle(len(objs.Services), reflect.Swapper(objs.Services)) // a cache has no order
+			objs.Services[0] = objs.Services[0].DeepCopy()
+			if writes := reconcile(); len(writes) > 3 {
+				b.Fatalf("%d writes, such as %s", len(writes), writes[0].Patch)
+			}
+		}
+	}
+	b.Run("allocation", func(b *testing.B) {
+		objs := announced(b, 4_000)
+		objs.EndpointSlices = nil
+		r := newController(&fakeCluster{})
+		r.opts = opts
+		r.memory = &memory{window: time.Hour, store: &fakeStore{}}
+		measure(b, objs, func() []status.Write {
+			frozen, _, _ := r.checkMissingPools(b.Context(), objs)
+			writes, _ := r.plan(objs, frozen)
+			return writes
+		})
+	})
+	b.Run("announcements", func(b *testing.B) {
+		objs := announced(b, 4_000)
+		r := announcementReconciler{opts: opts}
+		measure(b, objs, func() []status.Write {
+			writes, _ := r.decide(objs, time.Now())
+			return writes
+		})
+	})
 }

@@ -9,16 +9,15 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -34,9 +33,13 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// planRest is the pause after a plan, as a multiple of its duration. It limits planning to a quarter of a core, as long
-// as one plan takes less than 170 ms. It matters with thousands of Services.
-const planRest = 3
+// planRest is the pause after a plan, as a multiple of its duration, and maxRest is its limit. Planning thus takes at
+// most a quarter of the CPU time that the speaker can get, and leaves the rest to the failover engine. It matters with
+// thousands of Services.
+const (
+	planRest = 3
+	maxRest  = 10 * time.Second
+)
 
 // planKinds are the kinds that a plan is made from. Each needs an entry in kube.SpeakerSelection.
 func planKinds() []client.Object {
@@ -77,6 +80,7 @@ type planReconciler struct {
 	// triedSaved is set once the reconciler has tried to load the saved plan.
 	triedSaved bool
 	ownNode    ownNode
+	converter  snapshot.Converter
 }
 
 // planned is a plan together with its input. It does not change once it is published.
@@ -98,10 +102,11 @@ type planned struct {
 // SetupWithManager registers the reconciler and its watches.
 func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager) error {
 	conditionsOnly := conditionUpdates()
+	changesPlan := predicate.Not(predicate.Or(conditionsOnly, kube.CounterUpdates()))
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("plan").
-		WithOptions(kube.Pace{Rest: planRest}.Options()).
-		WatchesRawSource(r.cache.Source(planKinds(), 0, predicate.Not(conditionsOnly))).
+		WithOptions(kube.Pace{Rest: planRest, MaxRest: maxRest}.Options()).
+		WatchesRawSource(r.cache.Source(planKinds(), 0, changesPlan)).
 		WatchesRawSource(r.cache.Source([]client.Object{&corev1.Service{}}, saveInterval, conditionsOnly)).
 		WatchesRawSource(kube.Notifications(r.notify.plan, 0))
 	if !r.opts.NetAdmin {
@@ -124,19 +129,7 @@ func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager)
 // speakers have decided, so a running speaker needs them only for its saved plan. Planning immediately would cost each
 // speaker one plan for each VIP that gets a new owner.
 func conditionUpdates() predicate.Predicate {
-	updates := predicate.NewPredicateFuncs(func(client.Object) bool { return false })
-	updates.UpdateFunc = func(e event.UpdateEvent) bool {
-		before, wasService := e.ObjectOld.(*corev1.Service)
-		after, isService := e.ObjectNew.(*corev1.Service)
-		if !wasService || !isService {
-			return false
-		}
-		rest := *after
-		rest.ResourceVersion = before.ResourceVersion
-		rest.Status.Conditions = before.Status.Conditions
-		return reflect.DeepEqual(&rest, before)
-	}
-	return updates
+	return kube.ConditionUpdates(func(metav1.Condition) bool { return true })
 }
 
 // Reconcile implements reconcile.Reconciler. It runs again when the next DHCP lease expires.
@@ -188,7 +181,7 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	// A speaker cannot see other nodes' interfaces, so an edit that selects others waits for the controller to accept
 	// it.
 	options.FollowController = true
-	snap, problems := snapshot.Build(objs, options)
+	snap, problems, _ := r.converter.Build(objs, options, time.Now())
 	r.ownNode.update(&snap, objs.SpeakerPods, self)
 	input := planInput{
 		Node:       self,

@@ -15,9 +15,10 @@ import (
 func TestOnlyConditionUpdatesWait(t *testing.T) {
 	t.Parallel()
 	waits := conditionUpdates()
-	after := &corev1.Service{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}}
+	before := &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
+	after := &corev1.Service{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}, Spec: before.Spec}
 	after.Status.Conditions = []metav1.Condition{{Type: "l2.heraldlb.io/node1"}}
-	update := event.UpdateEvent{ObjectOld: &corev1.Service{}, ObjectNew: after}
+	update := event.UpdateEvent{ObjectOld: before, ObjectNew: after}
 	if !waits.Update(update) {
 		t.Error("a new owner is planned immediately")
 	}

@@ -154,7 +154,7 @@ func (t *benchSpeaker) touch(i int) {
 
 // forEachClusterSize runs a benchmark with the sizes and protocols that matter.
 func forEachClusterSize(b *testing.B, run func(b *testing.B, t *benchSpeaker)) {
-	for _, n := range []int{1_000, 10_000} {
+	for _, n := range []int{1_000, 4_000, 10_000} {
 		for _, protocol := range []string{announce.ProtocolL2, announce.ProtocolBGP} {
 			b.Run(fmt.Sprintf("services=%d/%s", n, protocol), func(b *testing.B) {
 				run(b, newStage(b, n, protocol == announce.ProtocolBGP))

@@ -36,6 +36,8 @@ import (
 // the API server.
 const (
 	saveInterval = 5 * time.Second // minimum time between two writes
+	// saveRest is the pause after a write, as a multiple of its duration. It limits saving to 5% of a slow CPU.
+	saveRest = 19
 	// touchInterval is how often the modification time of an unchanged file is updated. That time is when the content
 	// was last known to be current.
 	touchInterval = time.Minute
@@ -189,7 +191,7 @@ type saveReconciler struct {
 func (r *saveReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("save").
-		WithOptions(kube.Pace{Interval: saveInterval, Rest: planRest}.Options()).
+		WithOptions(kube.Pace{Interval: saveInterval, Rest: saveRest, MaxRest: touchInterval}.Options()).
 		WatchesRawSource(kube.Notifications(r.trigger, 0)).
 		Complete(r)
 }

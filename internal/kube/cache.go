@@ -233,11 +233,8 @@ func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 // List implements client.Reader. It returns a *NotSyncedError if the kind cannot be read. It first waits until the
 // cache reflects this component's own writes, which usually takes milliseconds. The result includes tombstones.
 func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	kind, err := c.readableKind(list)
+	kind, err := c.currentKind(ctx, list)
 	if err != nil {
-		return err
-	}
-	if err := c.awaitOwnWrites(ctx, kind); err != nil {
 		return err
 	}
 	if kind.tombstones == nil {
@@ -275,6 +272,15 @@ func (c *Cache) readableKind(obj runtime.Object) (*cachedKind, error) {
 		notSynced.Cause = *cause
 	}
 	return nil, notSynced
+}
+
+// currentKind is readableKind, but also waits until the kind reflects this component's own writes.
+func (c *Cache) currentKind(ctx context.Context, obj runtime.Object) (*cachedKind, error) {
+	kind, err := c.readableKind(obj)
+	if err != nil {
+		return nil, err
+	}
+	return kind, c.awaitOwnWrites(ctx, kind)
 }
 
 // SyncedChecker returns a readiness check that fails with *NotSyncedError unless all of these kinds can be read.

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 )
@@ -42,6 +43,10 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 	o.NewCache = func(cfg *rest.Config, options cache.Options) (_ cache.Cache, err error) {
 		herald, err = newCache(cfg, options, o.Log)
 		return herald, err
+	}
+	o.NewClient = func(cfg *rest.Config, options client.Options) (client.Client, error) {
+		c, err := client.New(cfg, options)
+		return &cachedClient{Client: c, cache: herald}, err // the Manager creates its cache first
 	}
 	o.Scheme = NewScheme()
 	o.MapperProvider = func(*rest.Config, *http.Client) (meta.RESTMapper, error) {

@@ -7,11 +7,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,12 +27,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-const (
-	// defaultInterval is the default for Pace.Interval.
-	defaultInterval = 40 * time.Millisecond
-	// maxRest is the longest pause that Pace.Rest causes.
-	maxRest = 500 * time.Millisecond
-)
+// defaultInterval is the default for Pace.Interval.
+const defaultInterval = 40 * time.Millisecond
 
 // queue is the work queue of a controller.
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
@@ -115,13 +111,17 @@ func (c *Cache) relevantEndpoints() predicate.Predicate {
 		svc, _ := obj.(*corev1.Service)
 		return svc
 	}
+	allSlices := func() []*discoveryv1.EndpointSlice {
+		return stored[*discoveryv1.EndpointSlice](c.kinds[KindOf(&discoveryv1.EndpointSlice{}, c.options.Scheme)])
+	}
 	matters := func(before, after client.Object) bool {
 		oldSlice, wasSlice := before.(*discoveryv1.EndpointSlice)
 		newSlice, isSlice := after.(*discoveryv1.EndpointSlice)
 		if !wasSlice && !isSlice {
 			return true
 		}
-		return IsAPIServerEndpoints(cmp.Or(oldSlice, newSlice)) || snapshot.EndpointsMatter(oldSlice, newSlice, lookUp)
+		return IsAPIServerEndpoints(cmp.Or(oldSlice, newSlice)) ||
+			snapshot.EndpointsMatter(oldSlice, newSlice, lookUp, allSlices)
 	}
 	return predicate.Funcs{
 		CreateFunc: func(e event.CreateEvent) bool { return matters(nil, e.Object) },
@@ -135,9 +135,11 @@ func equalExceptVersion(before, after client.Object) bool {
 	if before.GetResourceVersion() == after.GetResourceVersion() {
 		return true // fast path for a relist, which redelivers every object
 	}
-	aligned := before.DeepCopyObject().(client.Object)
+	// This runs for every watch event, so the copy is shallow. The decoder gives equal content the same representation.
+	aligned := blank(before)
+	reflect.ValueOf(aligned).Elem().Set(reflect.ValueOf(before).Elem())
 	aligned.SetResourceVersion(after.GetResourceVersion())
-	return equality.Semantic.DeepEqual(aligned, after)
+	return reflect.DeepEqual(aligned, after)
 }
 
 // Pace limits how often a controller reconciles, so that a burst of events is coalesced into a few reconciles. The
@@ -145,9 +147,12 @@ func equalExceptVersion(before, after client.Object) bool {
 type Pace struct {
 	// Interval is the shortest time between the starts of two reconciles. The default is 40 ms.
 	Interval time.Duration
-	// Rest is the pause after a reconcile, as a multiple of its duration and capped at 500 ms. It limits CPU usage:
-	// with a Rest of 3, a 100 ms reconcile is followed by a 300 ms pause.
+	// Rest is the pause after a reconcile, as a multiple of its duration. It limits CPU usage: with a Rest of 3, a
+	// 100 ms reconcile is followed by a 300 ms pause.
 	Rest int
+	// MaxRest caps that pause, because a reconcile also takes long if it waits for the API server, or if the machine is
+	// paused. It is required if Rest is set.
+	MaxRest time.Duration
 }
 
 // Options returns the options of a controller with this pace. The controller reconciles when it starts, and at least
@@ -199,7 +204,7 @@ func (q *pacedQueue) GetWithPriority() (key reconcile.Request, priority int, shu
 // Done implements priorityqueue.PriorityQueue. The worker calls it after each reconcile.
 func (q *pacedQueue) Done(key reconcile.Request) {
 	took := time.Since(q.started)
-	rest := min(time.Duration(q.pace.Rest)*took, maxRest)
+	rest := min(time.Duration(q.pace.Rest)*took, q.pace.MaxRest)
 	q.next = q.started.Add(max(q.pace.Interval, took+rest))
 	q.resync.Reset(resyncPeriod - rand.N(resyncPeriod/10)) // the jitter spreads replicas and nodes out
 	q.PriorityQueue.Done(key)

@@ -130,10 +130,10 @@ func TestQueuePausesAfterSlowReconcile(t *testing.T) {
 		// the interval is longer
 		{5 * ms, []time.Duration{0, 1000 * ms, 1040 * ms, 1080 * ms, 1120 * ms, 1160 * ms, 1200 * ms, 1400 * ms}},
 		{20 * ms, []time.Duration{0, 1000 * ms, 1080 * ms, 1160 * ms, 1240 * ms, 1400 * ms}},
-		{300 * ms, []time.Duration{0, 1000 * ms, 1800 * ms}}, // at most 500 ms
+		{300 * ms, []time.Duration{0, 1000 * ms, 1900 * ms}}, // MaxRest
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			o := kube.Pace{Interval: 40 * ms, Rest: 3}
+			o := kube.Pace{Interval: 40 * ms, Rest: 3, MaxRest: 600 * ms}
 			got := run(t, &recorder{takes: tt.takes}, o, 2*time.Second, func(l latest.Signal) {
 				time.Sleep(time.Second)
 				for range 170 { // one event every ms

@@ -65,6 +65,11 @@ func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
 func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot.Objects, error) {
 	var objs snapshot.Objects
 	err := forEachKind(kinds, func(kind client.Object) error {
+		if cached, ok := c.(*cachedClient); ok {
+			if shared, err := cached.cache.share(ctx, kind, &objs); shared {
+				return err
+			}
+		}
 		empty, err := c.Scheme().New(listKind(KindOf(kind, c.Scheme())))
 		if err != nil {
 			return err
@@ -80,6 +85,47 @@ func Read(ctx context.Context, c client.Client, kinds []client.Object) (snapshot
 		return snapshot.Objects{}, err
 	}
 	return objs, nil
+}
+
+// cachedClient is the client of a Manager. It gives Read direct access to the cache.
+type cachedClient struct {
+	client.Client
+	cache *Cache
+}
+
+// share is List followed by Put for the kinds that have an object for each Service, and reports false for other kinds.
+// Unlike List, it does not copy the objects. That is faster, and lets snapshot.Converter recognize the unchanged ones.
+func (c *Cache) share(ctx context.Context, obj client.Object, objs *snapshot.Objects) (shared bool, err error) {
+	switch obj.(type) {
+	case *corev1.Service:
+		objs.Services, err = listShared[*corev1.Service](ctx, c, obj)
+	case *discoveryv1.EndpointSlice:
+		objs.EndpointSlices, err = listShared[*discoveryv1.EndpointSlice](ctx, c, obj)
+	case *v1beta1.ServiceL2Status:
+		objs.L2Statuses, err = listShared[*v1beta1.ServiceL2Status](ctx, c, obj)
+	default:
+		return false, nil
+	}
+	return true, err
+}
+
+// listShared is Cache.List without copies, for a kind that has no tombstones.
+func listShared[T client.Object](ctx context.Context, c *Cache, obj client.Object) ([]T, error) {
+	kind, err := c.currentKind(ctx, obj)
+	if err != nil {
+		return nil, err
+	}
+	return stored[T](kind), nil
+}
+
+// stored returns the objects in the store of a kind's informer.
+func stored[T client.Object](kind *cachedKind) []T {
+	items := kind.informer.GetStore().List()
+	objs := make([]T, len(items))
+	for i, item := range items {
+		objs[i] = item.(T)
+	}
+	return objs
 }
 
 // forEachKind calls read for each kind. It merges their NotSyncedErrors into one, and stops at any other error.

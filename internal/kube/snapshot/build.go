@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -62,15 +63,16 @@ func (p Problem) compare(other Problem) int {
 // if a spec is unusable, the last valid version, which the controller records in status.accepted, stays in effect. If
 // there is none, a pool is frozen (it allocates no IPs, but Services keep theirs), and any other object is left out.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
-	s, problems, _ := BuildAndAccept(o, opt)
+	s, problems, _ := new(Converter).Build(o, opt, time.Time{})
 	return s, problems
 }
 
 // Accepted contains the status.accepted field of each object whose current spec is in effect.
 type Accepted map[ObjectID]v1beta1.AcceptedVersion
 
-// BuildAndAccept is Build for the controller, which also records the versions that it accepts.
-func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted) {
+// Build is like the Build function, but also returns the versions that it accepts, which the controller records. now
+// only determines when c discards its conversions.
+func (c *Converter) Build(o Objects, opt Options, now time.Time) (model.Snapshot, []Problem, Accepted) {
 	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, fellBack: map[ObjectID]bool{}}
 	pools := inNamespace(o.Pools, opt.Namespace)
 	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
@@ -78,7 +80,7 @@ func BuildAndAccept(o Objects, opt Options) (model.Snapshot, []Problem, Accepted
 	var s model.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
-	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
+	s.Services = c.services(o, opt, now)
 	s.Pools = untilSettled(b, func() []model.Pool { return b.pools(pools) })
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)

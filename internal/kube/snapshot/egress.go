@@ -26,12 +26,14 @@ func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, 
 	case given && !isBool(value):
 		const format = `the %s annotation is %.40q: use "true" or "false"`
 		return &model.Rules{Invalid: fmt.Sprintf(format, api.AnnotationEgress, value)}
-	case value != "true":
+	case !requestsEgress(obj):
 		return nil
 	}
 	selected := selectedPods(obj, localPods)
 	return &model.Rules{Pods: placements(endpoints), LocalPodIPs: podIPs(selected)}
 }
+
+func requestsEgress(obj *corev1.Service) bool { return obj.Annotations[api.AnnotationEgress] == "true" }
 
 // placements returns the node of each Pod that is not terminating, sorted by Pod.
 func placements(endpoints []*discoveryv1.EndpointSlice) []model.Placement {

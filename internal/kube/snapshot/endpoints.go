@@ -4,6 +4,7 @@ package snapshot
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -35,9 +36,14 @@ func serviceOf(s *discoveryv1.EndpointSlice) model.ServiceKey {
 // EndpointsMatter reports whether a change to an EndpointSlice can affect how a Service is announced. before is nil for
 // a new slice, and after is nil for a deleted one. service returns nil for an unknown Service.
 //
-// Most slices do not belong to a LoadBalancer Service. For those that do, every change matters with
-// externalTrafficPolicy Local. Otherwise it only matters whether the slice has any serving endpoint and any port.
-func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(model.ServiceKey) *corev1.Service) bool {
+// Most slices do not belong to a LoadBalancer Service. For those that do, it matters whether the slice has any serving
+// endpoint and any port. With externalTrafficPolicy Local, it also matters where the endpoints are. all returns the
+// slices of all Services, and is called only if the answer depends on them.
+func EndpointsMatter(
+	before, after *discoveryv1.EndpointSlice,
+	service func(model.ServiceKey) *corev1.Service,
+	all func() []*discoveryv1.EndpointSlice,
+) bool {
 	ofLoadBalancer := func(s *discoveryv1.EndpointSlice) bool {
 		return s != nil && isLoadBalancer(service(serviceOf(s)))
 	}
@@ -48,10 +54,30 @@ func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(mode
 	if !isLoadBalancer(svc) {
 		return false
 	}
-	if svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+	if anyServing(before) != anyServing(after) || hasPorts(before) != hasPorts(after) {
 		return true
 	}
-	return anyServing(before) != anyServing(after) || hasPorts(before) != hasPorts(after)
+	if svc.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+		return false
+	}
+	if requestsEgress(svc) || !maps.EqualFunc(terminatingPorts(before), terminatingPorts(after), slices.Equal) {
+		return true
+	}
+	was := servingEndpoints(before)
+	is := servingEndpoints(after)
+	if slices.Equal(was, is) {
+		return false
+	}
+	// An endpoint that is in two slices counts once, so a new IP may change a count if the Service has another slice.
+	return !slices.EqualFunc(was, is, endpoint.countsLike) || hasSibling(after, all())
+}
+
+// hasSibling reports whether the Service of a slice has another slice of the same IP family.
+func hasSibling(s *discoveryv1.EndpointSlice, all []*discoveryv1.EndpointSlice) bool {
+	key := serviceOf(s)
+	return slices.ContainsFunc(all, func(other *discoveryv1.EndpointSlice) bool {
+		return other.AddressType == s.AddressType && serviceOf(other) == key && other.Name != s.Name
+	})
 }
 
 // hasPorts reports whether a slice has a port. Kubernetes omits a named targetPort that the Pods do not have.
@@ -112,8 +138,8 @@ const maxTerminatingPorts = 8
 // terminatingPorts returns, by node, the TCP ports of the endpoints that are terminating but still serving. A speaker
 // probes them, and gives up the VIP when they stop accepting connections. It connects from the host network, so the
 // result omits loopback, link-local and multicast IPs, which no Pod has.
-func (m slicesByService) terminatingPorts(key model.ServiceKey) (byNode map[model.NodeName][]netip.AddrPort) {
-	for _, s := range m[key] {
+func terminatingPorts(endpointSlices ...*discoveryv1.EndpointSlice) (byNode map[model.NodeName][]netip.AddrPort) {
+	for _, s := range endpointSlices {
 		numbers := TCPPorts(s)
 		numbers = numbers[:min(len(numbers), maxTerminatingPorts)]
 		for i := range s.Endpoints {
@@ -184,13 +210,16 @@ func (e endpoint) compare(other endpoint) int {
 	}
 }
 
-// perNode counts the serving endpoints of a Service on each node, with separate counts for ready and terminating ones.
-// If no endpoint is ready anywhere, the terminating ones count as ready, because kube-proxy falls back on them. A
-// dual-stack Pod appears in one slice per family, but counts once. Endpoints outside the cluster are counted under the
-// empty node name.
-func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
+// countsLike reports whether two endpoints differ in nothing but their IPs.
+func (e endpoint) countsLike(other endpoint) bool {
+	e.address = other.address
+	return e == other
+}
+
+// servingEndpoints returns the serving endpoints in the slices of one Service, sorted and without duplicates.
+func servingEndpoints(endpointSlices ...*discoveryv1.EndpointSlice) []endpoint {
 	var all []endpoint
-	for _, s := range m[key] {
+	for _, s := range endpointSlices {
 		for i := range s.Endpoints {
 			e := &s.Endpoints[i]
 			if !isServing(s, e) {
@@ -203,7 +232,15 @@ func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
 	}
 	slices.SortFunc(all, endpoint.compare)
 	// An endpoint that moves to another slice is in both for a moment. It is ready if it is ready in one of them.
-	all = slices.CompactFunc(all, func(a, b endpoint) bool { return a.address == b.address && a.node == b.node })
+	return slices.CompactFunc(all, func(a, b endpoint) bool { return a.address == b.address && a.node == b.node })
+}
+
+// perNode counts the serving endpoints of a Service on each node, with separate counts for ready and terminating ones.
+// If no endpoint is ready anywhere, the terminating ones count as ready, because kube-proxy falls back on them. A
+// dual-stack Pod appears in one slice per family, but counts once. Endpoints outside the cluster are counted under the
+// empty node name.
+func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
+	all := servingEndpoints(m[key]...)
 	if !slices.ContainsFunc(all, func(e endpoint) bool { return !e.terminating }) {
 		for i := range all {
 			all[i].terminating = false

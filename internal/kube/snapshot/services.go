@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -18,27 +17,6 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
 )
-
-// services returns the Services that Herald serves, oldest first. localPods are the Pods on this speaker's node.
-func (b *builder) services(
-	objs []*corev1.Service, endpointSlices []*discoveryv1.EndpointSlice, localPods []*corev1.Pod,
-) []model.Service {
-	endpoints := groupSlices(endpointSlices)
-	out := make([]model.Service, 0, len(objs))
-	for _, obj := range slices.SortedFunc(slices.Values(objs), oldestFirst) {
-		if !b.opt.Serves(obj) {
-			continue
-		}
-		s := service(obj)
-		if s.Deleting && len(s.Assigned) == 0 {
-			continue // a Service that is being deleted counts only while it has an IP
-		}
-		s.Rules = datapathRules(obj, endpoints[s.Key], localPods)
-		setEndpoints(&s, obj, endpoints)
-		out = append(out, s)
-	}
-	return out
-}
 
 // Serves reports whether a Service is of type LoadBalancer, and has the load balancer class that Herald serves.
 func (o Options) Serves(s *corev1.Service) bool {
@@ -103,7 +81,7 @@ func setEndpoints(s *model.Service, obj *corev1.Service, endpoints slicesByServi
 		return
 	}
 	if s.Local {
-		s.TerminatingPorts = endpoints.terminatingPorts(s.Key)
+		s.TerminatingPorts = terminatingPorts(endpoints[s.Key]...)
 	}
 	if !slices.ContainsFunc(endpoints[s.Key], anyReady) {
 		// kube-proxy forwards to terminating endpoints, but its health check node port never counts them.

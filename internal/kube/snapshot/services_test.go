@@ -401,7 +401,7 @@ func TestSlicePortChangeTriggersReconcile(t *testing.T) {
 	before := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
 	after := before.DeepCopy()
 	after.Ports = make([]discoveryv1.EndpointPort, 1)
-	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }) {
+	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }, nil) {
 		t.Error("a slice gets its first port, and no reconcile begins")
 	}
 }
