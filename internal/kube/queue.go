@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,7 +46,8 @@ func wholeCluster() reconcile.Request {
 //
 // Unlike the builder's Watches method, it lets the controller start before the cache has synced.
 func (c *Cache) Source(kinds []client.Object, debounce time.Duration, filters ...predicate.Predicate) source.Source {
-	filters = append([]predicate.Predicate{c.relevantEndpoints(), contentChanged()}, filters...)
+	// The caller's filters come first, because relevantEndpoints may have to scan all EndpointSlices.
+	filters = slices.Concat(filters, []predicate.Predicate{c.relevantEndpoints(), contentChanged()})
 	return source.Func(func(ctx context.Context, q queue) error {
 		if !c.awaitInformers(ctx) {
 			return nil
