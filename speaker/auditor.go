@@ -19,24 +19,27 @@ import (
 const auditDelay = 100 * time.Millisecond
 
 // auditRest is the delay as a multiple of the duration of the last update, if that is longer. It leaves a speaker that
-// lacks CPU to its heartbeats.
-const auditRest = 10
+// lacks CPU to its heartbeats. maxAuditRest caps it, because an update also takes long if the process is paused.
+const (
+	auditRest    = 10
+	maxAuditRest = 5 * time.Second
+)
 
 // runAudit updates the audit log after each change. It returns nil when ctx ends.
 func (s *speaker) runAudit(ctx context.Context) error {
-	var took time.Duration
+	var rest time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.planner.notify.audit:
 		}
-		if !sleep.For(ctx, max(auditDelay, auditRest*took)) {
+		if !sleep.For(ctx, max(auditDelay, rest)) {
 			return nil
 		}
 		start := time.Now()
 		s.updateAudit()
-		took = time.Since(start)
+		rest = min(auditRest*time.Since(start), maxAuditRest)
 	}
 }
 

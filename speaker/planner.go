@@ -33,9 +33,9 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// planRest is the pause after a plan, as a multiple of its duration, and maxRest is its limit. Planning thus takes at
-// most a quarter of the CPU time that the speaker can get, and leaves the rest to the failover engine. It matters with
-// thousands of Services.
+// planRest is the pause after a plan, as a multiple of its duration, and maxRest is its limit. Unless one plan takes
+// several seconds, planning thus runs for at most a quarter of the time, and leaves the rest to the failover engine. It
+// matters with thousands of Services.
 const (
 	planRest = 3
 	maxRest  = 10 * time.Second

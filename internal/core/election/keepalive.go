@@ -49,7 +49,16 @@ func (m *Machine) startKeepalive() {
 	k.lastRun = m.now
 }
 
-// Interval returns how long after Machine.Next to call Beat if no step has finished by then, and how often to repeat it.
+// gapStart returns the time from which the next step measures whether the process was paused. While the speaker
+// resyncs, keepalives do not count: it reads nothing during a long step, so its wait for the table must start over.
+func (k *Keepalive) gapStart() time.Time {
+	if k.resyncing {
+		return k.stepStart
+	}
+	return k.lastRun
+}
+
+// Interval returns how long after Machine.Next to call Beat if no step has finished, and how often to repeat that.
 func (k *Keepalive) Interval() time.Duration { return k.interval }
 
 // Beat returns the keepalives to send now, and extends Lease. It reports false, and does neither, if the process was

@@ -128,7 +128,7 @@ func (m *Machine) addOutputParts() {
 func (m *Machine) Tick(now time.Time) {
 	m.now = now
 	m.replicator.Tick(now)
-	m.sync.detectPause(m.keepalive.lastRun)
+	m.sync.detectPause(m.keepalive.gapStart())
 	m.peers.Tick(now)
 	m.startKeepalive()
 }
@@ -255,7 +255,7 @@ func (m *Machine) Next() time.Time {
 	return next
 }
 
-// Work returns how much the last step has done, in the units of maxWorkPerStep. Simulations derive its duration from it.
+// Work returns how much the last step has done, in the units of maxWorkPerStep. Simulations derive its cost from that.
 func (m *Machine) Work() int { return m.scheduler.work }
 
 // SetMember records whether memberlist considers the speaker of a node alive.

@@ -89,8 +89,8 @@ type Heartbeat struct {
 	Echo uint64
 	// Monitoring means that the sender monitors the receiver, and so asks for its heartbeats.
 	Monitoring bool
-	// Keepalive means that the sender is in the middle of a long step, and has read nothing since it began. Its Echo
-	// may therefore be up to MaxStepTime older.
+	// Keepalive means that the sender is in the middle of a long step, and that it read the Echo in the step before.
+	// That may therefore be up to twice MaxStepTime older than usual.
 	Keepalive bool
 	// DeadInterval is that of the sender, and tells how often it needs heartbeats. 0 means MinDeadInterval.
 	DeadInterval time.Duration

@@ -131,7 +131,7 @@ func (b *heartbeats) receive(p *peer, h Heartbeat) (sentAfter time.Time, fresh b
 	}
 	maxEchoAge := b.timing.maxEchoAge()
 	if h.Keepalive {
-		maxEchoAge += MaxStepTime
+		maxEchoAge += 2 * MaxStepTime
 	}
 	if echoAge >= uint64(maxEchoAge) {
 		return time.Time{}, false

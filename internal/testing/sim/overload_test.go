@@ -52,15 +52,31 @@ func TestOverloadEnds(t *testing.T) {
 func TestLongStepsMoveNothing(t *testing.T) {
 	t.Parallel()
 	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
-		w.SetCPU(owner, 0.02) // an idle step takes 2.5 s
-		for end := w.Now() + time.Minute; w.Now() < end; {
+		w.SetCPU(owner, 0.007) // an idle step takes 7 s
+		for end := w.Now() + 30*time.Second; w.Now() < end; {
 			w.wantServedFor(time.Second, w.vip)
 			if state := w.State(w.other(owner), w.vip); state != election.Backup {
 				w.fail("at %v, the backup is %v", w.Now(), state)
 			}
 		}
 		w.SetCPU(owner, 0)
+		w.Run(liveness.MaxStepTime)
 		return nil
+	})
+}
+
+// A speaker that resumes with long steps does not answer before it has learnt that its VIPs have moved.
+func TestSlowSpeakerWaitsForTheTable(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		w.PauseSpeaker(owner, true)
+		w.interrupt(owner, portOutage(sim.LAN, sim.Unplugged), 10*time.Second) // so that no claim is queued for it
+		w.SetCPU(owner, 0.02) // an idle step takes 2.5 s
+		w.PauseSpeaker(owner, false)
+		w.Run(20 * time.Second)
+		w.SetCPU(owner, 0)
+		w.Run(5 * time.Second)
+		return nodeList{owner}
 	})
 }
 
