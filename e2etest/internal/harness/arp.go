@@ -62,7 +62,7 @@ func (s *ARPScanner) receive(a frames.Answer, _ time.Time) {
 }
 
 // solicit sends a request for each VIP that has no reply yet, and waits for the replies.
-func (s *ARPScanner) solicit(ctx context.Context, vips []netip.Addr) error {
+func (s *ARPScanner) solicit(ctx context.Context, vips []netip.Addr, timeout time.Duration) error {
 	s.mu.Lock()
 	unanswered := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return len(s.replies[vip]) > 0 })
 	s.mu.Unlock()
@@ -75,16 +75,29 @@ func (s *ARPScanner) solicit(ctx context.Context, vips []netip.Addr) error {
 		}
 		time.Sleep(arpInterval)
 	}
-	return wait.Sleep(ctx, arpTimeout)
+	return wait.Sleep(ctx, timeout)
 }
 
 // Scan returns the MAC addresses that answer for each VIP. It omits VIPs without a reply.
 func (s *ARPScanner) Scan(ctx context.Context, vips []netip.Addr) (map[netip.Addr][]frames.MAC, error) {
+	return s.scan(ctx, vips, arpAttempts, arpTimeout)
+}
+
+// ScanOnce is like Scan, but sends only one request for each VIP, and then waits for the timeout.
+func (s *ARPScanner) ScanOnce(
+	ctx context.Context, vips []netip.Addr, timeout time.Duration,
+) (map[netip.Addr][]frames.MAC, error) {
+	return s.scan(ctx, vips, 1, timeout)
+}
+
+func (s *ARPScanner) scan(
+	ctx context.Context, vips []netip.Addr, attempts int, timeout time.Duration,
+) (map[netip.Addr][]frames.MAC, error) {
 	s.mu.Lock()
 	clear(s.replies)
 	s.mu.Unlock()
-	for range arpAttempts {
-		if err := s.solicit(ctx, vips); err != nil {
+	for range attempts {
+		if err := s.solicit(ctx, vips, timeout); err != nil {
 			return nil, err
 		}
 	}
