@@ -16,16 +16,19 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/bench/report"
+	"github.com/heraldlb/herald/e2etest/internal/cgroup"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/suites/everyday"
 )
 
 // Options select what to measure.
 type Options struct {
-	// Benchmarks are the names of the benchmarks to run. The default is all published ones.
+	// Benchmarks are the names of the benchmarks to run. The default is all that are not optional.
 	Benchmarks []string
 	// Setups are the setups to measure. The default is all.
 	Setups []report.Setup
+	// Services selects the steps of growth and overload by their number of Services. The default is all.
+	Services []int
 	// Size is FullSize for the published figures.
 	Size Size
 	// Events selects the events of the everyday benchmark.
@@ -46,6 +49,16 @@ type Size struct {
 	IdleSpeakers, ColdStartSpeakers int
 	IdleWindow                      time.Duration
 	LargeClusterNodes               int
+
+	// ServiceDivisor divides the number of Services in each step of growth and overload.
+	ServiceDivisor int
+	// UsageWindow is how long growth measures an idle or busy cluster, and how long overload observes one after the
+	// RecoveryTime. It is a multiple of busyRound.
+	UsageWindow time.Duration
+	// EventWindow is how long growth repeats each kind of event.
+	EventWindow time.Duration
+	// ChurnTime is how long overload replaces Pods. RecoveryTime is how long the speakers get after each trigger.
+	ChurnTime, RecoveryTime time.Duration
 }
 
 // FullSize returns the size that docs/benchmarks.md describes.
@@ -54,6 +67,8 @@ func FullSize() Size {
 		FailureSamples: 3, HangSamples: 2,
 		IdleSpeakers: 10, ColdStartSpeakers: 60,
 		IdleWindow: time.Minute, LargeClusterNodes: 1000,
+		ServiceDivisor: 1, UsageWindow: 30 * time.Second, EventWindow: 12 * time.Second,
+		ChurnTime: 45 * time.Second, RecoveryTime: 30 * time.Second,
 	}
 }
 
@@ -63,13 +78,26 @@ func SmokeSize() Size {
 		FailureSamples: 1, HangSamples: 1,
 		IdleSpeakers: 3, ColdStartSpeakers: 4,
 		IdleWindow: 5 * time.Second, LargeClusterNodes: 3,
+		ServiceDivisor: 50, UsageWindow: busyRound, EventWindow: 2 * time.Second,
+		ChurnTime: 3 * time.Second, RecoveryTime: 3 * time.Second,
 	}
 }
 
 // A benchmark takes samples in a cluster, and passes them to cluster.record.
 type benchmark struct {
 	name string
-	run  func(context.Context, *cluster) error
+	// scale is set for the steps of growth and overload. Each step is a benchmark of its own, with the same name.
+	scale report.Scale
+	run   func(context.Context, *cluster) error
+}
+
+// arguments returns the command-line arguments that select the benchmark for a setup.
+func (b benchmark) arguments(setup report.Setup) string {
+	arguments := fmt.Sprintf("%s --setup %s", b.name, setup)
+	if b.scale.Services > 0 {
+		arguments += fmt.Sprintf(" --services %d", b.scale.Services)
+	}
+	return arguments
 }
 
 // A group is a sequence of benchmarks that share one lab for each setup.
@@ -77,31 +105,34 @@ type group struct {
 	benchmarks []benchmark
 	lab        lab.Options
 	setups     []report.Setup
-	// An optional group runs only on request, and its results are not published.
+	// An optional group runs only on request.
 	optional bool
+	// The results of an unpublished group are only printed.
+	unpublished bool
 }
 
 func groups() []group {
 	all := report.Setups()
 	l2 := []benchmark{
-		{"node-failure", nodeFailure},
-		{"node-hang", nodeHang},
-		{"l2-rollout", l2Rollout},
+		{name: "node-failure", run: nodeFailure},
+		{name: "node-hang", run: nodeHang},
+		{name: "l2-rollout", run: l2Rollout},
 		// This one is last because MetalLB's speakers can take a minute to rejoin after the long outage.
-		{"pod-failure", podFailure},
+		{name: "pod-failure", run: podFailure},
 	}
 	return []group{
 		{benchmarks: l2, lab: lab.Options{Nodes: 3}, setups: all},
-		{benchmarks: []benchmark{{"bgp-rehashing", bgpRehashing}}, lab: bgpLab(), setups: all},
-		{benchmarks: []benchmark{{"idle", idle}}, lab: hollowLab(), setups: all},
-		{benchmarks: []benchmark{{"cold-start", coldStart}}, lab: hollowLab(), setups: all},
+		{benchmarks: []benchmark{{name: "bgp-rehashing", run: bgpRehashing}}, lab: bgpLab(), setups: all},
+		{benchmarks: []benchmark{{name: "idle", run: idle}}, lab: hollowLab(), setups: all},
+		{benchmarks: []benchmark{{name: "cold-start", run: coldStart}}, lab: hollowLab(), setups: all},
+		{benchmarks: fleetBenchmarks(), lab: fleetLab(), setups: report.ScaleSetups(), optional: true},
 		{
-			benchmarks: []benchmark{{"large-cluster", largeCluster}}, lab: largeClusterLab(),
-			setups: []report.Setup{report.Default}, optional: true,
+			benchmarks: []benchmark{{name: "large-cluster", run: largeCluster}}, lab: largeClusterLab(),
+			setups: []report.Setup{report.Default}, optional: true, unpublished: true,
 		},
 		{
-			benchmarks: []benchmark{{"everyday", everydayEvents}}, lab: *everyday.LabOptions(),
-			setups: []report.Setup{report.Default, report.MetalLB}, optional: true,
+			benchmarks: []benchmark{{name: "everyday", run: everydayEvents}}, lab: *everyday.LabOptions(),
+			setups: []report.Setup{report.Default, report.MetalLB}, optional: true, unpublished: true,
 		},
 	}
 }
@@ -119,7 +150,9 @@ func Names() []string {
 	var names []string
 	for _, g := range groups() {
 		for _, b := range g.benchmarks {
-			names = append(names, b.name)
+			if !slices.Contains(names, b.name) {
+				names = append(names, b.name)
+			}
 		}
 	}
 	return names
@@ -136,13 +169,25 @@ func (o Options) validate() error {
 			return fmt.Errorf("unknown setup %q: choose from %s", setup, report.Setups())
 		}
 	}
+	for _, n := range o.Services {
+		if !o.selects(func(b benchmark) bool { return b.scale.Services == n }) {
+			return fmt.Errorf("none of the selected benchmarks has a step with %d Services", n)
+		}
+	}
 	if len(o.selectedGroups()) == 0 {
 		return fmt.Errorf("benchmarks %s do not support setups %s", o.Benchmarks, o.Setups)
 	}
 	return nil
 }
 
-// selectedGroups returns the groups, reduced to the selected benchmarks and setups.
+// selects reports whether any selected benchmark matches.
+func (o Options) selects(matches func(benchmark) bool) bool {
+	return slices.ContainsFunc(o.selectedGroups(), func(g group) bool {
+		return slices.ContainsFunc(g.benchmarks, matches)
+	})
+}
+
+// selectedGroups returns the groups, reduced to the selected benchmarks, steps and setups.
 func (o Options) selectedGroups() []group {
 	var selected []group
 	for _, g := range groups() {
@@ -151,6 +196,10 @@ func (o Options) selectedGroups() []group {
 				return g.optional
 			}
 			return !slices.Contains(o.Benchmarks, b.name)
+		})
+		g.benchmarks = slices.DeleteFunc(g.benchmarks, func(b benchmark) bool {
+			isStep := b.scale.Services > 0
+			return isStep && len(o.Services) > 0 && !slices.Contains(o.Services, b.scale.Services)
 		})
 		g.setups = slices.DeleteFunc(slices.Clone(g.setups), func(s report.Setup) bool {
 			return len(o.Setups) > 0 && !slices.Contains(o.Setups, s)
@@ -166,6 +215,12 @@ func (o Options) selectedGroups() []group {
 func Run(ctx context.Context, o Options) error {
 	if err := o.validate(); err != nil {
 		return err
+	}
+	// Check this first, rather than after creating thousands of Services.
+	if o.selects(func(b benchmark) bool { return b.scale.Millicores > 0 }) {
+		if err := cgroup.CheckCPULimits(); err != nil {
+			return err
+		}
 	}
 	run, err := describeRun(ctx, o.Root)
 	if err != nil {
@@ -202,10 +257,10 @@ func (r *runner) runGroup(ctx context.Context, g group, setup report.Setup) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.logf("=== %s --setup %s", b.name, setup)
+		r.logf("=== %s", b.arguments(setup))
 		if err := r.runBenchmark(ctx, g, b, setup); err != nil {
 			r.logf("FAILED: %v", err)
-			r.failures = append(r.failures, fmt.Errorf("%s --setup %s: %w", b.name, setup, err))
+			r.failures = append(r.failures, fmt.Errorf("%s: %w", b.arguments(setup), err))
 			r.stopCluster(ctx) // It may be broken, so the next benchmark gets a new one.
 		}
 	}
@@ -227,7 +282,7 @@ func (r *runner) runBenchmark(ctx context.Context, g group, b benchmark, setup r
 		r.cluster.keepLogs()
 	}
 	results := r.cluster.takeResults(r.run)
-	if g.optional || r.opts.Publish == nil {
+	if g.unpublished || r.opts.Publish == nil {
 		return err
 	}
 	return errors.Join(err, r.opts.Publish(results))
@@ -237,7 +292,7 @@ func (r *runner) stopCluster(ctx context.Context) {
 	if r.cluster == nil {
 		return
 	}
-	if err := r.cluster.Down(context.WithoutCancel(ctx)); err != nil {
+	if err := r.cluster.stop(context.WithoutCancel(ctx)); err != nil {
 		r.logf("WARNING: %v", err)
 	}
 	r.cluster = nil

@@ -7,6 +7,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/e2etest/bench/report"
+	"github.com/heraldlb/herald/e2etest/internal/frames"
 )
 
 func TestSelection(t *testing.T) {
@@ -41,11 +43,50 @@ func TestSelection(t *testing.T) {
 	}
 }
 
+func TestFleetOnlyGrows(t *testing.T) {
+	t.Parallel()
+	o := Options{Benchmarks: []string{"overload", "growth"}, Services: []int{10000, 4000}}
+	var got []string
+	for _, b := range o.selectedGroups()[0].benchmarks {
+		got = append(got, fmt.Sprintf("%s %s %d", b.name, b.scale.Mode, b.scale.Services))
+	}
+	want := []string{"growth BGP 4000", "growth L2 4000", "overload L2 4000", "growth L2 10000", "overload L2 10000"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("steps (-want +got):\n%s", diff)
+	}
+}
+
+func TestEventCostExcludesIdleUsage(t *testing.T) {
+	t.Parallel()
+	idle := cpuUsage{speaker: 10, controller: 4, window: time.Minute}
+	busy := cpuUsage{speaker: 25, controller: 3, window: 20 * time.Second}
+	if speaker, controller := busy.millisecondsPerEvent(idle, 10); speaker != 30 || controller != 0 {
+		t.Errorf("got %v ms for a speaker and %v ms for the controller, want 30 and 0", speaker, controller)
+	}
+}
+
+func TestDisruption(t *testing.T) {
+	t.Parallel()
+	vip := netip.MustParseAddr("192.0.2.1")
+	first := frames.MAC{1}
+	second := frames.MAC{2}
+	known := owners{vip: first}
+	var got disruption
+	// Neither a gap nor a second answer is a move, and a move counts only once.
+	for _, macs := range [][]frames.MAC{{first}, nil, {first}, {second, first}, nil, {second}, {second}, {first}} {
+		got.add(known, map[netip.Addr][]frames.MAC{vip: macs})
+	}
+	if want := (disruption{requests: 8, unanswered: 2, moves: 2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestInvalidSelection(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]Options{
 		`unknown benchmark "idel"`: {Benchmarks: []string{"idle", "idel"}},
 		`unknown setup "slow"`:     {Setups: []report.Setup{"slow"}},
+		"step with 100 Services":   {Benchmarks: []string{"overload"}, Services: []int{100, 4000}},
 		"do not support":           {Benchmarks: []string{"large-cluster"}, Setups: []report.Setup{report.Fast}},
 	} {
 		if err := o.validate(); err == nil || !strings.Contains(err.Error(), want) {

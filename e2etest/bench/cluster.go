@@ -43,6 +43,11 @@ type cluster struct {
 	// batches counts the calls of createServices, and services holds the Services of the last one.
 	batches  int
 	services []burst.Created
+	// fleet is nil until a benchmark needs it.
+	fleet *fleet
+	// lifetime is the context for processes that outlive a benchmark. stop cancels it.
+	lifetime    context.Context
+	endLifetime context.CancelFunc
 	// results are those of the running benchmark.
 	results map[report.Metric]report.Result
 }
@@ -71,8 +76,14 @@ func startCluster(
 	if err := c.connect(ctx); err != nil {
 		return nil, errors.Join(err, c.Down(ctx))
 	}
+	c.lifetime, c.endLifetime = context.WithCancel(ctx)
 	c.logf("lab %s is ready", labOpts.Name)
 	return c, nil
+}
+
+func (c *cluster) stop(ctx context.Context) error {
+	c.endLifetime()
+	return c.Down(ctx)
 }
 
 func (c *cluster) connect(ctx context.Context) (err error) {
@@ -137,7 +148,7 @@ func (c *cluster) kubectl(ctx context.Context, args ...string) error {
 
 // configure applies manifests. It retries, because MetalLB's webhook can start after its Pod is ready.
 func (c *cluster) configure(ctx context.Context, manifests ...string) error {
-	return await(ctx, func(ctx context.Context) error { return c.Apply(ctx, strings.Join(manifests, "---")) })
+	return await(ctx, func(ctx context.Context) error { return c.Apply(ctx, joinManifests(manifests)) })
 }
 
 // deploy applies the load balancer's configuration, and replaces all LoadBalancer Services with n new ones. They share

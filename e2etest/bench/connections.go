@@ -5,10 +5,11 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/bench/report"
@@ -84,15 +85,35 @@ func bgpRehashing(ctx context.Context, c *cluster) error {
 // awaitNextHops waits until the router's kernel has this many next hops for a VIP.
 func (c *cluster) awaitNextHops(ctx context.Context, vip netip.Addr, want int) error {
 	return await(ctx, func(ctx context.Context) error {
-		route, err := c.Exec(ctx, routerHost, "ip", "route", "show", vip.String())
+		hops, err := c.nextHops(ctx, vip)
 		if err != nil {
 			return err
 		}
-		if got := bytes.Count(route, []byte("via ")); got != want {
+		if got := len(hops); got != want {
 			return fmt.Errorf("the route to %s has %d next hops, want %d", vip, got, want)
 		}
 		return nil
 	})
+}
+
+var nextHop = regexp.MustCompile(`via (\S+)`)
+
+// nextHops returns the sorted next hops that the router's kernel has for a VIP.
+func (c *cluster) nextHops(ctx context.Context, vip netip.Addr) ([]netip.Addr, error) {
+	route, err := c.Exec(ctx, routerHost, "ip", "route", "show", vip.String())
+	if err != nil {
+		return nil, err
+	}
+	var hops []netip.Addr
+	for _, match := range nextHop.FindAllStringSubmatch(string(route), -1) {
+		hop, err := netip.ParseAddr(match[1])
+		if err != nil {
+			return nil, fmt.Errorf("parse the route to %s: %w", vip, err)
+		}
+		hops = append(hops, hop)
+	}
+	slices.SortFunc(hops, netip.Addr.Compare)
+	return hops, nil
 }
 
 // countBroken keeps perVIP connections to each VIP busy during an event, and records how many break.

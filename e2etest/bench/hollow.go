@@ -33,6 +33,8 @@ import (
 const (
 	// largeRange is a part of the subnet of a hollowLab.
 	largeRange = "10.60.64.0/18"
+	// hollowRouter is the IP of the first router in a hollowLab.
+	hollowRouter = "10.60.0.200"
 	// speakerLabel marks the nodes that get a speaker Pod after stopDataPlane.
 	speakerLabel = "bench-speaker"
 	// startWindow is the time over which the speakers of hollow nodes start.
@@ -42,8 +44,17 @@ const (
 // A hollowNode is a network namespace with a real speaker, a Node and a Pod object. It has no kubelet or kube-proxy, so
 // one host can run many of them.
 type hollowNode struct {
-	name, ip string
-	speaker  *exec.Cmd
+	name    string
+	ip      netip.Addr
+	speaker *exec.Cmd
+}
+
+func nodeIPs(nodes []hollowNode) []netip.Addr {
+	var ips []netip.Addr
+	for _, n := range nodes {
+		ips = append(ips, n.ip)
+	}
+	return ips
 }
 
 // hollowLab has one real node for the controller, and room for hollow nodes, which it never marks as not ready.
@@ -51,7 +62,9 @@ func hollowLab() lab.Options {
 	return lab.Options{Nodes: 1, Subnet: netip.MustParsePrefix("10.60.0.0/16"), MonitorGrace: "3h"}
 }
 
-func hollowIP(i int) string { return fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250) }
+func hollowIP(i int) netip.Addr {
+	return netip.MustParseAddr(fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250))
+}
 
 // stopDataPlane removes the speakers from the real nodes, and pauses kube-proxy, which would dominate the CPU usage
 // with many Services.
@@ -126,13 +139,13 @@ func (c *cluster) createHollowNode(ctx context.Context, n hollowNode) error {
 }
 
 // createNodeObject creates a ready Node, with a copy of node1's status.
-func (c *cluster) createNodeObject(ctx context.Context, name, ip string, labels map[string]string) error {
+func (c *cluster) createNodeObject(ctx context.Context, name string, ip netip.Addr, labels map[string]string) error {
 	template, err := c.Kube.CoreV1().Nodes().Get(ctx, "node1", metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: template.Status}
-	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip}}
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip.String()}}
 	_, err = c.Kube.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
 	return err
 }
@@ -168,8 +181,8 @@ func (c *cluster) speakerCommand(ctx context.Context, n hollowNode) (*exec.Cmd, 
 		"METALLB_NAMESPACE="+namespace,
 		"METALLB_NODE_NAME="+n.name,
 		"METALLB_POD_NAME="+pod.Name,
-		"METALLB_HOST="+n.ip,
-		"METALLB_ML_BIND_ADDR="+n.ip,
+		"METALLB_HOST="+n.ip.String(),
+		"METALLB_ML_BIND_ADDR="+n.ip.String(),
 		"METALLB_ML_SECRET_KEY_PATH="+c.Dir(),
 	)
 	for _, v := range pod.Spec.Containers[0].Env {
@@ -252,17 +265,26 @@ func (c *cluster) deployHollowServices(ctx context.Context, n int, config ...str
 }
 
 func (c *cluster) createFakeEndpoint(ctx context.Context, service string) error {
+	slice := endpointSlice(service, readyEndpoint("10.244.1.250", "node1"))
+	_, err := c.Kube.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Create(ctx, slice, metav1.CreateOptions{})
+	return err
+}
+
+// endpointSlice returns the only EndpointSlice of a Service without a selector.
+func endpointSlice(service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	labels := map[string]string{discoveryv1.LabelServiceName: service}
-	slice := &discoveryv1.EndpointSlice{
+	return &discoveryv1.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Name: service, Labels: labels},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Port: new(int32(80))}},
-		Endpoints: []discoveryv1.Endpoint{{
-			Addresses:  []string{"10.244.1.250"},
-			NodeName:   new("node1"),
-			Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
-		}},
+		Endpoints:   endpoints,
 	}
-	_, err := c.Kube.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Create(ctx, slice, metav1.CreateOptions{})
-	return err
+}
+
+func readyEndpoint(ip, node string) discoveryv1.Endpoint {
+	return discoveryv1.Endpoint{
+		Addresses:  []string{ip},
+		NodeName:   new(node),
+		Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
+	}
 }

@@ -15,15 +15,12 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-const (
-	largeClusterRouter = "10.60.0.200"
-	servicesPerNode    = 10
-)
+const servicesPerNode = 10
 
 func largeClusterLab() lab.Options {
 	o := hollowLab()
 	o.Nodes = 2
-	o.Routers = []lab.Router{router(largeClusterRouter, "10.60.0.0/24")}
+	o.Routers = []lab.Router{router(hollowRouter, "10.60.0.0/24")}
 	return o
 }
 
@@ -44,7 +41,7 @@ func largeCluster(ctx context.Context, c *cluster) error {
 	if err := await(ctx, func(context.Context) error { return c.checkSpeakers(2) }); err != nil {
 		return err
 	}
-	if err := c.configure(ctx, l2Advertisement(""), bgpPeer(largeClusterRouter), bgpAdvertisement("")); err != nil {
+	if err := c.configure(ctx, l2Advertisement(""), bgpPeer(hollowRouter), bgpAdvertisement("")); err != nil {
 		return err
 	}
 	c.logf("waiting for the status updates to end")

@@ -6,6 +6,7 @@ package bench
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -25,6 +26,9 @@ metadata: {name: bench, namespace: %s}
 spec: {%s}
 `, version, kind, namespace, spec)
 }
+
+// joinManifests returns a YAML stream. Each manifest must begin and end with a newline.
+func joinManifests(manifests []string) string { return strings.Join(manifests, "---") }
 
 func pool(cidr string) string { return resource("v1beta1", "IPAddressPool", "addresses: ["+cidr+"]") }
 

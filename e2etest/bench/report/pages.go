@@ -14,10 +14,11 @@ const (
 	chartFile      = "docs/benchmarks.svg"
 	readmeFile     = "README.md"
 	benchmarksFile = "docs/benchmarks.md"
+	scaleFile      = "docs/reference/scale.md"
 )
 
 // Files returns the paths that Save and Render write, relative to the source tree.
-func Files() []string { return []string{resultsFile, chartFile, readmeFile, benchmarksFile} }
+func Files() []string { return []string{resultsFile, chartFile, readmeFile, benchmarksFile, scaleFile} }
 
 // Render updates the tables and the chart from the data file in the source tree at root.
 func Render(root string) error {
@@ -50,7 +51,13 @@ func renderFiles(root string) (map[string]string, error) {
 			"connections": rs.details(L2Rollout, BGPRollout, BGPNodeAdded),
 			"idle":        rs.details(SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
 			"cold-start":  rs.details(ColdStart, ColdStartOwners),
+
+			"growth":         rs.cpuTable(GrowthScales(), IdleCPU(), PodReplaced(), PodMoved(), ServiceAdded()),
+			"sizing":         rs.cpuTable(SizingScales(), IdleCPU(), BusyCPU()),
+			"overload-early": rs.overloadTable(EarlyMoves, EarlyUnanswered),
+			"overload-late":  rs.overloadTable(LateMoves, LateUnanswered),
 		},
+		scaleFile: {"requests": rs.requestTable()},
 	}
 	files := map[string]string{chartFile: rs.chart()}
 	for path, sections := range pages {

@@ -5,6 +5,7 @@ package report
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -68,6 +69,29 @@ func TestFigureWithRange(t *testing.T) {
 	} {
 		if got := r.figureWithRange(); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestScaleTables(t *testing.T) {
+	t.Parallel()
+	sizing := SizingScales()[1]
+	overload := OverloadScales()[0]
+	rs := Results{
+		{Metric: BusyCPU().Speaker.At(sizing), Setup: Default, Samples: []float64{12}},
+		{Metric: BusyCPU().Controller.At(sizing), Setup: Default, Samples: []float64{51}},
+		{Metric: LateMoves.After(Stall).At(overload), Setup: MetalLB, Samples: []float64{3}},
+		{Metric: LateUnanswered.After(Stall).At(overload), Setup: MetalLB, Samples: []float64{12.34}},
+	}
+	tables := rs.cpuTable(SizingScales(), BusyCPU()) + rs.requestTable() + rs.overloadTable(LateMoves, LateUnanswered)
+	for _, want := range []string{
+		"| L2, 10,000 Services: busy, in millicores | 12.0 / 51.0 | not measured |",
+		"| 1,000 | not measured | not measured |",
+		"| 10,000 | `100m` | `150m` |",
+		"| 4,000 VIPs, 50 millicores: a speaker stalls | not measured | 3 moves / 12.3% |",
+	} {
+		if !strings.Contains(tables, want) {
+			t.Errorf("the row %s is missing from:\n%s", want, tables)
 		}
 	}
 }

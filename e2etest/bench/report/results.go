@@ -46,6 +46,8 @@ const (
 	ControllerMemory Metric = "controller_memory_megabytes"
 	ColdStart        Metric = "cold_start_seconds"
 	ColdStartOwners  Metric = "cold_start_owner_nodes"
+	speakerTime      Metric = "speaker_cpu_milliseconds"
+	controllerTime   Metric = "controller_cpu_milliseconds"
 )
 
 // Run identifies an invocation of the benchmarks.

@@ -39,7 +39,15 @@ func (m Metric) row() row {
 		ControllerMemory: {"Idle controller memory", 0, " MB", ""},
 		ColdStart:        {"Cold start of 60 speakers", 0, " s", ""},
 		ColdStartOwners:  {"Nodes that own a VIP afterwards", 0, " of 60", ""},
-	}[m]
+
+		// The tables in scale.go have their own titles.
+		speakerTime:     {decimals: 1, unit: " ms"},
+		controllerTime:  {decimals: 1, unit: " ms"},
+		EarlyMoves:      {unit: " moves"},
+		LateMoves:       {unit: " moves"},
+		EarlyUnanswered: {decimals: 1, unit: "%"},
+		LateUnanswered:  {decimals: 1, unit: "%"},
+	}[m.unqualified()]
 }
 
 func (m Metric) format(value float64) string {
@@ -78,7 +86,8 @@ func (rs Results) summary(metrics ...Metric) string {
 		kubeVIP := cmp.Or(m.row().kubeVIP, notMeasured)
 		table = append(table, append(rs.cells(m, Result.figure), kubeVIP))
 	}
-	dates := rs.distinct(func(r Result) string { return r.Date })
+	shown := slices.DeleteFunc(slices.Clone(rs), func(r Result) bool { return !slices.Contains(metrics, r.Metric) })
+	dates := shown.distinct(func(r Result) string { return r.Date })
 	caption := fmt.Sprintf("Measured on %s; kube-vip by hand on %s.\n", strings.Join(dates, ", "), kubeVIPDate)
 	return markdown(table) + "\n" + caption
 }
@@ -92,7 +101,7 @@ func (rs Results) details(metrics ...Metric) string {
 	return markdown(table)
 }
 
-// runs returns a paragraph for each run that contributed a result. After a complete run, there is only one.
+// runs returns a paragraph for each run that contributed a result.
 func (rs Results) runs() string {
 	paragraphs := rs.distinct(func(r Result) string {
 		return fmt.Sprintf("Measured on %s at commit `%s` (%s).\n", r.Date, r.Commit, r.Host)

@@ -33,6 +33,7 @@ func main() {
 
 type flags struct {
 	setups                []string
+	services              []int
 	events, profileDir    string
 	speakers              uint16
 	render, noSave, smoke bool
@@ -50,9 +51,10 @@ func command() *cobra.Command {
 	}
 	set := cmd.Flags()
 	set.StringSliceVar(&f.setups, "setup", nil, "measure only these setups: default, fast or metallb")
+	set.IntSliceVar(&f.services, "services", nil, "run only the steps of growth and overload with this many Services")
 	set.BoolVar(&f.render, "render", false, "update the pages from the stored results, without measuring")
 	set.BoolVar(&f.noSave, "no-save", false, "only print the results")
-	set.BoolVar(&f.smoke, "smoke", false, "take one sample, with few speakers; implies --no-save")
+	set.BoolVar(&f.smoke, "smoke", false, "take one sample, with few speakers and Services; implies --no-save")
 	set.Uint16Var(&f.speakers, "speakers", 0, "run idle and cold-start with this many speakers; implies --no-save")
 	set.StringVar(&f.profileDir, "profile", "", "`directory` for CPU profiles of speakers; implies --no-save")
 	set.StringVar(&f.events, "events", ".*", "regular expression for the events of the everyday benchmark")
@@ -70,7 +72,10 @@ func (f flags) run(ctx context.Context, names []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("creating network namespaces requires root: run it with sudo")
 	}
-	o := bench.Options{Benchmarks: names, Size: f.size(), ProfileDir: f.profileDir, Root: root, Log: os.Stdout}
+	o := bench.Options{
+		Benchmarks: names, Services: f.services, Size: f.size(),
+		ProfileDir: f.profileDir, Root: root, Log: os.Stdout,
+	}
 	if o.Events, err = regexp.Compile("^(" + f.events + ")$"); err != nil {
 		return fmt.Errorf("--events: %w", err)
 	}

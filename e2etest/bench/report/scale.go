@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Mode is how VIPs are announced.
+type Mode string
+
+// The modes that are measured.
+const (
+	BGP Mode = "BGP"
+	L2  Mode = "L2"
+)
+
+// Scale describes the cluster for one step of the growth or overload benchmark.
+type Scale struct {
+	Mode     Mode
+	Services int
+	// Millicores is the CPU limit of each speaker, or 0.
+	Millicores int
+}
+
+// GrowthScales returns the scales at which the cost of each event is measured.
+func GrowthScales() []Scale {
+	return []Scale{
+		{Mode: L2, Services: 100},
+		{Mode: L2, Services: 4000},
+		{Mode: BGP, Services: 100},
+		{Mode: BGP, Services: 4000},
+	}
+}
+
+// SizingScales returns the scales for which CPU requests are recommended.
+func SizingScales() []Scale {
+	return []Scale{{Mode: L2, Services: 1000}, {Mode: L2, Services: 10000}}
+}
+
+// OverloadScales returns the scales of the overload benchmark.
+func OverloadScales() []Scale {
+	return []Scale{{Mode: L2, Services: 4000, Millicores: 50}, {Mode: L2, Services: 10000, Millicores: 100}}
+}
+
+// count returns the number of Services, with a thousands separator.
+func (s Scale) count() string {
+	if s.Services < 1000 {
+		return strconv.Itoa(s.Services)
+	}
+	return fmt.Sprintf("%d,%03d", s.Services/1000, s.Services%1000)
+}
+
+// Trigger is a disturbance in the overload benchmark.
+type Trigger string
+
+// The triggers. docs/benchmarks.md describes them.
+const (
+	Stall Trigger = "stall"
+	Churn Trigger = "churn"
+)
+
+// The metrics of the overload benchmark. The early period lasts from the start of a trigger to the end of the recovery
+// time, and the late period follows it.
+const (
+	EarlyMoves      Metric = "early_moves"
+	EarlyUnanswered Metric = "early_unanswered_percent"
+	LateMoves       Metric = "late_moves"
+	LateUnanswered  Metric = "late_unanswered_percent"
+)
+
+// At qualifies a metric with a scale, as in "L2/4000/pod_moved/speaker_cpu_milliseconds".
+func (m Metric) At(s Scale) Metric {
+	if s.Millicores > 0 {
+		m = m.under(fmt.Sprintf("%dm", s.Millicores))
+	}
+	return m.under(fmt.Sprintf("%s/%d", s.Mode, s.Services))
+}
+
+// After qualifies a metric with a trigger.
+func (m Metric) After(t Trigger) Metric { return m.under(string(t)) }
+
+func (m Metric) under(qualifier string) Metric { return Metric(qualifier) + "/" + m }
+
+// unqualified returns the metric without its qualifiers.
+func (m Metric) unqualified() Metric { return m[strings.LastIndex(string(m), "/")+1:] }
+
+// CPUMetrics are the metrics of both components for one activity of the growth benchmark.
+type CPUMetrics struct {
+	Speaker, Controller Metric
+
+	title string
+}
+
+func usageMetrics(activity, title string) CPUMetrics {
+	return CPUMetrics{Speaker: SpeakerCPU.under(activity), Controller: ControllerCPU.under(activity), title: title}
+}
+
+func eventMetrics(event, title string) CPUMetrics {
+	return CPUMetrics{Speaker: speakerTime.under(event), Controller: controllerTime.under(event), title: title}
+}
+
+// IdleCPU is the usage while nothing changes.
+func IdleCPU() CPUMetrics { return usageMetrics("idle", "idle, in millicores") }
+
+// BusyCPU is the usage under a steady mix of all events.
+func BusyCPU() CPUMetrics { return usageMetrics("busy", "busy, in millicores") }
+
+// PodReplaced is the cost of replacing the Pod of a Local Service with one on the same node.
+func PodReplaced() CPUMetrics { return eventMetrics("pod_replaced", "a Pod is replaced") }
+
+// PodMoved is the cost of replacing the Pod of a Local Service with one on another node.
+func PodMoved() CPUMetrics { return eventMetrics("pod_moved", "a Pod moves") }
+
+// ServiceAdded is the cost of a new Service.
+func ServiceAdded() CPUMetrics { return eventMetrics("service_added", "a Service is created") }
+
+// ScaleSetups returns the setups that the growth and overload benchmarks compare.
+func ScaleSetups() []Setup { return []Setup{Default, MetalLB} }
+
+// scaleTitle includes MetalLB's mode, because its FRR modes do their BGP work in other processes.
+func (s Setup) scaleTitle() string {
+	if s == MetalLB {
+		return s.title() + ", native mode"
+	}
+	return s.title()
+}
+
+// pairTable starts a table with a column for each of ScaleSetups.
+func pairTable() [][]string {
+	cells := []string{""}
+	for _, setup := range ScaleSetups() {
+		cells = append(cells, setup.scaleTitle())
+	}
+	return [][]string{cells}
+}
+
+// pairCells returns a row of a pairTable, with two figures in each cell.
+func (rs Results) pairCells(title string, first, second Metric) []string {
+	cells := []string{title}
+	for _, setup := range ScaleSetups() {
+		a, measured := rs.find(first, setup)
+		b, _ := rs.find(second, setup)
+		cell := notMeasured
+		if measured {
+			cell = a.figure() + " / " + b.figure()
+		}
+		cells = append(cells, cell)
+	}
+	return cells
+}
+
+// cpuTable returns a table with the speaker's and the controller's figure for each scale and activity.
+func (rs Results) cpuTable(scales []Scale, activities ...CPUMetrics) string {
+	table := pairTable()
+	for _, s := range scales {
+		for _, a := range activities {
+			title := fmt.Sprintf("%s, %s Services: %s", s.Mode, s.count(), a.title)
+			table = append(table, rs.pairCells(title, a.Speaker.At(s), a.Controller.At(s)))
+		}
+	}
+	return markdown(table)
+}
+
+// overloadTable returns a table with the moves and the unanswered requests of one period, for each scale and trigger.
+func (rs Results) overloadTable(moves, unanswered Metric) string {
+	titles := map[Trigger]string{Stall: "a speaker stalls", Churn: "Pod churn"}
+	table := pairTable()
+	for _, s := range OverloadScales() {
+		for _, t := range []Trigger{Stall, Churn} {
+			title := fmt.Sprintf("%s VIPs, %d millicores: %s", s.count(), s.Millicores, titles[t])
+			table = append(table, rs.pairCells(title, moves.After(t).At(s), unanswered.After(t).At(s)))
+		}
+	}
+	return markdown(table)
+}
+
+// The rule for CPU requests, which docs/reference/scale.md states. The minimums are the chart's defaults, in millicores.
+const (
+	requestHeadroom      = 2
+	requestStep          = 50
+	minSpeakerRequest    = 100
+	minControllerRequest = 50
+)
+
+// requestTable returns a table of the recommended CPU requests.
+func (rs Results) requestTable() string {
+	table := [][]string{{"Services", "`speaker.resources.requests.cpu`", "`controller.resources.requests.cpu`"}}
+	for _, s := range SizingScales() {
+		speaker := rs.request(BusyCPU().Speaker.At(s), minSpeakerRequest)
+		controller := rs.request(BusyCPU().Controller.At(s), minControllerRequest)
+		table = append(table, []string{s.count(), speaker, controller})
+	}
+	return markdown(table)
+}
+
+func (rs Results) request(busy Metric, minimum float64) string {
+	r, measured := rs.find(busy, Default)
+	if !measured {
+		return notMeasured
+	}
+	steps := math.Ceil(requestHeadroom * r.median() / requestStep)
+	return fmt.Sprintf("`%.0fm`", max(minimum, steps*requestStep))
+}
