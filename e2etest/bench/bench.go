@@ -53,10 +53,11 @@ type Size struct {
 	// ServiceDivisor divides the number of Services in each step of growth and overload.
 	ServiceDivisor int
 	// UsageWindow is how long growth measures an idle or busy cluster, and how long overload observes one after the
-	// RecoveryTime. It is a multiple of busyRound.
+	// RecoveryTime. It is a multiple of usageRound.
 	UsageWindow time.Duration
-	// EventWindow is how long growth repeats each kind of event.
-	EventWindow time.Duration
+	// PodReplacements is how often growth replaces a Pod. It is high, because one garbage collection can cost as much
+	// as dozens of these events. AnnouncementChanges is how often growth causes each of the other events.
+	PodReplacements, AnnouncementChanges int
 	// ChurnTime is how long overload replaces Pods. RecoveryTime is how long the speakers get after each trigger.
 	ChurnTime, RecoveryTime time.Duration
 }
@@ -67,7 +68,7 @@ func FullSize() Size {
 		FailureSamples: 3, HangSamples: 2,
 		IdleSpeakers: 10, ColdStartSpeakers: 60,
 		IdleWindow: time.Minute, LargeClusterNodes: 1000,
-		ServiceDivisor: 1, UsageWindow: 30 * time.Second, EventWindow: 12 * time.Second,
+		ServiceDivisor: 1, UsageWindow: 30 * time.Second, PodReplacements: 50, AnnouncementChanges: 6,
 		ChurnTime: 45 * time.Second, RecoveryTime: 30 * time.Second,
 	}
 }
@@ -78,7 +79,7 @@ func SmokeSize() Size {
 		FailureSamples: 1, HangSamples: 1,
 		IdleSpeakers: 3, ColdStartSpeakers: 4,
 		IdleWindow: 5 * time.Second, LargeClusterNodes: 3,
-		ServiceDivisor: 50, UsageWindow: busyRound, EventWindow: 2 * time.Second,
+		ServiceDivisor: 50, UsageWindow: usageRound, PodReplacements: 4, AnnouncementChanges: 1,
 		ChurnTime: 3 * time.Second, RecoveryTime: 3 * time.Second,
 	}
 }

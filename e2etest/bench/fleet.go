@@ -143,6 +143,8 @@ func (f *fleet) createLocalService(ctx context.Context) error {
 
 // scaleTo switches the mode and adds Services as needed, and returns when the fleet is at rest.
 func (f *fleet) scaleTo(ctx context.Context, s report.Scale) error {
+	want := s.Services / f.opts.Size.ServiceDivisor
+	f.logf("scaling to %d Services in %s mode", want, s.Mode)
 	if err := f.switchMode(ctx, s.Mode); err != nil {
 		return err
 	}
@@ -153,8 +155,7 @@ func (f *fleet) scaleTo(ctx context.Context, s report.Scale) error {
 	if err := f.awaitLocalService(ctx); err != nil {
 		return err
 	}
-	if missing := s.Services/f.opts.Size.ServiceDivisor - len(f.vips); missing > 0 {
-		f.logf("creating %d Services", missing)
+	if missing := want - len(f.vips); missing > 0 {
 		if err := f.addServices(ctx, missing); err != nil {
 			return err
 		}

@@ -17,8 +17,8 @@ import (
 const (
 	// churnInterval is the time between two Pod replacements in a busy cluster.
 	churnInterval = time.Second / 3
-	// busyRound is the time in which a busy cluster also moves one Pod and gains one Service.
-	busyRound = 10 * time.Second
+	// usageRound divides the usage window. In each round, a busy cluster also moves one Pod and gains one Service.
+	usageRound = 10 * time.Second
 	// eventTail extends the measurement after the last event, to include delayed announcements and status updates.
 	eventTail = 5 * time.Second
 )
@@ -26,6 +26,7 @@ const (
 // An event is a change to the cluster whose cost is measured.
 type event struct {
 	metrics report.CPUMetrics
+	count   int
 	// interval is long enough to keep a load balancer from handling several events in one batch.
 	interval time.Duration
 	cause    func(context.Context) error
@@ -34,10 +35,20 @@ type event struct {
 }
 
 func (f *fleet) events() []event {
+	size := f.opts.Size
 	return []event{
-		{metrics: report.PodReplaced(), interval: 500 * time.Millisecond, cause: f.replacePods},
-		{metrics: report.PodMoved(), interval: 2 * time.Second, cause: f.movePod, awaitEffect: f.awaitLocalService},
-		{metrics: report.ServiceAdded(), interval: 2 * time.Second, cause: f.addService, awaitEffect: f.awaitNewest},
+		{
+			metrics: report.PodReplaced(), count: size.PodReplacements, interval: 500 * time.Millisecond,
+			cause: f.replacePods,
+		},
+		{
+			metrics: report.PodMoved(), count: size.AnnouncementChanges, interval: 2 * time.Second,
+			cause: f.movePod, awaitEffect: f.awaitLocalService,
+		},
+		{
+			metrics: report.ServiceAdded(), count: size.AnnouncementChanges, interval: 2 * time.Second,
+			cause: f.addService, awaitEffect: f.awaitNewest,
+		},
 	}
 }
 
@@ -64,20 +75,19 @@ func (f *fleet) measureEvents(ctx context.Context, s report.Scale) error {
 		return err
 	}
 	for _, e := range f.events() {
-		count := int(f.opts.Size.EventWindow / e.interval)
-		busy, err := f.measureCPU(func() error { return e.repeat(ctx, count) })
+		busy, err := f.measureCPU(func() error { return e.repeat(ctx) })
 		if err != nil {
 			return err
 		}
-		speaker, controller := busy.millisecondsPerEvent(idle, count)
+		speaker, controller := busy.millisecondsPerEvent(idle, e.count)
 		f.recordCPU(s, e.metrics, speaker, controller)
 	}
 	return nil
 }
 
-// repeat causes the event count times, and then waits for eventTail.
-func (e event) repeat(ctx context.Context, count int) error {
-	for range count {
+// repeat causes the event e.count times, and then waits for eventTail.
+func (e event) repeat(ctx context.Context) error {
+	for range e.count {
 		if err := e.cause(ctx); err != nil {
 			return err
 		}
@@ -114,12 +124,12 @@ func (f *fleet) measureSizing(ctx context.Context, s report.Scale) error {
 
 // keepBusy mixes all three kinds of events for the usage window.
 func (f *fleet) keepBusy(ctx context.Context) error {
-	for range f.opts.Size.UsageWindow / busyRound {
+	for range f.opts.Size.UsageWindow / usageRound {
 		for _, cause := range []func(context.Context) error{f.movePod, f.addService} {
 			if err := cause(ctx); err != nil {
 				return err
 			}
-			if err := f.churn(ctx, busyRound/2); err != nil {
+			if err := f.churn(ctx, usageRound/2); err != nil {
 				return err
 			}
 		}
@@ -142,14 +152,23 @@ func (f *fleet) churn(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
+// measureIdle records the mean usage of several rounds, and returns the median as a baseline. Go collects garbage every
+// two minutes even in an idle process, and a baseline that included a collection would make events look free.
 func (f *fleet) measureIdle(ctx context.Context, s report.Scale) (cpuUsage, error) {
-	idle, err := f.measureCPU(func() error { return wait.Sleep(ctx, f.opts.Size.UsageWindow) })
-	if err != nil {
-		return cpuUsage{}, err
+	var speaker, controller []float64
+	for range f.opts.Size.UsageWindow / usageRound {
+		idle, err := f.measureCPU(func() error { return wait.Sleep(ctx, usageRound) })
+		if err != nil {
+			return cpuUsage{}, err
+		}
+		speaker = append(speaker, idle.speaker)
+		controller = append(controller, idle.controller)
 	}
-	f.recordCPU(s, report.IdleCPU(), idle.speaker, idle.controller)
-	return idle, nil
+	f.recordCPU(s, report.IdleCPU(), mean(speaker), mean(controller))
+	return cpuUsage{speaker: report.Median(speaker), controller: report.Median(controller), window: usageRound}, nil
 }
+
+func mean(values []float64) float64 { return sum(values) / float64(len(values)) }
 
 func (f *fleet) recordCPU(s report.Scale, metrics report.CPUMetrics, speaker, controller float64) {
 	f.record(metrics.Speaker.At(s), speaker)
@@ -176,7 +195,7 @@ func (f *fleet) measureCPU(activity func() error) (cpuUsage, error) {
 		return cpuUsage{}, err
 	}
 	return cpuUsage{
-		speaker:    sum(speakerCPU) / float64(len(speakerCPU)),
+		speaker:    mean(speakerCPU),
 		controller: slices.Max(controllerCPU),
 		window:     time.Since(speakers.started),
 	}, nil
