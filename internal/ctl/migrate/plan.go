@@ -27,6 +27,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
@@ -186,7 +187,7 @@ func stopSpeakers(f Found, r release) Step {
 	awaitHerald := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
 		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs.
-		r.awaitHealthy("Herald's speakers reach each other", status.OfComponents),
+		r.awaitHealthy("Herald's speakers reach each other, and have the BGP passwords", blocksTakeover),
 	}
 	isRunning := func(w Workload) bool { return !w.Stopped || w.HasPods }
 	return Step{
@@ -200,6 +201,11 @@ func stopSpeakers(f Found, r release) Step {
 		rehearse: slices.Concat(stop, removePeers),
 		undo:     slices.Concat(start, awaitStart),
 	}
+}
+
+// blocksTakeover selects the problems that already show while MetalLB's speakers are running.
+func blocksTakeover(p status.Finding) bool {
+	return status.OfComponents(p) || p.Reason == reason.UnusableSecret
 }
 
 func restartOnDefaultPorts(f Found, r release) Step {
