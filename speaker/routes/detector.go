@@ -155,11 +155,11 @@ func (d *detector) keyFor(s *bgp.Session, state *bgp.SessionState) (bfd.Key, boo
 // multihop reports whether the router will use multihop BFD (RFC 5883). It decides as routers do: if eBGP multihop is
 // configured, or if the session is iBGP and the router is on no subnet of this node.
 func (d *detector) multihop(s *bgp.Session, router netip.Addr) bool {
-	if s.MultiHop {
-		return true
-	}
 	internal := s.Key.PeerAS == s.Key.LocalAS || s.Key.Dynamic == "internal"
-	if !internal || router.IsLinkLocalUnicast() {
+	if !internal {
+		return s.MultiHop
+	}
+	if router.IsLinkLocalUnicast() {
 		return false
 	}
 	containsRouter := func(p netip.Prefix) bool { return p.Masked().Contains(router.WithZone("")) }

@@ -100,12 +100,15 @@ func TestDetector(t *testing.T) {
 		}
 		far := session("far", "203.0.113.1", 64600)
 		far.MultiHop = true
+		ignored := session("ignored", "192.0.2.3", 0) // as in FRR, ebgpMultiHop has no effect on iBGP
+		ignored.Key.Dynamic = "internal"
+		ignored.MultiHop = true
 		plain := session("plain", "192.0.2.9", 64600)
 		plain.BFD = nil
 		broken := session("broken", "192.0.2.8", 64600)
 		broken.Problem = "no Secret"
 		w := bgp.Desired{Sessions: []bgp.Session{
-			session("near", "192.0.2.1", 64600), session("again", "192.0.2.1", 64600), far, plain, broken,
+			session("near", "192.0.2.1", 64600), session("again", "192.0.2.1", 64600), far, ignored, plain, broken,
 			session("inside", "192.0.2.2", 64512),
 			session("reflector", "203.0.113.2", 64512),
 			session("link", "", 64600),
@@ -117,6 +120,7 @@ func TestDetector(t *testing.T) {
 			"192.0.2.1":    false,
 			"203.0.113.1":  true,
 			"192.0.2.2":    false,
+			"192.0.2.3":    false,
 			"203.0.113.2":  true,
 			"fe80::1%eth0": false,
 		}
