@@ -104,6 +104,6 @@ func secretReadRules(names []string) []rbacv1.PolicyRule {
 		APIGroups:     []string{corev1.GroupName},
 		Resources:     []string{"secrets"},
 		ResourceNames: names,
-		Verbs:         []string{"get"},
+		Verbs:         []string{"list", "watch"},
 	}}
 }

@@ -69,7 +69,7 @@ func TestPasswordRole(t *testing.T) {
 					APIGroups:     []string{""},
 					Resources:     []string{"secrets"},
 					ResourceNames: names,
-					Verbs:         []string{"get"},
+					Verbs:         []string{"list", "watch"},
 				}}
 			}
 			if diff := cmp.Diff(want, role.Rules); diff != "" {

@@ -28,9 +28,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -156,8 +155,12 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err != nil {
 		return err
 	}
+	core, err := corev1client.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
+	if err != nil {
+		return fmt.Errorf("create the client for Secrets: %w", err)
+	}
 	notify := newSignals()
-	d, err := newDrivers(o, cfg.Host, mgr.GetAPIReader(), notify, log)
+	d, err := newDrivers(o, cfg.Host, core.Secrets(o.Namespace), notify, log)
 	if err != nil {
 		return err
 	}
@@ -215,7 +218,7 @@ func withComponent(log *slog.Logger, component string) *slog.Logger {
 
 // newDrivers creates the real drivers. It starts none of their tasks. apiServer is the URL of the API server.
 func newDrivers(
-	o Options, apiServer string, apiReader client.Reader, notify signals, log *slog.Logger,
+	o Options, apiServer string, secrets kube.Secrets, notify signals, log *slog.Logger,
 ) (drivers, error) {
 	key, err := o.gossipKey()
 	if err != nil {
@@ -250,10 +253,7 @@ func newDrivers(
 		GatewaysFile:      o.stateFile("gateways"),
 		ConflictHoldDown:  o.BGPConflictHoldDown,
 		ConflictsFile:     o.stateFile("conflicts"),
-		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
-			var obj corev1.Secret
-			return &obj, apiReader.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
-		},
+		Secrets:           secrets,
 	})
 	d := drivers{
 		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Interfaces: watcher},

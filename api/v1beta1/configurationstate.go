@@ -129,7 +129,7 @@ type ConfigurationStateStatus struct {
 	// +optional
 	BGPStatusLimit *int32 `json:"bgpStatusLimit,omitempty"`
 
-	// secretErrors maps the name of each missing or malformed BGP password Secret to what is wrong with it.
+	// secretErrors maps the name of each unusable BGP password Secret to what is wrong with it.
 	// +optional
 	SecretErrors map[string]string `json:"secretErrors,omitempty"`
 

@@ -17,4 +17,6 @@
 //	listwatch.go   NewInformer     a missing CRD is awaited, and an etcd restore is noticed
 //	scheme.go      MapperProvider  a Manager starts without an API server
 //	dial.go        Config.Dial     a silent API server is noticed within 4 s
+//
+// Secrets are not cached, because RBAC grants them one by one. WatchSecret follows a single one.
 package kube

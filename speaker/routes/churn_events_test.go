@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,9 +39,7 @@ type objects struct {
 	profiles    map[string]*v1beta1.BFDProfile
 	communities map[string]*v1beta1.Community
 	other       netip.AddrPort
-
-	mu      sync.Mutex // guards secrets, which are read by their name
-	secrets map[string]*corev1.Secret
+	secrets     *fakeSecrets
 }
 
 func churnMeta(name string) metav1.ObjectMeta {
@@ -55,7 +52,7 @@ func newObjects(other netip.AddrPort) *objects {
 		nodes: map[string]*corev1.Node{},
 		ads:   map[string]*v1beta1.BGPAdvertisement{}, peers: map[string]*v1beta2.BGPPeer{},
 		profiles:    map[string]*v1beta1.BFDProfile{},
-		communities: map[string]*v1beta1.Community{}, secrets: map[string]*corev1.Secret{}, other: other,
+		communities: map[string]*v1beta1.Community{}, secrets: newFakeSecrets(), other: other,
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		o.nodes[name] = &corev1.Node{
@@ -77,7 +74,7 @@ func newObjects(other netip.AddrPort) *objects {
 	for _, name := range []string{"frr", "bird"} {
 		o.peers[name].Spec.BFDProfile = "live-" + name
 		o.peers[name].Spec.PasswordSecret = v1beta1.SecretReference{Name: name}
-		o.setSecret(name, "of-"+name)
+		o.secrets.set(name, "of-"+name)
 	}
 	o.peers["other-a"] = churnPeer("other-a", other.Addr().String(), other.Port())
 	for i := range churnServices {
@@ -112,22 +109,6 @@ func (o *objects) read() snapshot.Objects {
 		},
 		BGPAdvertisements: slices.Collect(maps.Values(o.ads)), Peers: slices.Collect(maps.Values(o.peers)),
 		BFDProfiles: slices.Collect(maps.Values(o.profiles)), Communities: slices.Collect(maps.Values(o.communities)),
-	}
-}
-
-func (o *objects) secret(name string) *corev1.Secret {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.secrets[name]
-}
-
-func (o *objects) setSecret(name, password string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.secrets[name] = &corev1.Secret{
-		ObjectMeta: churnMeta(name),
-		Type:       corev1.SecretTypeBasicAuth,
-		Data:       map[string][]byte{corev1.BasicAuthPasswordKey: []byte(password)},
 	}
 }
 
@@ -410,16 +391,14 @@ func (o *objects) profile(r *rand.Rand) string {
 func (o *objects) secretEvent(r *rand.Rand) string {
 	name := []string{"moving", "frr", "bird"}[r.IntN(3)]
 	if r.IntN(3) == 0 {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		delete(o.secrets, name)
+		o.secrets.remove(name)
 		return "secret " + name + " is deleted"
 	}
 	password := "of-" + name // the routers have no other one
 	if name == "moving" {
 		password = fmt.Sprint("p", r.IntN(9))
 	}
-	o.setSecret(name, password)
+	o.secrets.set(name, password)
 	return "secret " + name + " is created anew, or rotated"
 }
 

@@ -21,9 +21,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
@@ -46,7 +43,6 @@ const churnNode = model.NodeName("n1")
 type bgpStack struct {
 	routes  *Routes
 	objects *objects
-	names   atomic.Pointer[[]string] // of the Secrets that peers name
 }
 
 // runBGPStack runs a bgpStack until the test ends.
@@ -60,27 +56,13 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *bgpS
 	s := &bgpStack{objects: o}
 	s.routes = New(Config{
 		Node: churnNode, ConflictHoldDown: holdDown,
-		ReadSecret: func(_ context.Context, name string) (*corev1.Secret, error) {
-			if found := o.secret(name); found != nil {
-				return found, nil
-			}
-			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
-		},
+		Secrets:    o.secrets,
 		Interfaces: func() []netlink.Device { return nil }, Changed: func() {},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan error, 1)
 	go func() { done <- s.routes.Run(ctx) }()
-	// The test does not wait half a minute for a rotated Secret.
-	go func() {
-		for ctx.Err() == nil {
-			time.Sleep(20 * time.Millisecond)
-			if names := s.names.Load(); names != nil {
-				s.routes.passwords.names.Put(*names)
-			}
-		}
-	}()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -94,8 +76,6 @@ func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *bgpS
 // taken it: each event is to count.
 func (s *bgpStack) plan() {
 	snap, _ := snapshot.Build(s.objects.read(), snapshot.Options{Namespace: churnNamespace})
-	names := secretsOf(&snap)
-	s.names.Store(&names)
 	plan := announce.Plan(&snap, churnNode)
 	s.routes.Set(&snap, plan.BGP)
 	for len(s.routes.plans) > 0 {

@@ -33,10 +33,10 @@ func (r *Routes) loop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case p := <-r.plans:
-			r.setPlan(p)
+		case r.plan = <-r.plans:
+			r.passwords.set(ctx, secretsOf(r.plan.snapshot, r.cfg.Node))
 			dirty = true
-		case r.secrets = <-r.passwords.found:
+		case <-r.passwords.changed:
 			dirty = true
 		case c := <-r.controlPlanes:
 			dirty = r.updateControlPlane(c)
@@ -60,15 +60,6 @@ func (r *Routes) loop(ctx context.Context) {
 			nextDue := r.reconcile()
 			dueTimer.Reset(cmp.Or(nextDue, time.Hour))
 		}
-	}
-}
-
-// setPlan stores a new plan, and starts polling the Secrets that it refers to.
-func (r *Routes) setPlan(p plan) {
-	r.plan = p
-	if names := secretsOf(p.snapshot); !slices.Equal(names, r.secretNames) {
-		r.secretNames = names
-		r.passwords.names.Put(names)
 	}
 }
 
@@ -152,7 +143,7 @@ func (r *Routes) reconcile() time.Duration {
 
 	r.mu.Lock()
 	r.desired = desired
-	r.secretErrors = r.secrets.problems()
+	r.secretErrors = r.passwords.problems()
 	r.mu.Unlock()
 	r.sessions.Set(desired)
 	r.syncBFD()
@@ -161,7 +152,7 @@ func (r *Routes) reconcile() time.Duration {
 
 func (r *Routes) inputs() bgp.Inputs {
 	return bgp.Inputs{
-		Secret:       r.secrets.get,
+		Secret:       r.passwords.get,
 		Previous:     r.desired.Sessions,
 		NoBFD:        r.cfg.NoBFD,
 		ControlPlane: r.controlPlane,

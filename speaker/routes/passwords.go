@@ -5,143 +5,128 @@
 package routes
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
+	"sync/atomic"
+	"unicode"
 
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// The speaker polls Secrets by name. To watch them, it would need permission to list all Secrets of the namespace.
-const (
-	secretPollInterval  = 20 * time.Second
-	secretRetryInterval = 3 * time.Second // while a Secret is missing or invalid
-	secretReadTimeout   = 10 * time.Second
-)
-
-// passwords polls the Secrets that hold the passwords of BGP peers.
+// passwords watches the Secrets that hold the passwords of BGP peers. Only the goroutine of loop calls its methods.
 type passwords struct {
-	// read returns a Secret of Herald's own namespace.
-	read  func(ctx context.Context, name string) (*corev1.Secret, error)
-	names latest.Value[[]string] // input: the names of the Secrets to poll
-	found latest.Value[secrets]  // output: their contents, whenever those have changed
+	secrets kube.Secrets
+	watches map[string]*secretWatch // by the name of the Secret
+	changed latest.Signal
 }
 
-// secrets holds what was read from Secrets, by their names.
-type secrets map[string]secret
+// secretWatch is the watch on one Secret.
+type secretWatch struct {
+	stop   context.CancelFunc
+	result atomic.Pointer[secretResult] // nil until the watch first reports
+}
 
-// secret is a password, or the reason why there is none.
-type secret struct {
+// secretResult is a password, or an error for users.
+type secretResult struct {
 	password bgp.Password
-	problem  string
-	// unread means that the request failed, so the Secret itself may be fine. That is normal for a moment after a
-	// BGPPeer first names it, until the controller has granted access.
-	unread bool
+	err      error
 }
 
-// secretsOf returns the sorted names of the Secrets that the peers refer to.
-func secretsOf(s *model.Snapshot) []string {
-	var out []string
+func newPasswords(secrets kube.Secrets) *passwords {
+	return &passwords{secrets: secrets, watches: map[string]*secretWatch{}, changed: latest.NewSignal()}
+}
+
+// secretsOf returns the names of the Secrets of the peers that select a node.
+func secretsOf(s *model.Snapshot, node model.NodeName) []string {
+	n, found := s.SearchNode(node)
+	var names []string
 	for i := range s.Peers {
-		if name := s.Peers[i].PasswordSecret; name != "" {
-			out = append(out, name)
+		if peer := &s.Peers[i]; found && peer.PasswordSecret != "" && peer.Selects(&s.Nodes[n]) {
+			names = append(names, peer.PasswordSecret)
 		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	return names
+}
+
+// set watches the named Secrets, and no others, until ctx ends.
+func (p *passwords) set(ctx context.Context, names []string) {
+	for name, w := range p.watches {
+		if !slices.Contains(names, name) {
+			w.stop()
+			delete(p.watches, name)
+		}
+	}
+	for _, name := range names {
+		if p.watches[name] == nil {
+			p.watches[name] = p.start(ctx, name)
+		}
+	}
+}
+
+// start starts a watch. Nothing waits for it to end, because client-go does not always interrupt its backoff.
+func (p *passwords) start(ctx context.Context, name string) *secretWatch {
+	ctx, stop := context.WithCancel(ctx)
+	w := &secretWatch{stop: stop}
+	go kube.WatchSecret(ctx, p.secrets, name, func(secret *corev1.Secret, readErr error) {
+		password, err := passwordIn(name, secret, readErr)
+		w.result.Store(&secretResult{password: password, err: err})
+		p.changed.Notify()
+	})
+	return w
 }
 
 // get returns the password in a Secret, or an error for users.
-func (s secrets) get(name string) (bgp.Password, error) {
-	entry, ok := s[name]
-	switch {
-	case !ok:
-		return "", fmt.Errorf("the password Secret %q has not been read yet", name)
-	case entry.problem != "":
-		return "", errors.New(entry.problem)
+func (p *passwords) get(name string) (bgp.Password, error) {
+	if w := p.watches[name]; w != nil {
+		if result := w.result.Load(); result != nil {
+			return result.password, result.err
+		}
 	}
-	return entry.password, nil
+	return "", fmt.Errorf("the password Secret %q has not been read yet", name)
 }
 
-// problems says what is wrong with each Secret that is known to be missing or malformed.
-func (s secrets) problems() map[string]string {
+// problems says what is wrong with each Secret that is known to be unusable.
+func (p *passwords) problems() map[string]string {
 	out := map[string]string{}
-	for name, entry := range s {
-		if entry.problem != "" && !entry.unread {
-			out[name] = entry.problem
+	for name, w := range p.watches {
+		if result := w.result.Load(); result != nil && result.err != nil {
+			out[name] = result.err.Error()
 		}
 	}
 	return out
 }
 
-// pollInterval returns the time until these Secrets must be read again.
-func (s secrets) pollInterval() time.Duration {
-	if len(s) == 0 {
-		return time.Hour
-	}
-	for _, entry := range s {
-		if entry.problem != "" {
-			return secretRetryInterval
-		}
-	}
-	return secretPollInterval
-}
-
-// run polls the Secrets until ctx ends. A new list of names is read immediately.
-func (p *passwords) run(ctx context.Context) error {
-	var names []string
-	var previous secrets
-	for {
-		current := secrets{}
-		for _, name := range names {
-			current[name] = p.readOne(ctx, name, previous[name])
-		}
-		if !maps.Equal(current, previous) {
-			p.found.Put(current)
-		}
-		previous = current
-		select {
-		case <-ctx.Done():
-			return nil
-		case names = <-p.names:
-		case <-time.After(current.pollInterval()):
-		}
-	}
-}
-
-// readOne reads a Secret. It keeps the previous password if the request fails with anything but NotFound, for example
-// because the API server is down, or the speakers' Role is being replaced.
-func (p *passwords) readOne(ctx context.Context, name string, previous secret) secret {
-	ctx, cancel := context.WithTimeout(ctx, secretReadTimeout)
-	defer cancel()
-	obj, err := p.read(ctx, name)
-	var problem string
+// passwordIn interprets a report from kube.WatchSecret. As with MetalLB, an empty password disables authentication.
+// Trailing whitespace, such as the newline from "echo password | base64", is ignored, as it is by FRR.
+func passwordIn(name string, secret *corev1.Secret, readErr error) (bgp.Password, error) {
 	switch {
-	case apierrors.IsNotFound(err):
-		problem = fmt.Sprintf(
-			"the password Secret %q does not exist: create it in Herald's namespace, with type %s",
+	case readErr != nil:
+		reason := cmp.Or(apierrors.ReasonForError(readErr), "no answer")
+		return "", fmt.Errorf("the password Secret %q cannot be read (%s)", name, reason)
+	case secret == nil:
+		return "", fmt.Errorf("the password Secret %q does not exist: create it in Herald's namespace, with type %s",
 			name, corev1.SecretTypeBasicAuth)
-	case err != nil && previous.password != "":
-		return previous
-	case err != nil:
-		reason := cmp.Or(apierrors.ReasonForError(err), "no answer")
-		return secret{problem: fmt.Sprintf("the password Secret %q cannot be read (%s)", name, reason), unread: true}
-	case obj.Type != corev1.SecretTypeBasicAuth:
-		problem = fmt.Sprintf("the Secret %q is of type %s: it must be of type %s",
-			name, obj.Type, corev1.SecretTypeBasicAuth)
-	case len(obj.Data[corev1.BasicAuthPasswordKey]) == 0:
-		problem = fmt.Sprintf("the Secret %q has no key %s, or it is empty", name, corev1.BasicAuthPasswordKey)
-	default:
-		return secret{password: bgp.Password(obj.Data[corev1.BasicAuthPasswordKey])}
+	case secret.Type != corev1.SecretTypeBasicAuth:
+		return "", fmt.Errorf("the Secret %q is of type %s: it must be of type %s",
+			name, secret.Type, corev1.SecretTypeBasicAuth)
 	}
-	return secret{problem: problem}
+	value, found := secret.Data[corev1.BasicAuthPasswordKey]
+	if !found {
+		return "", fmt.Errorf("the Secret %q has no key %s", name, corev1.BasicAuthPasswordKey)
+	}
+	password := bytes.TrimRightFunc(value, unicode.IsSpace)
+	if len(password) > unix.TCP_MD5SIG_MAXKEYLEN {
+		return "", fmt.Errorf("the password in the Secret %q is longer than %d bytes", name, unix.TCP_MD5SIG_MAXKEYLEN)
+	}
+	return bgp.Password(password), nil
 }

@@ -7,142 +7,179 @@ package routes
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// fakeStore is the API server, as far as Secrets go.
-type fakeStore struct {
-	mu     sync.Mutex // guards the rest
-	secret *corev1.Secret
-	err    error
-	reads  int
-}
-
-func (f *fakeStore) read(_ context.Context, name string) (*corev1.Secret, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.reads++
-	if f.err == nil && f.secret == nil {
-		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
+func TestPasswordIn(t *testing.T) {
+	t.Parallel()
+	const basicAuth = corev1.SecretTypeBasicAuth
+	longest := strings.Repeat("x", 80)
+	for _, tt := range []struct {
+		name                      string
+		kind                      corev1.SecretType
+		key, value, want, problem string
+	}{
+		{"plain", basicAuth, "password", "pw", "pw", ""},
+		{"trailing newline", basicAuth, "password", "pw\n", "pw", ""},
+		{"other whitespace", basicAuth, "password", " p w \t\r\n", " p w", ""},
+		{"empty", basicAuth, "password", "", "", ""},
+		{"longest", basicAuth, "password", longest + "\n", longest, ""},
+		{"too long", basicAuth, "password", longest + "x", "", "longer than 80 bytes"},
+		{"wrong key", basicAuth, "passphrase", "pw", "", "has no key password"},
+		{"wrong type", corev1.SecretTypeOpaque, "password", "pw", "", "must be of type kubernetes.io/basic-auth"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			secret := &corev1.Secret{Type: tt.kind, Data: map[string][]byte{tt.key: []byte(tt.value)}}
+			got, err := passwordIn("tor", secret, nil)
+			if string(got) != tt.want || !isProblem(err, tt.problem) {
+				t.Errorf("got %q and error %v, want %q and %q", string(got), err, tt.want, tt.problem)
+			}
+			if err != nil && strings.Contains(err.Error(), tt.value) {
+				t.Errorf("the error contains the password: %v", err)
+			}
+		})
 	}
-	return f.secret, f.err
 }
 
-func (f *fakeStore) put(kind corev1.SecretType, key, value string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.secret = &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "tor"},
-		Type:       kind,
-		Data:       map[string][]byte{key: []byte(value)},
+// isProblem reports whether err contains want. An empty want matches only nil.
+func isProblem(err error, want string) bool {
+	return (err != nil) == (want != "") && strings.Contains(fmt.Sprint(err), want)
+}
+
+// watchTor starts watching the Secret "tor". The returned function checks its state after some time has passed.
+func watchTor(t *testing.T, api *fakeSecrets) (*passwords, func(time.Duration, bgp.Password, string)) {
+	t.Helper()
+	p := newPasswords(api)
+	p.set(t.Context(), []string{"tor"})
+	return p, func(after time.Duration, want bgp.Password, problem string) {
+		t.Helper()
+		time.Sleep(after)
+		synctest.Wait()
+		if got, err := p.get("tor"); got != want || !isProblem(err, problem) {
+			t.Errorf("got %q and error %v, want %q and %q", string(got), err, string(want), problem)
+		}
 	}
 }
 
-func (f *fakeStore) fail(err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.err = err
-}
+func errForbidden() error { return apierrors.NewForbidden(corev1.Resource("secrets"), "tor", nil) }
 
-func (f *fakeStore) remove() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.secret = nil
-}
-
-func (f *fakeStore) count() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.reads
-}
-
-func TestPasswords(t *testing.T) {
+func TestSecretIsNotPolled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		store := &fakeStore{}
-		s := passwords{store.read, latest.New[[]string](), latest.New[secrets]()}
-		var known secrets
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- s.run(ctx) }()
-		expect := func(after time.Duration, password bgp.Password, problem string) {
-			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
-			select {
-			case known = <-s.found:
-			default:
-			}
-			got, err := known.get("tor")
-			hasProblem := err != nil && strings.Contains(err.Error(), problem)
-			switch {
-			case problem == "" && (err != nil || got != password):
-				t.Errorf("password differs, or error %v", err)
-			case problem != "" && (!hasProblem || got != password):
-				t.Errorf("error %v, want %q; password as expected: %t", err, problem, got == password)
-			}
-		}
-		expect(time.Hour, "", "has not been read yet")
-		if store.count() != 0 {
-			t.Errorf("%d reads, though no peer names a Secret", store.count())
-		}
-		forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "tor", nil)
-		store.fail(forbidden)
-		s.names.Put([]string{"tor"})
-		expect(time.Second, "", "cannot be read (Forbidden)")
-		store.fail(nil)
-		expect(secretRetryInterval, "", "does not exist")
-		store.put(corev1.SecretTypeOpaque, "password", "x")
-		expect(secretRetryInterval, "", "must be of type kubernetes.io/basic-auth")
-		store.put(corev1.SecretTypeBasicAuth, "passphrase", "x")
-		expect(secretRetryInterval, "", "has no key password")
-		store.put(corev1.SecretTypeBasicAuth, "password", "one")
-		expect(secretRetryInterval, "one", "")
-		store.put(corev1.SecretTypeBasicAuth, "password", "two") // rotated
-		expect(secretPollInterval, "two", "")
-		store.fail(errors.New("connection refused"))
-		expect(time.Minute, "two", "") // what was read stands
-		store.fail(forbidden)
-		expect(time.Minute, "two", "")
-		store.fail(nil)
-		store.remove()
-		expect(time.Minute, "", "does not exist")
-		store.put(corev1.SecretTypeBasicAuth, "password", "")
-		expect(secretPollInterval, "", "has no key password")
-		store.remove()
-		s.names.Put(nil)
-		reads := store.count()
-		expect(time.Hour, "", "has not been read yet")
-		if store.count() != reads {
-			t.Errorf("%d more reads, though no peer names a Secret", store.count()-reads)
-		}
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
+		api := newFakeSecrets()
+		_, expect := watchTor(t, api)
+		expect(0, "", "does not exist")
+		api.takeRequests()
+		expect(time.Hour, "", "does not exist")
+		api.set("tor", "one")
+		expect(0, "one", "")
+		api.set("tor", "two")
+		expect(0, "two", "")
+		api.remove("tor")
+		expect(0, "", "does not exist")
+		if n := api.takeRequests(); n != 0 {
+			t.Errorf("%d requests after the watch was opened", n)
 		}
 	})
 }
 
-func TestOnlyFaultsOfTheSecretAreReported(t *testing.T) {
+func TestAccessIsGrantedAMomentLater(t *testing.T) {
 	t.Parallel()
-	store := &fakeStore{}
-	p := passwords{read: store.read}
-	found := secrets{"missing": p.readOne(t.Context(), "missing", secret{})}
-	store.fail(apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "new", nil))
-	found["new"] = p.readOne(t.Context(), "new", secret{})
-	if got := found.problems(); len(got) != 1 || got["missing"] == "" {
-		t.Errorf("got %v, want only the missing Secret", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		api := newFakeSecrets()
+		api.set("tor", "one")
+		api.fail(errForbidden())
+		p, expect := watchTor(t, api)
+		expect(200*time.Millisecond, "", "has not been read yet")
+		if got := p.problems(); len(got) != 0 {
+			t.Errorf("the expected denial is reported: %v", got)
+		}
+		api.fail(nil)
+		expect(300*time.Millisecond, "one", "")
+	})
+}
+
+func TestAccessIsDenied(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		api := newFakeSecrets()
+		api.set("tor", "one")
+		api.fail(errForbidden())
+		p, expect := watchTor(t, api)
+		expect(3*time.Second, "", "cannot be read (Forbidden)")
+		if p.problems()["tor"] == "" {
+			t.Error("the denial is not reported")
+		}
+		expect(10*time.Minute, "", "cannot be read (Forbidden)")
+		if perMinute := api.takeRequests() / 10; perMinute > 30 {
+			t.Errorf("%d requests per minute", perMinute)
+		}
+		api.fail(nil)
+		expect(10*time.Second, "one", "")
+	})
+}
+
+func TestPasswordOutlastsAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		api := newFakeSecrets()
+		api.set("tor", "one")
+		_, expect := watchTor(t, api)
+		expect(time.Minute, "one", "")
+		api.fail(errors.New("no route to host"))
+		api.set("tor", "two")
+		expect(time.Hour, "one", "")
+		api.fail(errForbidden())
+		expect(time.Hour, "one", "")
+		api.fail(nil)
+		expect(10*time.Second, "two", "")
+	})
+}
+
+// TestOnlyOwnPeersAreWatched also checks that a new password reaches the sessions without a new plan.
+func TestOnlyOwnPeersAreWatched(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		api := newFakeSecrets()
+		cfg := testConfig()
+		cfg.Secrets = api
+		r := assemble(cfg, &fakeBGP{}, &fakeBFD{})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go r.loop(ctx)
+		plan := func(rack string) {
+			s := bgpSnapshot()
+			s.Nodes[0].Labels = map[string]string{"rack": rack}
+			for i, name := range []string{"a", "b"} {
+				s.Peers[i].PasswordSecret = name
+				inRack := model.Requirement{Key: "rack", Op: model.In, Values: []string{name}}
+				s.Peers[i].NodeSelectors = []model.Selector{{Requirements: []model.Requirement{inRack}}}
+			}
+			r.Set(s, nil)
+			synctest.Wait()
+			if got := api.watched(); !slices.Equal(got, []string{rack}) {
+				t.Errorf("a node in rack %s watches %v", rack, got)
+			}
+		}
+		plan("a")
+		plan("a")
+		plan("b")
+		api.set("b", "one")
+		synctest.Wait()
+		if got := r.State().Desired.Sessions; len(got) != 1 || got[0].Key.Password != "one" {
+			t.Errorf("the session does not have the password: %+v", got)
+		}
+	})
 }

@@ -62,16 +62,14 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 		t.Fatalf("%d connections without the desired password", n)
 	}
 
-	o.setSecret("shared", "first")
+	o.secrets.set("shared", "first")
 	s.awaitUp(t, "frr")
-	o.setSecret("shared", "second") // before the router
+	o.secrets.set("shared", "second") // before the router
 	expect("the router has another one", "frr", hasError("MD5 mismatch suspected"))
 	f.Configure("router bgp 64600\n neighbor 10.0.94.1 password second\n")
 	s.awaitUp(t, "frr")
 
-	o.mu.Lock()
-	delete(o.secrets, "shared")
-	o.mu.Unlock()
+	o.secrets.remove("shared")
 	opens := s.state("frr").Sent[bgp.TypeOpen]
 	router.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
 		return slices.ContainsFunc(s.routes.State().Sessions, func(st bgp.SessionState) bool {

@@ -28,7 +28,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
@@ -37,6 +36,7 @@ import (
 	bfddriver "github.com/heraldlb/herald/internal/driver/bfd"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -78,8 +78,8 @@ type Config struct {
 	ConnectionHandoff bool
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
-	// ReadSecret reads a Secret of Herald's own namespace.
-	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
+	// Secrets are the Secrets of Herald's own namespace.
+	Secrets kube.Secrets
 	// Interfaces returns the network interfaces of this node.
 	Interfaces func() []netlink.Device
 	// InterfacesChanged is signalled when the result of Interfaces has changed.
@@ -99,7 +99,6 @@ type Routes struct {
 	cfg           Config
 	sessions      bgpSessions
 	detector      *detector
-	passwords     *passwords
 	plans         latest.Value[plan]                // from Set to loop
 	controlPlanes latest.Value[bgp.ControlPlane]    // from SetControlPlane to loop
 	announceables latest.Value[map[netip.Addr]bool] // from SetAnnounceable to loop
@@ -107,12 +106,11 @@ type Routes struct {
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
+	passwords    *passwords
 	handoffGate  bgp.HandoffGate
 	announceable map[netip.Addr]bool   // the VIPs for which connection handoff is ready
 	started      bool                  // the sessions have been given a desired state
 	plan         plan                  // the newest plan; its snapshot is nil before the first
-	secretNames  []string              // the Secrets that passwords polls
-	secrets      secrets               // their newest contents
 	controlPlane bgp.ControlPlane      // the newest control-plane routes
 	addresses    []netip.Prefix        // the node's addresses when they last changed
 	links        linkStates            // the node's interfaces when they last changed
@@ -135,7 +133,7 @@ type State struct {
 	Sessions []bgp.SessionState // sorted by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
-	// SecretErrors says what is wrong with each missing or malformed password Secret, by name.
+	// SecretErrors says what is wrong with each unusable password Secret, by name.
 	SecretErrors map[string]string
 }
 
@@ -157,7 +155,7 @@ func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions) *Routes {
 		cfg:           cfg,
 		sessions:      sessions,
 		detector:      newDetector(bfdDriver, cfg.Interfaces, sessions.BFDDown, cfg.Changed, bfdLog),
-		passwords:     &passwords{read: cfg.ReadSecret, names: latest.New[[]string](), found: latest.New[secrets]()},
+		passwords:     newPasswords(cfg.Secrets),
 		plans:         latest.New[plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),
 		announceables: latest.New[map[netip.Addr]bool](),
@@ -205,7 +203,6 @@ func (r *Routes) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.sessions.Run(driverCtx) })
 	g.Go(func() error { return r.detector.sessions.Run(driverCtx, r.detector.handle) })
-	g.Go(func() error { return r.passwords.run(ctx) })
 	g.Go(func() error {
 		defer stopDrivers()
 		r.loop(ctx)

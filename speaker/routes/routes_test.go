@@ -6,7 +6,6 @@ package routes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -17,7 +16,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
@@ -81,9 +79,6 @@ func (f *fakeBGP) Changed() <-chan struct{} { return f.changed }
 func testConfig() Config {
 	return Config{
 		Node: "n1", ShutdownDelay: 2 * time.Second,
-		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
-			return nil, errors.New("no Secret is read here")
-		},
 		Interfaces: func() []netlink.Device { return nil }, Changed: func() {},
 		Logger: slog.New(slog.DiscardHandler),
 	}

@@ -200,7 +200,7 @@ func TestControllerToken(t *testing.T) {
 			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "controller", ` +
 				`"labels": {"metallb.io/node-name": "a"}}}`, "status of a node"},
 		attempt{http.MethodPatch, "/apis/rbac.authorization.k8s.io/v1" + own + "roles/herald-speaker-passwords",
-			`{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]}`,
+			`{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["list", "watch"]}]}`,
 			"read access to named Secrets"},
 		attempt{http.MethodPost, "/api/v1/namespaces/default/events",
 			`{"metadata": {"name": "x"}, "involvedObject": {"namespace": "default"}, "source": ` +

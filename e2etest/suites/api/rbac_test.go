@@ -94,26 +94,34 @@ func TestSpeakerToken(t *testing.T) {
 		`{"metadata":{"name":"x"},"involvedObject":{"namespace":"default"}}`)
 
 	// A speaker may read no Secret until a BGPPeer names one, and then only that Secret.
+	const watch = "&watch=true&timeoutSeconds=1"
+	password := secrets + "?fieldSelector=metadata.name%3Drouter-password"
+	gossipKey := secrets + "?fieldSelector=metadata.name%3Dherald-memberlist"
 	forbidden(http.MethodGet, secrets, "")
-	forbidden(http.MethodGet, secrets+"/herald-memberlist", "")
-	forbidden(http.MethodGet, secrets+"/router-password", "")
+	forbidden(http.MethodGet, gossipKey, "")
+	forbidden(http.MethodGet, password, "")
 	c.apply(t, `
 {apiVersion: v1, kind: Secret, metadata: {name: router-password, namespace: metallb-system},
  type: kubernetes.io/basic-auth, stringData: {password: opensesame}}
 ---
 {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: router, namespace: metallb-system},
  spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, passwordSecret: {name: router-password}}}`)
-	waitForResponse(t, secrets+"/router-password", speaker, http.StatusOK)
+	waitForResponse(t, password, speaker, http.StatusOK)
+	expectStatus(t, http.StatusOK, http.MethodGet, password+watch, speaker, "")
+	forbidden(http.MethodGet, secrets, "")
+	forbidden(http.MethodGet, secrets+"?"+watch, "")
+	forbidden(http.MethodGet, gossipKey, "")
+	forbidden(http.MethodGet, gossipKey+watch, "")
 	forbidden(http.MethodGet, secrets+"/herald-memberlist", "")
 	permissions, err := c.run(t, kubeBinary(t, "kubectl"), "auth", "can-i", "--list", "-n", heraldNamespace, "--token",
 		speaker)
 	c.must(t, err)
-	c.must(t, matches(permissions, `^secrets +\[\] +\[router-password\] +\[get\]$`))
+	c.must(t, matches(permissions, `^secrets +\[\] +\[router-password\] +\[list watch\]$`))
 	if extra := regexp.MustCompile(`(?m)^(secrets +\[\] +\[\]|roles).*`).FindString(permissions); extra != "" {
 		t.Errorf("unexpected speaker permission: %s", extra)
 	}
 	c.delete(t, bgpPeers, heraldNamespace, "router")
-	waitForResponse(t, secrets+"/router-password", speaker, http.StatusForbidden)
+	waitForResponse(t, password, speaker, http.StatusForbidden)
 
 	// The controller cannot grant speakers a permission that it lacks itself.
 	_, err = c.clientFor(t, "herald-controller").

@@ -581,8 +581,9 @@ func objectReasons() []Info {
 		},
 		{
 			Code: UnusableSecret, Subject: Object,
-			Meaning: "The password Secret is missing or malformed. Existing sessions stay up until a speaker restarts.",
-			Fix:     "Create a Secret of type kubernetes.io/basic-auth with a password key, or fix the name.",
+			Meaning: "The password Secret is missing, malformed or unreadable. " +
+				"Existing sessions stay up until a speaker restarts.",
+			Fix: "Create a Secret of type kubernetes.io/basic-auth with a password key, or fix the name.",
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,

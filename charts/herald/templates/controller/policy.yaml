@@ -67,7 +67,7 @@ spec:
     - message: Herald may only grant the speakers read access to named Secrets
       expression: >-
         variables.resource != 'roles' || variables.new.?rules.orValue(null) == null || variables.new.rules.all(r,
-          r.resources == ['secrets'] && r.verbs == ['get'] && r.?resourceNames.orValue([]).size() > 0)
+          r.resources == ['secrets'] && r.verbs == ['list', 'watch'] && r.?resourceNames.orValue([]).size() > 0)
     - message: Herald may write only its own events
       expression: >-
         variables.resource != 'events' || [variables.old, variables.new].all(e, e == null ||

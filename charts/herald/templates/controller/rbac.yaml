@@ -138,10 +138,10 @@ rules:
     resourceNames: [herald-controller]
     verbs: [get, update]
   - apiGroups: [""]
-    # "create": the key for messages between speakers. "get": this key, and the passwords of BGP peers. The controller never reads
-    # the passwords, but it can let speakers read only what it may read itself.
+    # "create", "get": the key for messages between speakers. "list", "watch": the passwords of BGP peers. The controller never
+    # reads the passwords, but it can grant speakers only the verbs that it has itself.
     resources: [secrets]
-    verbs: [create, get]
+    verbs: [create, get, list, watch]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles]
     resourceNames: [{{ include "herald.fullname" . }}-speaker-passwords]
