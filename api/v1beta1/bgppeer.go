@@ -51,7 +51,7 @@ type DynamicASN string
 // +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode) && has(self.fromNode.peerAddress))",message="neither peerAddress nor interface is set: set peerAddress to the router's IP, or use interface, defaultGateways or fromNode.peerAddress"
 // +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0)",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' are mutually exclusive: remove one of them'"
 // +kubebuilder:validation:XValidation:rule="!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret) && has(self.passwordSecret.name) && size(self.passwordSecret.name) > 0)",fieldPath=".passwordSecret",messageExpression="'passwordSecret ' + self.passwordSecret.name + ' and password are mutually exclusive: remove password'"
-// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true requires an eBGP peer, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or change peerASN"
+// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !(has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN)",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true requires an eBGP peer, but peerASN is the same as myASN: remove ebgpMultiHop, or change peerASN"
 // +kubebuilder:validation:XValidation:rule="!has(self.keepaliveTime) || !self.keepaliveTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') || (has(self.holdTime) && !self.holdTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')) || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime) : duration('90s'))",fieldPath=".keepaliveTime",messageExpression="'keepaliveTime ' + self.keepaliveTime + ' is longer than holdTime ' + (has(self.holdTime) ? self.holdTime : '90s') + ': make it a third of holdTime, or remove it'"
 type BGPPeerSpec struct {
 	// myASN is the AS number of the local end of the session. It is required unless fromNode.myASN is set.
@@ -165,7 +165,8 @@ type BGPPeerSpec struct {
 	Password string `json:"password,omitempty"`
 
 	// passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
-	// Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
+	// Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key. Trailing whitespace is
+	// ignored, and an empty password disables authentication.
 	// +optional
 	PasswordSecret SecretReference `json:"passwordSecret,omitzero"`
 
@@ -181,7 +182,8 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",messageExpression="(oldSelf ? 'enableGracefulRestart cannot change from true to false, since' : 'enableGracefulRestart cannot change from false to true, since') + ' it is negotiated when the session opens: delete and recreate the BGPPeer'"
 	EnableGracefulRestart bool `json:"enableGracefulRestart,omitempty"`
 
-	// ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+	// ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used if peerASN
+	// equals myASN, and has no effect on other iBGP sessions.
 	// Defaults to false.
 	// +optional
 	EBGPMultiHop bool `json:"ebgpMultiHop,omitempty"`
