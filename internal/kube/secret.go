@@ -66,10 +66,13 @@ func WatchSecret(ctx context.Context, secrets Secrets, name string, report func(
 	store := cache.NewUndeltaStore(onChange, cache.MetaNamespaceKeyFunc)
 	reflector := cache.NewReflectorWithOptions(listWatch(source, &atomic.Bool{}, onListResult), &corev1.Secret{}, store,
 		cache.ReflectorOptions{Backoff: &backoff})
-	// This is reflector.Run, except that it does not log the expected denials as errors.
+	// This is reflector.Run, except that it does not log the expected denials before the first read.
 	nextDelay := backoff.DelayWithReset(clock.RealClock{}, time.Minute)
 	for {
-		_ = reflector.ListAndWatchWithContext(ctx) // onListResult has seen the error
+		err := reflector.ListAndWatchWithContext(ctx)
+		if err != nil && synced.Load() { // until then, onListResult reports it
+			cache.DefaultWatchErrorHandler(ctx, reflector, err)
+		}
 		if !sleep.For(ctx, nextDelay()) {
 			return
 		}
