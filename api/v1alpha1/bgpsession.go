@@ -80,6 +80,11 @@ type BGPSessionStatus struct {
 	// +optional
 	LastError string `json:"lastError,omitempty"`
 
+	// inUse is true while the speaker does not connect because another program or BGPPeer on the node has a session
+	// with the router, or had one recently.
+	// +optional
+	InUse bool `json:"inUse,omitempty"`
+
 	// prefixesSent is the number of prefixes advertised to the router. In clusters that exceed the
 	// speaker.bgpStatusLimit chart value, it is updated only when it changes by more than 10%.
 	// +optional

@@ -149,6 +149,7 @@ func (s Speaker) bgpSession(state *bgp.SessionState, bfd BFD) *v1alpha1.BGPSessi
 			State:        v1alpha1.SessionState(state.State),
 			Since:        &since,
 			LastError:    truncate(lastError(state, bfd)),
+			InUse:        state.Conflict,
 			PrefixesSent: int32(state.Prefixes),
 			BFDState:     bfd.State,
 		},

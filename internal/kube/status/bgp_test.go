@@ -212,6 +212,16 @@ func TestBGPSessionReportsBFDProblem(t *testing.T) {
 	}
 }
 
+func TestBGPSessionReportsConflict(t *testing.T) {
+	t.Parallel()
+	for _, conflict := range []bool{false, true} {
+		s := bgp.SessionState{Peer: "tor", State: bgp.Active, Conflict: conflict}
+		if got := bgpSpeaker().bgpSession(&s, BFD{}).Status.InUse; got != conflict {
+			t.Errorf("inUse = %t, want %t", got, conflict)
+		}
+	}
+}
+
 func TestUnsentFamilies(t *testing.T) {
 	t.Parallel()
 	s := upSince(time.Unix(0, 0))

@@ -85,6 +85,11 @@ spec:
                   gateway is the default gateway that the node peers with, in the form ADDRESS%INTERFACE. It is set only if the
                   BGPPeer uses defaultGateways.
                 type: string
+              inUse:
+                description: |-
+                  inUse is true while the speaker does not connect because another program or BGPPeer on the node has a session
+                  with the router, or had one recently.
+                type: boolean
               lastError:
                 description: |-
                   lastError describes the current problem with the session or, if there is none, why the session last closed or
