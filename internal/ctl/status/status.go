@@ -202,7 +202,8 @@ func (s *Status) checkComponents(v *ctl.View) {
 	c := v.Cluster
 	if c.Absent {
 		s.problem(whole(kindHerald), "",
-			"no Pods found in namespace %s: run heraldctl install, or set --herald-namespace", c.Namespace)
+			"no Pods found in namespace %s: run heraldctl install (heraldctl migrate to replace MetalLB), "+
+				"or set --herald-namespace", c.Namespace)
 	}
 	if len(c.Pods) == 0 {
 		return // a note says that nothing is known about them
