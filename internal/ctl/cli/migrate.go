@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -25,7 +26,8 @@ const migrateLong = `Replaces MetalLB with Herald. Services keep their LoadBalan
 reachable. In BGP mode, expect a short outage while the sessions move to Herald.
 
 The command runs preflight checks, prints its plan, and asks for confirmation. If it fails or is
-interrupted, run it again to resume. --back rolls back to MetalLB. Once everything works, --finish deletes what
+interrupted, run it again to resume. --back rolls back to MetalLB. That also happens automatically if Herald
+does not announce MetalLB's VIPs within 30 seconds of taking over. Once everything works, --finish deletes what
 is left of MetalLB.
 
 Requires helm on the PATH. Herald's chart is built in. Arguments after --, such as your values file, are
@@ -60,6 +62,8 @@ func migrateCommand(s *source) *cobra.Command {
 	f.BoolVar(&m.options.Force, "force", false,
 		"migrate even if preflight checks fail; with --finish after a migration, skip the final check; "+
 			"with --back, do not wait for Herald's rollout")
+	f.BoolVar(&m.options.RollbackOnFailure, "rollback-on-failure", true,
+		"roll back if a VIP that MetalLB announced is still unannounced 30 seconds after the takeover")
 	f.StringVar(&m.options.Saved, "saved", "metallb-definitions.yaml",
 		"file for MetalLB's CustomResourceDefinitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&m.finish, "finish", false, "also delete what is left of MetalLB")
@@ -116,7 +120,7 @@ func (m *migration) fromMetalLB(cmd *cobra.Command, helmArgs []string) error {
 	if o.Goal == migrate.Rollback && !o.Force {
 		advice += ". If Herald's Pods do not become ready, add --force"
 	}
-	return m.run(cmd, planner.Cluster, steps, advice)
+	return m.run(cmd, planner, steps, advice)
 }
 
 const adviceResume = "Run the command again to resume"
@@ -127,7 +131,7 @@ Do not use "helm uninstall metallb" or "kubectl delete -f" for that: they delete
 
 // run describes the steps and, unless this is a dry run, performs them after confirmation. If a step fails, the error
 // ends with the advice.
-func (m *migration) run(cmd *cobra.Command, target migrate.Cluster, steps []migrate.Step, advice string) error {
+func (m *migration) run(cmd *cobra.Command, target *migrate.MetalLB, steps []migrate.Step, advice string) error {
 	out := cmd.OutOrStdout()
 	if len(steps) == 0 {
 		fmt.Fprintln(out, "Nothing is left to do.")
@@ -144,7 +148,11 @@ func (m *migration) run(cmd *cobra.Command, target migrate.Cluster, steps []migr
 			return errors.New("nothing was changed")
 		}
 	}
-	if err := target.Run(cmd.Context(), out, steps); err != nil {
+	err := target.Run(cmd.Context(), out, steps)
+	if target.RollbackOnFailure && errors.Is(err, migrate.ErrUnannounced) {
+		return err // it describes the rollback
+	}
+	if err != nil {
 		return fmt.Errorf("%w\n%s", err, advice)
 	}
 	fmt.Fprintln(out, "\nAll steps succeeded.")
@@ -182,13 +190,13 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	if err != nil {
 		return nil, err
 	}
-	target.AwaitHealthy = func(ctx context.Context, namespace string, scope status.Scope) error {
-		return status.AwaitHealthy(ctx, cmd.OutOrStdout(), view, namespace, scope)
+	target.AwaitHealthy = func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error {
+		return status.AwaitHealthy(ctx, out, view, namespace, scope)
+	}
+	target.View = func(ctx context.Context, found migrate.Found) (*ctl.View, error) {
+		return readView(ctx, view, found)
 	}
 	planner := &migrate.MetalLB{Cluster: target, Options: o}
-	planner.CheckServices = func(ctx context.Context, found migrate.Found) error {
-		return checkServices(ctx, view, found, target.Warn)
-	}
 	if !m.dryRun {
 		planner.CheckImages = func(ctx context.Context, namespace string, manifest []byte) error {
 			fmt.Fprintln(cmd.OutOrStdout(), "Pulling Herald's images in temporary Pods.")
@@ -198,9 +206,8 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	return planner, nil
 }
 
-// checkServices computes what Herald would assign and announce with the configuration of the MetalLB installation that
-// was found, and fails if a Service would break.
-func checkServices(ctx context.Context, api client.Client, found migrate.Found, warn func(string)) error {
+// readView implements migrate.Cluster.View.
+func readView(ctx context.Context, api client.Client, found migrate.Found) (*ctl.View, error) {
 	state, err := cluster.Read(ctx, api, cluster.ReadOptions{
 		Namespace:       found.Namespace,
 		LBClass:         &found.LBClass,
@@ -208,11 +215,7 @@ func checkServices(ctx context.Context, api client.Client, found migrate.Found, 
 		Now:             time.Now(),
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	view := ctl.NewView(state)
-	for _, warning := range migrate.TakeoverWarnings(view) {
-		warn(warning)
-	}
-	return migrate.CheckTakeover(view)
+	return ctl.NewView(state), nil
 }

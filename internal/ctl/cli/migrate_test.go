@@ -54,7 +54,7 @@ func TestMigratePromptNamesServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = new(migration).run(cmd, target, []migrate.Step{{Title: "Stop MetalLB"}}, adviceResume)
+	err = new(migration).run(cmd, &migrate.MetalLB{Cluster: target}, []migrate.Step{{Title: "Stop MetalLB"}}, adviceResume)
 	if err == nil || !strings.Contains(out.String(), "https://api.example.\nContinue?") {
 		t.Errorf("got error %v and output %q, want a declined prompt that names the server", err, out.String())
 	}

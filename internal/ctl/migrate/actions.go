@@ -7,13 +7,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 const defaultTimeout = 5 * time.Minute
@@ -57,6 +60,49 @@ func stopDaemonSet(r ref) action {
 func startDaemonSet(r ref) action {
 	return setField(fmt.Sprintf("start %s by removing the %s node selector", r, labelStopped), r, nil,
 		"spec", "template", "spec", "nodeSelector", labelStopped)
+}
+
+// quietly makes an action print only if it fails.
+func quietly(a action) action {
+	return action{
+		description: a.description,
+		run: func(ctx context.Context, c Cluster) error {
+			var output strings.Builder
+			buffered := c
+			buffered.out = &output
+			err := a.run(ctx, buffered)
+			if err != nil {
+				fmt.Fprint(c.out, output.String())
+			}
+			return err
+		},
+	}
+}
+
+// checkSpeakerNodes fails if a node has one of MetalLB's speakers, but none of Herald's. It compares Pods rather than
+// templates, because a Pod stays on a node that was tainted after it started.
+func checkSpeakerNodes(metallb Workload) action {
+	return action{
+		description: "check that Herald has a speaker on every node where MetalLB has one",
+		run: func(ctx context.Context, c Cluster) error {
+			pods, err := list[object](ctx, c.Client, metallb.namespace, kindPod)
+			ofHerald := sets.New[string]()
+			ofMetalLB := sets.New[string]()
+			for _, pod := range pods {
+				if pod.isHeraldSpeaker() {
+					ofHerald.Insert(pod.Spec.NodeName)
+				} else if metallb.selects(&pod) {
+					ofMetalLB.Insert(pod.Spec.NodeName)
+				}
+			}
+			missing := sets.List(ofMetalLB.Difference(ofHerald).Delete("")) // a pending Pod has no node
+			if len(missing) == 0 {
+				return err
+			}
+			return fmt.Errorf("only MetalLB has a speaker on %s: set the speaker.tolerations, speaker.nodeSelector "+
+				"or speaker.affinity value to match, and pass it with -- -f FILE", render.Enumerate(missing, 5))
+		},
+	}
 }
 
 // remove deletes an object if it exists, and waits for its finalizers.

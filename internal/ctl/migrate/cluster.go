@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
@@ -33,9 +34,14 @@ type Cluster struct {
 	Helm   helm.Runner
 	Exec   Executor
 	// AwaitHealthy is status.AwaitHealthy for this cluster.
-	AwaitHealthy func(ctx context.Context, namespace string, scope status.Scope) error
+	AwaitHealthy func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error
+	// View reads the cluster, and plans it as Herald would with MetalLB's namespace and flags.
+	View func(ctx context.Context, f Found) (*ctl.View, error)
 	// Warn reports a problem that does not stop the migration.
 	Warn func(message string)
+
+	// out is where actions print. Run sets it.
+	out io.Writer
 }
 
 // Executor runs a program in a container, and returns its standard output.

@@ -23,6 +23,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
@@ -48,8 +50,9 @@ type fakeCluster struct {
 	releaseStatus string
 	releaseValues string // JSON
 	heraldCrashes bool
-	noHeraldNodes bool
 	problems      []status.Finding // of heraldctl status
+	// read returns the cluster as heraldctl sees it. If it is nil, there are no Services.
+	read func(tookOver bool) (*cluster.State, error)
 
 	fault    fault
 	requests []string
@@ -74,10 +77,32 @@ func (c *fakeCluster) clone() *fakeCluster {
 
 func (c *fakeCluster) cluster() Cluster {
 	warn := func(message string) { c.warnings = append(c.warnings, message) }
-	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy}
+	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy, View: c.view}
 }
 
-func (c *fakeCluster) awaitHealthy(_ context.Context, _ string, scope status.Scope) error {
+// readAfterTakeover is a request whose failure is retried or, in a rollback, only a warning.
+const readAfterTakeover = "check Services after the takeover"
+
+func (c *fakeCluster) view(context.Context, Found) (*ctl.View, error) {
+	tookOver := c.objects[metallbSpeakerKey] != "" && workloadOf(c.fields(metallbSpeakerKey)).Stopped
+	request := "check Services"
+	if tookOver {
+		request = readAfterTakeover
+	}
+	if c.read == nil {
+		return ctl.NewView(&cluster.State{}), c.serveReadOnly(request)
+	}
+	state, err := c.read(tookOver)
+	if err != nil {
+		return nil, err
+	}
+	return ctl.NewView(state), nil
+}
+
+func (c *fakeCluster) awaitHealthy(_ context.Context, out io.Writer, _ string, scope status.Scope) error {
+	for _, p := range c.problems {
+		fmt.Fprintln(out, "Problem:", p.Kind)
+	}
 	if slices.ContainsFunc(c.problems, scope) {
 		return status.ErrUnhealthy
 	}
@@ -162,7 +187,7 @@ func (c *fakeCluster) finishRollout(key objectKey) {
 	}
 	o := c.fields(key)
 	pods := 1
-	if workloadOf(o).Stopped || (c.noHeraldNodes && key == heraldSpeakerKey) {
+	if workloadOf(o).Stopped {
 		pods = 0
 	}
 	c.merge(key, fmt.Sprintf(`{"status": {"observedGeneration": %d,
@@ -260,11 +285,17 @@ const (
   "metadata": {"name": "herald-speaker", "namespace": "lb", "generation": 1,
     "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
   "spec": {"template": {"spec": {"containers": [{"ports": [{"name": "memberlist-tcp", "containerPort": %d}]}]}}}}`
+	heraldOnTaintedNode = `{"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "tainted"},
+  "metadata": {"name": "herald-speaker-a", "namespace": "lb",
+    "labels": {"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}}}`
 )
 
 const (
 	defaultPort    = 7946
 	sideBySideFlag = "--set=speaker.memberlist.mlBindPort=7956"
+	// tolerateFlag gives Herald a speaker on the tainted node.
+	tolerateFlag = "--set=speaker.tolerations=all"
+	secureFlag   = "--set=prometheus.secure=true"
 )
 
 var (
@@ -297,7 +328,7 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 	case blocked:
 		return nil, errors.New("another operation is in progress")
 	case slices.Contains(args, "--dry-run=server"):
-		out = fmt.Sprintf(`{"manifest": %q}`, strings.Join(heraldWorkloads(args), "\n---\n"))
+		out = fmt.Sprintf(`{"manifest": %q, "config": %s}`, strings.Join(heraldWorkloads(args), "\n---\n"), valuesOf(args))
 	case slices.Contains(args, sideBySideFlag):
 		return nil, c.changeRelease("pending-upgrade", "deployed", c.store, args)
 	default:
@@ -309,6 +340,19 @@ func (c *fakeCluster) helm(_ context.Context, _ io.Reader, args ...string) ([]by
 	return []byte(out), c.serveReadOnly("helm " + verb)
 }
 
+// valuesOf returns the values that these Helm arguments set, as JSON.
+func valuesOf(args []string) string {
+	speaker := map[string]any{}
+	if slices.Contains(args, sideBySideFlag) {
+		speaker["memberlist"] = map[string]int{"mlBindPort": sideBySidePort}
+	}
+	if slices.Contains(args, tolerateFlag) {
+		speaker["tolerations"] = "all"
+	}
+	values, _ := json.Marshal(map[string]any{"speaker": speaker})
+	return string(values)
+}
+
 // heraldWorkloads renders the fake chart's workloads for these Helm arguments.
 func heraldWorkloads(args []string) []string {
 	if slices.Contains(args, "--set=speaker.enabled=false") {
@@ -318,7 +362,14 @@ func heraldWorkloads(args []string) []string {
 	if slices.Contains(args, sideBySideFlag) {
 		port = sideBySidePort
 	}
-	return []string{fmt.Sprintf(heraldSpeaker, port), heraldController}
+	workloads := []string{fmt.Sprintf(heraldSpeaker, port), heraldController}
+	if slices.Contains(args, secureFlag) {
+		workloads[0] = strings.Replace(workloads[0], `"ports"`, `"args": ["--metrics-secure"], "ports"`, 1)
+	}
+	if slices.Contains(args, tolerateFlag) {
+		workloads = append(workloads, heraldOnTaintedNode)
+	}
+	return workloads
 }
 
 // changeRelease takes several requests, like Helm, so a fault can leave the release pending and partly applied.
@@ -332,6 +383,7 @@ func (c *fakeCluster) changeRelease(during, after string, change func(client.Obj
 	if err := setStatus(during); err != nil {
 		return err
 	}
+	c.releaseValues = valuesOf(args)
 	for _, manifest := range append([]string{heraldBinding}, heraldWorkloads(args)...) {
 		u := &unstructured.Unstructured{}
 		c.must(json.Unmarshal([]byte(manifest), &u.Object))

@@ -50,10 +50,9 @@ var frrMetalLB = strings.Replace(nativeMetalLB, "native", "frr-k8s", 1) + `
 // migrateTo does what heraldctl migrate --yes does.
 func migrateTo(c *fakeCluster, goal Goal, saved string) error {
 	m := MetalLB{
-		Cluster:       c.cluster(),
-		Options:       Options{Goal: goal, Saved: saved},
-		CheckServices: func(context.Context, Found) error { return c.serveReadOnly("check Services") },
-		CheckImages:   func(context.Context, string, []byte) error { return c.serveReadOnly("check images") },
+		Cluster:     c.cluster(),
+		Options:     Options{Goal: goal, Saved: saved, RollbackOnFailure: true},
+		CheckImages: func(context.Context, string, []byte) error { return c.serveReadOnly("check images") },
 	}
 	steps, err := m.Plan(c.t.Context(), io.Discard)
 	if err != nil {
@@ -77,7 +76,8 @@ func forEachFault(start *fakeCluster, command func(*fakeCluster) error, verify f
 			err := command(c)
 			stopped := errors.Is(err, errInjected)
 			warned := err == nil && strings.Contains(strings.Join(c.warnings, "\n"), errInjected.Error())
-			if reported := stopped || (warned && isAdvisory(request)); !reported {
+			retried := err == nil && request == readAfterTakeover
+			if handled := stopped || retried || (warned && isAdvisory(request)); !handled {
 				t.Fatalf("%s: error = %v, warnings = %q; want the injected failure", name, err, c.warnings)
 			}
 			if stopped && !namesObject(err, request) {
@@ -90,7 +90,7 @@ func forEachFault(start *fakeCluster, command func(*fakeCluster) error, verify f
 
 // isAdvisory reports whether the failure of a request may be just a warning.
 func isAdvisory(request string) bool {
-	return request == "list Service" || strings.HasPrefix(request, "list BGP") || strings.HasPrefix(request, "exec ")
+	return request == "check Services" || strings.HasPrefix(request, "list BGP") || strings.HasPrefix(request, "exec ")
 }
 
 // namesObject reports whether an error contains the name of the object, or the kind of the list, of an API request.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,8 +39,8 @@ type Found struct {
 	// LBClass and IgnoreExcludeLB are the flags of MetalLB's speakers that Herald must run with, too.
 	LBClass         string
 	IgnoreExcludeLB bool
-	// Placement names the chart values that Herald's speakers need to run on the same nodes as MetalLB's.
-	Placement []string
+	// SecureMetrics is true if MetalLB's metrics require HTTPS and a token.
+	SecureMetrics bool
 	// UnsetLocalPref names the BGPAdvertisements whose LOCAL_PREF changes, because Herald has a different default.
 	UnsetLocalPref []string
 	// FRR is the DaemonSet of frr-k8s.
@@ -68,6 +67,8 @@ type Found struct {
 	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements. --finish deletes
 	// them.
 	leftovers []ref
+	// valuesChanged is true if the user's Helm arguments set other values than Herald's release has.
+	valuesChanged bool
 	// poolCRDUID is the UID of the IPAddressPool CRD. It ties a rollback file to its cluster.
 	poolCRDUID types.UID
 }
@@ -82,7 +83,9 @@ func (f *Found) passedPreflight() bool {
 	return f.Herald.exists() || (f.HasHeraldCRDs && f.HeraldRelease.Pending())
 }
 
-func (f *Found) heraldDeployed() bool { return f.Herald.Ready && !f.HeraldRelease.Incomplete() }
+func (f *Found) heraldDeployed() bool {
+	return f.Herald.Ready && !f.HeraldRelease.Incomplete() && !f.valuesChanged
+}
 
 // heraldOnDefaultPorts reports whether Herald is installed without the temporary ports that let its speakers share the
 // nodes with MetalLB's.
@@ -106,6 +109,10 @@ type Workload struct {
 }
 
 func (w Workload) exists() bool { return w.name != "" }
+
+func (w Workload) selects(pod *object) bool {
+	return w.PodLabels.AsSelector().Matches(k8slabels.Set(pod.Metadata.Labels))
+}
 
 // errNone means that the cluster has no MetalLB, not even a stopped one.
 var errNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, " +
@@ -202,7 +209,6 @@ func (f *Found) addMetalLB(o *object) error {
 		f.Controller = workloadOf(o)
 	case o.Kind == "DaemonSet" && o.component() == "speaker":
 		f.Speaker = workloadOf(o)
-		f.Placement = placementValues(&o.Spec.Template.Spec)
 	default:
 		return nil
 	}
@@ -256,11 +262,15 @@ func workloadOf(o *object) Workload {
 	return w
 }
 
-// addSettings records the version, flags and BGP implementation of a controller or a speaker.
+// addSettings records the version, flags, metrics protection and BGP implementation of a controller or a speaker.
 func (f *Found) addSettings(o *object) {
 	f.BGP = "native"
+	isSecure := func(p corev1.ContainerPort) bool { return p.Name == "metricshttps" }
 	for _, c := range o.Spec.Template.Spec.Containers {
-		if !strings.HasSuffix(c.Name, o.component()) { // Bitnami's chart calls it metallb-speaker
+		if slices.ContainsFunc(c.Ports, isSecure) { // in older versions, the container is a kube-rbac-proxy
+			f.SecureMetrics = true
+		}
+		if !strings.HasSuffix(c.Name, o.component()) {                              // Bitnami's chart calls it metallb-speaker
 			continue
 		}
 		s := settingsOf(&c)
@@ -269,26 +279,6 @@ func (f *Found) addSettings(o *object) {
 		f.IgnoreExcludeLB = s.args.Bool("ignore-exclude-lb", false)
 		f.BGP = cmp.Or(s.env["METALLB_BGP_TYPE"], f.BGP)
 	}
-}
-
-// placementValues names the scheduling values, such as speaker.nodeSelector, that a speaker Pod has customized.
-func placementValues(pod *corev1.PodSpec) (values []string) {
-	selector := maps.Clone(pod.NodeSelector)
-	delete(selector, corev1.LabelOSStable)
-	delete(selector, labelStopped)
-	if len(selector) > 0 {
-		values = append(values, "speaker.nodeSelector")
-	}
-	if pod.Affinity != nil && pod.Affinity.NodeAffinity != nil {
-		values = append(values, "speaker.affinity")
-	}
-	isCustom := func(t corev1.Toleration) bool {
-		return t.Key != "node-role.kubernetes.io/control-plane" && t.Key != "node-role.kubernetes.io/master"
-	}
-	if slices.ContainsFunc(pod.Tolerations, isCustom) {
-		values = append(values, "speaker.tolerations")
-	}
-	return values
 }
 
 // findDefinitions records the CustomResourceDefinitions of metallb.io and whose they are, and the FRRConfigurations if
@@ -342,7 +332,7 @@ func (f *Found) findFRRConfigurations(ctx context.Context, api client.Client) er
 	ofMetalLB := sets.New[frrSession]()
 	var others []frrConfiguration
 	for _, o := range configurations {
-		if o.Metadata.Namespace == f.FRR.namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
+		if o.Metadata.Namespace == f.FRR.namespace && o.isMetalLBs() {
 			f.MetalLBFRR = append(f.MetalLBFRR, o.Metadata.Name)
 			ofMetalLB.Insert(o.sessions()...)
 		} else {
@@ -455,10 +445,6 @@ func (f Found) String() string {
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
 			strings.Join(f.OtherFRR, ", "))
-	}
-	if len(f.Placement) > 0 {
-		fmt.Fprintf(&b, "\nMetalLB's speaker placement is not copied. To use the same nodes, set these values: %s.",
-			strings.Join(f.Placement, ", "))
 	}
 	if len(f.UnsetLocalPref) > 0 {
 		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+

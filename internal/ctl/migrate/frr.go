@@ -8,15 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/labels"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// frrConfiguration has the fields of an FRRConfiguration that identify its BGP sessions.
+// frrConfiguration has the fields of an FRRConfiguration that identify its author and its BGP sessions.
 type frrConfiguration struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
-		BGP struct {
+		NodeSelector struct{ MatchLabels map[string]string }
+		BGP          struct {
 			Routers []struct {
 				VRF       string
 				Neighbors []struct{ Address, Interface string }
@@ -27,6 +28,12 @@ type frrConfiguration struct {
 
 // frrSession is the key by which frr-k8s merges the neighbors of all FRRConfigurations.
 type frrSession struct{ vrf, address, iface string }
+
+// isMetalLBs reports whether one of MetalLB's speakers has made the object: it is named after the node that it selects.
+// That node may have been deleted since.
+func (c *frrConfiguration) isMetalLBs() bool {
+	return c.Metadata.Name == "metallb-"+c.Spec.NodeSelector.MatchLabels[corev1.LabelHostname]
+}
 
 func (c *frrConfiguration) sessions() (all []frrSession) {
 	for _, router := range c.Spec.BGP.Routers {
@@ -49,7 +56,7 @@ func reconnectFRR(frr Workload) action {
 				return err
 			}
 			for _, pod := range pods {
-				if !frr.PodLabels.AsSelector().Matches(labels.Set(pod.Metadata.Labels)) {
+				if !frr.selects(&pod) {
 					continue
 				}
 				key := client.ObjectKey{Namespace: frr.namespace, Name: pod.Metadata.Name}

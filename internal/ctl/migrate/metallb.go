@@ -35,14 +35,14 @@ type Options struct {
 	// Force turns failed preflight checks into a warning. In a rollback, it skips the wait for Herald's rollout.
 	// If an earlier run has completed the takeover, it lets Finish skip the final check.
 	Force bool
+	// RollbackOnFailure makes Run roll back if the takeover costs a VIP its announcement.
+	RollbackOnFailure bool
 }
 
 // MetalLB plans a migration from MetalLB.
 type MetalLB struct {
 	Cluster
 	Options
-	// CheckServices is the preflight check that Herald accepts MetalLB's configuration and keeps the IPs.
-	CheckServices func(ctx context.Context, f Found) error
 	// CheckImages is the preflight check that the nodes can run the rendered chart's images. It is the only check that
 	// creates objects, and the only slow one. A dry run leaves it nil.
 	CheckImages func(ctx context.Context, namespace string, manifest []byte) error
@@ -65,6 +65,12 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		return nil, err
 	}
 	fmt.Fprintln(out, f)
+	r := newRelease(f, m.Options)
+	if len(m.HelmArgs) > 0 && m.Goal != Rollback && f.heraldDeployed() && !f.Deleting {
+		if f.valuesChanged, err = r.changesValues(ctx, m.Cluster); err != nil {
+			return nil, err
+		}
+	}
 	_, backupErr := readBackup(f, m.Saved)
 	steps := allSteps(f, m.Options, backupErr == nil)
 	if m.Goal == Rollback {
@@ -83,7 +89,7 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 	steps = remaining(steps)
 	// A run that resumes after Herald's installation has begun skips the checks, unless it is about to deploy the
 	// user's Helm arguments, which may have changed, or finds configuration that Herald does not support.
-	deploysHelmArgs := len(m.HelmArgs) > 0 && redeploys(f, newRelease(f, m.Options))
+	deploysHelmArgs := len(m.HelmArgs) > 0 && redeploys(f, r)
 	if f.passedPreflight() && !deploysHelmArgs && f.checkSupported() == nil {
 		return steps, nil
 	}
@@ -95,4 +101,24 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		m.Warn("ignoring failed preflight checks:\n" + err.Error())
 	}
 	return steps, nil
+}
+
+// Run is Cluster.Run with the automatic rollback. The error matches ErrUnannounced even if that succeeds.
+func (m *MetalLB) Run(ctx context.Context, out io.Writer, steps []Step) error {
+	failure := m.Cluster.Run(ctx, out, steps)
+	if !m.RollbackOnFailure || !errors.Is(failure, ErrUnannounced) {
+		return failure
+	}
+	fmt.Fprintln(out, "\nThe takeover failed. Rolling back to MetalLB. If this is interrupted, resume it with --back.")
+	back := *m
+	back.Goal = Rollback
+	back.Force = true // VIPs are down, so do not wait while Herald restarts one node at a time
+	undo, err := back.Plan(ctx, io.Discard)
+	if err == nil {
+		err = back.Cluster.Run(ctx, out, undo)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nThe rollback failed, too: %w\nRun the command with --back to resume it", failure, err)
+	}
+	return fmt.Errorf("%w\nThe migration was rolled back, and MetalLB is running again", failure)
 }

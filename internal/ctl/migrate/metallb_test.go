@@ -66,25 +66,92 @@ func TestResumeDoesNotDropValues(t *testing.T) {
 	})
 }
 
-func TestMetalLBKeepsRunningIfHeraldSelectsNoNode(t *testing.T) {
+// migrateWith migrates with these Helm arguments, and returns the output.
+func migrateWith(c *fakeCluster, saved string, helmArgs ...string) (string, error) {
+	var out strings.Builder
+	m := MetalLB{Cluster: c.cluster(), Options: Options{Saved: saved, HelmArgs: helmArgs}}
+	steps, err := m.Plan(c.t.Context(), &out)
+	if err == nil {
+		err = m.Run(c.t.Context(), &out, steps)
+	}
+	return out.String(), err
+}
+
+func TestMetalLBKeepsRunningWhileANodeHasOnlyItsSpeaker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		saved := filepath.Join(t.TempDir(), "saved.yaml")
-		c := newFakeCluster(t, nativeMetalLB)
-		c.noHeraldNodes = true
-		const want = "speaker.nodeSelector"
-		if err := migrateTo(c, Finish, saved); err == nil || !strings.Contains(err.Error(), want) {
-			t.Fatalf("got error %v, want %q", err, want)
+		c := newFakeCluster(t, nativeMetalLB+`
+- {kind: Pod, metadata: {name: a, namespace: lb, labels: {component: speaker}}, spec: {nodeName: tainted}}
+- {kind: Pod, metadata: {name: pending, namespace: lb, labels: {component: speaker}}}
+- {kind: Pod, metadata: {name: unrelated, namespace: lb}, spec: {nodeName: other}}`)
+		c.merge(metallbSpeakerKey, `{"spec": {"template": {"metadata": {"labels": {"component": "speaker"}}}}}`)
+		const want = "only MetalLB has a speaker on tainted: set the speaker.tolerations"
+		for _, run := range []string{"first", "resumed"} {
+			if _, err := migrateWith(c, saved); !strings.Contains(fmt.Sprint(err), want) {
+				t.Fatalf("%s run: got error %v, want %q", run, err, want)
+			}
 		}
 		if workloadOf(c.fields(metallbSpeakerKey)).Stopped {
 			t.Error("MetalLB's speakers were stopped")
 		}
-
-		c.noHeraldNodes = false
-		c.must(migrateTo(c, Takeover, saved))
-		c.noHeraldNodes = true
-		c.must(migrateTo(c, Rollback, saved))
+		_, err := migrateWith(c, saved, tolerateFlag)
+		c.must(err)
 	})
+}
+
+func TestRerunAppliesOnlyChangedValues(t *testing.T) {
+	t.Parallel()
+	for _, manifest := range []string{nativeMetalLB, controllerOnlyMetalLB} {
+		synctest.Test(t, func(t *testing.T) {
+			saved := filepath.Join(t.TempDir(), "saved.yaml")
+			c := newFakeCluster(t, manifest)
+			c.must(migrateTo(c, Takeover, saved))
+			for _, want := range []int{1, 0} {
+				out, err := migrateWith(c, saved, tolerateFlag)
+				c.must(err)
+				if got := strings.Count(out, "deploy Helm release"); got != want {
+					t.Errorf("deployed %d times, want %d:\n%s", got, want, out)
+				}
+			}
+		})
+	}
+}
+
+func TestProblemsAreShownBeforeTheTakeoverOnlyIfTheyStopIt(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[string]bool{"BGP session": false, "speaker": true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeCluster(t, nativeMetalLB)
+			c.problems = []status.Finding{{Kind: kind}}
+			out, _ := migrateWith(c, filepath.Join(t.TempDir(), "saved.yaml"))
+			before, _, _ := strings.Cut(out, "stop DaemonSet")
+			if strings.Contains(before, "Problem:") != want || !strings.Contains(out, "Problem:") {
+				t.Errorf("%s: want it shown before the takeover: %t; output:\n%s", kind, want, out)
+			}
+		})
+	}
+}
+
+func TestPlanWarnsAboutOpenMetrics(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		port, helmArg string
+		want          bool
+	}{
+		{"metricshttps", "--set=prometheus.secure=false", true},
+		{"metricshttps", secureFlag, false},
+		{"monitoring", "--set=prometheus.secure=false", false},
+	} {
+		c := newFakeCluster(t, strings.Replace(nativeMetalLB, "env:", "ports: [{name: "+tt.port+"}], env:", 1))
+		options := Options{Saved: filepath.Join(t.TempDir(), "saved.yaml"), HelmArgs: []string{tt.helmArg}}
+		m := MetalLB{Cluster: c.cluster(), Options: options}
+		_, err := m.Plan(t.Context(), io.Discard)
+		c.must(err)
+		if got := strings.Contains(fmt.Sprint(c.warnings), "prometheus.secure"); got != tt.want {
+			t.Errorf("%+v: got warnings %q", tt, c.warnings)
+		}
+	}
 }
 
 func TestResumeRejectsConflictingValues(t *testing.T) {
@@ -158,9 +225,8 @@ func TestForceSkipsTheFinalCheckOnlyAfterTheTakeover(t *testing.T) {
 		c := newFakeCluster(t, nativeMetalLB)
 		c.problems = []status.Finding{{Kind: "BGP session"}}
 		m := MetalLB{
-			Cluster:       c.cluster(),
-			Options:       Options{Goal: Finish, Force: true, Saved: filepath.Join(t.TempDir(), "saved.yaml")},
-			CheckServices: func(context.Context, Found) error { return nil },
+			Cluster: c.cluster(),
+			Options: Options{Goal: Finish, Force: true, Saved: filepath.Join(t.TempDir(), "saved.yaml")},
 		}
 		for _, want := range []error{status.ErrUnhealthy, nil} {
 			steps, err := m.Plan(t.Context(), io.Discard)
@@ -178,15 +244,16 @@ func TestPreflightRefusesCustomFRRConfiguration(t *testing.T) {
 	peering := func(name, vrf, address string) string {
 		return fmt.Sprintf(`
 - {kind: FRRConfiguration, metadata: {name: %s, namespace: lb},
-   spec: {bgp: {routers: [{vrf: %q, neighbors: [{address: %s}]}]}}}`, name, vrf, address)
+   spec: {nodeSelector: {matchLabels: {kubernetes.io/hostname: node1}}, bgp: {routers: [{vrf: %q, neighbors: [{address: %s}]}]}}}`, name, vrf, address)
 	}
 	const extras = "\n- {kind: ConfigMap, metadata: {name: bgpextras, namespace: lb}, data: {extras: %q}}"
 	for object, want := range map[string]string{
-		peering("learn", "", "192.0.2.1"):    "nothing was changed:\nFRRConfiguration learn shares",
-		peering("learn", "", "192.0.2.2"):    "<nil>",
-		peering("learn", "red", "192.0.2.1"): "<nil>",
-		fmt.Sprintf(extras, "router bgp 1"):  "nothing was changed:\nConfigMap bgpextras",
-		fmt.Sprintf(extras, ""):              "<nil>",
+		peering("learn", "", "192.0.2.1"):           "nothing was changed:\nFRRConfiguration learn shares",
+		peering("metallb-receive", "", "192.0.2.1"): "nothing was changed:\nFRRConfiguration metallb-receive shares",
+		peering("learn", "", "192.0.2.2"):           "<nil>",
+		peering("learn", "red", "192.0.2.1"):        "<nil>",
+		fmt.Sprintf(extras, "router bgp 1"):         "nothing was changed:\nConfigMap bgpextras",
+		fmt.Sprintf(extras, ""):                     "<nil>",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newFakeCluster(t, frrMetalLB+peering("metallb-node1", "", "192.0.2.1")+object)

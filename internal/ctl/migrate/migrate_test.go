@@ -45,6 +45,8 @@ func TestSteps(t *testing.T) {
 				KubeVersion: "v1.34.3",
 				Saved:       "saved.yaml",
 				HelmArgs:    []string{"-f", "my values.yaml"},
+
+				RollbackOnFailure: true,
 			}
 			forwards := remaining(allSteps(found, o, false))
 			back := rollback(allSteps(found, o, false))

@@ -33,6 +33,9 @@ type object struct {
 		// Fields of a workload.
 		Replicas *int
 		Template corev1.PodTemplateSpec
+
+		// Fields of a Pod.
+		NodeName string
 	}
 	Status struct {
 		ObservedGeneration int64

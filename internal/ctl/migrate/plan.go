@@ -15,7 +15,8 @@
 //	check         -                 passes the heraldctl status checks
 //	finish        is deleted
 //
-// Preflight checks look for anything that would make a step fail, before the first one runs.
+// Preflight checks look for anything that would make a step fail, before the first one runs. They cannot foresee every
+// cluster, so MetalLB.Run rolls back if the takeover costs a VIP its announcement.
 //
 // The state of the cluster determines which steps are done. So an interrupted migration resumes where it was, and can
 // be rolled back from anywhere before the last step. Every action is idempotent, so a step that may have been
@@ -183,10 +184,21 @@ func stopSpeakers(f Found, r release) Step {
 			awaitStart = append(awaitStart, awaitRollout(w.ref, defaultTimeout))
 		}
 	}
+	check := &announcementCheck{found: f}
 	awaitHerald := []action{
 		r.awaitController(), // the previous step counts as done as soon as the speakers are ready
-		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs.
-		r.awaitHealthy("Herald's speakers reach each other", status.OfComponents),
+		checkSpeakerNodes(f.Speaker),
+		// This takes at least 3 s, in which Herald also detects which nodes announce the VIPs. Its BGP sessions are
+		// expected to be down, so the other problems are not worth showing.
+		quietly(r.awaitHealthy("Herald's speakers reach each other", status.OfComponents)),
+		{description: "record which VIPs MetalLB announces", run: check.record},
+	}
+	awaitVIPs := action{
+		description: fmt.Sprintf("wait up to %s until Herald announces those VIPs", announceTimeout),
+		run:         check.await,
+	}
+	if r.options.RollbackOnFailure {
+		awaitVIPs.description += ", and roll back automatically if it does not"
 	}
 	isRunning := func(w Workload) bool { return !w.Stopped || w.HasPods }
 	return Step{
@@ -196,7 +208,7 @@ func stopSpeakers(f Found, r release) Step {
 		needsUndo: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
 		// MetalLB's Pods must be gone. A speaker would recreate its FRRConfiguration, and after the next step Herald
 		// would mistake a remaining BGP session for the CNI's, and back off for minutes.
-		do:       slices.Concat(awaitHerald, stop, awaitStop, removePeers),
+		do:       slices.Concat(awaitHerald, stop, awaitStop, removePeers, []action{awaitVIPs}),
 		rehearse: slices.Concat(stop, removePeers),
 		undo:     slices.Concat(start, awaitStart),
 	}

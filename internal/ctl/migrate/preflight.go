@@ -53,13 +53,17 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	if err != nil {
 		return err
 	}
+	if f.SecureMetrics && !bytes.Contains(manifest, []byte("--metrics-secure")) {
+		m.Warn("MetalLB's metrics require HTTPS and a token, but Herald's will be open to anyone who can reach " +
+			"the nodes. To keep them protected, set the prometheus.secure value to true")
+	}
 	problems := errors.Join(checkValues(f, objects), f.checkSupported())
 	if !f.passedPreflight() {
 		dryRun := m.Cluster
 		dryRun.Client = client.NewDryRunClient(m.Client)
 		problems = errors.Join(
 			problems,
-			m.CheckServices(ctx, f),
+			m.checkServices(ctx, f),
 			checkSaved(f, m.Saved),
 			checkNodes(ctx, m.Client),
 			rehearseSteps(ctx, dryRun, steps),
@@ -71,6 +75,18 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 		return problems
 	}
 	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, manifest))
+}
+
+// checkServices verifies that Herald accepts MetalLB's configuration, and keeps the IPs.
+func (c Cluster) checkServices(ctx context.Context, f Found) error {
+	v, err := c.View(ctx, f)
+	if err != nil {
+		return err
+	}
+	for _, warning := range TakeoverWarnings(v) {
+		c.Warn(warning)
+	}
+	return CheckTakeover(v)
 }
 
 // checkSupported reports the configuration that Herald cannot take over: legacy AddressPools and some FRR settings. A

@@ -112,29 +112,7 @@ func (r release) validate(overrides ...string) action {
 // deploy installs or upgrades the release, and waits for the rollout.
 func (r release) deploy(policy valuesPolicy, overrides ...string) []action {
 	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
-	awaitSpeakers := awaitRollout(speakers, speakerTimeout)
-	if policy == resetValues { // a rollback does not need Herald's speakers
-		awaitSpeakers = requireNodes(awaitSpeakers, speakers)
-	}
-	return []action{r.upgrade(policy, overrides...), r.awaitController(), awaitSpeakers}
-}
-
-// requireNodes makes the wait for a rollout fail if the speakers select no node, which Kubernetes counts as complete.
-func requireNodes(await action, speakers ref) action {
-	return action{
-		description: await.description,
-		run: func(ctx context.Context, c Cluster) error {
-			if err := await.run(ctx, c); err != nil {
-				return err
-			}
-			o, err := get[object](ctx, c.Client, speakers)
-			if err == nil && o.Status.DesiredNumberScheduled == 0 {
-				return errors.New("no node can run a speaker: " +
-					"check the speaker.nodeSelector, speaker.affinity and speaker.tolerations values")
-			}
-			return err
-		},
-	}
+	return []action{r.upgrade(policy, overrides...), r.awaitController(), awaitRollout(speakers, speakerTimeout)}
 }
 
 // upgrade installs or upgrades the release.
@@ -184,7 +162,9 @@ func (r release) awaitController() action {
 func (r release) awaitHealthy(goal string, scope status.Scope) action {
 	return action{
 		description: "wait until " + goal,
-		run:         func(ctx context.Context, c Cluster) error { return c.AwaitHealthy(ctx, r.namespace, scope) },
+		run: func(ctx context.Context, c Cluster) error {
+			return c.AwaitHealthy(ctx, c.out, r.namespace, scope)
+		},
 	}
 }
 

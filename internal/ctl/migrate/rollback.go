@@ -7,12 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
 // checkRollback fails if a rollback could not be completed. backupErr is the result of reading the rollback file.
@@ -30,17 +25,15 @@ func (c Cluster) checkRollback(ctx context.Context, f Found, backupErr error) er
 
 // warnAboutLostIPs reports each Service that would lose its IPs in a rollback to MetalLB.
 func (c Cluster) warnAboutLostIPs(ctx context.Context, f Found) {
-	services, err := list[*corev1.Service](ctx, c.Client, allNamespaces, kindService)
+	v, err := c.View(ctx, f)
 	if err != nil {
 		c.Warn("cannot check whether the Services would keep their IPs: " + err.Error())
+		return
 	}
-	for _, s := range services {
-		served := snapshot.Options{LBClass: f.LBClass}.Serves(s)
-		if ips := snapshot.Assigned(s); served && model.SeveralOfOneFamily(ips) {
-			c.Warn(fmt.Sprintf("MetalLB will clear the IPs of Service %s, because it supports "+
-				"only one per family. To keep %s, request only that IP in the %s annotation, "+
-				"and remove spec.externalIPs",
-				client.ObjectKeyFromObject(s), ips[0], api.AnnotationLoadBalancerIPs))
+	for i := range v.Snapshot.Services {
+		svc := &v.Snapshot.Services[i]
+		if effect := describeRollback(svc, v.IPAM.DecisionOf(svc.Key)); len(svc.Assigned) > 1 && effect != keepsBoth {
+			c.Warn(fmt.Sprintf("Service %s has %s. %s", svc.Key, render.Enumerate(svc.Assigned, 3), effect))
 		}
 	}
 }

@@ -8,28 +8,21 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
 
 func TestRollbackWarnings(t *testing.T) {
 	t.Parallel()
-	cluster := `
-- kind: Service
-  metadata: {name: dual, namespace: shop}
-  spec: {type: LoadBalancer}
-  status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {ip: "2001:db8::1"}]}}
-- kind: Service
-  metadata: {name: several, namespace: shop}
-  spec: {type: LoadBalancer}
-  status: {loadBalancer: {ingress: [{ip: 192.0.2.2}, {ip: 192.0.2.3}]}}
-- kind: Service
-  metadata: {name: other, namespace: shop}
-  spec: {type: LoadBalancer, loadBalancerClass: example.com/other}
-  status: {loadBalancer: {ingress: [{ip: 192.0.2.4}, {ip: 192.0.2.5}]}}
-`
-	c := newFakeCluster(t, cluster)
+	const file = "testdata/takeover/rollback.txtar"
+	c := newFakeCluster(t, "[]")
+	c.read = func(bool) (*cluster.State, error) { return ctltest.ReadCase(t, file), nil }
 	c.cluster().warnAboutLostIPs(t.Context(), Found{})
-	if len(c.warnings) != 1 || !strings.Contains(c.warnings[0], "shop/several") {
-		t.Errorf("warnings = %q, want one about shop/several", c.warnings)
+	if diff := cmp.Diff(ctltest.ReadSection(t, file, "warnings"), strings.Join(c.warnings, "\n")+"\n"); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 

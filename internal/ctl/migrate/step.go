@@ -58,6 +58,7 @@ func Describe(out io.Writer, steps []Step) {
 
 // Run performs the steps and prints its progress. It stops at the first error.
 func (c Cluster) Run(ctx context.Context, out io.Writer, steps []Step) error {
+	c.out = out
 	for _, step := range steps {
 		fmt.Fprintf(out, "\n%d. %s.\n", step.number, step.Title)
 		for _, a := range step.do {

@@ -55,6 +55,9 @@ func TakeoverWarnings(v *ctl.View) (warnings []string) {
 	return warnings
 }
 
+// keepsBoth is what describeRollback returns if a rollback is harmless.
+const keepsBoth = "It would keep both after a rollback"
+
 // describeRollback says what MetalLB would do to a Service that has the IPs of a decision.
 func describeRollback(svc *model.Service, d *ipam.Decision) string {
 	switch {
@@ -66,5 +69,5 @@ func describeRollback(svc *model.Service, d *ipam.Decision) string {
 		return "After a rollback, MetalLB may reassign its IPs, because it expects both to be from one pool, " +
 			"and both or neither to be requested. To prevent that, first make the Service single-stack"
 	}
-	return "It would keep both after a rollback"
+	return keepsBoth
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // redeploys reports whether the remaining steps upgrade an existing release. restartOnDefaultPorts is the last step
@@ -24,29 +26,51 @@ func (m *MetalLB) checkValuesKept(ctx context.Context, f Found) error {
 	if !redeploys(f, r) || len(m.HelmArgs) > 0 {
 		return nil
 	}
-	out, err := m.helmClient(f.Namespace).Run(ctx, nil, "get", "values", releaseName, "--output=json")
-	if err != nil {
+	values, err := r.deployedValues(ctx, m.Cluster)
+	if err != nil || len(values) == 0 {
 		return err
 	}
-	var values map[string]any
-	if err := json.Unmarshal(out, &values); err != nil {
-		return fmt.Errorf("parse the output of helm get values: %w", err)
-	}
-	setByMigration := slices.Concat(r.inherited, rollbackValues(), []string{"nameOverride=", "fullnameOverride="})
 	var lost []string
-	for _, value := range flatten("", values) {
-		if !slices.Contains(setByMigration, value) {
-			key, _, _ := strings.Cut(value, "=") // the rest may be a password
-			lost = append(lost, key)
-		}
+	for _, value := range values {
+		key, _, _ := strings.Cut(value, "=") // the rest may be a password
+		lost = append(lost, key)
 	}
-	if len(lost) == 0 {
-		return nil
-	}
-	slices.Sort(lost)
 	return fmt.Errorf("nothing was changed: redeploying Helm release %s/%s would reset %s. "+
 		"Repeat your Helm arguments after --, or add -- --reset-values to discard these values",
 		f.Namespace, releaseName, strings.Join(lost, ", "))
+}
+
+// changesValues reports whether the user's Helm arguments would change the values of a release that is deployed.
+func (r release) changesValues(ctx context.Context, c Cluster) (bool, error) {
+	deployed, err := r.deployedValues(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	rendered, err := r.render(ctx, c)
+	if err != nil {
+		return false, fmt.Errorf("nothing was changed: helm cannot install Herald: %w", err)
+	}
+	desired, err := r.userValues(rendered.Values)
+	return !slices.Equal(deployed, desired), err
+}
+
+// deployedValues returns the userValues of the latest revision.
+func (r release) deployedValues(ctx context.Context, c Cluster) ([]string, error) {
+	out, err := c.helmClient(r.namespace).Run(ctx, nil, "get", "values", releaseName, "--output=json")
+	if err != nil {
+		return nil, err
+	}
+	return r.userValues(out)
+}
+
+// userValues converts values from JSON to a sorted list of KEY=VALUE, without those that the migration sets itself.
+func (r release) userValues(data []byte) ([]string, error) {
+	var values map[string]any
+	if err := json.Unmarshal(data, &values); err != nil {
+		return nil, fmt.Errorf("parse the values of Helm release %s: %w", releaseName, err)
+	}
+	setByMigration := slices.Concat(r.inherited, rollbackValues(), []string{"nameOverride=", "fullnameOverride="})
+	return sets.List(sets.New(flatten("", values)...).Delete(setByMigration...)), nil
 }
 
 // flatten returns nested chart values as KEY=VALUE, in no particular order.

@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/testing/ctltest"
+)
+
+// webService has its only endpoint on node1.
+const webService = `---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main, namespace: metallb-system},
+ spec: {addresses: [192.0.2.0/28]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop},
+ spec: {type: LoadBalancer, externalTrafficPolicy: Cluster, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ports: [{port: 80}]},
+ status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}
+---
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4,
+ metadata: {name: web, namespace: shop, labels: {kubernetes.io/service-name: web}},
+ endpoints: [{addresses: [10.244.0.2], nodeName: node1, conditions: {ready: true}}]}
+`
+
+const l2Service = webService + `---
+{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: all, namespace: metallb-system}, spec: {}}
+`
+
+const bgpService = webService + `---
+{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: all, namespace: metallb-system}}
+---
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
+ spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200}}
+---
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor2, namespace: metallb-system},
+ spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.201}}
+`
+
+// session returns a BGPSession of node1.
+func session(peer, state string) string {
+	return fmt.Sprintf(`---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: node1.%s, namespace: metallb-system},
+ status: {node: node1, peer: %[1]s, state: %s}}
+`, peer, state)
+}
+
+// l2Status returns a ServiceL2Status of node1. MetalLB's belong to a Pod, and Herald's to a DaemonSet.
+func l2Status(ownerKind string) string {
+	return fmt.Sprintf(`---
+{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status,
+ metadata: {name: l2, namespace: metallb-system, ownerReferences: [{apiVersion: v1, kind: %s, name: s, uid: s}]},
+ status: {node: node1, serviceName: web, serviceNamespace: shop}}
+`, ownerKind)
+}
+
+const heldByMetalLB = "Active, inUse: true"
+
+// takeover returns a cluster that has these objects before and after MetalLB's speakers stop.
+func takeover(t *testing.T, metallb, before, after string) *fakeCluster {
+	t.Helper()
+	states := map[bool]*cluster.State{
+		false: ctltest.Read(t, ctltest.ThreeNodes(t)+before),
+		true:  ctltest.Read(t, ctltest.ThreeNodes(t)+after),
+	}
+	c := newFakeCluster(t, metallb)
+	c.read = func(tookOver bool) (*cluster.State, error) { return states[tookOver], nil }
+	return c
+}
+
+func refusedByRouter(t *testing.T, metallb string) *fakeCluster {
+	t.Helper()
+	return takeover(t, metallb, bgpService+session("tor", heldByMetalLB), bgpService+session("tor", "Active"))
+}
+
+func checkRolledBack(t *testing.T, c *fakeCluster, metallb string) {
+	t.Helper()
+	got := c.desiredState()
+	delete(got, crdKey("bgpsessions.heraldlb.io")) // a rollback keeps the CRDs that only Herald has
+	if diff := cmp.Diff(newFakeCluster(t, metallb).desiredState(), got); diff != "" {
+		t.Errorf("after the rollback (-want +got):\n%s", diff)
+	}
+}
+
+func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
+	t.Parallel()
+	local := strings.NewReplacer("Policy: Cluster", "Policy: Local").Replace
+	moved := strings.NewReplacer("Policy: Cluster", "Policy: Local", "nodeName: node1", "nodeName: node2").Replace
+	unready := strings.NewReplacer("ready: true", "ready: false").Replace
+	noNodes := strings.NewReplacer("spec: {}", "spec: {nodeSelectors: [{matchLabels: {typo: here}}]}").Replace
+	routed := bgpService + session("tor", heldByMetalLB)
+	refused := bgpService + session("tor", "Active")
+	established := bgpService + session("tor", "Established")
+	answered := l2Service + l2Status("Pod")
+	for _, tt := range []struct {
+		name, before, after string
+		rollsBack           bool
+	}{
+		{"BGP is taken over", routed, established, false},
+		{"router refuses Herald", routed, refused, true},
+		{"router refuses Herald, Local", local(routed), local(refused), true},
+		{"router refuses the family", routed, bgpService + session("tor", "Established, unsentFamilies: [IPv4]"), true},
+		{"Herald cannot try to connect", bgpService + session("tor", "Idle"), bgpService + session("tor", "Idle"), true},
+		{"second router is down", routed + session("tor2", heldByMetalLB), established + session("tor2", "Active"), false},
+		{"router was down with MetalLB", refused, refused, false},
+		{"BGP endpoints are gone", routed, unready(refused), false},
+		{"endpoints move to a node without a session", local(routed), moved(established), false},
+
+		{"L2 is taken over", answered, l2Service + l2Status("DaemonSet"), false},
+		{"no node answers", answered, l2Service, true},
+		{"no node answers, Local", local(answered), local(l2Service), true},
+		{"only MetalLB's report is left", answered, answered, true},
+		{"Herald finds no eligible node", answered, noNodes(l2Service), true},
+		{"MetalLB did not answer either", l2Service, l2Service, false},
+		{"L2 endpoints are gone", answered, unready(l2Service), false},
+		{"endpoints move to a node without a speaker", local(answered), moved(l2Service), false},
+		{"Service is deleted", answered, "", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := takeover(t, nativeMetalLB, tt.before, tt.after)
+				start := time.Now()
+				err := migrateTo(c, Finish, filepath.Join(t.TempDir(), "saved.yaml"))
+				if waited := time.Since(start) >= announceTimeout; waited != tt.rollsBack {
+					t.Errorf("took %s", time.Since(start))
+				}
+				if !tt.rollsBack {
+					c.must(err)
+					checkFinished(t, c, true)
+					return
+				}
+				if !strings.Contains(fmt.Sprint(err), "192.0.2.1\nThe migration was rolled back") {
+					t.Errorf("got error %v", err)
+				}
+				checkRolledBack(t, c, nativeMetalLB)
+			})
+		})
+	}
+}
+
+func TestRollbackOnFailureCanBeDisabled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := refusedByRouter(t, nativeMetalLB)
+		out, err := migrateWith(c, filepath.Join(t.TempDir(), "saved.yaml"))
+		if !errors.Is(err, ErrUnannounced) || !strings.Contains(out, "BGP session node1 to tor") {
+			t.Errorf("got error %v, and output:\n%s", err, out)
+		}
+		if strings.Contains(out, "roll back automatically") || !workloadOf(c.fields(metallbSpeakerKey)).Stopped {
+			t.Errorf("a rollback was announced or run:\n%s", out)
+		}
+	})
+}
+
+func TestAPIServerOutageCausesNoRollback(t *testing.T) {
+	t.Parallel()
+	for outage, want := range map[time.Duration]string{
+		announceTimeout + 10*time.Second: "<nil>",
+		time.Hour:                        "waiting for the API server",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := refusedByRouter(t, nativeMetalLB)
+			stale := c.read
+			established := ctltest.Read(t, ctltest.ThreeNodes(t)+bgpService+session("tor", "Established"))
+			recovery := time.Now().Add(outage)
+			c.read = func(tookOver bool) (*cluster.State, error) {
+				switch {
+				case tookOver && time.Now().Before(recovery):
+					return nil, errInjected
+				case time.Since(recovery) < 20*time.Second: // the speakers have yet to report
+					return stale(tookOver)
+				}
+				return established, nil
+			}
+			err := migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml"))
+			if !strings.HasSuffix(fmt.Sprint(err), want) || c.objects[heraldSpeakerKey] == "" {
+				t.Errorf("outage of %s: got error %v, want %q and no rollback", outage, err, want)
+			}
+		})
+	}
+}
+
+func TestAutomaticRollbackDoesNotWaitForHerald(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := refusedByRouter(t, frrMetalLB)
+		read := c.read
+		c.read = func(tookOver bool) (*cluster.State, error) {
+			c.heraldCrashes = tookOver
+			return read(tookOver)
+		}
+		if err := migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml")); !errors.Is(err, ErrUnannounced) {
+			t.Errorf("got error %v", err)
+		}
+		checkRolledBack(t, c, frrMetalLB)
+	})
+}
+
+func TestInterruptedAutomaticRollbackResumes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		uninterrupted := refusedByRouter(t, nativeMetalLB)
+		_ = migrateTo(uninterrupted, Takeover, filepath.Join(t.TempDir(), "saved.yaml"))
+		uninstall := slices.Index(uninterrupted.requests, `helm: set status "uninstalling"`)
+
+		saved := filepath.Join(t.TempDir(), "saved.yaml")
+		c := refusedByRouter(t, nativeMetalLB)
+		c.fault = fault{request: uninstall + 1}
+		if err := migrateTo(c, Takeover, saved); !errors.Is(err, errInjected) || !strings.Contains(err.Error(), "--back") {
+			t.Fatalf("got error %v, want the injected one, and advice to use --back", err)
+		}
+		c.must(migrateTo(c, Rollback, saved))
+		checkRolledBack(t, c, nativeMetalLB)
+	})
+}
