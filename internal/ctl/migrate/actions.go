@@ -100,7 +100,7 @@ func checkSpeakerNodes(metallb Workload) action {
 				return err
 			}
 			return fmt.Errorf("only MetalLB has a speaker on %s: set the speaker.tolerations, speaker.nodeSelector "+
-				"or speaker.affinity value to match, and pass it with -- -f FILE", render.Enumerate(missing, 5))
+				"or speaker.affinity value to match, and add it with -- -f FILE", render.Enumerate(missing, 5))
 		},
 	}
 }

@@ -64,24 +64,37 @@ func (a *announcementCheck) record(ctx context.Context, c Cluster) error {
 
 // await returns ErrUnannounced, and prints the status, if a VIP stays unannounced for announceTimeout. A VIP passes
 // once it is announced, so Services that keep changing cannot prolong the wait.
+//
+// In L2 mode, each Service has a report of its own, which Herald writes only after the garbage collector has deleted
+// MetalLB's. With many Services that takes minutes, so the time for those VIPs counts from the last progress.
 func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
 	var pending sets.Set[netip.Addr] // nil before the first successful read
-	deadline := time.Now().Add(announceTimeout)
+	start := time.Now()
+	lastProgress := start
 	return poll.Until(ctx, defaultTimeout, func() (string, error) {
 		v, err := c.View(ctx, a.found)
 		if err != nil { // the speakers cannot report while the API server is down, so start over
-			deadline = time.Now().Add(announceTimeout)
+			start = time.Now()
+			lastProgress = start
 			return "the API server", nil //nolint:nilerr // it may be restarting
 		}
 		lost := announcedIPs(v, a.metallb).Difference(announcedIPs(v, heraldReports(v)))
-		if pending == nil {
-			pending = lost
+		if pending != nil {
+			lost = lost.Intersection(pending)
 		}
-		pending = pending.Intersection(lost)
-		if len(pending) == 0 {
+		if len(lost) == 0 {
 			return "", nil
 		}
-		if time.Now().Before(deadline) {
+		if len(lost) < len(pending) || a.hasMetalLBReports(ctx, c, v) {
+			lastProgress = time.Now()
+		}
+		pending = lost
+		since := lastProgress
+		routed := announcedIPs(v, announce.Reports{Sessions: a.metallb.Sessions})
+		if routed.HasAny(lost.UnsortedList()...) {
+			since = start
+		}
+		if time.Since(since) < announceTimeout {
 			return "Herald to announce the VIPs", nil
 		}
 		report := status.New(v)
@@ -91,10 +104,23 @@ func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
 	})
 }
 
-// heraldReports returns the reports of Herald's speakers. MetalLB's belong to its Pods, and outlive them for a moment.
-func heraldReports(v *ctl.View) announce.Reports {
+// hasMetalLBReports reports whether one of MetalLB's ServiceL2Status or ServiceBGPStatus objects may be left.
+func (a *announcementCheck) hasMetalLBReports(ctx context.Context, c Cluster, v *ctl.View) bool {
+	if slices.ContainsFunc(v.Cluster.L2Statuses, ofMetalLB) {
+		return true
+	}
+	statuses, err := list[*v1beta1.ServiceBGPStatus](ctx, c.Client, a.found.Namespace, kindServiceBGPStatus)
+	return err != nil || slices.ContainsFunc(statuses, ofMetalLB)
+}
+
+// ofMetalLB reports whether a report is MetalLB's. Those belong to its Pods, and outlive them for a while.
+func ofMetalLB[T metav1.Object](report T) bool {
 	isPod := func(owner metav1.OwnerReference) bool { return owner.Kind == "Pod" }
-	ofMetalLB := func(s *v1beta1.ServiceL2Status) bool { return slices.ContainsFunc(s.OwnerReferences, isPod) }
+	return slices.ContainsFunc(report.GetOwnerReferences(), isPod)
+}
+
+// heraldReports returns the reports of Herald's speakers.
+func heraldReports(v *ctl.View) announce.Reports {
 	statuses := slices.DeleteFunc(slices.Clone(v.Cluster.L2Statuses), ofMetalLB)
 	return snapshot.Reports(snapshot.Objects{L2Statuses: statuses, BGPSessions: v.Cluster.Sessions})
 }

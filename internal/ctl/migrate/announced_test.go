@@ -118,7 +118,6 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 		{"L2 is taken over", answered, l2Service + l2Status("DaemonSet"), false},
 		{"no node answers", answered, l2Service, true},
 		{"no node answers, Local", local(answered), local(l2Service), true},
-		{"only MetalLB's report is left", answered, answered, true},
 		{"Herald finds no eligible node", answered, noNodes(l2Service), true},
 		{"MetalLB did not answer either", l2Service, l2Service, false},
 		{"L2 endpoints are gone", answered, unready(l2Service), false},
@@ -146,6 +145,22 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With many Services, the garbage collector needs minutes for MetalLB's reports, and Herald writes none until then.
+func TestSlowGarbageCollectionCausesNoRollback(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		answered := l2Service + l2Status("Pod")
+		c := takeover(t, nativeMetalLB, answered, l2Service+l2Status("DaemonSet"))
+		read := c.read
+		collected := time.Now().Add(4 * announceTimeout)
+		c.read = func(tookOver bool) (*cluster.State, error) { return read(tookOver && time.Now().After(collected)) }
+		c.must(migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml")))
+		if time.Now().Before(collected) {
+			t.Error("MetalLB's report was taken for Herald's")
+		}
+	})
 }
 
 func TestRollbackOnFailureCanBeDisabled(t *testing.T) {

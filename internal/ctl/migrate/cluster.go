@@ -93,6 +93,7 @@ const (
 
 	kindBGPAdvertisement kind = "metallb.io/v1beta1/BGPAdvertisement"
 	kindBGPPeer          kind = "metallb.io/v1beta2/BGPPeer"
+	kindServiceBGPStatus kind = "metallb.io/v1beta1/ServiceBGPStatus"
 	kindLegacyPool       kind = "metallb.io/v1beta1/AddressPool"
 	kindFRRConfiguration kind = "frrk8s.metallb.io/v1beta1/FRRConfiguration"
 )

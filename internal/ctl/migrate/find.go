@@ -104,6 +104,8 @@ type Workload struct {
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
 	Stopped bool
+	// Misscheduled is true if a Pod runs on a node where it could not start again, as after the node was tainted.
+	Misscheduled bool
 	// Port is the gossip (memberlist) port of a speaker.
 	Port int
 }
@@ -252,6 +254,7 @@ func workloadOf(o *object) Workload {
 		Ready:     allReady && upToDate,
 		Stopped:   selectsNoNode || scaledToZero,
 	}
+	w.Misscheduled = st.NumberMisscheduled > 0 && !w.Stopped
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
 			if kube.IsGossipPort(p) {
@@ -270,7 +273,7 @@ func (f *Found) addSettings(o *object) {
 		if slices.ContainsFunc(c.Ports, isSecure) { // in older versions, the container is a kube-rbac-proxy
 			f.SecureMetrics = true
 		}
-		if !strings.HasSuffix(c.Name, o.component()) {                              // Bitnami's chart calls it metallb-speaker
+		if !strings.HasSuffix(c.Name, o.component()) { // Bitnami's chart calls it metallb-speaker
 			continue
 		}
 		s := settingsOf(&c)
@@ -445,6 +448,10 @@ func (f Found) String() string {
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
 			strings.Join(f.OtherFRR, ", "))
+	}
+	if f.Speaker.Misscheduled || f.FRR.Misscheduled {
+		b.WriteString("\nSome of its Pods run on nodes whose taints they do not tolerate. " +
+			"A rollback cannot restart those, so add the tolerations to MetalLB first.")
 	}
 	if len(f.UnsetLocalPref) > 0 {
 		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+

@@ -118,6 +118,37 @@ func TestRerunAppliesOnlyChangedValues(t *testing.T) {
 	}
 }
 
+func TestRerunDoesNotDropEarlierValues(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		saved := filepath.Join(t.TempDir(), "saved.yaml")
+		c := newFakeCluster(t, nativeMetalLB)
+		_, err := migrateWith(c, saved, tolerateFlag)
+		c.must(err)
+		const want = "would reset speaker.tolerations."
+		if _, err := migrateWith(c, saved, secureFlag); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got error %v, want %q", err, want)
+		}
+		_, err = migrateWith(c, saved, secureFlag, "--reset-values")
+		c.must(err)
+	})
+}
+
+func TestPlanWarnsIfARollbackWouldMissANode(t *testing.T) {
+	t.Parallel()
+	for _, misscheduled := range []int{0, 1} {
+		c := newFakeCluster(t, nativeMetalLB)
+		c.merge(metallbSpeakerKey, fmt.Sprintf(`{"status": {"numberMisscheduled": %d}}`, misscheduled))
+		var out strings.Builder
+		m := MetalLB{Cluster: c.cluster(), Options: Options{Saved: filepath.Join(t.TempDir(), "saved.yaml")}}
+		_, err := m.Plan(t.Context(), &out)
+		c.must(err)
+		if got := strings.Count(out.String(), "A rollback cannot restart"); got != misscheduled {
+			t.Errorf("%d Pods are misscheduled, and the plan is:\n%s", misscheduled, &out)
+		}
+	}
+}
+
 func TestProblemsAreShownBeforeTheTakeoverOnlyIfTheyStopIt(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[string]bool{"BGP session": false, "speaker": true} {

@@ -30,17 +30,28 @@ func (m *MetalLB) checkValuesKept(ctx context.Context, f Found) error {
 	if err != nil || len(values) == 0 {
 		return err
 	}
-	var lost []string
-	for _, value := range values {
-		key, _, _ := strings.Cut(value, "=") // the rest may be a password
-		lost = append(lost, key)
-	}
-	return fmt.Errorf("nothing was changed: redeploying Helm release %s/%s would reset %s. "+
-		"Repeat your Helm arguments after --, or add -- --reset-values to discard these values",
-		f.Namespace, releaseName, strings.Join(lost, ", "))
+	return r.wouldReset(keysOf(values))
 }
 
-// changesValues reports whether the user's Helm arguments would change the values of a release that is deployed.
+// keysOf returns the keys of values in the form KEY=VALUE. The rest may be a password.
+func keysOf(values []string) sets.Set[string] {
+	keys := sets.New[string]()
+	for _, value := range values {
+		key, _, _ := strings.Cut(value, "=")
+		keys.Insert(key)
+	}
+	return keys
+}
+
+// wouldReset returns the error for values that the user has set earlier, but not in this run.
+func (r release) wouldReset(lost sets.Set[string]) error {
+	return fmt.Errorf("nothing was changed: redeploying Helm release %s/%s would reset %s. "+
+		"Repeat your Helm arguments after --, or add -- --reset-values to discard these values",
+		r.namespace, releaseName, strings.Join(sets.List(lost), ", "))
+}
+
+// changesValues reports whether the user's Helm arguments would change the values of a release that is deployed. It
+// fails if they leave out a value by accident.
 func (r release) changesValues(ctx context.Context, c Cluster) (bool, error) {
 	deployed, err := r.deployedValues(ctx, c)
 	if err != nil {
@@ -51,7 +62,14 @@ func (r release) changesValues(ctx context.Context, c Cluster) (bool, error) {
 		return false, fmt.Errorf("nothing was changed: helm cannot install Herald: %w", err)
 	}
 	desired, err := r.userValues(rendered.Values)
-	return !slices.Equal(deployed, desired), err
+	if err != nil {
+		return false, err
+	}
+	lost := keysOf(deployed).Difference(keysOf(desired))
+	if len(lost) > 0 && !slices.Contains(r.options.HelmArgs, "--reset-values") {
+		return false, r.wouldReset(lost)
+	}
+	return !slices.Equal(deployed, desired), nil
 }
 
 // deployedValues returns the userValues of the latest revision.
