@@ -247,10 +247,10 @@ rules:
     resourceNames: [herald-controller]
     verbs: [get, update]
   - apiGroups: [""]
-    # "create": the key for messages between speakers. "get": this key, and the passwords of BGP peers. The controller never reads
-    # the passwords, but it can let speakers read only what it may read itself.
+    # "create", "get": the key for messages between speakers. "list", "watch": the passwords of BGP peers. The controller never
+    # reads the passwords, but it can grant speakers only the verbs that it has itself.
     resources: [secrets]
-    verbs: [create, get]
+    verbs: [create, get, list, watch]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles]
     resourceNames: [herald-speaker-passwords]
@@ -758,7 +758,7 @@ spec:
     - message: Herald may only grant the speakers read access to named Secrets
       expression: >-
         variables.resource != 'roles' || variables.new.?rules.orValue(null) == null || variables.new.rules.all(r,
-          r.resources == ['secrets'] && r.verbs == ['get'] && r.?resourceNames.orValue([]).size() > 0)
+          r.resources == ['secrets'] && r.verbs == ['list', 'watch'] && r.?resourceNames.orValue([]).size() > 0)
     - message: Herald may write only its own events
       expression: >-
         variables.resource != 'events' || [variables.old, variables.new].all(e, e == null ||

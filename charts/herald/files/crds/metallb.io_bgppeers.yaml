@@ -148,7 +148,8 @@ spec:
                 type: string
               ebgpMultiHop:
                 description: |-
-                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used if peerASN
+                  equals myASN, and has no effect on other iBGP sessions.
                   Defaults to false.
                 type: boolean
               enableGracefulRestart:
@@ -434,7 +435,8 @@ spec:
               passwordSecret:
                 description: |-
                   passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
-                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
+                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key. Trailing whitespace is
+                  ignored, and an empty password disables authentication.
                 properties:
                   name:
                     description: name is the name of the Secret.
@@ -559,11 +561,9 @@ spec:
                 > 0)'
             - fieldPath: .ebgpMultiHop
               message: 'ebgpMultiHop true requires an eBGP peer, but peerASN is the
-                same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or
-                change peerASN'
-              rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
-                && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
-                && self.dynamicASN == ''internal''))'
+                same as myASN: remove ebgpMultiHop, or change peerASN'
+              rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !(has(self.peerASN)
+                && has(self.myASN) && self.peerASN == self.myASN)'
             - fieldPath: .keepaliveTime
               messageExpression: '''keepaliveTime '' + self.keepaliveTime + '' is
                 longer than holdTime '' + (has(self.holdTime) ? self.holdTime : ''90s'')
@@ -796,7 +796,8 @@ spec:
                 type: string
               ebgpMultiHop:
                 description: |-
-                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used with iBGP.
+                  ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used if peerASN
+                  equals myASN, and has no effect on other iBGP sessions.
                   Defaults to false.
                 type: boolean
               enableGracefulRestart:
@@ -1082,7 +1083,8 @@ spec:
               passwordSecret:
                 description: |-
                   passwordSecret refers to a Secret that contains the password for TCP MD5 authentication. The Secret must be in
-                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key.
+                  Herald's namespace, be of type kubernetes.io/basic-auth, and have a "password" key. Trailing whitespace is
+                  ignored, and an empty password disables authentication.
                 properties:
                   name:
                     description: name is the name of the Secret.
@@ -1207,11 +1209,9 @@ spec:
                 > 0)'
             - fieldPath: .ebgpMultiHop
               message: 'ebgpMultiHop true requires an eBGP peer, but peerASN is the
-                same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or
-                change peerASN'
-              rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
-                && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
-                && self.dynamicASN == ''internal''))'
+                same as myASN: remove ebgpMultiHop, or change peerASN'
+              rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !(has(self.peerASN)
+                && has(self.myASN) && self.peerASN == self.myASN)'
             - fieldPath: .keepaliveTime
               messageExpression: '''keepaliveTime '' + self.keepaliveTime + '' is
                 longer than holdTime '' + (has(self.holdTime) ? self.holdTime : ''90s'')

@@ -536,8 +536,8 @@ spec:
               secretErrors:
                 additionalProperties:
                   type: string
-                description: secretErrors maps the name of each missing or malformed
-                  BGP password Secret to what is wrong with it.
+                description: secretErrors maps the name of each unusable BGP password
+                  Secret to what is wrong with it.
                 type: object
               strictRPFSubnets:
                 description: |-
