@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"github.com/heraldlb/herald/internal/sleep"
@@ -71,7 +72,7 @@ func WatchSecret(ctx context.Context, secrets Secrets, name string, report func(
 	for {
 		err := reflector.ListAndWatchWithContext(ctx)
 		if err != nil && synced.Load() { // until then, onListResult reports it
-			cache.DefaultWatchErrorHandler(ctx, reflector, err)
+			klog.FromContext(ctx).Error(err, "cannot watch the Secret; keeping its last version", "secret", name)
 		}
 		if !sleep.For(ctx, nextDelay()) {
 			return
