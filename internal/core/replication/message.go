@@ -13,8 +13,8 @@ import (
 type Message struct {
 	Sender model.NodeName
 
-	// Clock, Echo, Monitoring, Keepalive and DeadInterval are those of liveness.Heartbeat. Clock is 0 unless the message
-	// is a heartbeat.
+	// Clock, Echo, Monitoring, Keepalive and DeadInterval are those of liveness.Heartbeat. Clock is 0 unless the
+	// message is a heartbeat.
 	Clock, Echo  uint64
 	Monitoring   bool
 	Keepalive    bool

@@ -66,10 +66,8 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 	}
 	fmt.Fprintln(out, f)
 	r := newRelease(f, m.Options)
-	if len(m.HelmArgs) > 0 && m.Goal != Rollback && f.heraldDeployed() && !f.Deleting {
-		if f.valuesChanged, err = r.changesValues(ctx, m.Cluster); err != nil {
-			return nil, err
-		}
+	if f.valuesChanged, err = r.changesValues(ctx, m.Cluster, f); err != nil {
+		return nil, err
 	}
 	_, backupErr := readBackup(f, m.Saved)
 	steps := allSteps(f, m.Options, backupErr == nil)

@@ -52,7 +52,10 @@ func (r release) wouldReset(lost sets.Set[string]) error {
 
 // changesValues reports whether the user's Helm arguments would change the values of a release that is deployed. It
 // fails if they leave out a value by accident.
-func (r release) changesValues(ctx context.Context, c Cluster) (bool, error) {
+func (r release) changesValues(ctx context.Context, c Cluster, f Found) (bool, error) {
+	if len(r.options.HelmArgs) == 0 || r.options.Goal == Rollback || !f.heraldDeployed() || f.Deleting {
+		return false, nil
+	}
 	deployed, err := r.deployedValues(ctx, c)
 	if err != nil {
 		return false, err

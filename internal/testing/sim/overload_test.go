@@ -71,7 +71,7 @@ func TestSlowSpeakerWaitsForTheTable(t *testing.T) {
 	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
 		w.PauseSpeaker(owner, true)
 		w.interrupt(owner, portOutage(sim.LAN, sim.Unplugged), 10*time.Second) // so that no claim is queued for it
-		w.SetCPU(owner, 0.02) // an idle step takes 2.5 s
+		w.SetCPU(owner, 0.02)                                                  // an idle step takes 2.5 s
 		w.PauseSpeaker(owner, false)
 		w.Run(20 * time.Second)
 		w.SetCPU(owner, 0)
