@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -42,6 +43,10 @@ const (
 	resultConflict = "conflict"
 	resultError    = "error"
 )
+
+// errPruned means that a patch of a custom resource changed nothing, because another client has replaced the CRD with
+// one that lacks Herald's fields. Restoring the CRD causes no event, so the patch must be retried.
+var errPruned = errors.New("the API server pruned the patch")
 
 // Writer sends status.Writes to the API server, and backs off for objects whose writes fail (backoff.go). It is not
 // safe for concurrent use.
@@ -206,6 +211,9 @@ func (w *Writer) send(ctx context.Context, write *status.Write) error {
 	if write.Complete != nil && !write.Complete(obj) {
 		return errors.New("the API server does not keep all fields: install Herald's CustomResourceDefinitions")
 	}
+	if write.PatchType == types.MergePatchType && obj.GetResourceVersion() == write.Object.GetResourceVersion() {
+		return errPruned
+	}
 	w.wrote(obj)
 	if write.Succeeded != nil {
 		write.Succeeded()
@@ -248,7 +256,7 @@ func (w *Writer) noteResults(writes []status.Write, results []error) Outcome {
 			w.count(id.kind, resultOK)
 			w.noteSuccess(id, write, now)
 			continue
-		case isConflict(err):
+		case isConflict(err), errors.Is(err, errPruned):
 			out.Conflicts++
 			w.count(id.kind, resultConflict)
 		default:

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 )
@@ -88,4 +89,31 @@ func TestCompetingController(t *testing.T) {
 	rivalOff.Store(true)
 	c.patch(t, services, "shop", "web", `{"status":{"loadBalancer":{"ingress":null}}}`, "status")
 	c.waitForField(t, services, "shop", "web", allocatedCondition, `^True AddressAssigned 192.168.2.131`)
+}
+
+// Another client replaces the CRDs with ones that prune Herald's fields. Restoring them causes no watch event, but the
+// controller writes the fields again.
+func TestRestoredCRDs(t *testing.T) {
+	t.Parallel()
+	requireBinaries(t)
+	c := clusterOn(t, startServer(t))
+	overwritten := readCRDs(t)
+	for _, crd := range overwritten {
+		if crd.GetName() != "ipaddresspools.metallb.io" {
+			continue
+		}
+		for _, version := range crd.Object["spec"].(map[string]any)["versions"].([]any) {
+			unstructured.RemoveNestedField(version.(map[string]any),
+				"schema", "openAPIV3Schema", "properties", "status", "properties", "conditions")
+		}
+	}
+	installCRDs(t, c.objects, "test", overwritten)
+	c.createPool(t, "lan", "192.168.2.130-192.168.2.140")
+	c.start(t)
+	c.createService(t, "web")
+	c.waitForField(t, pools, heraldNamespace, "lan", "{.status.assignedIPv4}", `^1$`)
+	c.waitForIdle(t, "default", "web")
+
+	installCRDs(t, c.objects, "test", readCRDs(t))
+	c.waitForField(t, pools, heraldNamespace, "lan", validCondition, `^True Valid `)
 }
