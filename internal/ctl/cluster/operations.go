@@ -3,18 +3,17 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
 )
-
-// clockSkew is how much the clock of the user may differ from that of the controller.
-const clockSkew = time.Minute
 
 // readLeader reads from the leader election Lease which controller leads.
 func (r *reader) readLeader() {
@@ -23,19 +22,24 @@ func (r *reader) readLeader() {
 	if !r.getOptional("Lease", c.Namespace, api.LeaseController, &lease, "which controller is the leader") {
 		return
 	}
-	if isHeld(&lease.Spec, c.Taken.Time) {
-		c.Leader, _, _ = strings.Cut(*lease.Spec.HolderIdentity, "_") // the Pod's name, then a random suffix
+	holder, _, _ := strings.Cut(ptr.Deref(lease.Spec.HolderIdentity, ""), "_") // the Pod's name, then a random suffix
+	leads := func(p *corev1.Pod) bool { return p.Name == holder && !outlivedLease(p, &lease.Spec) }
+	if podsUnknown := len(c.Pods) == 0; podsUnknown || slices.ContainsFunc(r.objs.SpeakerPods, leads) {
+		c.Leader = holder
 	}
 	c.Leaderless = c.Leader == ""
 }
 
-// isHeld reports whether a Lease has a holder and has not expired.
-func isHeld(lease *coordinationv1.LeaseSpec, now time.Time) bool {
-	if lease.HolderIdentity == nil || lease.RenewTime == nil || lease.LeaseDurationSeconds == nil {
-		return false
+// outlivedLease reports whether the Lease had expired when the Pod's conditions last changed, as after a restart. It
+// compares timestamps from the cluster, because the workstation's clock may be wrong.
+func outlivedLease(p *corev1.Pod, lease *coordinationv1.LeaseSpec) bool {
+	if lease.RenewTime == nil || lease.LeaseDurationSeconds == nil {
+		return true
 	}
-	duration := time.Duration(*lease.LeaseDurationSeconds) * time.Second
-	return now.Before(lease.RenewTime.Add(duration + clockSkew))
+	expiry := lease.RenewTime.Add(time.Duration(*lease.LeaseDurationSeconds) * time.Second)
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.LastTransitionTime.After(expiry)
+	})
 }
 
 // readKubeProxy reads kube-proxy's configuration from the ConfigMap that kubeadm writes. Other distributions keep it

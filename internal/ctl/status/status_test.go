@@ -101,3 +101,14 @@ func reload(t *testing.T, c *cluster.State, format string) *cluster.State {
 	}
 	return out
 }
+
+// A controller that has restarted, and cannot acquire the Lease again, is ready but does not lead.
+func TestLeaseExpiredBeforeRestart(t *testing.T) {
+	t.Parallel()
+	objects := ctltest.ThreeNodes(t) + "---\n" + ctltest.ReadSection(t, "../cli/testdata/healthy.txtar", "cluster")
+	objects = strings.ReplaceAll(objects, "{type: Ready,", `{type: Ready, lastTransitionTime: "2026-03-01T12:01:00Z",`)
+	got := fmt.Sprint(status.New(ctl.NewView(ctltest.Read(t, objects))).Problems)
+	if !strings.Contains(got, "no controller is the leader") {
+		t.Errorf("problems: %s", got)
+	}
+}
