@@ -35,7 +35,7 @@ Exit code:
 const upgradeLong = `Upgrades Herald to the version of this heraldctl, or changes its values. Your earlier values are
 kept. The nodes pull the new speaker image before any speaker restarts.
 
-Finally, it runs heraldctl status, and exits with code 2 if there are new problems.`
+Finally, it runs heraldctl status, and exits with code 2 if there are problems, including earlier ones.`
 
 const uninstallLong = `Uninstalls the Helm release, and removes Herald's conditions from Services and its leader Lease.
 The CRDs, your pools and the IPs of Services are kept.

@@ -74,17 +74,21 @@ func (in *Installer) Verify(ctx context.Context, p *Plan, host check.Network, di
 }
 
 // CheckStatus ends an installation or upgrade with the heraldctl status checks, and prints the outcome. It returns
-// status.ErrUnhealthy if there are new problems.
+// status.ErrUnhealthy if there are problems. For an upgrade, earlier problems count too: otherwise, repeating a failed
+// upgrade would make it succeed.
 func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
-	isNew := status.NewSince(p.live)
-	scope := isNew
+	scope := status.All
 	outcome := "upgraded"
-	undo := in.Helm.printed("rollback")
+	advice := "To undo the change: " + in.Helm.printed("rollback")
 	if !p.upgrade {
+		isNew := status.NewSince(p.live)
 		// Any problem of Herald's Pods counts. BGP sessions do not, because the routers may not be configured yet.
 		scope = func(f status.Finding) bool { return status.OfComponents(f) || (isNew(f) && !status.OfSessions(f)) }
 		outcome = "installed"
-		undo = in.Helm.printed("uninstall")
+		advice = "To undo the change: " + in.Helm.printed("uninstall")
+	} else if status.Unhealthy(p.live) {
+		advice = "There were problems before this upgrade too. To accept them, add --ignore-checks=status.\n" +
+			"To find a revision to roll back to: " + in.Helm.printed("history")
 	}
 	if in.ignores(statusCheck) {
 		scope = func(status.Finding) bool { return false }
@@ -94,7 +98,7 @@ func (in *Installer) CheckStatus(ctx context.Context, p *Plan) error {
 	if err != nil {
 		fmt.Fprintf(in.Out, "\nHerald is %s, but the check failed. Fix the problems, then run: heraldctl status\n",
 			outcome)
-		fmt.Fprintln(in.Out, "To undo the change:", undo)
+		fmt.Fprintln(in.Out, advice)
 		return err
 	}
 	fmt.Fprintf(in.Out, "Herald is %s. To check it at any time, run: heraldctl status\n", outcome)

@@ -39,6 +39,9 @@ var ErrUnhealthy = errors.New("heraldctl status reports problems (see above)")
 // Scope selects the problems that make a command fail.
 type Scope func(Finding) bool
 
+// All selects every problem.
+func All(Finding) bool { return true }
+
 // OfComponents selects the problems of Herald's Pods, such as speakers that cannot reach each other.
 func OfComponents(f Finding) bool {
 	return f.Kind == kindHerald || f.Kind == kindController || f.Kind == kindSpeaker
@@ -57,6 +60,12 @@ func NewSince(before *cluster.State) Scope {
 		known[f.About] = true
 	}
 	return func(f Finding) bool { return !known[f.About] }
+}
+
+// Unhealthy reports whether a cluster has a problem that can make a command fail.
+func Unhealthy(state *cluster.State) bool {
+	failures, _ := splitProblems(ctl.NewView(state), All)
+	return len(failures) > 0
 }
 
 // AwaitHealthy is the final check of install, upgrade and migrate. It waits until heraldctl status has no problem in
@@ -130,6 +139,9 @@ func splitProblems(v *ctl.View, scope Scope) (failures, others []Finding) {
 func tenantCanCause(v *ctl.View, f Finding) bool {
 	if f.Kind != kindService {
 		return false
+	}
+	if f.Reason == reason.NoEndpoints { // for example, a wrong targetPort
+		return true
 	}
 	namespace, name, _ := strings.Cut(f.Name, "/")
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}
