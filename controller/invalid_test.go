@@ -63,7 +63,7 @@ func invalidEdits() []invalidEdit {
 		{reason.BadSelector, "BGPPeer/inline", `nodeSelectors: ` + badSelector, ""},
 		{reason.UnknownReference, "BGPPeer/tor", `bfdProfile: typo, passwordSecret: {name: typo}`, ""},
 		{reason.UnknownReference, "BFDProfile/fast", deleted, "BGPPeer/tor"},
-		{reason.UnknownReference, "IPAddressPool/spare", deleted, l2},
+		{reason.MissingTarget, "IPAddressPool/spare", deleted, l2},
 		{reason.UnknownCommunity, routed, `communities: [typo]`, ""},
 		{reason.UnknownCommunity, "Community/newer", deleted, routed},
 		{reason.UnknownCommunity, "Community/newer", `communities: [{name: typo, value: "1:2"}]`, routed},
@@ -145,9 +145,9 @@ func TestAdvertisementWithMissingTargetTakesEffect(t *testing.T) {
 	t.Parallel()
 	const noNode = `nodeSelectors: [{matchLabels: {site: active}}]`
 	for _, edit := range []invalidEdit{
-		{reason.UnknownReference, "L2Advertisement/lan", `ipAddressPools: [future]`, ""},
-		{reason.UnknownReference, "BGPAdvertisement/routed", `ipAddressPools: [future]`, ""},
-		{reason.UnknownReference, "BGPAdvertisement/routed", `peers: [inline, future]`, ""},
+		{reason.MissingTarget, "L2Advertisement/lan", `ipAddressPools: [future]`, ""},
+		{reason.MissingTarget, "BGPAdvertisement/routed", `ipAddressPools: [future]`, ""},
+		{reason.MissingTarget, "BGPAdvertisement/routed", `peers: [inline, future]`, ""},
 		{reason.NoNodeSelected, "L2Advertisement/lan", noNode, ""},
 		{reason.NoNodeSelected, "BGPAdvertisement/routed", noNode, ""},
 	} {
@@ -159,6 +159,9 @@ func TestAdvertisementWithMissingTargetTakesEffect(t *testing.T) {
 			t.Errorf("%s: %s has no effect", edit.object, edit.spec)
 		}
 		c.expectInvalid(map[string]reason.Code{edit.object: edit.reason})
+		if c.valid(edit.object).Status != metav1.ConditionTrue {
+			t.Errorf("%s: %s is an error, want a warning", edit.object, edit.spec)
+		}
 	}
 }
 
@@ -478,7 +481,7 @@ func (c *servingCluster) expectInvalid(want map[string]reason.Code) {
 	c.t.Helper()
 	got := map[string]reason.Code{}
 	for object := range c.stored {
-		if valid := c.valid(object); valid != nil && valid.Status == metav1.ConditionFalse {
+		if valid := c.valid(object); valid != nil && (valid.Status == metav1.ConditionFalse || want[object] != "") {
 			got[object] = reason.Code(valid.Reason)
 		}
 	}

@@ -63,8 +63,8 @@ func TestInvalidObjects(t *testing.T) {
 	c.apply(t, invalidObjects)
 	want := map[string]string{
 		"overlap":       `^False PoolOverlap .*addresses.*192\.168\.2\.136.*first-pool`,
-		"no-pool":       `^False UnknownReference .*spec.ipAddressPools.*no-such-pool`,
-		"no-node":       `^False NoNodeSelected `,
+		"no-pool":       `^True MissingTarget .*spec.ipAddressPools.*no-such-pool`,
+		"no-node":       `^True NoNodeSelected `,
 		"no-profile":    `^False UnknownReference .*spec.bfdProfile.*no-such-profile`,
 		"no-community":  `^False UnknownCommunity .*spec.communities.*no-such-community`,
 		"community-a":   `^True Valid `,
@@ -79,7 +79,7 @@ func TestInvalidObjects(t *testing.T) {
 			want[u.GetName()])
 	}
 	c.waitForEvent(t, heraldNamespace, "overlap", `^Warning Invalid .*another pool`)
-	c.waitForEvent(t, heraldNamespace, "no-pool", `^Warning Invalid .*no-such-pool`)
+	c.waitForEvent(t, heraldNamespace, "no-profile", `^Warning Invalid .*no-such-profile`)
 	c.waitForEvent(t, "default", "asks-nonsense", `^Warning LoadBalancerFailed `)
 	c.waitForOutput(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`,
 		`controller .*Invalid`)

@@ -127,6 +127,7 @@ const (
 	AddressOutsidePool Code = "AddressOutsidePools"
 	ReservedByOther    Code = "ReservedByOther"
 	UsedByOther        Code = "UsedByOtherNamespace"
+	MissingTarget      Code = "MissingTarget"
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNodeSubnets Code = "OutsideNodeSubnets"
@@ -611,7 +612,12 @@ func objectReasons() []Info {
 			Fix:     "Fix the reported value.",
 		},
 		{
-			Code: NoNodeSelected, Subject: Object,
+			Code: MissingTarget, Subject: Object, Good: true,
+			Meaning: "The advertisement names a pool or peer that does not exist. It applies to the others.",
+			Fix:     "Fix the name, or create that object.",
+		},
+		{
+			Code: NoNodeSelected, Subject: Object, Good: true,
 			Meaning: "The advertisement selects no node.",
 			Fix:     "Fix nodeSelectors, or label a node.",
 		},

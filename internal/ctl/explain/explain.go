@@ -88,7 +88,8 @@ func (e *explanation) adviseFor(code reason.Code) {
 // adviseOnInvalid adds a fix for each invalid object of the given kinds.
 func (e *explanation) adviseOnInvalid(kinds ...string) {
 	for _, p := range e.view.Problems {
-		if slices.Contains(kinds, p.Kind) && !p.Reason.Good() {
+		matchesNothing := p.Reason.Code == reason.MissingTarget || p.Reason.Code == reason.NoNodeSelected
+		if slices.Contains(kinds, p.Kind) && (matchesNothing || !p.Reason.Good()) {
 			e.advise(fmt.Sprintf("If %s %s is meant for the Service, fix it: %s.", p.Kind, p.Name, p.Reason.Text))
 		}
 	}

@@ -54,7 +54,7 @@ func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) 
 		out = append(out, name)
 		if !slices.ContainsFunc(pools, func(p *v1beta1.IPAddressPool) bool { return p.Name == name }) {
 			field := fmt.Sprintf("spec.ipAddressPools[%d]", i)
-			v.report(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
+			v.report(reason.MissingTarget, field, name, "%s", unknownName(KindPool, names(pools)))
 		}
 	}
 	return sorted.Set(out)
@@ -208,7 +208,7 @@ func (v *validator) bgpAdvertisement(
 			continue
 		}
 		field := fmt.Sprintf("spec.peers[%d]", i)
-		v.report(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
+		v.report(reason.MissingTarget, field, name, "%s", unknownName("valid "+KindPeer, peers))
 	}
 	ad.Peers = sorted.Set(ad.Peers)
 	return ad

@@ -42,13 +42,13 @@ func TestL2Advertisement(t *testing.T) {
 		{"an unknown pool: the others stay announced", `{ipAddressPools: [db, gone]}`,
 			[]model.L2Advertisement{{Name: "x", Scope: model.Scope{Pools: []string{"db", "gone"}}}},
 			[]string{
-				`L2Advertisement x: UnknownReference: spec.ipAddressPools[1] "gone": ` +
+				`L2Advertisement x: MissingTarget: spec.ipAddressPools[1] "gone": ` +
 					`no IPAddressPool has this name: create it, or use one of db, web-1, web-2`,
 			}},
 		{"an unknown pool does not mean all, but Services may still have addresses of it", `{ipAddressPools: [gone]}`,
 			[]model.L2Advertisement{{Name: "x", Scope: model.Scope{Pools: []string{"gone"}}}},
 			[]string{
-				`L2Advertisement x: UnknownReference: spec.ipAddressPools[0] "gone": ` +
+				`L2Advertisement x: MissingTarget: spec.ipAddressPools[0] "gone": ` +
 					`no IPAddressPool has this name: create it, or use one of db, web-1, web-2`,
 			}},
 		{"selectors, interfaces, preferences",
@@ -138,12 +138,12 @@ func TestBGPAdvertisement(t *testing.T) {
 		{"an unknown peer: the others stay", `{peers: [r1, gone]}`,
 			with(func(a *model.BGPAdvertisement) { a.Peers = []string{"r1"} }),
 			[]string{
-				`BGPAdvertisement x: UnknownReference: spec.peers[1] "gone": no valid BGPPeer has this name: ` +
+				`BGPAdvertisement x: MissingTarget: spec.peers[1] "gone": no valid BGPPeer has this name: ` +
 					`create it, or use one of r1, r2`,
 			}},
 		{"only an unknown peer does not mean all", `{peers: [gone]}`, nil,
 			[]string{
-				`BGPAdvertisement x: UnknownReference: spec.peers[0] "gone": no valid BGPPeer has this name: ` +
+				`BGPAdvertisement x: MissingTarget: spec.peers[0] "gone": no valid BGPPeer has this name: ` +
 					`create it, or use one of r1, r2`,
 			}},
 		{"well-known communities", `{communities: [no-export, no-advertise, local-AS, no-peer, graceful-shutdown]}`,

@@ -104,7 +104,7 @@ func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, 
 	}
 }
 
-// selectedNodes returns the nodes that an advertisement selects, and reports an error if there are none.
+// selectedNodes returns the nodes that an advertisement selects, and adds a warning if there are none.
 func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []model.NodeName {
 	var out []model.NodeName
 	for i := range nodes {

@@ -471,7 +471,7 @@ func TestInvalidObjects(t *testing.T) {
 	// An advertisement concerns the speakers: the controller's state is as before.
 	o.L2Advertisements = append(o.L2Advertisements, &v1beta1.L2Advertisement{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "typo"},
-		Spec:       v1beta1.L2AdvertisementSpec{IPAddressPools: []string{"none"}},
+		Spec:       v1beta1.L2AdvertisementSpec{Gateway: "224.0.0.1"},
 	})
 	o = apply(t, o, reconcile(o, opt))
 	if c := o.L2Advertisements[len(o.L2Advertisements)-1].Status.Conditions[0]; c.Status != "False" {

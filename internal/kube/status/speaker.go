@@ -13,7 +13,6 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -112,7 +111,6 @@ func SpeakerState(
 	if !shared && !sameOwner(obj.OwnerReferences, speaker.Owners) {
 		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
 	}
-	problems = slices.DeleteFunc(slices.Clone(problems), isDanglingAdvertisement)
 	summary := summarize(api.ConditionConfigReconcilerValid, problems, nil)
 	desired := observed
 	desired.Result = summary.Result
@@ -127,14 +125,6 @@ func SpeakerState(
 	w, needed := stateWrite(obj, exists, desired, now)
 	w.Urgent = addsNode(obj.Status.Unreachable, desired.Unreachable) || addsNode(obj.Status.Hung, desired.Hung)
 	return w, needed
-}
-
-// isDanglingAdvertisement reports whether the problem is that an advertisement names a missing pool or peer. The
-// speaker uses such an advertisement for those that exist, so its ConfigurationState stays Valid, as in MetalLB. The
-// Valid condition of the advertisement shows the problem.
-func isDanglingAdvertisement(p snapshot.Problem) bool {
-	isAdvertisement := p.Kind == snapshot.KindL2Advertisement || p.Kind == snapshot.KindBGPAdvertisement
-	return isAdvertisement && p.Reason.Code == reason.UnknownReference
 }
 
 // addsNode reports whether after contains a node that before does not.

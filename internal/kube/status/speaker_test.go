@@ -232,8 +232,8 @@ func TestSpeakerStateResult(t *testing.T) {
 		code reason.Code
 		want string
 	}{
-		{snapshot.KindL2Advertisement, reason.UnknownReference, "Valid"},
-		{snapshot.KindBGPAdvertisement, reason.UnknownReference, "Valid"},
+		{snapshot.KindL2Advertisement, reason.MissingTarget, "Valid"},
+		{snapshot.KindBGPAdvertisement, reason.MissingTarget, "Valid"},
 		{snapshot.KindBGPAdvertisement, reason.UnknownCommunity, "Invalid"},
 		{snapshot.KindPeer, reason.UnknownReference, "Invalid"},
 	} {
