@@ -72,7 +72,7 @@ func (v *View) AnnouncedParts() map[model.Part]bool {
 			out[partOf(s)] = true
 		}
 	}
-	for key := range v.proxiedOwners { // the owner's speaker is down, and another node answers ARP and NDP for it
+	for key := range v.silentOwners {
 		out[key] = true
 	}
 	for key, paths := range v.BGPPaths {

@@ -44,8 +44,9 @@ type View struct {
 	Proxies map[model.NodeName]model.NodeName
 	// Faults maps each node that fails a health check to that failure.
 	Faults map[model.NodeName]announce.Fault
-	// proxiedOwners maps a part to its owner if that node's speaker is down and a proxy answers on its behalf.
-	proxiedOwners map[model.Part]model.NodeName
+	// silentOwners maps a part to an owner that does not report it: either its speaker is down and a proxy answers on
+	// its behalf, or its kernel answers for its own IP.
+	silentOwners map[model.Part]model.NodeName
 	// outcomes returns what the controller derives from the reports. Few commands need it.
 	outcomes func() *announce.Outcomes
 	// segments caches the results of segmentOf, by VIP. The web UI reads a View concurrently.
@@ -57,7 +58,7 @@ type View struct {
 	Sessions       map[SessionID]*v1alpha1.BGPSession
 	Gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
 	States         map[string]*v1beta1.ConfigurationStateStatus // by node
-	ready          map[placement]bool                           // where a Pod is ready
+	ready          map[placement]bool                           // where there are Pods, and whether one is ready
 }
 
 // SessionID identifies a BGP session. Peer is the name of the BGPPeer, or PEER/GATEWAY for a default gateway.
@@ -107,9 +108,8 @@ func (v *View) buildIndexes() {
 
 	v.ready = map[placement]bool{}
 	for _, p := range v.Cluster.Pods {
-		if p.Ready {
-			v.ready[placement{component: p.Component, node: p.Node}] = true
-			v.ready[placement{component: p.Component}] = true
+		for _, at := range []placement{{component: p.Component, node: p.Node}, {component: p.Component}} {
+			v.ready[at] = v.ready[at] || p.Ready
 		}
 	}
 }
@@ -119,16 +119,18 @@ func (v *View) addReports(reports announce.Reports) {
 	v.Speakers = reports.Speakers
 	v.Dead = reports.Dead()
 	v.Faults = v.currentFaults(&reports)
-	live := announce.Reports{Speakers: maps.Clone(reports.Speakers)}
+	live := announce.Reports{Speakers: maps.Clone(reports.Speakers), NodesUp: maps.Clone(reports.NodesUp)}
 	live.Forget(v.Dead)
 	v.Proxies = live.Proxies()
 
-	v.proxiedOwners = map[model.Part]model.NodeName{}
+	v.silentOwners = map[model.Part]model.NodeName{}
 	for i := range v.Snapshot.Services {
 		for _, p := range v.Parts(v.Snapshot.Services[i].Key) {
 			// An empty verdict means that some node may still announce the part.
 			if v.Proxies[p.Owner] != "" && v.Announce.Verdict(announce.ProtocolL2, p.ID).Code == "" {
-				v.proxiedOwners[p.ID] = p.Owner
+				v.silentOwners[p.ID] = p.Owner
+			} else if host := v.Announce.KernelOwner(p.ID, &live); host != "" {
+				v.silentOwners[p.ID] = host
 			}
 		}
 	}
@@ -142,6 +144,12 @@ func (v *View) addReports(reports announce.Reports) {
 // Down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
 func (v *View) Down(component, node string) bool {
 	return len(v.Cluster.Pods) > 0 && !v.ready[placement{component: component, node: node}]
+}
+
+// LacksSpeaker reports whether it is known that no speaker is scheduled on a node, for example because of a taint.
+func (v *View) LacksSpeaker(node model.NodeName) bool {
+	_, scheduled := v.ready[placement{component: api.ComponentSpeaker, node: string(node)}]
+	return len(v.Cluster.Pods) > 0 && !scheduled
 }
 
 // WhyStale says why the reports of a node's speaker are out of date. It returns "" if they are current.
@@ -174,7 +182,7 @@ func (v *View) StatusLimit() (limit int32, exceeded bool) {
 // omitted as long as a live owner exists: just after a failover, both the dead owner and its successor have a report.
 func (v *View) Owners(id model.Part) []Owner {
 	all := v.reportedOwners[id]
-	if node := v.proxiedOwners[id]; len(all) == 0 && node != "" {
+	if node := v.silentOwners[id]; len(all) == 0 && node != "" {
 		return []Owner{{Node: string(node)}}
 	}
 	alive := slices.DeleteFunc(slices.Clone(all), func(o Owner) bool { return v.Dead[model.NodeName(o.Node)] })

@@ -56,6 +56,25 @@ func (r *Result) onlyHosts(g *Group, candidates []Candidate) []Candidate {
 	})
 }
 
+// KernelOwner returns the node that serves a part without a speaker's help, or the empty name. A kernel answers ARP and
+// NDP for its own IPs, even if the node is drained or excluded, or has no speaker. live must not include dead nodes.
+func (r *Result) KernelOwner(id model.Part, live *Reports) model.NodeName {
+	p := r.part(id)
+	g, ok := r.groupOf(p)
+	if !ok || !g.HasNodeIP {
+		return ""
+	}
+	for _, host := range r.hosts[p.Assigned[0]] {
+		_, isCandidate := g.Candidate(host)
+		speakerReports := isCandidate && live.Speakers[host] != nil
+		needsSpeaker := slices.ContainsFunc(p.Assigned, func(ip netip.Addr) bool { return !r.IsOwnIP(host, ip) })
+		if live.NodesUp[host] && servesOn(p.Service, host) && !speakerReports && !needsSpeaker {
+			return host
+		}
+	}
+	return ""
+}
+
 // explainHost says why no node can announce a part whose group includes a node's own IP. It returns the zero Reason if
 // the host can.
 func (r *Result) explainHost(p *part, g *Group) reason.Reason {

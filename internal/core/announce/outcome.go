@@ -190,6 +190,9 @@ func (r *Outcomes) Outcome(id model.Part, previous Announcer) Outcome {
 	if len(owners) > 0 {
 		return r.answeredByOne(id, owners[0], last)
 	}
+	if host := r.KernelOwner(id, r.reports); host != "" {
+		return r.answeredByOne(id, Report{Node: host}, host)
+	}
 	if !r.PartCoveredByBGP(id) {
 		return r.nobodyAnswers(id, last)
 	}

@@ -743,3 +743,34 @@ func TestOutcomeWithReversePathFilter(t *testing.T) {
 	}
 	checkTextAgrees(t, out)
 }
+
+// A kernel answers for its own IP, whether or not a speaker does.
+func TestOutcomeForOwnIP(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name     string
+		node     model.Node
+		speakers []string
+		down     bool
+		want     reason.Code
+	}{
+		{name: "drained", node: model.Node{Drained: true}, speakers: []string{"a:", "b:"}, want: reason.Announcing},
+		{name: "excluded", node: model.Node{Excluded: true}, speakers: []string{"a:", "b:"}, want: reason.Announcing},
+		{name: "no speaker", speakers: []string{"b:"}, want: reason.Announcing},
+		{name: "no speaker and down", speakers: []string{"b:"}, down: true, want: reason.NoSpeaker},
+		{name: "drained and dead", node: model.Node{Drained: true}, speakers: []string{"a:", "b: a"}, want: reason.NoCandidate},
+		{name: "the speaker holds back", speakers: []string{"a:", "b:"}, want: reason.NoCandidate},
+	} {
+		plan, key := outcomes(func(s *model.Snapshot) {
+			s.Nodes[0] = tt.node
+			s.Nodes[0].Name = "a"
+			s.Nodes[0].Addresses = s.Services[0].Assigned
+		})
+		reports := announce.Reports{Speakers: speakers(tt.speakers...), NodesUp: map[model.NodeName]bool{"a": !tt.down}}
+		reports.Forget(reports.Dead())
+		got := plan.Outcomes(&reports).Outcome(model.Part{Service: key}, announce.Announcer{})
+		if got.Reason.Code != tt.want {
+			t.Errorf("%s: got %v, want %s", tt.name, got.Reason, tt.want)
+		}
+	}
+}

@@ -115,6 +115,8 @@ type Reports struct {
 	Services map[model.Part][]Report
 	// Sessions holds the BGP report of each node.
 	Sessions map[model.NodeName]Sessions
+	// NodesUp is the set of nodes that Kubernetes is in contact with, including those without a speaker.
+	NodesUp map[model.NodeName]bool
 }
 
 // Dead returns the nodes whose speakers have stopped, although their status objects may still exist. The controller and
@@ -205,6 +207,7 @@ func (r *Reports) OpenPortHint(node model.NodeName) string {
 func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	for name := range nodes {
 		delete(r.Speakers, name)
+		delete(r.NodesUp, name)
 	}
 	maps.DeleteFunc(r.Sessions, func(node model.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
 	for key, reports := range r.Services {

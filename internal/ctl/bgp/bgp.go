@@ -88,8 +88,12 @@ func (f *Filter) admits(node, session string) bool {
 	return ctl.Matches(f.Node, node) && ctl.Matches(f.Peer, peer)
 }
 
-// planNode plans the sessions and routes of one node as its speaker does, but without passwords.
+// planNode plans the sessions and routes of one node as its speaker does, but without passwords. A node without a
+// speaker has none, even if a BGPPeer selects it.
 func planNode(v *ctl.View, s *model.Snapshot, node model.NodeName, vips []announce.Announcement) corebgp.Desired {
+	if v.LacksSpeaker(node) {
+		return corebgp.Desired{}
+	}
 	// Only the node sees its default routes, so its gateways are taken from the sessions that it reports.
 	resolver := corebgp.Resolver{Node: node, Known: v.Gateways[node]}
 	noGateways := func() []corebgp.Gateway { return nil }
@@ -158,7 +162,7 @@ func Sessions(v *ctl.View, f Filter) ([]Session, error) {
 		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.Node && s.Peer == id.Peer })
 		if !listed && f.admits(id.Node, id.Peer) {
 			s := reportedSession(obj)
-			s.Problem = "no BGPPeer defines this session any more"
+			s.Problem = cmp.Or(v.WhyStale(model.NodeName(id.Node)), "no BGPPeer defines this session any more")
 			out = append(out, s)
 		}
 	}

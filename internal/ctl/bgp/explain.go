@@ -152,6 +152,9 @@ func nodePaths(v *ctl.View, snap *model.Snapshot, svc ctl.Part, node *model.Node
 		why = reason.New(reason.NodeNoPeer, "there is no valid BGPPeer")
 		return []Path{newPath(node.Name, "", why, "Create a BGPPeer for each router.")}
 	}
+	if v.LacksSpeaker(node.Name) {
+		return []Path{newPath(node.Name, "", reason.New(reason.NodeNotAlive, "has no speaker Pod"), "")}
+	}
 	var out []Path
 	plan := planNode(v, snap, node.Name, announce.Plan(snap, node.Name).BGP)
 	for i := range v.Snapshot.Peers {

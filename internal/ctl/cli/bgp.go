@@ -59,7 +59,7 @@ func sessionsCommand(s *source) *cobra.Command {
 			case f.Node != "" || f.Peer != "":
 				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP session or valid BGPPeer matches.")
 			default:
-				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP sessions: no valid BGPPeer selects a node.")
+				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP sessions: no valid BGPPeer selects a node with a speaker.")
 			}
 			return bgp.PrintSessions(cmd.OutOrStdout(), list, output)
 		},

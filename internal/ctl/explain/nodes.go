@@ -149,6 +149,10 @@ func (e *explanation) ownerLine(o ctl.Owner, group *announce.Group, objection re
 		why = ownerReason(o, reason.Reason{})
 		why.Text += " until its endpoints have terminated"
 	}
+	if group != nil && e.view.Announce.IsOwnIP(name, group.Key) {
+		why = ownerReason(o, reason.Reason{})
+		why.Text += " for its own IP, which cannot move"
+	}
 	if proxy := e.view.Proxies[name]; proxy != "" {
 		why.Text += fmt.Sprintf("; its speaker is unreachable, so %s answers on its behalf (see heraldctl status)",
 			proxy)

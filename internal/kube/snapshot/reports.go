@@ -27,7 +27,16 @@ func Reports(objs Objects) announce.Reports {
 		Speakers: speakerReports(objs.ConfigurationStates, objs.Nodes),
 		Services: serviceReports(objs.L2Statuses),
 		Sessions: sessionReports(objs.BGPSessions),
+		NodesUp:  nodesUp(objs.Nodes),
 	}
+}
+
+func nodesUp(nodes []*corev1.Node) map[model.NodeName]bool {
+	up := make(map[model.NodeName]bool, len(nodes))
+	for _, n := range nodes {
+		up[model.NodeName(n.Name)] = !hasCondition(n, corev1.NodeReady, corev1.ConditionUnknown)
+	}
+	return up
 }
 
 func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) map[model.NodeName]*announce.Speaker {
