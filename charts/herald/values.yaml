@@ -46,10 +46,11 @@ rbac:
   # -- Add IPReservations to the `view`, `edit` and `admin` roles.
   aggregate: true
 
-# -- Warn when configuration is created outside Herald's namespace. `refuse` rejects it.
-warnings: true
+# -- How to handle configuration that is created outside Herald's namespace: `refuse` rejects it, `true` only warns,
+# and `false` does neither.
+warnings: refuse
 
-# -- Namespaces exempt from `warnings`.
+# -- Namespaces of other Herald or MetalLB installations, which are exempt from `warnings`.
 otherInstallations: []
 
 # -- Adapt to OpenShift (docs/how-to/platforms.md). Null: autodetect.

@@ -15,14 +15,16 @@ spec:
       - apiGroups: [metallb.io]
         apiVersions: ["*"]
         scope: "*"
-        operations: [CREATE, UPDATE]
+        {{- /* Existing objects stay editable: another installation may use them, or need to remove a finalizer. */}}
+        operations: [CREATE]
         resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
   validations:
     - expression: >-
         object.metadata.namespace in {{ prepend .Values.otherInstallations .Release.Namespace | toJson }}
       messageExpression: >-
         'Herald ignores this ' + object.kind + ' because it is in namespace ' + object.metadata.namespace +
-        '; create it in namespace {{ .Release.Namespace }}'
+        '; create it in namespace {{ .Release.Namespace }}. If it belongs to another Herald or MetalLB installation, add ' +
+        object.metadata.namespace + ' to the otherInstallations value of Helm release {{ .Release.Name }}'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

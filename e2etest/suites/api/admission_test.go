@@ -243,7 +243,7 @@ func TestUnreadableObject(t *testing.T) {
 // TestTwoInstallations checks that objects in another installation's namespace are not rejected as misplaced.
 func TestTwoInstallations(t *testing.T) {
 	t.Parallel()
-	c := sharedCluster(t, "warnings=refuse", "otherInstallations={blue}")
+	c := sharedCluster(t, "otherInstallations={blue}")
 	const pool = `{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "p"}, "spec": ` +
 		`{"addresses": ["192.0.2.0/24"]}}`
 	c.checkAttempts(
@@ -253,7 +253,7 @@ func TestTwoInstallations(t *testing.T) {
 			http.MethodPost,
 			"/apis/metallb.io/v1beta1/namespaces/green/ipaddresspools",
 			pool,
-			"Herald ignores this",
+			"add green to the otherInstallations value of Helm release herald",
 		},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1/namespaces/blue/ipaddresspools", pool, ""},
 	)

@@ -58,7 +58,6 @@ func TestInvalidObjects(t *testing.T) {
 	c.requireStableIPs(t)
 	c.applyQuickstart(t)
 	c.checkPartlyInvalidFile(t)
-	c.checkNamespaceWarning(t)
 
 	c.apply(t, invalidObjects)
 	want := map[string]string{
@@ -139,8 +138,10 @@ spec: {addresses: [192.168.2.160/28]}`)
 	}
 }
 
-// checkNamespaceWarning checks that the API server warns about a pool in a namespace that Herald does not watch.
-func (c *cluster) checkNamespaceWarning(t *testing.T) {
+// TestNamespaceWarning checks that with warnings=true, a pool in the wrong namespace only causes a warning.
+func TestNamespaceWarning(t *testing.T) {
+	t.Parallel()
+	c := sharedCluster(t, "warnings=true")
 	file := writeFile(t, t.TempDir(), "other.yaml", `
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool

@@ -188,11 +188,12 @@ func (inv *inventory) checkOthers(class string, createsPool bool) preflight.Resu
 		}
 	}
 	if len(others) > 0 {
-		return preflight.Result{
-			Severity: preflight.Warning,
-			Message:  others[0].name + " is installed",
-			Fix:      "Make sure that it does not serve Herald's loadBalancerClass, and that it uses other IPs.",
+		other := others[0]
+		fix := "Make sure that it does not serve Herald's loadBalancerClass, and that it uses other IPs."
+		if other.hasSameCRDs {
+			fix += " Herald rejects its new pools unless otherInstallations lists " + other.namespace + "."
 		}
+		return preflight.Result{Severity: preflight.Warning, Message: other.name + " is installed", Fix: fix}
 	}
 	return preflight.Pass("found no MetalLB, kube-vip, ServiceLB, Cilium LB-IPAM or other Herald")
 }
