@@ -120,7 +120,8 @@ func (o *Options) Validate() error {
 	o.validateL2(&v)
 	o.validateBGP(&v)
 	o.validateConnectionHandoff(&v)
-	v.require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
+	v.require(o.SavedPlanMaxAge >= 0,
+		"--saved-plan-max-age %v is negative (chart: speaker.savedPlanMaxAge)", o.SavedPlanMaxAge)
 	return errors.Join(v.errs...)
 }
 
@@ -140,7 +141,7 @@ func (o *Options) validateGossip(v *validation) {
 		"--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)",
 		o.GossipBindAddr)
 	v.require(o.GossipBindPort > 0 && o.GossipBindPort < 65536,
-		"--ml-bindport %d is not a port number", o.GossipBindPort)
+		"--ml-bindport %d is not a port number (chart: speaker.memberlist.mlBindPort)", o.GossipBindPort)
 	v.require(o.GossipSecretPath != "",
 		"--ml-secret-key-path is required: speakers authenticate each other (mount the memberlist Secret there)")
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
@@ -153,11 +154,11 @@ func (o *Options) validateGossip(v *validation) {
 
 func (o *Options) validateL2(v *validation) {
 	v.require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe,
-		"--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
+		"--l2-probe %v is not between 0 (off) and %v (chart: speaker.l2Probe)", o.L2.Probe, maxProbe)
 	v.require(o.L2.MaxProbeBackoff >= 0,
-		"--l2-probe-max-backoff %v is negative", o.L2.MaxProbeBackoff)
+		"--l2-probe-max-backoff %v is negative (chart: speaker.l2ProbeMaxBackoff)", o.L2.MaxProbeBackoff)
 	v.require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh,
-		"--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
+		"--l2-refresh %v is neither 0 (off) nor at least %v (chart: speaker.l2Refresh)", o.L2.Refresh, minRefresh)
 	v.require(o.L2ProxyTimeout >= 0,
 		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
 	v.require(o.L2.Limit == 0 || o.L2.Limit >= l2.MinLimit,
@@ -166,10 +167,12 @@ func (o *Options) validateL2(v *validation) {
 
 func (o *Options) validateBGP(v *validation) {
 	v.require(o.BGPShutdownDelay >= 0 && o.BGPShutdownDelay <= maxShutdownDelay,
-		"--bgp-shutdown-delay %s must be between 0 and %s, to fit within the Pod's grace period",
+		"--bgp-shutdown-delay %s must be between 0 and %s, to fit within the Pod's grace period "+
+			"(chart: speaker.bgpShutdownDelay)",
 		o.BGPShutdownDelay, maxShutdownDelay)
 	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
-		"--announce-delay %v is not between 0 and %v", o.AnnounceDelay, maxAnnounceDelay)
+		"--announce-delay %v is not between 0 and %v (chart: speaker.announceDelay)",
+		o.AnnounceDelay, maxAnnounceDelay)
 	v.require(o.BGPConflictHoldDown >= 0,
 		"--bgp-conflict-hold-down %v is negative (chart: speaker.bgpConflictHoldDown)", o.BGPConflictHoldDown)
 	v.require(o.BGPStatusLimit >= 0,

@@ -248,7 +248,7 @@ func (r *planReconciler) useSaved() {
 		return
 	}
 	r.log.Warn("the saved plan is too old: announcing nothing until the API server answers",
-		"flag", "--saved-plan-max-age")
+		"setting", "speaker.savedPlanMaxAge")
 	empty := p.input
 	empty.Snapshot = &model.Snapshot{}
 	empty.Saved = time.Now()
@@ -292,7 +292,7 @@ func (r *planReconciler) readSaved() (planInput, error) {
 	}
 	input.Saved = info.ModTime()
 	if age := time.Since(input.Saved); age > r.opts.SavedPlanMaxAge {
-		return planInput{}, fmt.Errorf("%s is %s old, and --saved-plan-max-age is %s",
+		return planInput{}, fmt.Errorf("%s is %s old, and speaker.savedPlanMaxAge is %s",
 			r.opts.SavedPlan, age.Round(time.Second), r.opts.SavedPlanMaxAge)
 	}
 	return input, nil

@@ -282,7 +282,7 @@ func newDrivers(
 	}
 	host.addAlphaFeatures()
 	if o.NetAdmin && d.Rules == nil {
-		return drivers{}, errors.New("--net-admin: this speaker was built without the alpha features")
+		return drivers{}, errors.New("speaker.netAdmin is set, but this speaker was built without the alpha features")
 	}
 	d.tasks = append(d.tasks,
 		transport.Run, watcher.Run, responder.Run, dataPlane.Run, ports.Run, podPorts.Run, d.ping.Run,

@@ -103,7 +103,7 @@ type ConfigurationStateStatus struct {
 	Health *HealthStatus `json:"health,omitempty"`
 
 	// waitingFor lists what has been delaying an announcement for more than two seconds: ServiceRules (kube-proxy has
-	// not programmed the node yet), AnnounceDelay (--announce-delay has not elapsed), or HealthCheckNodePort
+	// not programmed the node yet), AnnounceDelay (speaker.announceDelay has not elapsed), or HealthCheckNodePort
 	// (kube-proxy does not report a local endpoint yet).
 	// +optional
 	// +listType=atomic
@@ -198,7 +198,7 @@ const MaxUnansweredPorts = 100
 // FailoverStatus contains the settings that determine a node's failover time.
 type FailoverStatus struct {
 	// deadInterval is how long a node may be silent before its VIPs move, as a duration such as 2s. It is the value of
-	// the speaker's --failover-after flag.
+	// the speaker.failoverAfter chart value.
 	// +required
 	DeadInterval metav1.Duration `json:"deadInterval"`
 

@@ -80,7 +80,7 @@ func (s *Speaker) WaitText(healthPort uint16) string {
 	case slices.Contains(s.WaitingFor, readiness.ServiceRules):
 		return fmt.Sprintf("waiting for %s to program the node's first Service rules", s.ServiceProxy())
 	case slices.Contains(s.WaitingFor, readiness.AnnounceDelay):
-		return "waiting for --announce-delay to pass"
+		return "waiting for speaker.announceDelay to pass"
 	case slices.Contains(s.WaitingFor, readiness.HealthCheckNodePort) && healthPort != 0:
 		return fmt.Sprintf("waiting for %s to report a local endpoint on port %d", s.ServiceProxy(), healthPort)
 	}

@@ -438,7 +438,7 @@ func nodeReasons() []Info {
 		{
 			Code: NodeExcluded, Subject: Node,
 			Meaning: "The node has the node.kubernetes.io/exclude-from-external-load-balancers label.",
-			Fix:     "Remove the label, or run Herald with --ignore-exclude-lb.",
+			Fix:     "Remove the label, or set speaker.ignoreExcludeLB: true in the chart values.",
 		},
 		{
 			Code: NodeDrained, Subject: Node,

@@ -58,9 +58,9 @@ func (s *source) addGlobalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
 		"Herald's namespace (default: detected; metallb-system for install, upgrade and uninstall)")
-	f.StringVar(&s.lbClass, "lb-class", "", "Herald's --lb-class (default: detected)")
+	f.StringVar(&s.lbClass, "lb-class", "", "Herald's loadBalancerClass (default: detected)")
 	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
-		"Herald's --ignore-exclude-lb (default: detected)")
+		"Herald's speaker.ignoreExcludeLB (default: detected)")
 }
 
 // addFromFlag lets a command read a dump instead of the cluster.

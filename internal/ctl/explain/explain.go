@@ -116,11 +116,12 @@ func (e *explanation) explainNotServed() {
 
 // explainOtherClass explains a Service whose loadBalancerClass differs from Herald's.
 func (e *explanation) explainOtherClass(class string) {
-	serves := "without --lb-class and serves only Services without a class"
+	serves := "is not set, so it serves only Services without a class"
 	if ours := e.view.Cluster.LBClass; ours != "" {
-		serves = fmt.Sprintf("with --lb-class %s and serves only Services of that class", ours)
+		serves = fmt.Sprintf("is %q, so it serves only Services of that class", ours)
 	}
-	e.headline = fmt.Sprintf("Service %s has %s: Herald runs %s.", e.key, render.DescribeClass(class), serves)
+	e.headline = fmt.Sprintf("Service %s has %s: Herald's loadBalancerClass chart value %s.",
+		e.key, render.DescribeClass(class), serves)
 	e.advise("To have Herald serve it, recreate it " + render.WithClass(e.view.Cluster.LBClass) +
 		" (the field cannot be changed).")
 }
