@@ -15,6 +15,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
+// RouterPolicyHint says where to look for a route that was sent. BGP does not acknowledge routes.
+const RouterPolicyHint = "Herald cannot see whether a router accepts a route. If one is missing, check the router's " +
+	"inbound policy: FRR rejects all eBGP routes without one (bgp ebgp-requires-policy)."
+
 // FixOf returns the standard advice for a reason, or "" if there is none.
 func FixOf(code reason.Code) string {
 	info, _ := reason.Lookup(code)

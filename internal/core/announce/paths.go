@@ -38,7 +38,7 @@ type Path struct {
 	Waiting bool
 }
 
-// Announces reports whether a router has a route from the node.
+// Announces reports whether the node has sent a route to a router.
 func (p *Path) Announces() bool { return len(p.Up) > 0 && !p.Waiting }
 
 // addPeer adds a peer that should get a route of a family.

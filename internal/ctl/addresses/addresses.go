@@ -40,7 +40,7 @@ type Address struct {
 	// Nodes announce the IP. With L2 that is one node, or two during a switchover. With BGP it is all that have sent a
 	// route.
 	Nodes []string `json:"nodes,omitempty"`
-	// Routers are the names of the BGPPeers that have a route to the IP.
+	// Routers are the names of the BGPPeers to which the IP is advertised.
 	Routers    []string `json:"routers,omitempty"`
 	Interfaces []string `json:"interfaces,omitempty"`
 	SharingKey string   `json:"sharingKey,omitempty"`

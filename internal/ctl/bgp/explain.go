@@ -26,7 +26,7 @@ type Path struct {
 	Node string `json:"node"`
 	// Peer is empty if the reason is the same for all routers.
 	Peer string `json:"peer,omitempty"`
-	// Announced is true if the node reports that the router has the routes.
+	// Announced is true if the node reports that it has sent the routes. The router may still filter them.
 	Announced bool        `json:"announced"`
 	Reason    reason.Code `json:"reason"`
 	Text      string      `json:"text"`
@@ -213,12 +213,12 @@ func explainSession(
 	case holdsBack(v, node.Name, svc.Key):
 		return whyHeldBack(v, node.Name, svc.Service)
 	case routesMissing(v, &s, desired, plan):
-		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
+		why = reason.New(reason.NoSession, "the session is up, but the node has sent %d of %s so far%s",
 			s.Prefixes, render.Plural(s.Desired, "route"), lastError)
 		return why, "If this persists, check that the router accepts this address family and reads its messages."
 	}
 
-	why = reason.New(reason.Announcing, "the router has %s", render.Enumerate(sendable, 4))
+	why = reason.New(reason.Announcing, "sent %s", render.Enumerate(sendable, 4))
 	i := slices.IndexFunc(plan.Services, func(sp corebgp.ServicePeers) bool { return sp.Service == svc.Key })
 	ofOtherPart := func(ip netip.Addr) bool { return !slices.Contains(svc.Assigned, ip) }
 	if uncarried := slices.DeleteFunc(slices.Clone(plan.Services[i].Uncarried), ofOtherPart); len(uncarried) > 0 {
@@ -360,6 +360,9 @@ func PrintExplanation(w io.Writer, e *Explanation, format render.Format) error {
 		}
 	}
 	text := render.Section("What to do", fixes)
+	if slices.ContainsFunc(e.Paths, func(p Path) bool { return p.Announced }) {
+		text += render.Section("Routers", []string{ctl.RouterPolicyHint})
+	}
 	if e.Connections != nil {
 		text += render.Section("Established connections", e.Connections.Notes)
 		text += render.Section("To preserve more connections", e.Connections.Remedies)

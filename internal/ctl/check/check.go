@@ -173,7 +173,7 @@ func (c *checker) checkStatus(announced bool) {
 	case c.owner != "":
 		c.pass(name, fmt.Sprintf("reports that %s answers", c.owner))
 	case announced:
-		c.pass(name, "reports that routers have a route")
+		c.pass(name, "reports that it has sent a route to the routers")
 	default:
 		c.skip(name, "another load balancer assigned the address")
 	}
@@ -328,12 +328,11 @@ func (c *checker) whyNoAnswer() (text, fix string) {
 	if problem, fix := c.view.ReturnPathProblem(c.svc.Key, c.Address, c.owner); problem != "" {
 		return "no answer: " + problem, fix
 	}
-	destination := "the subnet of the address"
 	if c.view.Announce.CoveredByBGP(c.svc.Key) {
-		destination = "the address (heraldctl bgp explain)"
+		return "no answer", ctl.RouterPolicyHint + " Also check that no firewall blocks the traffic."
 	}
-	return "no answer", "Check that the routers on the path have a route to " + destination +
-		", and that no firewall blocks the traffic."
+	return "no answer", "Check that the routers on the path have a route to the subnet of the address, " +
+		"and that no firewall blocks the traffic."
 }
 
 // whyStalled returns the most likely reason why the packets that follow the SYN of a connection do not arrive, and the

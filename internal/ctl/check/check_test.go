@@ -200,3 +200,19 @@ func TestCheckOnBalanceALB(t *testing.T) {
 		}
 	}
 }
+
+// Herald knows only which routes it has sent, so check points to the router's policy.
+func TestCheckWithFilteredRoute(t *testing.T) {
+	t.Parallel()
+	live := ctltest.Read(t, ctltest.ReadSection(t, "../cli/testdata/bgp.txtar", "cluster"))
+	far := &fakeNetwork{from: "203.0.113.101", refusal: os.ErrDeadlineExceeded}
+	checks, err := check.Run(t.Context(), ctl.NewView(live), far, "", ctltest.Key("shop/local"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"has sent a route", "ebgp-requires-policy"} {
+		if got := fmt.Sprint(checks[0].Steps); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}

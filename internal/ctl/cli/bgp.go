@@ -71,7 +71,7 @@ func sessionsCommand(s *source) *cobra.Command {
 }
 
 const routesLong = `Lists advertised routes with their attributes and Services.
-If SESSION is down, the router does not have the route.`
+If SESSION is down, the route is not being advertised.`
 
 func routesCommand(s *source) *cobra.Command {
 	var f bgp.Filter
@@ -111,8 +111,8 @@ func routesCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-const explainBGPLong = `Shows which routers have a Service's routes, why the others do not, and which events
-would break its connections.`
+const explainBGPLong = `Shows which routers were sent a Service's routes, why the others were not, and which
+events would break its connections.`
 
 func explainBGPCommand(s *source) *cobra.Command {
 	var f bgp.Filter

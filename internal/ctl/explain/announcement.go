@@ -137,7 +137,7 @@ func (e partExplanation) l2WithoutOwner() announcement {
 	return announcement{code: why.Code, causes: []string{why.Text}}
 }
 
-// bgpAnnouncement summarizes which routers have the routes of the Service. Any number of nodes may announce them.
+// bgpAnnouncement summarizes to which routers the Service is advertised. Any number of nodes may advertise it.
 func (e partExplanation) bgpAnnouncement() announcement {
 	paths := bgp.TracePaths(e.view, e.part, bgp.Filter{Service: e.key})
 	if len(paths) == 1 && paths[0].Node == "" { // one reason applies to all nodes
@@ -153,6 +153,7 @@ func (e partExplanation) bgpAnnouncement() announcement {
 	for _, p := range paths {
 		switch {
 		case p.Announced:
+			e.routerHints = []string{ctl.RouterPolicyHint}
 			nodes = append(nodes, p.Node)
 			peers = append(peers, p.Peer)
 		case p.Reason == reason.NoSession && a.code == "", p.Reason == reason.ProxyNotReady:
@@ -184,7 +185,7 @@ func (e partExplanation) bgpAnnouncement() announcement {
 	return a
 }
 
-// announcedFirst orders paths whose router has the routes before all others.
+// announcedFirst orders paths whose routes were sent before all others.
 func announcedFirst(a, b bgp.Path) int {
 	switch {
 	case a.Announced == b.Announced:

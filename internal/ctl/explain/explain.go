@@ -66,6 +66,8 @@ type explanation struct {
 	causes   []string // lines below the headline
 	fixes    []string // the "What to do" section
 	details  strings.Builder
+
+	routerHints []string // the "Routers" section of the details
 }
 
 // addSection appends a section to the details, unless it has no lines.
@@ -146,6 +148,7 @@ func (e *explanation) explainServed() {
 	e.addSection("Reservations", e.reservationLines())
 	e.explainAnnouncement()
 	e.explainPoolWarnings()
+	e.addSection("Routers", e.routerHints)
 	e.addSection("Clients", e.clientLines())
 	e.addSection("Failover time", e.failoverLines())
 	e.addSection("Kernel rules", e.ruleLines())
