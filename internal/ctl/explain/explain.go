@@ -92,9 +92,13 @@ func (e *explanation) adviseOnInvalid(kinds ...string) {
 	for _, p := range e.view.Problems {
 		matchesNothing := p.Reason.Code == reason.MissingTarget || p.Reason.Code == reason.NoNodeSelected
 		if slices.Contains(kinds, p.Kind) && (matchesNothing || !p.Reason.Good()) {
-			e.advise(fmt.Sprintf("If %s %s is meant for the Service, fix it: %s.", p.Kind, p.Name, p.Reason.Text))
+			e.advise(objectFix(p))
 		}
 	}
+}
+
+func objectFix(p snapshot.Problem) string {
+	return fmt.Sprintf("If %s %s is meant for the Service, fix it: %s.", p.Kind, p.Name, p.Reason.Text)
 }
 
 // explainNotServed says why Herald does not serve the Service.
@@ -147,7 +151,7 @@ func (e *explanation) explainServed() {
 	}
 	e.addSection("Reservations", e.reservationLines())
 	e.explainAnnouncement()
-	e.explainPoolWarnings()
+	e.explainConfiguration()
 	e.addSection("Routers", e.routerHints)
 	e.addSection("Clients", e.clientLines())
 	e.addSection("Failover time", e.failoverLines())
@@ -158,11 +162,14 @@ func (e *explanation) explainServed() {
 	e.adviseOnExternalIPs()
 }
 
-// explainPoolWarnings adds a cause and a fix for each warning about a pool of the Service. A warning is a Problem whose
-// reason is Good: it leaves the pool valid.
-func (e *explanation) explainPoolWarnings() {
+// explainConfiguration points out rejected edits and pool warnings, except those of pools that the Service does not
+// use. Any other rejected edit may have been meant for it. A warning is a Problem whose reason is Good.
+func (e *explanation) explainConfiguration() {
 	for _, p := range e.view.Problems {
 		usesPool := p.Kind == snapshot.KindPool && slices.Contains(e.decision.Pools, p.Name)
+		if p.FellBack && (usesPool || p.Kind != snapshot.KindPool) {
+			e.advise(objectFix(p))
+		}
 		if usesPool && p.Reason.Good() && ctl.NeedsAttention(p.Reason) {
 			e.causes = append(e.causes, fmt.Sprintf("%s %s reports %s", p.Kind, p.Name, p.Reason))
 			e.adviseFor(p.Reason.Code)

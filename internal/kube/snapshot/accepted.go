@@ -95,6 +95,7 @@ func mentionFallback(problems []Problem, generation int64) {
 	for i := range problems {
 		if why := &problems[i].Reason; !why.Good() {
 			why.Text += fmt.Sprintf(" (the last valid version, generation %d, stays in effect)", generation)
+			problems[i].FellBack = true
 		}
 	}
 }

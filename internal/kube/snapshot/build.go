@@ -49,6 +49,8 @@ type Problem struct {
 	Name string
 	// Reason.Text starts with the field, such as spec.addresses[2], and its value. It never contains a secret.
 	Reason reason.Reason
+	// FellBack means that the object's last valid version is in effect instead of its current spec.
+	FellBack bool
 }
 
 func (p Problem) compare(other Problem) int {
