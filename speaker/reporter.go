@@ -137,7 +137,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *election.Machine) {
 		n.Status = m.Status()
-		n.State.Interfaces, n.State.Subnets = interfacesUp(m.Interfaces())
+		addInterfaces(&n.State, m.Interfaces())
 	})
 	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
@@ -192,20 +192,23 @@ func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 	}
 }
 
-// interfacesUp returns the sorted names of the interfaces that are up, and their subnets without host and link-local
-// addresses.
-func interfacesUp(interfaces []replication.NICRecord) (names, subnets []string) {
+// addInterfaces records the sorted names of the interfaces that are up, and the subnets of all interfaces, without host
+// and link-local addresses.
+func addInterfaces(state *v1beta1.ConfigurationStateStatus, interfaces []replication.NICRecord) {
+	state.DownSubnets = map[string]string{}
 	for _, iface := range interfaces {
-		if !iface.Up {
-			continue
+		if iface.Up {
+			state.Interfaces = append(state.Interfaces, iface.Name)
 		}
-		names = append(names, iface.Name)
 		for _, a := range iface.Addrs {
-			if !a.IsSingleIP() && !a.Addr().IsLinkLocalUnicast() {
-				subnets = append(subnets, a.Masked().String())
+			switch {
+			case a.IsSingleIP(), a.Addr().IsLinkLocalUnicast():
+			case iface.Up:
+				state.Subnets = append(state.Subnets, a.Masked().String())
+			default:
+				state.DownSubnets[a.Masked().String()] = iface.Name
 			}
 		}
 	}
-	slices.Sort(names)
-	return names, subnets
+	slices.Sort(state.Interfaces)
 }

@@ -149,6 +149,10 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Subnets []string `json:"subnets,omitempty"`
 
+	// downSubnets maps each subnet of an interface that has lost its link or its connectivity to that interface.
+	// +optional
+	DownSubnets map[string]string `json:"downSubnets,omitempty"`
+
 	// secondarySubnets lists the subnets whose interface has no default route. Without policy routing, replies from a
 	// VIP in such a subnet to a remote client leave through a different interface.
 	// +optional

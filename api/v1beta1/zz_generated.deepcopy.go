@@ -674,6 +674,13 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.DownSubnets != nil {
+		in, out := &in.DownSubnets, &out.DownSubnets
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	if in.SecondarySubnets != nil {
 		in, out := &in.SecondarySubnets, &out.SecondarySubnets
 		*out = make([]string, len(*in))

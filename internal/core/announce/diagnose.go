@@ -129,7 +129,10 @@ func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason 
 		if !ok || speaker.Interfaces == nil {
 			continue
 		}
-		switch {
+		switch link := speaker.failedLink(ip); {
+		case c.Interfaces == nil && link != "":
+			return reason.New(reason.NodeNoInterface,
+				"node %q has lost the link on %s, its interface in the subnet of %s", node, link, ip)
 		case c.Interfaces == nil && len(speaker.Interfaces) == 0:
 			return reason.New(reason.NodeNoInterface, "node %q has no usable interface", node)
 		case c.Interfaces != nil && !slices.ContainsFunc(c.Interfaces, isUp):

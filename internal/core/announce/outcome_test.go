@@ -664,6 +664,7 @@ func TestIdleCandidate(t *testing.T) {
 	six := netip.MustParseAddr("2001:db8::1")
 	g := announce.Group{Key: four, Addresses: []netip.Addr{four, six}, Candidates: []announce.Candidate{{Node: "a"}}}
 	g.Covers = [][]announce.Candidate{{{Node: "a", Interfaces: []string{"eth7"}}}, {{Node: "a"}}}
+	down := map[string]string{"2001:db8::/64": "eth1", "198.51.100.0/24": "eth2"}
 	for _, tt := range []struct {
 		speaker *announce.Speaker
 		want    reason.Reason
@@ -684,7 +685,12 @@ func TestIdleCandidate(t *testing.T) {
 				Code: reason.NodeNotElected,
 				Text: `node "a" is eligible to answer for 192.0.2.1, 2001:db8::1, which has no owner yet`,
 			}},
-		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}},
+		{&announce.Speaker{Interfaces: []string{"eth7"}, DownSubnets: down},
+			reason.Reason{
+				Code: reason.NodeNoInterface,
+				Text: `node "a" has lost the link on eth1, its interface in the subnet of 2001:db8::1`,
+			}},
+		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}, Subnets: []netip.Prefix{netip.MustParsePrefix("2001:db8::/64")}, DownSubnets: down},
 			reason.Reason{
 				Code: reason.NodeNotElected,
 				Text: `node "a" is eligible to answer for 192.0.2.1, 2001:db8::1, which has no owner yet`,

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -48,6 +49,9 @@ type Speaker struct {
 	Port int
 	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.
 	Interfaces []string
+	// Subnets are the subnets of those interfaces. DownSubnets maps the CIDRs of failed interfaces to their names.
+	Subnets     []netip.Prefix
+	DownSubnets map[string]string
 	// DataPlane is what forwards the Service traffic of its node.
 	DataPlane model.DataPlane
 	// KubeletLost means that Kubernetes has lost contact with the node's kubelet.
@@ -83,6 +87,18 @@ func (s *Speaker) WaitText(healthPort uint16) string {
 		return "waiting for speaker.announceDelay to pass"
 	case slices.Contains(s.WaitingFor, readiness.HealthCheckNodePort) && healthPort != 0:
 		return fmt.Sprintf("waiting for %s to report a local endpoint on port %d", s.ServiceProxy(), healthPort)
+	}
+	return ""
+}
+
+// failedLink names the node's failed interface in the subnet of an IP. It returns "" if there is none, or if another
+// interface in that subnet works.
+func (s *Speaker) failedLink(ip netip.Addr) string {
+	for _, cidr := range slices.Sorted(maps.Keys(s.DownSubnets)) {
+		subnet, err := netip.ParsePrefix(cidr)
+		if err == nil && subnet.Contains(ip) && !model.AnyContains(s.Subnets, ip) {
+			return s.DownSubnets[cidr]
+		}
 	}
 	return ""
 }

@@ -462,7 +462,7 @@ func nodeReasons() []Info {
 		{
 			Code: NodeNoInterface, Subject: Node,
 			Meaning: "The selected interfaces are missing or down.",
-			Fix:     "Fix the L2Advertisement's interfaces, or bring one up.",
+			Fix:     "Restore the link, or fix the L2Advertisement's interfaces if it lists any.",
 		},
 		{
 			Code: NodeNotAlive, Subject: Node,

@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ import (
 type nodeFacts struct {
 	// interfaces are the usable interfaces of each node. A nil list means that they are unknown.
 	interfaces map[model.NodeName][]string
-	// subnets are the subnets in which any node has an interface.
+	// subnets are the subnets in which any node has an interface, even one that is down.
 	subnets []netip.Prefix
 	// secretErrors says what is wrong with each unusable password Secret, by name.
 	secretErrors map[string]string
@@ -40,7 +41,7 @@ func nodeFactsOf(o Objects) nodeFacts {
 		for name, why := range s.Status.SecretErrors { // max makes the order of the reports irrelevant
 			facts.secretErrors[name] = max(facts.secretErrors[name], why)
 		}
-		for _, text := range s.Status.Subnets {
+		for _, text := range slices.AppendSeq(slices.Clone(s.Status.Subnets), maps.Keys(s.Status.DownSubnets)) {
 			if p, err := netip.ParsePrefix(text); err == nil && !slices.Contains(facts.subnets, p) {
 				facts.subnets = append(facts.subnets, p)
 			}

@@ -50,6 +50,8 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Node:        node,
 			DataPlane:   model.DataPlane(s.Status.DataPlane),
 			Interfaces:  s.Status.Interfaces,
+			Subnets:     parsePrefixes(s.Status.Subnets),
+			DownSubnets: s.Status.DownSubnets,
 			Port:        int(s.Status.Port),
 			Proxying:    nodeNames(s.Status.ProxyingFor),
 			ARPOnly:     nodeNames(s.Status.ARPOnly),
