@@ -7,6 +7,7 @@ package speaker
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -133,6 +134,9 @@ func (r *reportReconciler) rateLimit(writes []status.Write) (allowed []status.Wr
 // parts are read one after the other; a change in between triggers another report.
 func (r *reportReconciler) observe() (report.Node, bool) {
 	n := report.Node{Interfaces: r.drivers.Interfaces.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
+	if ip := r.opts.bind().Addr(); isLost(ip, n.Interfaces) {
+		n.State.LostIP = ip.String()
+	}
 	n.State.Port = int32(r.opts.GossipBindPort)
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *election.Machine) {
@@ -211,4 +215,11 @@ func addInterfaces(state *v1beta1.ConfigurationStateStatus, interfaces []replica
 		}
 	}
 	slices.Sort(state.Interfaces)
+}
+
+// isLost reports whether the node's interfaces are known, and none of them has the IP.
+func isLost(ip netip.Addr, interfaces []netlink.Device) bool {
+	return interfaces != nil && !slices.ContainsFunc(interfaces, func(iface netlink.Device) bool {
+		return slices.ContainsFunc(iface.Addrs, func(p netip.Prefix) bool { return p.Addr() == ip })
+	})
 }

@@ -123,6 +123,10 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
+	// lostIP is the IP address on which this speaker listens for other speakers, if the node no longer has it.
+	// +optional
+	LostIP string `json:"lostIP,omitempty"`
+
 	// bgpStatusLimit is the configured maximum number of ServiceBGPStatus objects in the cluster (the
 	// speaker.bgpStatusLimit chart value). It is set only while the speaker has stopped writing those objects, because
 	// the number of nodes times the number of BGP Services has exceeded the limit.

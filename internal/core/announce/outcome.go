@@ -214,7 +214,7 @@ func (r *Outcomes) answeredBySeveral(id model.Part, owners []Report) Outcome {
 		Announcer: Announcer{Protocol: ProtocolL2},
 		Reason: reason.New(reason.Announcing,
 			"announcing from nodes %s with protocol %q: their speakers cannot reach each other: %s",
-			strings.Join(names, " and "), ProtocolL2, r.reports.OpenPortHint(owners[0].Node)),
+			strings.Join(names, " and "), ProtocolL2, r.reports.PartitionHint(owners[0].Node)),
 		Delay: Debounce,
 	}
 	if why := r.unreachableIP(id, true); why.Code != "" {
@@ -252,7 +252,7 @@ func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeNa
 	if other := r.reports.PartitionedPeer(owner); other != "" {
 		out.Reason = reason.New(reason.Announcing,
 			"%s; but its speaker and the one on node %q cannot reach each other: %s",
-			out.Reason.Text, other, r.reports.OpenPortHint(other))
+			out.Reason.Text, other, r.reports.PartitionHint(other))
 		out.Delay = Debounce
 	} else if proxy := r.proxies[owner]; proxy != "" {
 		out.Reason = reason.New(reason.Announcing,

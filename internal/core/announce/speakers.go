@@ -47,6 +47,8 @@ type Speaker struct {
 	DeadInterval time.Duration
 	// Port is where it listens for other speakers, or 0 if it does not report that.
 	Port int
+	// LostIP is the IP on which it listens, if its node no longer has that IP.
+	LostIP string
 	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.
 	Interfaces []string
 	// Subnets are the subnets of those interfaces. DownSubnets maps the CIDRs of failed interfaces to their names.
@@ -208,11 +210,18 @@ func (r *Reports) PartitionedPeer(node model.NodeName) model.NodeName {
 	return ""
 }
 
-// OpenPortHint tells the user what to check when a node's speaker is alive but unreachable.
-func (r *Reports) OpenPortHint(node model.NodeName) string {
+// PartitionHint tells the user what to check when a node's speaker is alive but unreachable.
+func (r *Reports) PartitionHint(node model.NodeName) string {
+	speaker := cmp.Or(r.Speakers[node], &Speaker{})
+	for _, name := range append([]model.NodeName{node}, speaker.Unreachable...) {
+		if s := r.Speakers[name]; s != nil && s.LostIP != "" {
+			return fmt.Sprintf("node %q no longer has %s, the IP that its speaker listens on: "+
+				"restore that IP, or delete the speaker Pod once the Node shows the new one", name, s.LostIP)
+		}
+	}
 	port := "the memberlist port"
-	if s := r.Speakers[node]; s != nil && s.Port != 0 {
-		port = fmt.Sprintf("port %d", s.Port)
+	if speaker.Port != 0 {
+		port = fmt.Sprintf("port %d", speaker.Port)
 	}
 	return "open " + port + " (TCP and UDP) between the nodes; if it is open, " +
 		"check that both speakers have the same key"

@@ -268,7 +268,7 @@ func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 		case skip[node], v.Faults[node].Code == reason.NodeHung: // it has a finding of its own
 			continue
 		case !v.Dead[node]:
-			detail = reports.OpenPortHint(node)
+			detail = reports.PartitionHint(node)
 		case v.Proxies[node] != "":
 			detail = describeProxy(v.Proxies[node])
 		default:

@@ -52,6 +52,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Interfaces:  s.Status.Interfaces,
 			Subnets:     parsePrefixes(s.Status.Subnets),
 			DownSubnets: s.Status.DownSubnets,
+			LostIP:      s.Status.LostIP,
 			Port:        int(s.Status.Port),
 			Proxying:    nodeNames(s.Status.ProxyingFor),
 			ARPOnly:     nodeNames(s.Status.ARPOnly),

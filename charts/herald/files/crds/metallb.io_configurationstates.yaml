@@ -196,6 +196,12 @@ spec:
                   uses netfilter or IPVS), Cilium, eBPF (another eBPF data plane), or Unknown. Connection handoff and egress IPs
                   are unavailable with Cilium and eBPF.
                 type: string
+              downSubnets:
+                additionalProperties:
+                  type: string
+                description: downSubnets maps each subnet of an interface that has
+                  lost its link or its connectivity to that interface.
+                type: object
               drained:
                 description: |-
                   drained is true once a node with the heraldlb.io/drain annotation has released the VIPs and withdrawn the routes
@@ -259,7 +265,7 @@ spec:
                   deadInterval:
                     description: |-
                       deadInterval is how long a node may be silent before its VIPs move, as a duration such as 2s. It is the value of
-                      the speaker's --failover-after flag.
+                      the speaker.failoverAfter chart value.
                     type: string
                 required:
                 - deadInterval
@@ -382,6 +388,10 @@ spec:
                 description: leases contains the DHCP leases that this speaker has
                   requested, keyed by the name of the IPAddressPool.
                 type: object
+              lostIP:
+                description: lostIP is the IP address on which this speaker listens
+                  for other speakers, if the node no longer has it.
+                type: string
               port:
                 description: port is the TCP and UDP port on which this speaker listens
                   for other speakers (the memberlist port).
@@ -574,7 +584,7 @@ spec:
               waitingFor:
                 description: |-
                   waitingFor lists what has been delaying an announcement for more than two seconds: ServiceRules (kube-proxy has
-                  not programmed the node yet), AnnounceDelay (--announce-delay has not elapsed), or HealthCheckNodePort
+                  not programmed the node yet), AnnounceDelay (speaker.announceDelay has not elapsed), or HealthCheckNodePort
                   (kube-proxy does not report a local endpoint yet).
                 items:
                   type: string
