@@ -275,7 +275,9 @@ func (r *allocationReconciler) plan(
 		return telemetry.PlanView{At: now, Snapshot: &snap, Plan: plan, Problems: problems}
 	})
 	r.metrics.Pools.Set(plan.Pools)
-	r.metrics.Invalid.Set(invalidObjects(problems))
+	invalid := invalidObjects(problems)
+	r.metrics.Invalid.Set(invalid)
+	r.metrics.Client.Rejected.Store(len(invalid) > 0)
 
 	writes = status.Controller(objs, plan, problems, status.ControllerOptions{
 		Namespace: r.opts.Namespace,

@@ -110,6 +110,8 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 	plan := report.Plan{Snapshot: p.snapshot, Problems: p.problems, Plan: &p.plan}
 	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
 	r.metrics.Announced.Set(announced)
+	configErrors := status.SpeakerErrors(p.problems, node.State.SecretErrors)
+	r.metrics.Client.Rejected.Store(len(configErrors) > 0)
 	writes, retryAfter := r.rateLimit(writes)
 	if node.NeedsReach() {
 		retryAfter = kube.Sooner(retryAfter, kernelPollInterval)

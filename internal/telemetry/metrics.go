@@ -29,7 +29,7 @@ type Metrics struct {
 	Pools Latest[ipam.Usage]
 	// Unreachable lists the Services that clients cannot reach; set by the controller.
 	Unreachable Latest[Unreachable]
-	// UnhealthyNodes lists the nodes that fail a health check; set by the controller.
+	// UnhealthyNodes lists the nodes that are down or fail a health check; set by the controller.
 	UnhealthyNodes Latest[UnhealthyNode]
 	// HealthFailovers counts the Services that were moved off a hung node; nil in a speaker.
 	HealthFailovers prometheus.Counter
@@ -45,7 +45,7 @@ type Metrics struct {
 // responds, but its processes do not.
 type Unreachable struct{ Service, Reason string }
 
-// UnhealthyNode is a node that fails a health check.
+// UnhealthyNode is a node that is down or fails a health check.
 type UnhealthyNode struct{ Node, Reason string }
 
 // Unanswered is a Service whose clients get no answer on a node that announces it.
@@ -162,7 +162,7 @@ func addHealth(m *Metrics) {
 		metrics: []metric[UnhealthyNode]{
 			{
 				name: "herald_node_unhealthy", kind: gauge,
-				help:  "1 per node failing a health check.",
+				help:  "1 per node that is down or failing a health check.",
 				value: func(*UnhealthyNode) float64 { return 1 },
 			},
 		},
@@ -186,6 +186,7 @@ func addHealth(m *Metrics) {
 // NewSpeakerMetrics returns the metrics of a speaker.
 func NewSpeakerMetrics(from Sources) *Metrics {
 	m := newMetrics(from.Stale)
+	m.Client.loaded.WithLabelValues().Set(0)
 	addGroup(m, &group[Announcement]{
 		state:  m.Announced.Get,
 		labels: []string{"service", "protocol", "node", "ip"},
@@ -495,9 +496,11 @@ func oneIf(b bool) float64 {
 // ClientMetrics are the metrics of the reconcile loop and of the requests to the Kubernetes API.
 type ClientMetrics struct {
 	updates, errors prometheus.Counter
-	loaded          prometheus.Gauge
-	failed          atomic.Bool // whether the last reconcile returned an error
+	loaded          *prometheus.GaugeVec // has no series in a standby controller, which never reconciles
+	failed          atomic.Bool          // whether the last reconcile returned an error
 	duration        prometheus.Observer
+	// Rejected reports whether part of the configuration is not in effect because it is invalid.
+	Rejected atomic.Bool
 	// Writes counts requests by kind of object and result (ok, conflict, error).
 	Writes *prometheus.CounterVec
 }
@@ -510,7 +513,7 @@ func newMetrics(stale func() bool) *Metrics {
 		errors: m.counter("metallb_k8s_client_update_errors_total",
 			"Failed reconciles.").WithLabelValues(),
 		loaded: m.gauge("metallb_k8s_client_config_loaded_bool",
-			"1 once a configuration has been applied.").WithLabelValues(),
+			"1 once a configuration has been applied. Absent on a standby controller."),
 		duration: m.histogram("herald_sync_duration_seconds",
 			"Reconcile duration.", prometheus.ExponentialBuckets(0.001, 4, 8)).WithLabelValues(),
 		Writes: m.counter("herald_api_writes_total",
@@ -526,8 +529,13 @@ func newMetrics(stale func() bool) *Metrics {
 		metrics: []metric[bool]{
 			{
 				name: "metallb_k8s_client_config_stale_bool", kind: gauge,
-				help:  "1 if the latest configuration cannot be read or applied.",
-				value: func(stale *bool) float64 { return oneIf(*stale) },
+				help:  "1 if the latest configuration cannot be read or applied, or is partly invalid.",
+				value: func(failing *bool) float64 { return oneIf(*failing || m.Client.Rejected.Load()) },
+			},
+			{
+				name: "herald_sync_failing_bool", kind: gauge,
+				help:  "1 if the cluster cannot be read, or the last reconcile failed.",
+				value: func(failing *bool) float64 { return oneIf(*failing) },
 			},
 		},
 	})
@@ -539,9 +547,10 @@ func (m *ClientMetrics) ObserveReconcile(d time.Duration, err error) {
 	m.updates.Inc()
 	m.duration.Observe(d.Seconds())
 	m.failed.Store(err != nil)
+	loaded := m.loaded.WithLabelValues() // the first call creates the series, with the value 0
 	if err != nil {
 		m.errors.Inc()
 		return
 	}
-	m.loaded.Set(1)
+	loaded.Set(1)
 }

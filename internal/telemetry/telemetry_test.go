@@ -114,6 +114,7 @@ func TestReconcileMetrics(t *testing.T) {
 	for _, want := range []string{
 		"metallb_k8s_client_updates_total 1", "metallb_k8s_client_update_errors_total 1",
 		"metallb_k8s_client_config_loaded_bool 0", "metallb_k8s_client_config_stale_bool 1",
+		"herald_sync_failing_bool 1",
 	} {
 		if !strings.Contains(body, want+"\n") {
 			t.Errorf("no line %q", want)
@@ -130,6 +131,33 @@ func TestReconcileMetrics(t *testing.T) {
 	_, body = get(t, m, &telemetry.PlanPage{}, "/metrics")
 	if !strings.Contains(body, "metallb_k8s_client_config_stale_bool 1\n") {
 		t.Error("the configuration is not stale, although the component cannot read the cluster")
+	}
+}
+
+// MetalLB's alerts fire on a value of 0, which is a fault in a speaker but normal in a standby controller.
+func TestConfigLoadedBeforeFirstReconcile(t *testing.T) {
+	t.Parallel()
+	const name = "metallb_k8s_client_config_loaded_bool"
+	_, body := get(t, telemetry.NewControllerMetrics(nil), &telemetry.PlanPage{}, "/metrics")
+	if strings.Contains(body, name) {
+		t.Errorf("a standby controller exports %s", name)
+	}
+	_, body = get(t, telemetry.NewSpeakerMetrics(telemetry.Sources{}), &telemetry.PlanPage{}, "/metrics")
+	if !strings.Contains(body, name+" 0\n") {
+		t.Errorf("a new speaker does not export %s 0", name)
+	}
+}
+
+func TestRejectedConfigurationIsStale(t *testing.T) {
+	t.Parallel()
+	m := telemetry.NewControllerMetrics(nil)
+	m.Client.Rejected.Store(true)
+	m.Client.ObserveReconcile(time.Millisecond, nil)
+	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
+	for _, want := range []string{"metallb_k8s_client_config_stale_bool 1", "herald_sync_failing_bool 0"} {
+		if !strings.Contains(body, want+"\n") {
+			t.Errorf("no line %q", want)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ package status
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -111,7 +113,7 @@ func SpeakerState(
 	if !shared && !sameOwner(obj.OwnerReferences, speaker.Owners) {
 		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
 	}
-	summary := summarize(api.ConditionConfigReconcilerValid, problems, nil)
+	summary := summarize(api.ConditionConfigReconcilerValid, SpeakerErrors(problems, observed.SecretErrors), nil)
 	desired := observed
 	desired.Result = summary.Result
 	desired.ErrorSummary = summary.ErrorSummary
@@ -125,6 +127,17 @@ func SpeakerState(
 	w, needed := stateWrite(obj, exists, desired, now)
 	w.Urgent = addsNode(obj.Status.Unreachable, desired.Unreachable) || addsNode(obj.Status.Hung, desired.Hung)
 	return w, needed
+}
+
+// SpeakerErrors returns the errors that make a speaker's configuration invalid. secretErrors describes the unusable
+// password Secrets of the peers that select its node, by name.
+func SpeakerErrors(problems []snapshot.Problem, secretErrors map[string]string) []snapshot.Problem {
+	errs := errorsOnly(problems)
+	for _, name := range slices.Sorted(maps.Keys(secretErrors)) {
+		why := reason.New(reason.UnusableSecret, "%s", secretErrors[name])
+		errs = append(errs, snapshot.Problem{Kind: "Secret", Name: name, Reason: why})
+	}
+	return errs
 }
 
 // addsNode reports whether after contains a node that before does not.

@@ -252,6 +252,20 @@ func TestSpeakerStateResult(t *testing.T) {
 	}
 }
 
+func TestUnusableSecretMakesSpeakerInvalid(t *testing.T) {
+	t.Parallel()
+	observed := v1beta1.ConfigurationStateStatus{SecretErrors: map[string]string{"tor": "it does not exist"}}
+	w, _ := status.SpeakerState(node1, nil, nil, observed, true, now.Time)
+	var got v1beta1.ConfigurationState
+	if err := json.Unmarshal(w.Patch, &got); err != nil {
+		t.Fatal(err)
+	}
+	const want = "Secret tor: it does not exist"
+	if got.Status.Result != v1beta1.ConfigurationInvalid || got.Status.ErrorSummary != want {
+		t.Errorf("result %s (%s), want Invalid (%s)", got.Status.Result, got.Status.ErrorSummary, want)
+	}
+}
+
 // TestSpeakerState checks that a speaker reports which peers are unreachable, once, and only if it knows.
 func TestSpeakerState(t *testing.T) {
 	t.Parallel()
