@@ -28,6 +28,8 @@ const faultReportDelay = 10 * time.Second
 type healthWatcher struct {
 	// faults has the nodes that failed a health check in the last reconcile.
 	faults map[model.NodeName]announce.Fault
+	// down lists the other nodes whose speakers were dead in the last reconcile.
+	down []model.NodeName
 	// unanswered has the Services whose clients got no answer in the last reconcile.
 	unanswered map[model.ServiceKey]announce.Unanswered
 	// reported has the reason of the last event about each node that has not recovered since.
@@ -56,11 +58,15 @@ type healthEvent struct {
 func (h *healthWatcher) observeNodes(nodes []*corev1.Node, reports *announce.Reports) {
 	h.faults = reports.Faults()
 	dead := reports.Dead()
+	h.down = nil
 	before := h.reported
 	h.reported = map[model.NodeName]reason.Code{}
 	for _, node := range nodes {
 		name := model.NodeName(node.Name)
 		fault, faulty := h.faults[name]
+		if dead[name] && !faulty {
+			h.down = append(h.down, name)
+		}
 		switch {
 		case faulty:
 			h.reported[name] = fault.Code
@@ -132,11 +138,14 @@ func (h *healthWatcher) takeEvents() []healthEvent {
 	return events
 }
 
-// unhealthyNodes lists the present faults for the metrics.
+// unhealthyNodes lists the nodes that are faulty or down, for the metrics.
 func (h *healthWatcher) unhealthyNodes() []telemetry.UnhealthyNode {
 	var out []telemetry.UnhealthyNode
 	for _, node := range slices.Sorted(maps.Keys(h.faults)) {
 		out = append(out, telemetry.UnhealthyNode{Node: string(node), Reason: string(h.faults[node].Code)})
+	}
+	for _, node := range h.down {
+		out = append(out, telemetry.UnhealthyNode{Node: string(node), Reason: string(reason.NodeNotAlive)})
 	}
 	return out
 }

@@ -179,3 +179,26 @@ func TestHealthCheckFailoverEvent(t *testing.T) {
 		s.want("the fault is reported after "+lag.String(), s.healthEvents(), want...)
 	}
 }
+
+// A dead node is listed as unhealthy until it recovers. A hung node is listed only as hung.
+func TestDeadNodeIsUnhealthy(t *testing.T) {
+	t.Parallel()
+	s := ownedByA(t)
+	expect := func(when string, want ...telemetry.UnhealthyNode) {
+		t.Helper()
+		s.after(0)
+		s.after(100 * time.Second)
+		if got := s.a.health.unhealthyNodes(); !slices.Equal(got, want) {
+			t.Errorf("%s: the metric lists %v, want %v", when, got, want)
+		}
+	}
+	s.state("a").Unreachable = []string{"b"}
+	expect("dead", telemetry.UnhealthyNode{Node: "b", Reason: "NoLiveSpeaker"})
+
+	s.state("a").Hung = []string{"b"}
+	expect("hung", telemetry.UnhealthyNode{Node: "b", Reason: "NodeHung"})
+
+	s.state("a").Unreachable = nil
+	s.state("a").Hung = nil
+	expect("recovered")
+}
