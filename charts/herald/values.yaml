@@ -144,7 +144,7 @@ prometheus:
       enabled: true
       labels:
         severity: warning
-    # -- A node hangs, has IP forwarding off, or has a broken kube-proxy.
+    # -- A node is down, hangs, has IP forwarding off, or has a broken kube-proxy.
     nodeUnhealthy:
       enabled: true
       labels:

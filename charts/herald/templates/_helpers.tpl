@@ -228,8 +228,11 @@ interval: {{ . }}
 metricRelabelings:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .monitor.relabelings }}
 relabelings:
+  - action: replace
+    sourceLabels: [__meta_kubernetes_pod_node_name]
+    targetLabel: node
+{{- with .monitor.relabelings }}
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}

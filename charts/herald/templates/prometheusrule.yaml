@@ -43,7 +43,9 @@ spec:
         {{- end }}
         {{- if ($r.speakerDown).enabled }}
         - alert: HeraldSpeakerDown
-          expr: up{namespace="{{ .Release.Namespace }}",container="speaker"} == 0
+          expr: |-
+            up{namespace="{{ .Release.Namespace }}",container="speaker"} == 0
+            unless on (node) ALERTS{alertname="HeraldNodeUnhealthy",alertstate="firing",reason=~"NoLiveSpeaker|NodeHung"}
           for: 5m
           {{- include "herald.alertLabels" (list $ $r.speakerDown) | nindent 10 }}
           annotations:
@@ -153,7 +155,8 @@ spec:
         {{- end }}
         {{- if $r.staleConfig.enabled }}
         - alert: MetalLBStaleConfig
-          expr: metallb_k8s_client_config_stale_bool == 1
+          # metallb_k8s_client_config_stale_bool also covers invalid objects, which would duplicate HeraldObjectInvalid.
+          expr: herald_sync_failing_bool == 1
           for: 1m
           {{- include "herald.alertLabels" (list $ $r.staleConfig) | nindent 10 }}
           annotations:
@@ -163,7 +166,7 @@ spec:
         {{- end }}
         {{- if $r.configNotLoaded.enabled }}
         - alert: MetalLBConfigNotLoaded
-          # Standby controllers load no configuration, so this alert covers only speakers.
+          # A controller that cannot load its configuration raises MetalLBStaleConfig.
           expr: metallb_k8s_client_config_loaded_bool{container="speaker"} == 0
           for: 1m
           {{- include "herald.alertLabels" (list $ $r.configNotLoaded) | nindent 10 }}
@@ -205,7 +208,10 @@ spec:
         {{- end }}
         {{- if $r.bgpSessionDown.enabled }}
         - alert: MetalLBBGPSessionDown
-          expr: metallb_bgp_session_up == 0
+          # A session that is waiting for its password Secret has never connected, and HeraldObjectInvalid covers it.
+          expr: |-
+            metallb_bgp_session_up == 0
+            unless (metallb_bgp_opens_sent == 0 and on () ALERTS{alertname="HeraldObjectInvalid",reason="UnusableSecret"})
           for: 1m
           {{- include "herald.alertLabels" (list $ $r.bgpSessionDown) | nindent 10 }}
           annotations:

@@ -172,7 +172,7 @@ tests:
   - name: a speaker with an old configuration, and one with none
     interval: 1m
     input_series:
-      - series: 'metallb_k8s_client_config_stale_bool{pod="speaker-1"}'
+      - series: 'herald_sync_failing_bool{pod="speaker-1"}'
         values: '1x10'
       - series: 'metallb_k8s_client_config_loaded_bool{pod="speaker-1"}'
         values: '0x10'
@@ -342,3 +342,56 @@ tests:
         expr: sum(dashboard:stat{title="BGP sessions down"})
       - eval_time: 9m
         expr: sum(dashboard:stat{title="VIPs with multiple owners"})
+  - name: a dead node raises one alert, and does not hide a failed scrape on another node
+    interval: 1m
+    input_series:
+      - series: 'herald_node_unhealthy{node="n1",reason="NoLiveSpeaker",pod="controller-0"}'
+        values: '1x10'
+      - series: 'up{node="n1",pod="speaker-1"}'
+        values: '0x10'
+      - series: 'up{node="n2",pod="speaker-2"}'
+        values: '0x10'
+    alert_rule_test:
+      - eval_time: 100s
+        alertname: HeraldNodeUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, node: n1, reason: NoLiveSpeaker, namespace: ns}
+            exp_annotations:
+              summary: 'Node n1 is failing a health check: NoLiveSpeaker'
+              description: 'For the cause and the fix, run: heraldctl status'
+      - eval_time: 6m
+        alertname: HeraldSpeakerDown
+        exp_alerts:
+          - exp_labels: {severity: warning, node: n2, pod: speaker-2}
+            exp_annotations:
+              summary: 'Prometheus cannot scrape speaker-2'
+              description: 'The speaker or its node is down, or a firewall blocks TCP port 9120.'
+    promql_expr_test:
+      - eval_time: 100s
+        expr: sum(dashboard:stat{title="Unhealthy nodes"})
+        exp_samples: [{value: 1}]
+  - name: a missing Secret raises no second alert, and does not hide the loss of another router
+    interval: 1m
+    input_series:
+      - series: 'herald_object_invalid{kind="BGPPeer",name="new",reason="UnusableSecret",pod="controller-0"}'
+        values: '1x10'
+      - series: 'metallb_k8s_client_config_stale_bool{pod="speaker-1"}'
+        values: '1x10'
+      - series: 'metallb_bgp_session_up{peer="192.0.2.1:179",pod="speaker-1"}'
+        values: '0x10'
+      - series: 'metallb_bgp_opens_sent{peer="192.0.2.1:179",pod="speaker-1"}'
+        values: '0x10'
+      - series: 'metallb_bgp_session_up{peer="192.0.2.2:179",pod="speaker-1"}'
+        values: '1 0x9'
+      - series: 'metallb_bgp_opens_sent{peer="192.0.2.2:179",pod="speaker-1"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MetalLBStaleConfig
+      - eval_time: 3m
+        alertname: MetalLBBGPSessionDown
+        exp_alerts:
+          - exp_labels: {severity: critical, peer: '192.0.2.2:179', pod: speaker-1}
+            exp_annotations:
+              summary: 'The BGP session between speaker-1 and 192.0.2.2:179 is down'
+              description: 'For details, run: heraldctl bgp sessions'
