@@ -122,7 +122,11 @@ func ofMetalLB[T metav1.Object](report T) bool {
 // heraldReports returns the reports of Herald's speakers.
 func heraldReports(v *ctl.View) announce.Reports {
 	statuses := slices.DeleteFunc(slices.Clone(v.Cluster.L2Statuses), ofMetalLB)
-	return snapshot.Reports(snapshot.Objects{L2Statuses: statuses, BGPSessions: v.Cluster.Sessions})
+	return snapshot.Reports(snapshot.Objects{
+		Nodes:       v.Cluster.Nodes,
+		L2Statuses:  statuses,
+		BGPSessions: v.Cluster.Sessions,
+	})
 }
 
 // announcedIPs returns the VIPs that are announced with either protocol, according to the reports. It ignores a report
@@ -139,9 +143,10 @@ func announcedIPs(v *ctl.View, reports announce.Reports) sets.Set[netip.Addr] {
 				return !r.Suppressed && (eligible || ruledOut)
 			}
 			answered := slices.ContainsFunc(reports.Services[part.ID], answers)
+			kernelAnswers := v.Announce.KernelOwner(part.ID, &reports) != ""
 			for _, ip := range part.Assigned {
 				routes := func(p announce.Path) bool { return p.Reached[model.FamilyOf(ip)] }
-				if answered || slices.ContainsFunc(paths[part.ID], routes) {
+				if answered || kernelAnswers || slices.ContainsFunc(paths[part.ID], routes) {
 					ips.Insert(ip)
 				}
 			}

@@ -36,6 +36,12 @@ const l2Service = webService + `---
 {apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: all, namespace: metallb-system}, spec: {}}
 `
 
+// excludedHost is a node that is excluded from load balancers, and whose own IP is also webService's.
+const excludedHost = `---
+{apiVersion: v1, kind: Node, metadata: {name: cp, labels: {node.kubernetes.io/exclude-from-external-load-balancers: ""}},
+ status: {addresses: [{type: InternalIP, address: 192.0.2.1}]}}
+`
+
 const bgpService = webService + `---
 {apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: all, namespace: metallb-system}}
 ---
@@ -119,6 +125,7 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 		{"no node answers", answered, l2Service, true},
 		{"no node answers, Local", local(answered), local(l2Service), true},
 		{"Herald finds no eligible node", answered, noNodes(l2Service), true},
+		{"an excluded node answers for its own IP", answered + excludedHost, l2Service + excludedHost, false},
 		{"MetalLB did not answer either", l2Service, l2Service, false},
 		{"L2 endpoints are gone", answered, unready(l2Service), false},
 		{"endpoints move to a node without a speaker", local(answered), moved(l2Service), false},
