@@ -135,7 +135,7 @@ scenario-programs: lab-programs bin/gotestsum
 ifdef ALL
 # The floating-ip and gitops scenarios need jq and Python. The migrations build an FRR image with mmdebstrap.
 scenario-programs: deb-jq deb-mmdebstrap deb-python3
-scenario-programs: kubeadm-programs bin/previous bin/helm3 bin/argocd bin/flux chromium
+scenario-programs: kubeadm-programs bin/previous bin/helm3 bin/argocd bin/flux bin/prometheus chromium
 endif
 
 # A prebuilt Kubernetes already includes kubeadm.

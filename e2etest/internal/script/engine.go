@@ -269,7 +269,7 @@ func commands() map[string]command {
 	for _, group := range []map[string]command{
 		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(),
 		connectionCommands(), rackCommands(),
-		serviceCommands(), eventCommands(), versionCommands(), uiCommands(), gitopsCommands(),
+		serviceCommands(), eventCommands(), versionCommands(), uiCommands(), gitopsCommands(), monitoringCommands(),
 	} {
 		maps.Copy(all, group)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/checker"
 	"github.com/heraldlb/herald/e2etest/internal/frames"
 	"github.com/heraldlb/herald/e2etest/internal/harness"
+	"github.com/heraldlb/herald/e2etest/internal/monitoring"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
@@ -67,6 +68,7 @@ type session struct {
 	reconnects []reconnect                // in order of time
 	opened     map[string]connectionGroup // of open-connections, by name
 	page       *browser.Page              // nil until the browse command
+	prometheus *monitoring.Prometheus     // nil until the prometheus command
 
 	splitBrain splitBrainPolicy
 	// announced is true once the owner command has seen an owner. Then the checker must have received answers.
@@ -271,6 +273,9 @@ func (s *session) stopBackground() error {
 	}
 	if s.page != nil {
 		s.page.Close()
+	}
+	if s.prometheus != nil {
+		s.prometheus.Stop()
 	}
 	if s.watcher != nil {
 		errs = append(errs, s.stopWatcher(), s.checkSplitBrain(s.watcher))
