@@ -20,8 +20,6 @@ import (
 )
 
 const (
-	// maxCounter is the highest valid claim epoch or record version. It is low enough that increments cannot overflow.
-	maxCounter = 1 << 62
 	// maxName is the length of the longest name of a Kubernetes object, in bytes.
 	maxName = 253
 
@@ -244,8 +242,12 @@ func (v *validator) requiredNode(name model.NodeName) model.NodeName {
 	return v.node(name)
 }
 
+// maxCounter returns the highest valid claim epoch or record version. It is low enough that increments cannot overflow.
+// It rises with time, because nobody could supersede an entry that a hostile node had written at a fixed limit.
+func maxCounter() uint64 { return 1<<62 + uint64(max(0, time.Now().UnixMicro())) }
+
 func (v *validator) counter(n uint64) uint64 {
-	v.require(n > 0 && n <= maxCounter, "epoch or version out of range")
+	v.require(n > 0 && n <= maxCounter(), "epoch or version out of range")
 	return n
 }
 

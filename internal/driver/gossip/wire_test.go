@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -383,6 +384,30 @@ func BenchmarkHeartbeat(b *testing.B) {
 			if _, err := d.Decode(payload); err != nil {
 				b.Fatal(err)
 			}
+		}
+	})
+}
+
+// A hostile node writes the highest epoch and version that the others accept. They can still supersede its entries.
+func TestHighestCounterCanBeSuperseded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		accepted := func(n uint64) bool {
+			msg := sampleMessage()
+			msg.Claims[0].Epoch = n
+			msg.Records[0].Version = n
+			_, err := decodeAny(EncodeMessage(msg)[0])
+			return err == nil
+		}
+		var highest uint64
+		for bit := uint64(1 << 63); bit > 0; bit >>= 1 {
+			if accepted(highest | bit) {
+				highest |= bit
+			}
+		}
+		time.Sleep(time.Millisecond)
+		if !accepted(highest + 100) {
+			t.Errorf("nothing supersedes %d", highest)
 		}
 	})
 }
