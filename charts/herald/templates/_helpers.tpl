@@ -293,7 +293,7 @@ request.userInfo.username == 'system:serviceaccount:{{ (first .).Release.Namespa
 
 {{/* deadNodes is empty if the Pods of dead nodes are left alone: without ValidatingAdmissionPolicies the right would be too large. */}}
 {{- define "herald.deadNodes" -}}
-{{- if and .Values.controller.deadNodes (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- if and .Values.controller.deadNodes (include "herald.speakers" .) (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
 {{/* speakers is empty if only the controller runs. After an upgrade with --reuse-values, the value may be missing. */}}

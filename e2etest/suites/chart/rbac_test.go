@@ -50,6 +50,20 @@ func TestRBAC(t *testing.T) {
 	}
 }
 
+func TestRBACWithoutSpeakers(t *testing.T) {
+	t.Parallel()
+	objs := render(t, "--set", "speaker.enabled=false")
+	rules := one[*rbacv1.Role](t, objs).Rules
+	for _, r := range find[*rbacv1.ClusterRole](objs) {
+		rules = append(rules, r.Rules...)
+	}
+	for _, resource := range []string{"pods/status", "secrets", "roles"} {
+		if slices.ContainsFunc(rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, resource) }) {
+			t.Errorf("the chart grants access to %s", resource)
+		}
+	}
+}
+
 // permissions returns one line per resource.
 func permissions(who, where string, rules []rbacv1.PolicyRule) []string {
 	var lines []string

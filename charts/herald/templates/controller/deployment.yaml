@@ -119,8 +119,10 @@ spec:
                 fieldRef:
                   apiVersion: v1
                   fieldPath: metadata.namespace
+            {{- if include "herald.speakers" . }}
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "herald.memberlistSecret" . }}
+            {{- end }}
             {{- if dig "limits" "memory" "" (default dict $c.resources) }}
             {{- include "herald.memoryLimit" . | nindent 12 }}
             {{- end }}

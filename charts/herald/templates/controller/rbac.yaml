@@ -137,6 +137,7 @@ rules:
     resources: [leases]
     resourceNames: [herald-controller]
     verbs: [get, update]
+  {{- if include "herald.speakers" . }}
   - apiGroups: [""]
     # "create", "get": the key for messages between speakers. "list", "watch": the passwords of BGP peers. The controller never
     # reads the passwords, but it can grant speakers only the verbs that it has itself.
@@ -146,6 +147,7 @@ rules:
     resources: [roles]
     resourceNames: [{{ include "herald.fullname" . }}-speaker-passwords]
     verbs: [get, patch]
+  {{- end }}
   - apiGroups: [""]
     # The allocation journal, so that two leaders never allocate the same IP twice; and the IPs of Services that
     # were deleted a moment ago.
