@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,20 @@ type PlanView struct {
 	Problems any `json:",omitempty"`
 	// State is any further state that explains the behaviour of the component, such as the owner of each VIP.
 	State any `json:",omitempty"`
+}
+
+// withoutSharingKeys returns a copy in which the keys are replaced by aliases.
+func (v PlanView) withoutSharingKeys() PlanView {
+	if v.Snapshot == nil {
+		return v
+	}
+	v.Snapshot = new(*v.Snapshot)
+	v.Snapshot.Services = slices.Clone(v.Snapshot.Services)
+	aliases := model.KeyAliases{}
+	for i := range v.Snapshot.Services {
+		v.Snapshot.Services[i].SharingKey = aliases.Of(v.Snapshot.Services[i].SharingKey)
+	}
+	return v
 }
 
 // PlanPage holds the last PlanView. It answers only to clients on the same host,
@@ -45,7 +60,7 @@ func (p *PlanPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "there is no plan yet", http.StatusServiceUnavailable)
 		return
 	}
-	b, err := json.MarshalIndent((*last)(), "", "  ")
+	b, err := json.MarshalIndent((*last)().withoutSharingKeys(), "", "  ")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -169,7 +169,8 @@ func TestPlanPage(t *testing.T) {
 		t.Errorf("without a plan: status %d, want 503", code)
 	}
 	snap := &model.Snapshot{
-		Peers: []model.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}},
+		Peers:    []model.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}},
+		Services: []model.Service{{SharingKey: "opensesame", SharingProperties: model.SharingProperties{Digest: "opensesame"}}},
 	}
 	p.Set(func() telemetry.PlanView { return telemetry.PlanView{Snapshot: snap, Plan: []string{"x"}} })
 	code, body := get(t, m, p, "/debug/plan")
@@ -177,9 +178,9 @@ func TestPlanPage(t *testing.T) {
 		t.Errorf("status %d, body %s", code, body)
 	}
 	if strings.Contains(body, "opensesame") {
-		t.Error("the page shows a password")
+		t.Error("the page shows a password or a sharing key")
 	}
-	if snap.Peers[0].Password != "opensesame" {
+	if snap.Peers[0].Password != "opensesame" || snap.Services[0].SharingKey != "opensesame" {
 		t.Error("the snapshot itself was changed")
 	}
 }

@@ -20,8 +20,8 @@ const maxSharingDescription = 1000
 //
 // The zero value means that the Service shares nothing, or that nothing was recorded.
 type SharingProperties struct {
-	// Digest is a hash of all the properties. ChangedTo compares nothing else.
-	Digest string
+	// Digest is a hash of all the properties. ChangedTo compares nothing else. It would reveal a guessable key.
+	Digest string `json:"-"`
 	// Description lists all but the key for people. It is written as the condition's message, but never read back.
 	Description string `json:"-"`
 }
@@ -54,6 +54,17 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 		Digest:      p.digest(),
 		Description: p.describe(),
 	}
+}
+
+// KeyAliases replaces sharing keys, which grant access to an IP, with names that only show which keys are equal.
+type KeyAliases map[string]string
+
+// Of returns the alias of a key, such as "key-1". The empty key stays empty.
+func (a KeyAliases) Of(key string) string {
+	if key != "" && a[key] == "" {
+		a[key] = fmt.Sprint("key-", len(a)+1)
+	}
+	return a[key]
 }
 
 // singlesOut reports whether the advertisement has Service selectors that match svc. Advertisements without selectors

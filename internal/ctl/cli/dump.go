@@ -18,7 +18,7 @@ import (
 const dumpLong = `Writes the cluster's state to a new FILE or standard output, for use with --from.
 
 The dump contains names, labels, addresses, and Herald's and MetalLB's annotations, but no Secrets or
-passwords. Review it before sharing.`
+passwords. Sharing keys are replaced by aliases. Review it before sharing.`
 
 const dumpExample = `  heraldctl dump cluster.yaml
   heraldctl explain service shop/web --from cluster.yaml`

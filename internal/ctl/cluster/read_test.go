@@ -330,3 +330,25 @@ spec: {containers: [{name: speaker, image: %s}]}
 		}
 	}
 }
+
+func TestDumpHidesSharingKeys(t *testing.T) {
+	t.Parallel()
+	objects := ctltest.ThreeNodes(t)
+	for i, annotation := range []string{
+		"metallb.io/allow-shared-ip: sesame", "lbipam.cilium.io/sharing-key: ' sesame'", "metallb.io/allowSharedIP: sesame2",
+	} {
+		objects += fmt.Sprintf(`---
+{apiVersion: v1, kind: Service, metadata: {name: s%d, namespace: shop, annotations: {%s}}, spec: {type: LoadBalancer},
+ status: {conditions: [{type: sharing.heraldlb.io/digest-of-sesame}]}}
+`, i, annotation)
+	}
+	var dump strings.Builder
+	if err := cluster.Write(&dump, ctltest.Read(t, objects), "yaml"); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]int{"sesame": 0, "key-1": 2, "key-2": 1} {
+		if got := strings.Count(dump.String(), text); got != want {
+			t.Errorf("the dump contains %q %d times, want %d", text, got, want)
+		}
+	}
+}
