@@ -143,10 +143,10 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Interfaces []string `json:"interfaces,omitzero"`
 
-	// externalIPs lists the ExternalIP addresses of the Node that are configured on one of its interfaces.
+	// nodeIPs lists the InternalIP and ExternalIP addresses of the Node that are configured on one of its interfaces.
 	// +optional
 	// +listType=atomic
-	ExternalIPs []string `json:"externalIPs,omitempty"`
+	NodeIPs []string `json:"nodeIPs,omitempty"`
 
 	// subnets lists the subnets, as CIDRs, of the interfaces on which this node can answer ARP and NDP requests.
 	// +optional

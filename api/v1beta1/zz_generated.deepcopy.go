@@ -664,8 +664,8 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.ExternalIPs != nil {
-		in, out := &in.ExternalIPs, &out.ExternalIPs
+	if in.NodeIPs != nil {
+		in, out := &in.NodeIPs, &out.NodeIPs
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}

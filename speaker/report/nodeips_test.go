@@ -7,10 +7,11 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-func TestConfiguredExternalIPs(t *testing.T) {
+func TestConfiguredNodeIPs(t *testing.T) {
 	t.Parallel()
 	onNIC := netip.MustParsePrefix("192.0.2.1/24")
 	onDummy := netip.MustParsePrefix("192.0.2.2/32")
@@ -19,7 +20,7 @@ func TestConfiguredExternalIPs(t *testing.T) {
 		{Name: "eth0", Addrs: []netip.Prefix{onNIC, netip.MustParsePrefix("10.0.0.1/24")}},
 		{Name: "kube-ipvs0", NoARP: true, Addrs: []netip.Prefix{onDummy}},
 	}}
-	got := n.configured([]netip.Addr{onNIC.Addr(), onDummy.Addr(), onlyListed})
+	got := n.configured(&model.Node{ExternalAddresses: []netip.Addr{onNIC.Addr(), onDummy.Addr(), onlyListed}})
 	if want := []string{"192.0.2.1"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

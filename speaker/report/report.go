@@ -98,7 +98,7 @@ func Writes(
 	state.Health = healthStatus(p, n)
 	if i := slices.IndexFunc(p.Snapshot.Nodes, func(node model.Node) bool { return node.Name == self.Node }); i >= 0 {
 		state.Drained = p.Snapshot.Nodes[i].Drained && n.announcesNothing()
-		state.ExternalIPs = n.configured(p.Snapshot.Nodes[i].ExternalAddresses)
+		state.NodeIPs = n.configured(&p.Snapshot.Nodes[i])
 	}
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions
@@ -123,12 +123,12 @@ func Writes(
 	return out, append(series, bgpSeries(self.Node, n)...)
 }
 
-// configured returns those of the IPs that are on an interface of the node. Interfaces without ARP do not count:
+// configured returns those of a Node's IPs that are on an interface. Interfaces without ARP do not count:
 // in IPVS mode, kube-proxy adds every VIP to a dummy interface.
-func (n *Node) configured(ips []netip.Addr) (found []string) {
+func (n *Node) configured(listed *model.Node) (found []string) {
 	for _, iface := range n.Interfaces {
 		for _, a := range iface.Addrs {
-			if !iface.NoARP && slices.Contains(ips, a.Addr()) {
+			if !iface.NoARP && listed.HasIP(a.Addr()) {
 				found = append(found, a.Addr().String())
 			}
 		}

@@ -43,6 +43,10 @@ func (r *Outcomes) unreachableIP(id model.Part, answered bool) reason.Reason {
 	svc := r.part(id).Service
 	group, hasGroup := r.Group(id)
 	for _, ip := range svc.Assigned {
+		if record := svc.RecordOf(ip); record.PredatesNodes && record.Host != "" {
+			return reason.New(reason.AddressConflict, "but node %q has taken %s as its own IP, so it cannot fail "+
+				"over: give the node another IP, and exclude the pool from the DHCP range", record.Host, ip)
+		}
 		if svc.Unserved[model.FamilyOf(ip)] {
 			return reason.New(reason.NoEndpoints,
 				"but %s is unreachable: no serving endpoint has an address of that family", ip)

@@ -30,8 +30,8 @@ func (r *Result) servedByHost(sharers []int) []int {
 	return served
 }
 
-// isNodeIP reports whether a VIP is a node's own IP.
-func (r *Result) isNodeIP(vip netip.Addr) bool { return r.hosts[vip] != nil }
+// IsNodeIP reports whether a VIP is a node's own IP.
+func (r *Result) IsNodeIP(vip netip.Addr) bool { return r.hosts[vip] != nil }
 
 // IsOwnIP reports whether a node uses an IP itself.
 func (r *Result) IsOwnIP(node model.NodeName, ip netip.Addr) bool {
@@ -41,7 +41,7 @@ func (r *Result) IsOwnIP(node model.NodeName, ip netip.Addr) bool {
 // ipOfOtherNode returns a VIP of the group that belongs to other nodes than the given one.
 func (r *Result) ipOfOtherNode(g *Group, node model.NodeName) (vip netip.Addr, found bool) {
 	for _, ip := range g.Addresses {
-		if r.isNodeIP(ip) && !r.IsOwnIP(node, ip) {
+		if r.IsNodeIP(ip) && !r.IsOwnIP(node, ip) {
 			return ip, true
 		}
 	}
@@ -81,7 +81,7 @@ func (r *Result) explainHost(p *part, g *Group) reason.Reason {
 	if len(g.Candidates) > 0 && servesOn(p.Service, g.Candidates[0].Node) {
 		return reason.Reason{}
 	}
-	vip := g.Addresses[slices.IndexFunc(g.Addresses, r.isNodeIP)]
+	vip := g.Addresses[slices.IndexFunc(g.Addresses, r.IsNodeIP)]
 	host := r.hosts[vip][0]
 	return reason.New(reason.NoCandidate, "no other node may answer for %s, the IP of node %q, and %s",
 		vip, host, r.Explain(ProtocolL2, p.id(), host).Text)

@@ -139,7 +139,7 @@ func (r *Result) addGroup(key netip.Addr, component []int) {
 		return !slices.ContainsFunc(r.parts[i].Assigned, g.Has)
 	})
 	selected := r.selectedNodes(covered)
-	g.HasNodeIP = slices.ContainsFunc(g.Addresses, r.isNodeIP)
+	g.HasNodeIP = slices.ContainsFunc(g.Addresses, r.IsNodeIP)
 	if g.HasNodeIP {
 		selected = r.onlyHosts(&g, selected)
 	}

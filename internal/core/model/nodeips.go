@@ -25,8 +25,9 @@ func (s *Snapshot) IsNodeIP(r Range) bool {
 
 // Hosts maps each IP that a node uses itself to that node, or to several if they claim the same IP.
 //
-// An InternalIP always counts. An ExternalIP may be a mere label, as with k3s's --node-external-ip, so it counts only
-// if the controller has recorded its node on a Service. These records also cover machines whose Node was deleted.
+// An InternalIP counts unless a Service had it first. That IP, and an ExternalIP, which may be a mere label as with
+// k3s's --node-external-ip, count only if the controller has recorded their node on a Service. These records also cover
+// machines whose Node was deleted.
 func (s *Snapshot) Hosts() map[netip.Addr][]NodeName {
 	hosts := map[netip.Addr][]NodeName{}
 	for i := range s.Nodes {
@@ -36,6 +37,9 @@ func (s *Snapshot) Hosts() map[netip.Addr][]NodeName {
 	}
 	for i := range s.Services {
 		for _, record := range s.Services[i].Records {
+			if record.PredatesNodes {
+				delete(hosts, record.IP)
+			}
 			if record.Host != "" && hosts[record.IP] == nil {
 				hosts[record.IP] = []NodeName{record.Host}
 			}

@@ -37,13 +37,15 @@ const (
 
 // Reasons of the conditions in which the controller records facts about a Service.
 const (
-	NeverAnnounced Code = "NeverAnnounced"
-	IPEstablished  Code = "IPEstablished"
-	ExternalIP     Code = "ExternalIP"
-	NodeIP         Code = "NodeIP"
-	SharingEnabled Code = "SharingEnabled"
-	CurrentNode    Code = "CurrentNode"
-	LastNode       Code = "LastNode"
+	NeverAnnounced    Code = "NeverAnnounced"
+	IPEstablished     Code = "IPEstablished"
+	ExternalIP        Code = "ExternalIP"
+	NodeIP            Code = "NodeIP"
+	NodeIPUnconfirmed Code = "NodeIPUnconfirmed"
+	NodeIPConflict    Code = "NodeIPConflict"
+	SharingEnabled    Code = "SharingEnabled"
+	CurrentNode       Code = "CurrentNode"
+	LastNode          Code = "LastNode"
 )
 
 // Reasons of the heraldlb.io/Announced condition.
@@ -307,6 +309,14 @@ func allocationReasons() []Info {
 		{
 			Code: NodeIP, Subject: Record, Good: true,
 			Meaning: "The IP is the node's own. No other node answers for it, even if the Node object is deleted.",
+		},
+		{
+			Code: NodeIPUnconfirmed, Subject: Record, Good: true,
+			Meaning: "The IP is the Node's ExternalIP, and no speaker has reported whether it is on an interface.",
+		},
+		{
+			Code: NodeIPConflict, Subject: Record, Good: true,
+			Meaning: "The node has taken a VIP as its own IP. No other node answers for it while that node is alive.",
 		},
 		{
 			Code: SharingEnabled, Subject: Record, Good: true,

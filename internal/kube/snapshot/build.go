@@ -87,7 +87,7 @@ func (c *Converter) Build(o Objects, opt Options, now time.Time) (model.Snapshot
 	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
-	s.Occupied, s.Listings = occupied(o, s.Pools, opt)
+	s.Occupied, s.Listings = occupied(o, &s, opt)
 	s.Reservations = reservations(o.Reservations)
 	s.BFDProfiles = b.bfdProfiles(profiles)
 	s.Peers = b.peers(inNamespace(o.Peers, opt.Namespace), names(profiles))

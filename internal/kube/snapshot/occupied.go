@@ -21,10 +21,10 @@ import (
 // occupied returns the pool IPs that are in use although Herald did not assign them, such as node IPs and ClusterIPs.
 // It also returns the pool IPs that Services merely list in spec.externalIPs. A podCIDR counts as neither, because the
 // CNI may ignore it; see checkPodCIDRs.
-func occupied(o Objects, pools []model.Pool, opt Options) ([]model.Occupied, []model.Listing) {
+func occupied(o Objects, s *model.Snapshot, opt Options) ([]model.Occupied, []model.Listing) {
 	var ranges netipx.IPSetBuilder
-	for i := range pools {
-		for _, r := range pools[i].Ranges {
+	for i := range s.Pools {
+		for _, r := range s.Pools[i].Ranges {
 			ranges.AddRange(netipx.IPRangeFrom(r.From, r.To))
 		}
 	}
@@ -33,7 +33,7 @@ func occupied(o Objects, pools []model.Pool, opt Options) ([]model.Occupied, []m
 		return nil, nil
 	}
 	x := occupants{pooled: pooled, byIP: map[netip.Addr]*model.Occupied{}}
-	x.addNodes(o.Nodes)
+	x.addNodes(o.Nodes, s.Services)
 	x.addAPIServers(o.APIServers)
 	x.addClusterIPs(o.Services)
 	x.addControlPlaneVIPs(o.ConfigurationStates)
@@ -90,7 +90,8 @@ const (
 
 func tcpPort(number uint16) model.Port { return model.Port{Protocol: "TCP", Number: number} }
 
-func (x *occupants) addNodes(nodes []*corev1.Node) {
+// addNodes records the IPs that the Nodes list, except for those that a Service had first.
+func (x *occupants) addNodes(nodes []*corev1.Node, services []model.Service) {
 	for _, n := range nodes {
 		for _, a := range n.Status.Addresses {
 			if a.Type != corev1.NodeInternalIP && a.Type != corev1.NodeExternalIP {
@@ -98,6 +99,13 @@ func (x *occupants) addNodes(nodes []*corev1.Node) {
 			}
 			ports := []model.Port{tcpPort(kubeletPort(n)), tcpPort(gossipPort), {Protocol: "UDP", Number: gossipPort}}
 			x.add(a.Address, model.Occupied{By: fmt.Sprintf("node %q", n.Name), Node: true, Ports: ports})
+		}
+	}
+	for i := range services {
+		for _, record := range services[i].Records {
+			if record.PredatesNodes {
+				delete(x.byIP, record.IP)
+			}
 		}
 	}
 }

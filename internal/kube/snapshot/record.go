@@ -42,7 +42,7 @@ type Record struct {
 	// ExternalIPs are the IPs that the Service has because it listed them in spec.externalIPs.
 	ExternalIPs []netip.Addr
 	// Hosts maps each IP that is a node's own address to that node. See HostIndex.Hosts.
-	Hosts map[netip.Addr]model.NodeName
+	Hosts map[netip.Addr]Host
 }
 
 // AnnouncerOf returns the last announcer of one IP of a Service.
@@ -82,7 +82,7 @@ func RecordOf(svc *corev1.Service) Record {
 				r.ExternalIPs = append(r.ExternalIPs, ip)
 			}
 		default:
-			r.addHost(prefix, model.NodeName(name))
+			r.addHost(prefix, Host{Node: model.NodeName(name), State: reason.Code(c.Reason)})
 			r.addAnnouncer(prefix, model.NodeName(name), reason.Code(c.Reason))
 		}
 	}
@@ -168,17 +168,12 @@ func parseIPName(name string) (netip.Addr, bool) {
 // avoids needless reconciles. For example, when a node leaves, the bgp.heraldlb.io/NODE condition changes on many
 // Services, but no speaker's plan depends on it.
 func SpeakerConditions(svc *corev1.Service) []metav1.Condition {
-	shares := RecordOf(svc).SharingDigest != ""
 	var out []metav1.Condition
 	for _, c := range svc.Status.Conditions {
 		switch prefix, _ := path.Split(c.Type); {
-		case prefix == api.ConditionPrefixIP:
-			if shares || c.Reason != string(reason.IPEstablished) {
-				out = append(out, metav1.Condition{Type: c.Type, Reason: c.Reason})
-			}
-		case prefix == api.ConditionPrefixSharing,
-			strings.HasSuffix(prefix, api.ConditionPrefixL2),
-			strings.HasSuffix(prefix, api.ConditionPrefixHost):
+		case prefix == api.ConditionPrefixIP, strings.HasSuffix(prefix, api.ConditionPrefixHost):
+			out = append(out, metav1.Condition{Type: c.Type, Reason: c.Reason})
+		case prefix == api.ConditionPrefixSharing, strings.HasSuffix(prefix, api.ConditionPrefixL2):
 			out = append(out, metav1.Condition{Type: c.Type})
 		}
 	}
@@ -208,10 +203,13 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })
 	for _, ip := range s.Assigned {
 		record := model.IPRecord{
-			IP:       ip,
-			Owner:    r.AnnouncerOf(ip).LastOwner,
-			Host:     r.Hosts[ip],
-			External: slices.Contains(r.ExternalIPs, ip),
+			IP:            ip,
+			Owner:         r.AnnouncerOf(ip).LastOwner,
+			PredatesNodes: r.predatesNodes(ip),
+			External:      slices.Contains(r.ExternalIPs, ip),
+		}
+		if host := r.Hosts[ip]; host.State != reason.NodeIPUnconfirmed {
+			record.Host = host.Node
 		}
 		if c := meta.FindStatusCondition(obj.Status.Conditions, IPConditionType(ip)); c != nil {
 			record.Since = c.LastTransitionTime.Time

@@ -111,6 +111,7 @@ func TestService(t *testing.T) {
 			s.BackendKey = "app=web"
 			s.SharingProperties.Digest = "d"
 			s.Assigned = addrs("192.0.2.1")
+			s.Records = []model.IPRecord{{IP: s.Assigned[0], PredatesNodes: true}}
 			s.Foreign = true
 		}},
 		{"old names are honoured and named", annotated(

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -201,6 +202,10 @@ func TestHostOfNodeIPIsRecorded(t *testing.T) {
 	node.Name = "node1"
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.0"}}
 	o.Nodes = append(o.Nodes, node)
+	o.ConfigurationStates = []*v1beta1.ConfigurationState{{
+		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{api.LabelNodeName: node.Name}},
+		Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, NodeIPs: []string{"192.0.2.0"}},
+	}}
 	o = apply(t, o, reconcile(o, opt))
 	c := meta.FindStatusCondition(o.Services[0].Status.Conditions, "192.0.2.0.host.heraldlb.io/node1")
 	if c == nil || c.Reason != "NodeIP" {

@@ -61,7 +61,7 @@ func TestExternalIPBindsOnlyIfConfigured(t *testing.T) {
 	report := func(configured ...string) []*v1beta1.ConfigurationState {
 		return []*v1beta1.ConfigurationState{{
 			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{api.LabelNodeName: "host"}},
-			Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, ExternalIPs: configured},
+			Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, NodeIPs: configured},
 		}}
 	}
 	for _, step := range []struct {
@@ -82,6 +82,60 @@ func TestExternalIPBindsOnlyIfConfigured(t *testing.T) {
 	}
 }
 
+// A Node lists a VIP that a Service already has, and claims the Service's port for its kubelet.
+func TestNodeListsLiveVIP(t *testing.T) {
+	t.Parallel()
+	const ip = "192.0.2.1"
+	o := cluster(service("web", func(s *corev1.Service) {
+		s.Annotations = map[string]string{api.AnnotationWithoutEndpoints: "true", api.AnnotationAllowSharedIP: "key"}
+		s.Spec.Ports = []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 443}}
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip}}
+	}))
+	o.Pools[0].Spec.Addresses = []string{ip + "/32"}
+	other := nodeWithIPs("other", "198.51.100.2")
+	lister := nodeWithIPs("lister", "198.51.100.1", ip)
+	lister.Status.DaemonEndpoints.KubeletEndpoint.Port = 443
+	lost := lister.DeepCopy()
+	lost.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+	report := func(configured ...string) []*v1beta1.ConfigurationState {
+		return []*v1beta1.ConfigurationState{{
+			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{api.LabelNodeName: "lister"}},
+			Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, NodeIPs: configured},
+		}}
+	}
+	both := []string{"lister", "other"}
+	for _, step := range []struct {
+		name    string
+		nodes   []*corev1.Node
+		reports []*v1beta1.ConfigurationState
+		want    []string
+	}{
+		{"before", []*corev1.Node{other}, nil, []string{"other"}},
+		{"listed, without a speaker", []*corev1.Node{other, lister}, nil, both},
+		{"merely listed", []*corev1.Node{other, lister}, report(), both},
+		{"configured", []*corev1.Node{other, lister}, report(ip), []string{"lister"}},
+		{"speaker restarts", []*corev1.Node{other, lister}, nil, []string{"lister"}},
+		{"dead", []*corev1.Node{other, lost}, report(ip), both},
+		{"back", []*corev1.Node{other, lister}, report(ip), []string{"lister"}},
+		{"deleted", []*corev1.Node{other}, report(ip), []string{"other"}},
+	} {
+		o.Nodes = step.nodes
+		o.ConfigurationStates = step.reports
+		o = apply(t, o, reconcile(o, opt))
+		if len(snapshot.Assigned(o.Services[0])) != 1 {
+			t.Fatalf("%s: the Service has lost its IP", step.name)
+		}
+		if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
+			t.Errorf("%s: the candidates are %v, want %v", step.name, got, step.want)
+		}
+		if len(o.Nodes) > 1 && len(o.Services) == 1 { // a Service that shares the VIP must not bind it either
+			o.Services = append(o.Services, service("sharer", func(s *corev1.Service) {
+				s.Annotations = map[string]string{api.AnnotationAllowSharedIP: "key"}
+			}))
+		}
+	}
+}
+
 func nodeWithIPs(name string, ips ...string) *corev1.Node {
 	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	for _, ip := range ips {
@@ -90,11 +144,13 @@ func nodeWithIPs(name string, ips ...string) *corev1.Node {
 	return n
 }
 
-// candidatesOnNewSpeaker returns the nodes that may answer for the only Service, based on what a speaker caches.
+// candidatesOnNewSpeaker returns the nodes that may answer for the only VIP, based on what a speaker caches.
 func candidatesOnNewSpeaker(o snapshot.Objects) (nodes []string) {
-	svc := o.Services[0].DeepCopy()
-	svc.Status.Conditions = snapshot.SpeakerConditions(svc)
-	o.Services = []*corev1.Service{svc}
+	o.Services = slices.Clone(o.Services)
+	for i, svc := range o.Services {
+		o.Services[i] = svc.DeepCopy()
+		o.Services[i].Status.Conditions = snapshot.SpeakerConditions(svc)
+	}
 	s, _ := snapshot.Build(o, snapshot.Options{Namespace: "herald"})
 	for _, c := range announce.Plan(&s, "").Groups[0].Candidates {
 		nodes = append(nodes, string(c.Node))

@@ -116,11 +116,12 @@ func setSharing(svc *corev1.Service, sharing model.SharingProperties, now time.T
 }
 
 // setHosts records which of the IPs in the status of svc belong to nodes.
-func setHosts(svc *corev1.Service, hosts map[netip.Addr]model.NodeName, now time.Time) {
+func setHosts(svc *corev1.Service, hosts map[netip.Addr]snapshot.Host, now time.Time) {
 	desired := facts{}
 	for _, ip := range snapshot.Assigned(svc) {
-		if host := hosts[ip]; host != "" {
-			desired[snapshot.HostConditionType(ip, host)] = reason.New(reason.NodeIP, "%s belongs to node %q", ip, host)
+		if host, found := hosts[ip]; found {
+			why := reason.New(host.State, "%s is an address of node %q", ip, host.Node)
+			desired[snapshot.HostConditionType(ip, host.Node)] = why
 		}
 	}
 	setFacts(svc, api.ConditionPrefixHost, desired, now)

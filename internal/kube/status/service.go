@@ -28,7 +28,7 @@ type change struct {
 	svc *corev1.Service
 	*ipam.Decision
 	// hosts maps each of the decision's IPs that is a node's own address to that node; see snapshot.Record.Hosts.
-	hosts map[netip.Addr]model.NodeName
+	hosts map[netip.Addr]snapshot.Host
 }
 
 // serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest

@@ -211,13 +211,6 @@ spec:
                 description: errorSummary describes the invalid objects and their
                   errors. It is empty if the result is Valid.
                 type: string
-              externalIPs:
-                description: externalIPs lists the ExternalIP addresses of the Node
-                  that are configured on one of its interfaces.
-                items:
-                  type: string
-                type: array
-                x-kubernetes-list-type: atomic
               failover:
                 description: failover contains the settings that determine how soon
                   this node's L2 VIPs move to another node after a failure.
@@ -392,6 +385,13 @@ spec:
                 description: lostIP is the IP address on which this speaker listens
                   for other speakers, if the node no longer has it.
                 type: string
+              nodeIPs:
+                description: nodeIPs lists the InternalIP and ExternalIP addresses
+                  of the Node that are configured on one of its interfaces.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               port:
                 description: port is the TCP and UDP port on which this speaker listens
                   for other speakers (the memberlist port).
