@@ -21,6 +21,8 @@ type Inputs struct {
 	ReturnPaths []ReturnPath
 	// BGP lists the VIPs that any node advertises over BGP, sorted. Announced is set if this node does.
 	BGP []handoffchain.VIP
+	// Advertised lists the VIPs that this node advertises over BGP, except for the nodes' own IPs, sorted.
+	Advertised []netip.Addr
 	// Nodes are the IPs of all nodes, sorted.
 	Nodes []netip.Addr
 	// ClusterPrefixes covers the IPs of all nodes and Pods. The prefixes are sorted and do not overlap.
@@ -49,6 +51,11 @@ type ReturnPath struct {
 // a Pod network that the CNI does not record in the Node objects.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
 	in := &Inputs{BGP: bgpVIPs(plan)}
+	for _, vip := range in.BGP {
+		if vip.Announced && !plan.IsNodeIP(vip.Addr) {
+			in.Advertised = append(in.Advertised, vip.Addr)
+		}
+	}
 	inside := slices.Clone(clusterCIDRs)
 	self := &model.Node{}
 	for i := range s.Nodes {

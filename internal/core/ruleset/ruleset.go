@@ -6,7 +6,7 @@
 //	core/election, core/handoffchain --> Roles -+--Plan--> Desired --> nftables, policy routing
 //	the node's interfaces ----------------------+
 //
-// The rules serve three features:
+// The rules prevent routing loops (see Desired.DropUntranslated), and serve three features:
 //
 //   - Connection handoff: a node forwards packets for which it has no conntrack entry to the other nodes that may
 //     have one: see Role.
@@ -74,6 +74,9 @@ type Desired struct {
 	// with outdated rules. It does not forward packets that come directly from a client, because the last node would no
 	// longer send them back here.
 	RelayOnly []netip.Addr
+	// DropUntranslated lists the VIPs whose packets this node must not forward as they are. kube-proxy translates only
+	// a Service's ports. Any other packet would loop between the router and the nodes until its TTL expired.
+	DropUntranslated []netip.Addr
 	// PathProbes enables the rules for sending and echoing a Probe, for each model.Family.
 	PathProbes [2]bool
 	Gateways   []Gateway
@@ -120,6 +123,12 @@ func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem st
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		d.PathProbes[family] = in.ConnectionHandoff && in.supportsFamily(model.ConnectionHandoff, family)
+	}
+	for _, vip := range in.Advertised {
+		hasNftables := in.supports(model.PolicyRouting, vip) // the feature that needs the fewest kernel modules
+		if hasNftables && !in.DataPlane.BypassesNetfilter() {
+			d.DropUntranslated = append(d.DropUntranslated, vip)
+		}
 	}
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.

@@ -74,6 +74,7 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	in := &Inputs{
 		Egress:          []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
 		ReturnPaths:     []ReturnPath{{VIP: owned, Advertisement: ad}},
+		Advertised:      []netip.Addr{owned},
 		Nodes:           []netip.Addr{neighbour},
 		ClusterPrefixes: nic.Addrs,
 		Unsupported:     unsupported,

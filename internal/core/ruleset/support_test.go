@@ -27,7 +27,7 @@ func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
 		model.ConnectionHandoff: {"ToNext", "ToHead", "ToEntryNode", "DropUnsettled", "RelayOnly", "PathProbes"},
-		model.PolicyRouting:     {"Gateways"},
+		model.PolicyRouting:     {"DropUntranslated", "Gateways"},
 		model.Egress:            {"Egress", "Nodes", "ClusterPrefixes"},
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {

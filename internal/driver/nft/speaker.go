@@ -159,6 +159,10 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	}
 	toHandoffVIPs := t.addConnectionHandoff(desired)
 	t.addLoopGuard(toHandoffVIPs)
+	if vips := t.filter(desired.DropUntranslated); len(vips) > 0 {
+		untranslated := t.destinationIn(t.addLeasedSet("advertised", vips))
+		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(untranslated, drop())
+	}
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
 }

@@ -36,6 +36,7 @@ func everything(n int) *ruleset.Desired {
 		request := ruleset.EgressRequest{VIP: all[0], Pods: all[:1]}
 		w.Egress = append(w.Egress, ruleset.Egress{EgressRequest: request, Interfaces: []int{1}, Exits: []int{1}})
 		w.DropUnsettled = append(w.DropUnsettled, all...)
+		w.DropUntranslated = append(w.DropUntranslated, all...)
 		w.Nodes = append(w.Nodes, all[0])
 		w.ClusterPrefixes = append(w.ClusterPrefixes, subnet)
 	}
