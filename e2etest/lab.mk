@@ -97,7 +97,7 @@ soak: lab-programs ## Inject random faults for DURATION (10m), and check that He
 		-duration $(or $(DURATION),10m) -seed $(or $(SEED),0) -setup '$(SETUP)'
 
 .PHONY: bench
-bench: lab-programs bin/bench ## Run the benchmarks, and update the published figures
+bench: lab-programs deb-mmdebstrap bin/bench ## Run the benchmarks, and update the published figures
 	bin/bench $(BENCH_ARGS)
 
 # Pictures for the documentation. DEMO_LOG=FILE reuses the saved output of make demo.

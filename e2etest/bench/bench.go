@@ -113,7 +113,6 @@ type group struct {
 }
 
 func groups() []group {
-	all := report.Setups()
 	l2 := []benchmark{
 		{name: "node-failure", run: nodeFailure},
 		{name: "node-hang", run: nodeHang},
@@ -121,11 +120,18 @@ func groups() []group {
 		// This one is last because MetalLB's speakers can take a minute to rejoin after the long outage.
 		{name: "pod-failure", run: podFailure},
 	}
+	bgp := []benchmark{
+		{name: "bgp-idle", run: bgpIdle},
+		{name: "bgp-rehashing", run: bgpRehashing},
+		{name: "bgp-graceful-restart", run: bgpGracefulRestart},
+		// This one is last because it leaves BFD enabled on the router.
+		{name: "bgp-bfd", run: bgpBFD},
+	}
 	return []group{
-		{benchmarks: l2, lab: lab.Options{Nodes: 3}, setups: all},
-		{benchmarks: []benchmark{{name: "bgp-rehashing", run: bgpRehashing}}, lab: bgpLab(), setups: all},
-		{benchmarks: []benchmark{{name: "idle", run: idle}}, lab: hollowLab(), setups: all},
-		{benchmarks: []benchmark{{name: "cold-start", run: coldStart}}, lab: hollowLab(), setups: all},
+		{benchmarks: l2, lab: lab.Options{Nodes: 3}, setups: report.L2Setups()},
+		{benchmarks: bgp, lab: bgpLab(), setups: report.Setups()},
+		{benchmarks: []benchmark{{name: "idle", run: idle}}, lab: hollowLab(), setups: report.L2Setups()},
+		{benchmarks: []benchmark{{name: "cold-start", run: coldStart}}, lab: hollowLab(), setups: report.L2Setups()},
 		{benchmarks: fleetBenchmarks(), lab: fleetLab(), setups: report.ScaleSetups(), optional: true},
 		{
 			benchmarks: []benchmark{{name: "large-cluster", run: largeCluster}}, lab: largeClusterLab(),

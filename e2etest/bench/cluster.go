@@ -62,12 +62,17 @@ func startCluster(
 	switch setup {
 	case report.Fast:
 		labOpts.ChartValues = lab.FastFailover()
-	case report.MetalLB:
+	case report.MetalLB, report.FRRK8s:
 		release, err := metallb.Build(ctx, opts.Root)
 		if err != nil {
 			return nil, err
 		}
 		release.Configure(&labOpts)
+		if setup == report.FRRK8s {
+			if err := release.UseFRRK8s(ctx, &labOpts); err != nil {
+				return nil, err
+			}
+		}
 		c.speakerBinary = labOpts.Images["metallb/speaker"]
 	}
 	if c.Lab, err = lab.Up(ctx, labOpts); err != nil {

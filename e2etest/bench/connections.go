@@ -15,7 +15,6 @@ import (
 	"github.com/heraldlb/herald/e2etest/bench/report"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
-	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 const (
@@ -41,28 +40,11 @@ func l2Rollout(ctx context.Context, c *cluster) error {
 	return c.countBroken(ctx, report.L2Rollout, vips, 1, func() error { return c.restartSpeakers(ctx) })
 }
 
-// bgpLab has its client behind a router that hashes connections by their ports.
-func bgpLab() lab.Options {
-	return lab.Options{
-		Nodes:   3,
-		Routers: []lab.Router{router("192.168.2.200", "192.168.2.0/25")},
-		Behind:  map[string]string{clientHost: routerHost},
-	}
-}
-
 // bgpRehashing counts the connections that break when a third node starts to advertise a VIP, and when the speakers
 // restart.
 func bgpRehashing(ctx context.Context, c *cluster) error {
-	twoNodes := bgpAdvertisement("nodeSelectors: [" + selectNodes("node1, node2") + "]")
-	vips, err := c.deploy(ctx, 1, pool("198.18.0.0/24"), bgpPeer("192.168.2.200"), twoNodes)
+	vips, err := c.deployBGP(ctx, []string{"node1", "node2"}, bgpPeer(routerIP))
 	if err != nil {
-		return err
-	}
-	if err := c.awaitNextHops(ctx, vips[0], 2); err != nil {
-		return err
-	}
-	// A route can precede kube-proxy's rules, and the rules for connection handoff.
-	if err := wait.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
 	err = c.countBroken(ctx, report.BGPNodeAdded, vips, bgpConnections, func() error {
@@ -74,7 +56,24 @@ func bgpRehashing(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	return c.countBroken(ctx, report.BGPRollout, vips, bgpConnections, func() error {
+	return c.bgpRollout(ctx, report.BGPRollout, vips)
+}
+
+// bgpGracefulRestart counts the connections that break when the speakers restart, while the router keeps their routes.
+func bgpGracefulRestart(ctx context.Context, c *cluster) error {
+	if c.setup == report.MetalLB {
+		c.logf("skipped: MetalLB's native mode lacks graceful restart")
+		return nil
+	}
+	vips, err := c.deployBGP(ctx, bgpNodes(), bgpPeer(routerIP, "enableGracefulRestart: true"))
+	if err != nil {
+		return err
+	}
+	return c.bgpRollout(ctx, report.BGPGracefulRollout, vips)
+}
+
+func (c *cluster) bgpRollout(ctx context.Context, metric report.Metric, vips []netip.Addr) error {
+	return c.countBroken(ctx, metric, vips, bgpConnections, func() error {
 		if err := c.restartSpeakers(ctx); err != nil {
 			return err
 		}
@@ -84,7 +83,11 @@ func bgpRehashing(ctx context.Context, c *cluster) error {
 
 // awaitNextHops waits until the router's kernel has this many next hops for a VIP.
 func (c *cluster) awaitNextHops(ctx context.Context, vip netip.Addr, want int) error {
-	return await(ctx, func(ctx context.Context) error {
+	return await(ctx, c.hasNextHops(vip, want))
+}
+
+func (c *cluster) hasNextHops(vip netip.Addr, want int) func(context.Context) error {
+	return func(ctx context.Context) error {
 		hops, err := c.nextHops(ctx, vip)
 		if err != nil {
 			return err
@@ -93,7 +96,7 @@ func (c *cluster) awaitNextHops(ctx context.Context, vip netip.Addr, want int) e
 			return fmt.Errorf("the route to %s has %d next hops, want %d", vip, got, want)
 		}
 		return nil
-	})
+	}
 }
 
 var nextHop = regexp.MustCompile(`via (\S+)`)
@@ -143,6 +146,7 @@ func (c *cluster) countBroken(
 	return nil
 }
 
+// restartSpeakers restarts all DaemonSets, including that of FRR-K8s, as an upgrade does.
 func (c *cluster) restartSpeakers(ctx context.Context) error {
 	return c.Restart(ctx, namespace, "daemonset", 2*readyTimeout)
 }

@@ -36,8 +36,9 @@ func l2Advertisement(spec string) string { return resource("v1beta1", "L2Adverti
 
 func bgpAdvertisement(spec string) string { return resource("v1beta1", "BGPAdvertisement", spec) }
 
-func bgpPeer(ip string) string {
-	return resource("v1beta2", "BGPPeer", "myASN: 64512, peerASN: 64600, peerAddress: "+ip)
+func bgpPeer(ip string, fields ...string) string {
+	fields = append(fields, "myASN: 64512", "peerASN: 64600", "peerAddress: "+ip)
+	return resource("v1beta2", "BGPPeer", strings.Join(fields, ", "))
 }
 
 // selectNodes returns a label selector for a comma-separated list of nodes.

@@ -71,16 +71,18 @@ func (p process) cpuTime() time.Duration {
 	return total
 }
 
-// cpuMeter measures the CPU usage of the processes with one name.
+// cpuMeter measures the CPU usage of some processes.
 type cpuMeter struct {
 	name    string
 	started time.Time
 	initial map[process]time.Duration
 }
 
-func (c *cluster) startCPUMeter(name string) cpuMeter {
+func (c *cluster) startCPUMeter(name string) cpuMeter { return newCPUMeter(name, c.processes(name)) }
+
+func newCPUMeter(name string, processes []process) cpuMeter {
 	m := cpuMeter{name: name, started: time.Now(), initial: map[process]time.Duration{}}
-	for _, p := range c.processes(name) {
+	for _, p := range processes {
 		m.initial[p] = p.cpuTime()
 	}
 	return m

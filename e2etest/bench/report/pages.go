@@ -43,14 +43,15 @@ func renderFiles(root string) (map[string]string, error) {
 	pages := map[string]map[string]string{
 		readmeFile: {
 			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout,
-				SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
+				BGPNodeMemory, SpeakerCPU, ControllerCPU, ControllerMemory, newServiceCost()),
 		},
 		benchmarksFile: {
 			"runs":        rs.runs(),
-			"failover":    rs.details(NodeFailure, PodFailure, NodeHang),
-			"connections": rs.details(L2Rollout, BGPRollout, BGPNodeAdded),
-			"idle":        rs.details(SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
-			"cold-start":  rs.details(ColdStart, ColdStartOwners),
+			"failover":    rs.details(L2Setups(), NodeFailure, PodFailure, NodeHang),
+			"connections": rs.details(Setups(), L2Rollout, BGPRollout, BGPGracefulRollout, BGPNodeAdded),
+			"bgp":         rs.details(Setups(), BGPNodeCPU, BGPNodeMemory, BGPNodeProcesses, BFDFailure, BFDRecovery),
+			"idle":        rs.details(L2Setups(), SpeakerCPU, SpeakerMemory, ControllerCPU, ControllerMemory),
+			"cold-start":  rs.details(L2Setups(), ColdStart, ColdStartOwners),
 
 			"growth":         rs.cpuTable(GrowthScales(), IdleCPU(), PodReplaced(), PodMoved(), ServiceAdded()),
 			"sizing":         rs.cpuTable(SizingScales(), IdleCPU(), BusyCPU()),

@@ -19,14 +19,27 @@ type Setup string
 const (
 	Default Setup = "default"
 	Fast    Setup = "fast"
+	// MetalLB runs in native mode, and FRRK8s is MetalLB in its default mode. They differ only in how they speak BGP.
 	MetalLB Setup = "metallb"
+	FRRK8s  Setup = "metallb-frr-k8s"
 )
 
 // Setups returns all setups in column order.
-func Setups() []Setup { return []Setup{Default, Fast, MetalLB} }
+func Setups() []Setup { return []Setup{Default, Fast, MetalLB, FRRK8s} }
+
+// L2Setups returns the setups that are measured in L2 mode.
+func L2Setups() []Setup { return []Setup{Default, Fast, MetalLB} }
+
+const metalLBTitle = "MetalLB 0.16"
+
+// mode returns MetalLB's mode, or "" for Herald.
+func (s Setup) mode() string { return map[Setup]string{MetalLB: "native", FRRK8s: "FRR-K8s"}[s] }
 
 func (s Setup) title() string {
-	return map[Setup]string{Default: "Herald", Fast: "Herald, fast failover", MetalLB: "MetalLB 0.16"}[s]
+	if s.mode() != "" {
+		return metalLBTitle + ", " + s.mode()
+	}
+	return map[Setup]string{Default: "Herald", Fast: "Herald, fast failover"}[s]
 }
 
 // Metric is a measured quantity. Its name ends with the unit.
@@ -34,20 +47,26 @@ type Metric string
 
 // The published metrics. docs/benchmarks.md defines them.
 const (
-	NodeFailure      Metric = "node_failure_seconds"
-	NodeHang         Metric = "node_hang_seconds"
-	PodFailure       Metric = "pod_failure_seconds"
-	L2Rollout        Metric = "l2_rollout_broken_connections"
-	BGPNodeAdded     Metric = "bgp_node_added_broken_connections"
-	BGPRollout       Metric = "bgp_rollout_broken_connections"
-	SpeakerCPU       Metric = "speaker_cpu_millicores"
-	SpeakerMemory    Metric = "speaker_memory_megabytes"
-	ControllerCPU    Metric = "controller_cpu_millicores"
-	ControllerMemory Metric = "controller_memory_megabytes"
-	ColdStart        Metric = "cold_start_seconds"
-	ColdStartOwners  Metric = "cold_start_owner_nodes"
-	speakerTime      Metric = "speaker_cpu_milliseconds"
-	controllerTime   Metric = "controller_cpu_milliseconds"
+	NodeFailure        Metric = "node_failure_seconds"
+	NodeHang           Metric = "node_hang_seconds"
+	PodFailure         Metric = "pod_failure_seconds"
+	L2Rollout          Metric = "l2_rollout_broken_connections"
+	BGPNodeAdded       Metric = "bgp_node_added_broken_connections"
+	BGPRollout         Metric = "bgp_rollout_broken_connections"
+	BGPGracefulRollout Metric = "bgp_graceful_rollout_broken_connections"
+	BGPNodeCPU         Metric = "bgp_node_cpu_millicores"
+	BGPNodeMemory      Metric = "bgp_node_memory_megabytes"
+	BGPNodeProcesses   Metric = "bgp_node_processes"
+	BFDFailure         Metric = "bfd_failure_seconds"
+	BFDRecovery        Metric = "bfd_recovery_seconds"
+	SpeakerCPU         Metric = "speaker_cpu_millicores"
+	SpeakerMemory      Metric = "speaker_memory_megabytes"
+	ControllerCPU      Metric = "controller_cpu_millicores"
+	ControllerMemory   Metric = "controller_memory_megabytes"
+	ColdStart          Metric = "cold_start_seconds"
+	ColdStartOwners    Metric = "cold_start_owner_nodes"
+	speakerTime        Metric = "speaker_cpu_milliseconds"
+	controllerTime     Metric = "controller_cpu_milliseconds"
 )
 
 // Run identifies an invocation of the benchmarks.

@@ -121,22 +121,8 @@ func ServiceAdded() CPUMetrics { return eventMetrics("service_added", "a Service
 // ScaleSetups returns the setups that the growth and overload benchmarks compare.
 func ScaleSetups() []Setup { return []Setup{Default, MetalLB} }
 
-// scaleTitle includes MetalLB's mode, because its FRR modes do their BGP work in other processes.
-func (s Setup) scaleTitle() string {
-	if s == MetalLB {
-		return s.title() + ", native mode"
-	}
-	return s.title()
-}
-
 // pairTable starts a table with a column for each of ScaleSetups.
-func pairTable() [][]string {
-	cells := []string{""}
-	for _, setup := range ScaleSetups() {
-		cells = append(cells, setup.scaleTitle())
-	}
-	return [][]string{cells}
-}
+func pairTable() [][]string { return [][]string{header(ScaleSetups())} }
 
 // pairCells returns a row of a pairTable, with two figures in each cell.
 func (rs Results) pairCells(title string, first, second Metric) []string {

@@ -25,20 +25,32 @@ type row struct {
 	kubeVIP  string
 }
 
+// newServiceCost is the figure of the growth benchmark that the summary shows.
+func newServiceCost() Metric { return ServiceAdded().Speaker.At(Scale{Mode: L2, Services: 4000}) }
+
 func (m Metric) row() row {
+	if m == newServiceCost() {
+		return row{title: "Speaker CPU time for the 4,001st Service", decimals: 1, unit: " ms"}
+	}
 	return map[Metric]row{
-		NodeFailure:      {"Outage when a node dies", 1, " s", "17 to 20 s"},
-		PodFailure:       {"Errors when half of the Pods die with it", 1, " s", "52 s"},
-		NodeHang:         {"Outage when a node hangs", 1, " s", ""},
-		L2Rollout:        {"L2 connections broken by a rolling restart", 0, " of 12", "0 or 12 of 12"},
-		BGPRollout:       {"BGP connections broken by a rolling restart", 0, " of 100", ""},
-		BGPNodeAdded:     {"BGP connections broken by adding a node", 0, " of 100", ""},
-		SpeakerCPU:       {"Idle speaker CPU, in millicores", 1, "", ""},
-		SpeakerMemory:    {"Idle speaker memory", 0, " MB", ""},
-		ControllerCPU:    {"Idle controller CPU, in millicores", 1, "", ""},
-		ControllerMemory: {"Idle controller memory", 0, " MB", ""},
-		ColdStart:        {"Cold start of 60 speakers", 0, " s", ""},
-		ColdStartOwners:  {"Nodes that own a VIP afterwards", 0, " of 60", ""},
+		NodeFailure:        {"Outage when a node dies", 1, " s", "17 to 20 s"},
+		PodFailure:         {"Errors when half of the Pods die with it", 1, " s", "52 s"},
+		NodeHang:           {"Outage when a node hangs", 1, " s", ""},
+		L2Rollout:          {"L2 connections broken by a rolling restart", 0, " of 12", "0 or 12 of 12"},
+		BGPRollout:         {"BGP connections broken by a rolling restart", 0, " of 100", ""},
+		BGPNodeAdded:       {"BGP connections broken by adding a node", 0, " of 100", ""},
+		BGPGracefulRollout: {"The same with graceful restart", 0, " of 100", ""},
+		BGPNodeCPU:         {"Idle CPU per node with BGP, in millicores", 1, "", ""},
+		BGPNodeMemory:      {"Idle memory per node with BGP", 0, " MB", ""},
+		BGPNodeProcesses:   {"Daemons per node with BGP", 0, "", ""},
+		BFDFailure:         {"A dead node's route is removed, with BFD", 2, " s", ""},
+		BFDRecovery:        {"Its route is back after its link", 1, " s", ""},
+		SpeakerCPU:         {"Idle speaker CPU, in millicores", 1, "", ""},
+		SpeakerMemory:      {"Idle speaker memory", 0, " MB", ""},
+		ControllerCPU:      {"Idle controller CPU, in millicores", 1, "", ""},
+		ControllerMemory:   {"Idle controller memory", 0, " MB", ""},
+		ColdStart:          {"Cold start of 60 speakers", 0, " s", ""},
+		ColdStartOwners:    {"Nodes that own a VIP afterwards", 0, " of 60", ""},
 
 		// The tables in scale.go have their own titles.
 		speakerTime:     {decimals: 1, unit: " ms"},
@@ -79,12 +91,19 @@ func (r Result) figureWithRange() string {
 	return fmt.Sprintf("%s (%s to %s, n=%d)", r.figure(), lowest, highest, len(r.Samples))
 }
 
-// summary returns a table of medians that includes kube-vip, followed by the dates.
+// summary returns a table of medians that includes kube-vip, followed by the dates. MetalLB has one column, which shows
+// its default mode wherever that was measured.
 func (rs Results) summary(metrics ...Metric) string {
-	table := [][]string{append(header(), kubeVIPTitle)}
+	herald := []Setup{Default, Fast}
+	table := [][]string{append(header(herald), metalLBTitle+" (mode)", kubeVIPTitle)}
 	for _, m := range metrics {
+		r, measured := rs.find(m, FRRK8s)
+		if !measured {
+			r, _ = rs.find(m, MetalLB)
+		}
+		metalLB := fmt.Sprintf("%s (%s)", r.figure(), r.Setup.mode())
 		kubeVIP := cmp.Or(m.row().kubeVIP, notMeasured)
-		table = append(table, append(rs.cells(m, Result.figure), kubeVIP))
+		table = append(table, append(rs.cells(m, herald, Result.figure), metalLB, kubeVIP))
 	}
 	shown := slices.DeleteFunc(slices.Clone(rs), func(r Result) bool { return !slices.Contains(metrics, r.Metric) })
 	dates := shown.distinct(func(r Result) string { return r.Date })
@@ -93,10 +112,10 @@ func (rs Results) summary(metrics ...Metric) string {
 }
 
 // details returns a table of medians with their ranges.
-func (rs Results) details(metrics ...Metric) string {
-	table := [][]string{header()}
+func (rs Results) details(setups []Setup, metrics ...Metric) string {
+	table := [][]string{header(setups)}
 	for _, m := range metrics {
-		table = append(table, rs.cells(m, Result.figureWithRange))
+		table = append(table, rs.cells(m, setups, Result.figureWithRange))
 	}
 	return markdown(table)
 }
@@ -119,17 +138,17 @@ func (rs Results) distinct(describe func(Result) string) []string {
 	return slices.Compact(texts)
 }
 
-func header() []string {
+func header(setups []Setup) []string {
 	cells := []string{""}
-	for _, setup := range Setups() {
+	for _, setup := range setups {
 		cells = append(cells, setup.title())
 	}
 	return cells
 }
 
-func (rs Results) cells(m Metric, format func(Result) string) []string {
+func (rs Results) cells(m Metric, setups []Setup, format func(Result) string) []string {
 	cells := []string{m.row().title}
-	for _, setup := range Setups() {
+	for _, setup := range setups {
 		r, _ := rs.find(m, setup)
 		cells = append(cells, format(r))
 	}

@@ -50,7 +50,7 @@ func command() *cobra.Command {
 		RunE: func(cmd *cobra.Command, names []string) error { return f.run(cmd.Context(), names) },
 	}
 	set := cmd.Flags()
-	set.StringSliceVar(&f.setups, "setup", nil, "measure only these setups: default, fast or metallb")
+	set.StringSliceVar(&f.setups, "setup", nil, "measure only these setups: default, fast, metallb or metallb-frr-k8s")
 	set.IntSliceVar(&f.services, "services", nil, "run only the steps of growth and overload with this many Services")
 	set.BoolVar(&f.render, "render", false, "update the pages from the stored results, without measuring")
 	set.BoolVar(&f.noSave, "no-save", false, "only print the results")

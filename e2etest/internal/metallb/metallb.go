@@ -65,6 +65,13 @@ func (r *Release) Configure(o *lab.Options) {
 	}
 }
 
+// UseFRRK8s switches the options that Configure has set to MetalLB's default BGP mode, and builds its images.
+func (r *Release) UseFRRK8s(ctx context.Context, o *lab.Options) error {
+	o.Manifests = []string{filepath.Join(r.SourceDir, "config", "manifests", "metallb-frr-k8s.yaml")}
+	o.Images["metallb/frr-k8s"] = filepath.Join(r.BinDir, "frr-k8s.tar")
+	return r.BuildImages(ctx, "frr-k8s")
+}
+
 func (r *Release) run(ctx context.Context, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = r.moduleDir
