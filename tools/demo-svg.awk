@@ -14,8 +14,11 @@ BEGIN {
 	draw("$ make demo", white)
 }
 
-# A step's heading is drawn only if one of its lines is selected.
-/^ *[0-9.]+ s [ 0-9][0-9]  / { heading = $0 }
+# The heading of a step.
+/^ *[0-9.]+ s [ 0-9][0-9]  / {
+	rows += 0.5
+	draw($0, blue)
+}
 
 NF == 0 { inService = 0 }
 /\$ kubectl get service [^ ]+$/ { inService = 1 }
@@ -59,11 +62,6 @@ END {
 
 function show(part, line, colour) {
 	found[part] = 1
-	if (heading != "") {
-		rows++
-		draw(heading, blue)
-		heading = ""
-	}
 	draw(line, colour)
 }
 

@@ -43,6 +43,8 @@ const (
 	namespace = "metallb-system"
 	service   = "my-lb"
 	client    = "client1"
+	// cutNode loses its cable. It runs no Pod of the Service, so that the outage is the failover of the VIP alone.
+	cutNode = "node3"
 	// waitLimit is for anything that should take a second or two.
 	waitLimit = 30 * time.Second
 	downLimit = 20 * time.Second
@@ -114,6 +116,10 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 func (d *demo) apply(ctx context.Context) error {
 	d.step("Apply config/samples/quickstart.yaml, as written for MetalLB")
+	// This puts the Pods on node1 in every run, without a change to the sample.
+	if err := d.kubectl(ctx, "cordon", "node2", cutNode); err != nil {
+		return err
+	}
 	sample := filepath.Join(d.opts.Root, "config", "samples", "quickstart.yaml")
 	if err := d.kubectl(ctx, "apply", "-f", sample); err != nil {
 		return err
@@ -127,10 +133,13 @@ func (d *demo) apply(ctx context.Context) error {
 		`jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}`); err != nil {
 		return err
 	}
+	if err := d.kubectl(ctx, "uncordon", "node2", cutNode); err != nil {
+		return err
+	}
 	if err := d.findOwner(ctx, ""); err != nil {
 		return err
 	}
-	d.say("both Pods are ready, and " + d.owner + " answers for the VIP")
+	d.say("both Pods are ready on node1, and " + d.owner + " answers for the VIP")
 	return d.kubectl(ctx, "get", "service", service)
 }
 
@@ -235,7 +244,13 @@ func (d *demo) downloadDuring(ctx context.Context, event func(context.Context) e
 }
 
 func (d *demo) cut(ctx context.Context) error {
-	d.step("Cut " + d.owner + "'s cable while the client opens a new connection every 5 ms")
+	d.step("Cut the cable of the VIP's owner, " + cutNode + ", while the client opens a new connection every 5 ms")
+	if d.owner != cutNode {
+		if err := d.exec(ctx, "cp", "heraldctl", "l2", "move", "default/"+service, "--to", cutNode); err != nil {
+			return err
+		}
+		d.owner = cutNode
+	}
 	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip(), 80), 5*time.Millisecond, d.cluster.From(client)))
 	defer func() { _ = s.Stop() }()
 	ctx, cancel := context.WithTimeout(ctx, 2*waitLimit)
@@ -248,7 +263,6 @@ func (d *demo) cut(ctx context.Context) error {
 		return err
 	}
 	d.say("the cable is cut")
-	// At first, kube-proxy still sends some connections to a Pod of the dead node.
 	steady, err := s.WaitStable(ctx, cutAt, 200)
 	if err != nil {
 		return fmt.Errorf("after the cut: %w", err)
@@ -258,7 +272,8 @@ func (d *demo) cut(ctx context.Context) error {
 	d.highlight(fmt.Sprintf("all new connections succeed again %.1f s after the cut", steady.Sub(cutAt).Seconds()))
 	tried, accepted, _ := s.Counts()
 	d.say(fmt.Sprintf("%d of %d connections were accepted", accepted, tried))
-	d.highlight(fmt.Sprintf("longest gap between responses: %d ms", s.Longest().Duration().Milliseconds()))
+	d.say(fmt.Sprintf("longest gap between responses: %d ms", s.Longest().Duration().Milliseconds()))
+	d.highlight("this is the VIP's failover alone; if Pods die with the node, some errors last a few seconds")
 	return nil
 }
 
