@@ -29,7 +29,7 @@ to set the heraldlb.io/drain annotation.`
 const withdrawalTimeout = time.Minute
 
 func drainCommand(s *source) *cobra.Command {
-	var wait, undo bool
+	var wait, undo, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Take a node out of service",
@@ -47,11 +47,20 @@ func drainCommand(s *source) *cobra.Command {
 			if undo {
 				return undoDrain(cmd, api, node)
 			}
+			if err := checkDrain(cmd, s, api, node, wait); err != nil {
+				return err
+			}
+			if dryRun {
+				fmt.Fprintf(cmd.OutOrStdout(), "Node %s can be drained. Nothing was changed (dry run).\n", node)
+				return nil
+			}
 			return runDrain(cmd, s, api, node, wait)
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait for established connections to close")
 	cmd.Flags().BoolVar(&undo, "undo", false, "return the node to service")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check whether the node can be drained")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "undo")
 	cmd.MarkFlagsMutuallyExclusive("wait", "undo")
 	return cmd
 }
@@ -64,7 +73,8 @@ func undoDrain(cmd *cobra.Command, api client.Client, node string) error {
 	return err
 }
 
-func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
+// checkDrain returns an error if the node must not be drained, and prints the warnings otherwise.
+func checkDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
 	c, err := s.read(cmd, api, model.ServiceKey{})
 	if err != nil {
 		return err
@@ -77,6 +87,10 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 	for _, warning := range d.Warnings() {
 		printWarning(cmd, warning)
 	}
+	return nil
+}
+
+func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
 	if err := drain.SetDrained(cmd.Context(), api, node, true); err != nil {
 		return err
 	}
