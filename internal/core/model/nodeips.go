@@ -37,7 +37,7 @@ func (s *Snapshot) Hosts() map[netip.Addr][]NodeName {
 	}
 	for i := range s.Services {
 		for _, record := range s.Services[i].Records {
-			if record.PredatesNodes {
+			if record.PredatesNodes || record.HostUnconfirmed {
 				delete(hosts, record.IP)
 			}
 			if record.Host != "" && hosts[record.IP] == nil {

@@ -312,7 +312,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: NodeIPUnconfirmed, Subject: Record, Good: true,
-			Meaning: "The IP is the Node's ExternalIP, and no speaker has reported whether it is on an interface.",
+			Meaning: "The IP is the Node's ExternalIP, but no speaker has found it on an interface.",
 		},
 		{
 			Code: NodeIPConflict, Subject: Record, Good: true,

@@ -24,12 +24,14 @@ type Host struct {
 
 // HostIndex finds the Host of a LoadBalancer IP. If several nodes qualify, it picks the first by name.
 type HostIndex struct {
+	// listed has all InternalIPs and ExternalIPs.
+	listed map[netip.Addr]model.NodeName
 	// used has the InternalIPs, and the ExternalIPs that a speaker has found on an interface.
 	used map[netip.Addr]model.NodeName
 	// confirmed has the IPs of either type that the speaker of a live node has found on an interface.
 	confirmed map[netip.Addr]model.NodeName
-	// unconfirmed has the IPs of the live nodes whose speakers have not reported.
-	unconfirmed map[netip.Addr]model.NodeName
+	// unreported has the IPs of the live nodes whose speakers have not reported.
+	unreported map[netip.Addr]model.NodeName
 	// possible lists the IPs that each node may be using: those that it is known to use, plus all its ExternalIPs as
 	// long as its speaker has not reported which of them are on an interface.
 	possible map[model.NodeName][]netip.Addr
@@ -48,11 +50,12 @@ func NewHostIndex(o Objects) HostIndex {
 	live := Reports(Objects{Nodes: o.Nodes, ConfigurationStates: o.ConfigurationStates})
 	live.Forget(live.Dead())
 	x := HostIndex{
-		used:        map[netip.Addr]model.NodeName{},
-		confirmed:   map[netip.Addr]model.NodeName{},
-		unconfirmed: map[netip.Addr]model.NodeName{},
-		possible:    map[model.NodeName][]netip.Addr{},
-		vips:        map[netip.Addr]bool{},
+		listed:     map[netip.Addr]model.NodeName{},
+		used:       map[netip.Addr]model.NodeName{},
+		confirmed:  map[netip.Addr]model.NodeName{},
+		unreported: map[netip.Addr]model.NodeName{},
+		possible:   map[model.NodeName][]netip.Addr{},
+		vips:       map[netip.Addr]bool{},
 	}
 	for _, n := range o.Nodes {
 		name := model.NodeName(n.Name)
@@ -60,6 +63,7 @@ func NewHostIndex(o Objects) HostIndex {
 		internal := nodeIPs(n, corev1.NodeInternalIP)
 		for _, ip := range slices.Concat(internal, nodeIPs(n, corev1.NodeExternalIP)) {
 			addTo := func(index map[netip.Addr]model.NodeName) { index[ip] = min(cmp.Or(index[ip], name), name) }
+			addTo(x.listed)
 			onInterface := slices.Contains(configured, ip.String())
 			used := onInterface || slices.Contains(internal, ip)
 			if used || !hasReport {
@@ -71,13 +75,13 @@ func NewHostIndex(o Objects) HostIndex {
 			if live.NodesUp[name] && onInterface {
 				addTo(x.confirmed)
 			} else if live.NodesUp[name] && !hasReport {
-				addTo(x.unconfirmed)
+				addTo(x.unreported)
 			}
 		}
 	}
 	for _, svc := range o.Services {
 		for _, ip := range Assigned(svc) {
-			if listed := cmp.Or(x.used[ip], x.unconfirmed[ip]) != ""; listed && x.staysVIP(ip, RecordOf(svc)) {
+			if x.listed[ip] != "" && x.staysVIP(ip, RecordOf(svc)) {
 				x.vips[ip] = true
 			}
 		}
@@ -112,16 +116,18 @@ func (x HostIndex) hostOf(ip netip.Addr, old Record) Host {
 	recorded := old.Hosts[ip]
 	possible := x.possible[recorded.Node]
 	switch {
-	case recorded.Node != "" && recorded.Node == x.unconfirmed[ip]: // its speaker may be restarting
+	case recorded.State == reason.NodeIPConflict && recorded.Node == x.unreported[ip]: // its speaker may be restarting
 		return recorded
 	case x.vips[ip] || x.staysVIP(ip, old):
 		return Host{Node: x.confirmed[ip], State: reason.NodeIPConflict}
+	case recorded.State == reason.NodeIPUnconfirmed && x.confirmed[ip] == "": // a new listing is no confirmation
+		return Host{Node: x.listed[ip], State: reason.NodeIPUnconfirmed}
 	case x.used[ip] != "":
 		return Host{Node: x.used[ip], State: reason.NodeIP}
 	case recorded.Node != "" && (len(possible) == 0 || slices.Contains(possible, ip)):
 		return recorded
 	}
-	return Host{Node: x.unconfirmed[ip], State: reason.NodeIPUnconfirmed}
+	return Host{Node: x.listed[ip], State: reason.NodeIPUnconfirmed}
 }
 
 // staysVIP reports whether a Service had an IP first. One that was never announced, and then turns up on an interface

@@ -203,13 +203,14 @@ func applyRecord(s *model.Service, obj *corev1.Service) {
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !confirmed(obj) || !r.Covers(ip) })
 	for _, ip := range s.Assigned {
 		record := model.IPRecord{
-			IP:            ip,
-			Owner:         r.AnnouncerOf(ip).LastOwner,
-			PredatesNodes: r.predatesNodes(ip),
-			External:      slices.Contains(r.ExternalIPs, ip),
+			IP:              ip,
+			Owner:           r.AnnouncerOf(ip).LastOwner,
+			HostUnconfirmed: r.Hosts[ip].State == reason.NodeIPUnconfirmed,
+			PredatesNodes:   r.predatesNodes(ip),
+			External:        slices.Contains(r.ExternalIPs, ip),
 		}
-		if host := r.Hosts[ip]; host.State != reason.NodeIPUnconfirmed {
-			record.Host = host.Node
+		if !record.HostUnconfirmed {
+			record.Host = r.Hosts[ip].Node
 		}
 		if c := meta.FindStatusCondition(obj.Status.Conditions, IPConditionType(ip)); c != nil {
 			record.Since = c.LastTransitionTime.Time

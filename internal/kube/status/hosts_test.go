@@ -73,12 +73,22 @@ func TestExternalIPBindsOnlyIfConfigured(t *testing.T) {
 		{"configured", report(ip), []string{"host"}},
 		{"speaker restarts", nil, []string{"host"}},
 		{"merely listed", report(), []string{"host", "other"}},
+		{"configured again", report(ip), []string{"host"}},
+		{"removed again", report(), []string{"host", "other"}},
 	} {
 		o.ConfigurationStates = step.reports
 		o = apply(t, o, reconcile(o, opt))
 		if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
 			t.Errorf("%s: the candidates are %v, want %v", step.name, got, step.want)
 		}
+		if len(snapshot.RecordOf(o.Services[0]).Hosts) == 0 {
+			t.Errorf("%s: the record no longer says that the node had the IP first", step.name)
+		}
+	}
+	o.Nodes = append(o.Nodes, nodeWithIPs("lister", ip))
+	o = apply(t, o, reconcile(o, opt))
+	if got := candidatesOnNewSpeaker(o); len(got) != len(o.Nodes) {
+		t.Errorf("after another Node has listed the IP, the candidates are %v", got)
 	}
 }
 

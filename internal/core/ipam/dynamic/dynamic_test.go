@@ -417,6 +417,16 @@ func TestPendingLease(t *testing.T) {
 	w.lists("[n1 n2 n3] a")
 }
 
+func TestListedIPIsRenewed(t *testing.T) {
+	t.Parallel()
+	p := leasing()
+	lease := model.Lease{Address: addr("192.168.2.50")}
+	s := &model.Snapshot{Nodes: []model.Node{{Name: "n1", Addresses: []netip.Addr{lease.Address}}}}
+	if why := dynamic.RefusalReason(s, &p, &lease, lease.Address); why != "" {
+		t.Errorf("the renewal is refused: %s", why)
+	}
+}
+
 func TestRefusalReason(t *testing.T) {
 	t.Parallel()
 	p := leasing()

@@ -128,7 +128,8 @@ func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip n
 	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.As4()[0] == 0 { // 0.0.0.0/8 is "this network" (RFC 1122)
 		return "it is not a valid IPv4 host address"
 	}
-	if node, ok := find(s.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, ip) }); ok {
+	node, listed := find(s.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, ip) })
+	if listed && ip != lease.Address { // any kubelet can list an IP that is already leased
 		return fmt.Sprintf("it is the address of node %s: exclude it from the DHCP server's range", node.Name)
 	}
 	if other, ok := find(s.Pools, func(p model.Pool) bool { return p.Name != pool.Name && p.Contains(ip) }); ok {
