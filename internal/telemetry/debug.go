@@ -35,6 +35,7 @@ func (v PlanView) withoutSharingKeys() PlanView {
 	aliases := model.KeyAliases{}
 	for i := range v.Snapshot.Services {
 		v.Snapshot.Services[i].SharingKey = aliases.Of(v.Snapshot.Services[i].SharingKey)
+		v.Snapshot.Services[i].SharingProperties = model.SharingProperties{} // it has a digest of the key
 	}
 	return v
 }

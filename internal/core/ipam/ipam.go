@@ -135,7 +135,7 @@ type Decision struct {
 	// SharingProperties are the sharing key, ports and other properties under which the Service was granted its IPs.
 	// They are recorded in its status so that later edits can be detected. The zero value means that the Service does
 	// not allow sharing.
-	SharingProperties model.SharingProperties
+	SharingProperties model.SharingProperties `json:"-"` // the key could be guessed from its digest
 	// Reason determines the heraldlb.io/Allocated condition, which is True if Reason.Good. The condition can be False
 	// although Addresses is not empty: for example, a Service that requests an unknown pool keeps its current IP.
 	Reason reason.Reason

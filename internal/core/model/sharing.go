@@ -20,8 +20,8 @@ const maxSharingDescription = 1000
 //
 // The zero value means that the Service shares nothing, or that nothing was recorded.
 type SharingProperties struct {
-	// Digest is a hash of all the properties. ChangedTo compares nothing else. It would reveal a guessable key.
-	Digest string `json:"-"`
+	// Digest is a hash of all the properties. ChangedTo compares nothing else.
+	Digest string
 	// Description lists all but the key for people. It is written as the condition's message, but never read back.
 	Description string `json:"-"`
 }
