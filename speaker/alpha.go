@@ -12,6 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
@@ -44,7 +45,7 @@ func (h *featureHost) addPrefixPools() {
 	f := &h.drivers.features
 	f.beforePlan = append(f.beforePlan, onNewSnapshot(prefixes.Set))
 	f.report = append(f.report, func(state *v1beta1.ConfigurationStateStatus) {
-		state.PreferredPrefixes = status.Prefixes(prefixes.Preferred())
+		state.PreferredPrefixes = prose.Strings(prefixes.Preferred())
 	})
 }
 

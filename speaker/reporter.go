@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
@@ -152,9 +153,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 	n.HasKubeProxy = gated.node.HasKubeProxy()
 	n.State.DataPlane = string(gated.node.DataPlane)
 	n.KubeProxyFault = gated.kubeProxyFault
-	for _, condition := range gated.overdue {
-		n.State.WaitingFor = append(n.State.WaitingFor, string(condition))
-	}
+	n.State.WaitingFor = prose.Strings(gated.overdue)
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)
 	r.sysctls.Store(new(n.Sysctls))
 	for _, addState := range r.drivers.features.report {

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // VIPFlags returns the flags of "speaker vip". "heraldctl vip manifest" has them, too.
@@ -73,11 +74,7 @@ func (a addresses) Set(text string) error {
 }
 
 func (a addresses) String() string {
-	var all []string
-	for _, ip := range *a.list {
-		all = append(all, ip.String())
-	}
-	return strings.Join(all, ",")
+	return strings.Join(prose.Strings(*a.list), ",")
 }
 
 // Type implements pflag.Value.

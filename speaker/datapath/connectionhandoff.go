@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/handoffchain"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -125,9 +126,7 @@ func (h *handoff) probePaths(tables nft.Written) (changed bool) {
 
 func (h *handoff) addStatus(status *v1beta1.RulesStatus) {
 	status.LongestChain = int32(h.ready.Longest)
-	for _, node := range h.ready.InOtherSubnets {
-		status.NodesInOtherSubnets = append(status.NodesInOtherSubnets, string(node))
-	}
+	status.NodesInOtherSubnets = prose.Strings(h.ready.InOtherSubnets)
 	if problem := h.prober.Problem(); problem != "" {
 		status.Firewall = append(status.Firewall, problem)
 		status.HandoffBlocked = true

@@ -22,6 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -82,18 +83,10 @@ func Writes(
 ) ([]status.Write, []telemetry.Announcement) {
 	state := n.State
 	state.Unreachable = withRunningSpeaker(n.Unreachable, objs.SpeakerPods)
-	for _, node := range n.ProxyingFor {
-		state.ProxyingFor = append(state.ProxyingFor, string(node))
-	}
-	for _, node := range n.ARPOnly {
-		state.ARPOnly = append(state.ARPOnly, string(node))
-	}
-	for _, node := range n.Hung {
-		state.Hung = append(state.Hung, string(node))
-	}
-	for _, node := range n.ChecksBlocked {
-		state.ChecksBlocked = append(state.ChecksBlocked, string(node))
-	}
+	state.ProxyingFor = prose.Strings(n.ProxyingFor)
+	state.ARPOnly = prose.Strings(n.ARPOnly)
+	state.Hung = prose.Strings(n.Hung)
+	state.ChecksBlocked = prose.Strings(n.ChecksBlocked)
 	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
 	if i := slices.IndexFunc(p.Snapshot.Nodes, func(node model.Node) bool { return node.Name == self.Node }); i >= 0 {

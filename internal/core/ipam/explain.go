@@ -21,12 +21,7 @@ const (
 )
 
 // truncate cuts a message that is longer than maxText.
-func truncate(text string) string {
-	if len(text) <= maxText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxText], "") + "..."
-}
+func truncate(text string) string { return prose.Truncate(text, maxText) }
 
 // because returns a reason with a message of limited length.
 func because(code reason.Code, text string) reason.Reason {
@@ -333,9 +328,5 @@ func (p *pool) whyNotAdmitted(ns *namespace) string {
 
 // list joins items with "and", for a message.
 func list[T fmt.Stringer](items []T) string {
-	parts := make([]string, 0, len(items))
-	for _, item := range items {
-		parts = append(parts, item.String())
-	}
-	return strings.Join(parts, " and ")
+	return strings.Join(prose.Strings(items), " and ")
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // maxSharingDescription bounds SharingProperties.Description, in bytes.
@@ -123,9 +125,5 @@ func (p *sharingInputs) describe() string {
 	for _, name := range p.l2Advertisements {
 		parts = append(parts, "selected by L2Advertisement "+name)
 	}
-	text := strings.Join(parts, ", ")
-	if len(text) > maxSharingDescription {
-		return strings.ToValidUTF8(text[:maxSharingDescription], "") + "..."
-	}
-	return text
+	return prose.Truncate(strings.Join(parts, ", "), maxSharingDescription)
 }

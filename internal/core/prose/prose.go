@@ -11,11 +11,24 @@ import (
 
 // List joins up to limit items with commas and counts the rest: "a, b, c", or "a, b and 3 more".
 func List[T any](items []T, limit int) string {
-	shown := make([]string, min(len(items), limit))
-	for i := range shown {
-		shown[i] = fmt.Sprint(items[i])
+	shown := items[:min(len(items), limit)]
+	return Join(Strings(shown), ", ", len(items))
+}
+
+// Strings formats each item. It returns nil if there are none.
+func Strings[T any](items []T) (texts []string) {
+	for _, item := range items {
+		texts = append(texts, fmt.Sprint(item))
 	}
-	return Join(shown, ", ", len(items))
+	return texts
+}
+
+// Truncate cuts a text after limit bytes, and marks the cut.
+func Truncate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "..."
 }
 
 // Join joins the first items of a list that has total items, and counts the rest: "a; b; and 3 more". It is for

@@ -227,8 +227,8 @@ func (g *Gate) waitForCilium(now time.Time, vip netip.Addr, node Node) wait {
 
 // waitOf returns the wait for the first condition that a VIP does not meet. That wait may already have timed out.
 func (g *Gate) waitOf(now time.Time, v vipState, port uint16) wait {
-	delayEnd := later(v.since, g.rulesAt).Add(g.Delay)
-	pollStart := later(delayEnd, v.staleUntil)
+	delayEnd := pace.Later(v.since, g.rulesAt).Add(g.Delay)
+	pollStart := pace.Later(delayEnd, v.staleUntil)
 	switch {
 	case v.open:
 		return wait{}
@@ -280,11 +280,4 @@ func (g *Gate) recordDepartures(now time.Time, vips map[netip.Addr]uint16) {
 	maps.DeleteFunc(g.staleUntil, func(vip netip.Addr, until time.Time) bool {
 		return !now.Before(until) || !g.ServedElsewhere(vip)
 	})
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

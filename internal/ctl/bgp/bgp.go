@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	corebgp "github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
@@ -264,9 +265,7 @@ func sessionRoutes(
 		} else {
 			r.Prepend = desired.Prepend
 		}
-		for _, key := range services[desired.Prefix] {
-			r.Services = append(r.Services, key.String())
-		}
+		r.Services = prose.Strings(services[desired.Prefix])
 		out = append(out, r)
 	}
 	return out

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -176,10 +177,7 @@ func (c *Cluster) collectReports(ctx context.Context, set *appsv1.DaemonSet, int
 
 // probe looks up IPs with ARP or NDP from one node.
 func (c *Cluster) probe(ctx context.Context, w *workloads, node string, ips []netip.Addr) (preflight.Probed, error) {
-	args := []string{"preflight"}
-	for _, ip := range ips {
-		args = append(args, ip.String())
-	}
+	args := append([]string{"preflight"}, prose.Strings(ips)...)
 	pod, err := c.temporaryPod(ctx, &w.speaker.Spec.Template.Spec, args...)
 	if err != nil {
 		return preflight.Probed{}, err

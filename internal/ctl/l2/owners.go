@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -82,9 +83,7 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 // ownership describes a VIP group, except for the Others field.
 func ownership(v *ctl.View, g *announce.Group) Ownership {
 	o := Ownership{Addresses: g.Addresses, group: g}
-	for _, key := range g.Services {
-		o.Services = append(o.Services, key.String())
-	}
+	o.Services = prose.Strings(g.Services)
 	o.Nodes, o.Interfaces = v.GroupOwners(g)
 	o.Reason = string(ownershipProblem(v, &o))
 	return o
@@ -156,9 +155,7 @@ func newShare(v *ctl.View, node model.NodeName) *NodeShare {
 		share.Connections = &rules.Connections
 	}
 	if s := v.Speakers[node]; s != nil {
-		for _, peer := range s.Unreachable {
-			share.Unreachable = append(share.Unreachable, string(peer))
-		}
+		share.Unreachable = prose.Strings(s.Unreachable)
 	}
 	return share
 }

@@ -13,6 +13,8 @@ import (
 	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // Format selects how a report is printed. The zero value is human-readable text.
@@ -117,10 +119,7 @@ func OrDash(s string) string {
 
 // Abbreviate lists up to limit items and counts the rest, as in "a,b,+3".
 func Abbreviate[T any](items []T, limit int) string {
-	texts := make([]string, 0, limit+1)
-	for _, x := range items[:min(len(items), limit)] {
-		texts = append(texts, fmt.Sprint(x))
-	}
+	texts := prose.Strings(items[:min(len(items), limit)])
 	if len(items) > limit {
 		texts = append(texts, fmt.Sprintf("+%d", len(items)-limit))
 	}

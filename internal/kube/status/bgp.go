@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // BFD is the state of the BFD session with one peer.
@@ -74,7 +75,7 @@ func uncarriedMessage(p *bgp.ServicePeers) string {
 	if len(p.Uncarried) == 0 {
 		return ""
 	}
-	return "cannot advertise " + strings.Join(ipStrings(p.Uncarried), ", ") + ": no BGP session carries that IP family"
+	return "cannot advertise " + strings.Join(prose.Strings(p.Uncarried), ", ") + ": no BGP session carries that IP family"
 }
 
 // BGPSessions returns the writes that leave this node with one BGPSession for each configured session, and no others.
@@ -106,11 +107,8 @@ func BGPSessions(speaker Speaker, current []*v1alpha1.BGPSession, sessions Sessi
 }
 
 // listedServices returns the first maxListedServices of some Services, as "namespace/name".
-func listedServices(keys []model.ServiceKey) (names []string) {
-	for _, key := range keys[:min(len(keys), maxListedServices)] {
-		names = append(names, key.String())
-	}
-	return names
+func listedServices(keys []model.ServiceKey) []string {
+	return prose.Strings(keys[:min(len(keys), maxListedServices)])
 }
 
 // sessionWrite returns the write that creates a BGPSession if current is nil, or else updates it, and whether it is

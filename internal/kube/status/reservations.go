@@ -61,9 +61,7 @@ func reservedAddress(h *ipam.Held) v1alpha1.ReservedAddress {
 		State:      v1alpha1.ReservedState(cmp.Or(string(h.State), string(v1alpha1.ReservedFree))),
 		LastUsedBy: h.Last,
 	}
-	for _, k := range h.UsedBy {
-		out.UsedBy = append(out.UsedBy, k.String())
-	}
+	out.UsedBy = prose.Strings(h.UsedBy)
 	return out
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -275,7 +276,7 @@ func ingress(current []corev1.LoadBalancerIngress, desired []netip.Addr) []corev
 func serviceEvents(svc *corev1.Service, d *ipam.Decision, newReason bool) []Event {
 	var out []Event
 	if len(d.Added) > 0 {
-		out = append(out, normal(api.EventIPAllocated, fmt.Sprintf("Assigned IP %q", ipStrings(d.Addresses))))
+		out = append(out, normal(api.EventIPAllocated, fmt.Sprintf("Assigned IP %q", prose.Strings(d.Addresses))))
 	}
 	if !newReason {
 		return out
@@ -326,14 +327,6 @@ func clearedEvents(d *ipam.Decision) []Event {
 		parts[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
 	}
 	return []Event{normal(api.EventClearAssignment, "Cleared "+strings.Join(parts, ", "))}
-}
-
-func ipStrings(ips []netip.Addr) []string {
-	out := make([]string, len(ips))
-	for i, ip := range ips {
-		out[i] = ip.String()
-	}
-	return out
 }
 
 // release returns the write that removes Herald's annotations and conditions from a Service that is no longer of type

@@ -3,13 +3,13 @@
 package status
 
 import (
-	"net/netip"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // withSources returns the status of a pool with the IPv6 prefixes or the DHCP leases of p.
@@ -20,15 +20,13 @@ func withSources(status v1beta1.IPAddressPoolStatus, p *model.Pool) v1beta1.IPAd
 			Current:  stringOrEmpty(p.Prefix.Current),
 			Old:      stringOrEmpty(p.Prefix.Old),
 			OldUntil: timeOrNil(p.Prefix.OldUntil),
-			Unused:   Prefixes(p.Prefix.Unused),
+			Unused:   prose.Strings(p.Prefix.Unused),
 		}
 	}
 	status.DHCP = nil
 	if p.DHCP != nil {
 		status.DHCP = &v1beta1.DHCPStatus{Leases: Leases(p.DHCP.Leases)}
-		for _, node := range p.DHCP.Clients {
-			status.DHCP.Clients = append(status.DHCP.Clients, string(node))
-		}
+		status.DHCP.Clients = prose.Strings(p.DHCP.Clients)
 	}
 	return status
 }
@@ -47,15 +45,6 @@ func Leases(leases []model.Lease) []v1beta1.Lease {
 			Unconfirmed: stringOrEmpty(l.Unconfirmed),
 			Problem:     l.Problem,
 		})
-	}
-	return out
-}
-
-// Prefixes converts prefixes to CIDR notation.
-func Prefixes(prefixes []netip.Prefix) []string {
-	var out []string
-	for _, p := range prefixes {
-		out = append(out, p.String())
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -80,9 +81,7 @@ func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 	if self.Addr.IsValid() {
 		out.APIServer = self.Best.String()
 	}
-	for _, a := range s.Addresses {
-		out.Addresses = append(out.Addresses, a.String())
-	}
+	out.Addresses = prose.Strings(s.Addresses)
 	for _, n := range s.Nodes {
 		if n.Unreachable {
 			out.Unreachable = append(out.Unreachable, n.Name)

@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"net/netip"
 	"reflect"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/heraldlb/herald/internal/core/prose"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -191,10 +191,7 @@ func conditionChanged(before, after []metav1.Condition, kind string) bool {
 // truncate shortens a message to a readable length, well within the API's limit of 32768 bytes.
 func truncate(s string) string {
 	const limit = 4096
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "..."
+	return prose.Truncate(s, limit)
 }
 
 // encode is json.Marshal for values that can always be marshalled.
