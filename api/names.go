@@ -137,9 +137,9 @@ const (
 	// ConditionClientsAnswered is set by the controller, as False, while most new connections to a Service get no
 	// answer on a node that announces it. Otherwise the Service does not have this condition.
 	ConditionClientsAnswered = GroupHerald + "/ClientsAnswered"
-	// ConditionRules is set by the controller on a Service with AnnotationEgress. It says whether the nftables rules
+	// ConditionEgress is set by the controller on a Service with AnnotationEgress. It says whether the nftables rules
 	// for the egress IP are in effect.
-	ConditionRules = GroupHerald + "/Rules"
+	ConditionEgress = GroupHerald + "/Egress"
 	// ConditionPoolReconcilerValid is set on the controller's
 	// ConfigurationState.
 	ConditionPoolReconcilerValid = "poolReconcilerValid"

@@ -169,7 +169,7 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	return writes, debounce.requeueAfter
 }
 
-// conditionPlanner decides on the Announced, ClientsAnswered and Rules (egress IP) conditions during one reconcile.
+// conditionPlanner decides on the Announced, ClientsAnswered and Egress conditions during one reconcile.
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
@@ -194,12 +194,12 @@ func (p *conditionPlanner) nextWrite(svc *model.Service, obj *corev1.Service, no
 	if write, due := p.clientsWrite(svc.Key, obj, now); due {
 		return write, true
 	}
-	why := p.outcomes.Rules(svc, p.speakers)
-	write, needed := status.Rules(obj, why, now)
+	why := p.outcomes.Egress(svc, p.speakers)
+	write, needed := status.Egress(obj, why, now)
 	if !needed {
 		return status.Write{}, false
 	}
-	id := subject{service: svc.Key, condition: api.ConditionRules}
+	id := subject{service: svc.Key, condition: api.ConditionEgress}
 	return write, p.debounce.observe(id, why.Code, announce.Debounce)
 }
 

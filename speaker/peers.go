@@ -68,7 +68,7 @@ func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 	shuttingDown := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
 	})
-	deselected := slices.ContainsFunc(objs.SpeakerPods, func(p *corev1.Pod) bool {
+	deselected := slices.ContainsFunc(objs.HeraldPods, func(p *corev1.Pod) bool {
 		if p.Spec.NodeName != node.Name {
 			return false
 		}

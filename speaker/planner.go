@@ -182,11 +182,11 @@ func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
 	// it.
 	options.FollowController = true
 	snap, problems, _ := r.converter.Build(objs, options, time.Now())
-	r.ownNode.update(&snap, objs.SpeakerPods, self)
+	r.ownNode.update(&snap, objs.HeraldPods, self)
 	input := planInput{
 		Node:       self,
-		Peers:      findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
-		Started:    peerStartTimes(objs.SpeakerPods, self),
+		Peers:      findPeers(objs.HeraldPods, self, r.opts.GossipBindPort),
+		Started:    peerStartTimes(objs.HeraldPods, self),
 		Leaving:    isLeaving(objs, self),
 		Snapshot:   &snap,
 		Interfaces: namedInterfaces(objs, &snap),

@@ -107,7 +107,7 @@ func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.
 		return ctrl.Result{}, nil // the speaker is shutting down
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
-	self.Owners, self.DaemonSet = owners(objs.SpeakerPods, r.opts.PodName)
+	self.Owners, self.DaemonSet = owners(objs.HeraldPods, r.opts.PodName)
 	plan := report.Plan{Snapshot: p.snapshot, Problems: p.problems, Plan: &p.plan}
 	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
 	r.metrics.Announced.Set(announced)

@@ -83,8 +83,8 @@ func TestIsLeaving(t *testing.T) {
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 		edit(node)
 		objs := snapshot.Objects{
-			Nodes:       []*corev1.Node{node},
-			SpeakerPods: []*corev1.Pod{{Spec: corev1.PodSpec{NodeName: "self", NodeSelector: labels}}},
+			Nodes:      []*corev1.Node{node},
+			HeraldPods: []*corev1.Pod{{Spec: corev1.PodSpec{NodeName: "self", NodeSelector: labels}}},
 		}
 		if got := isLeaving(objs, "self"); got != (name != "") {
 			t.Errorf("%q: isLeaving is %v", name, got)

@@ -15,10 +15,10 @@ import (
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// WhyNoHandoffChain explains why the nodes that advertise a VIP over BGP do not form a handoff chain, in which they
-// forward packets to the node that has the connection. It returns "" if they do.
-func (v *View) WhyNoHandoffChain(nodes []model.NodeName) string {
-	if why := FirstReason(nodes, v.WhyNoHandoff); why != "" {
+// WhyECMPGroupCannotHandOff explains why the nodes that advertise a VIP over BGP do not form a handoff chain, in
+// which they forward packets to the node that has the connection. It returns "" if they do.
+func (v *View) WhyECMPGroupCannotHandOff(nodes []model.NodeName) string {
+	if why := FirstReason(nodes, v.WhyNodeCannotHandOff); why != "" {
 		return why
 	}
 	if len(nodes) > handoffchain.MaxLength {
@@ -34,12 +34,12 @@ func (v *View) WhyNoHandoffChain(nodes []model.NodeName) string {
 		}
 		off := fmt.Sprintf("node %q reports no handoff chain, which happens with speaker.connectionHandoffTimeout: 0s",
 			node)
-		return cmp.Or(v.WhyVIPsLackHandoff(node), off)
+		return cmp.Or(v.ExceededHandoffLimit(node), off)
 	})
 }
 
 // whySubnetsDiffer names two of the nodes that are in different subnets, or returns "". Each node's status must have
-// Rules; see WhyNoHandoff.
+// Rules; see WhyNodeCannotHandOff.
 func (v *View) whySubnetsDiffer(nodes []model.NodeName) string {
 	for _, node := range nodes {
 		for _, other := range v.SpeakerState(string(node)).Rules.NodesInOtherSubnets {
@@ -52,9 +52,9 @@ func (v *View) whySubnetsDiffer(nodes []model.NodeName) string {
 	return ""
 }
 
-// WhyVIPsLackHandoff says which VIPs of a node have no connection handoff because their nodes are too many or span
-// subnets, or returns "". The node's status must have Rules; see WhyNoHandoff.
-func (v *View) WhyVIPsLackHandoff(node model.NodeName) string {
+// ExceededHandoffLimit says which VIPs of a node have no connection handoff because their nodes are too many or span
+// subnets, or returns "". The node's status must have Rules; see WhyNodeCannotHandOff.
+func (v *View) ExceededHandoffLimit(node model.NodeName) string {
 	for _, l := range v.SpeakerState(string(node)).Rules.Limits {
 		if l.Limit == string(ruleset.LimitChainLength) || l.Limit == string(ruleset.LimitSubnets) {
 			return fmt.Sprintf("node %q: %s", node, l.Problem)
@@ -63,10 +63,10 @@ func (v *View) WhyVIPsLackHandoff(node model.NodeName) string {
 	return ""
 }
 
-// WhyNoHandoff says why a node cannot forward packets to the node that has their connection, or returns "". In the
-// latter case, the node's status has Rules: the state of its nftables and routing rules, which is nil without
+// WhyNodeCannotHandOff says why a node cannot forward packets to the node that has their connection, or returns "". In
+// the latter case, the node's status has Rules: the state of its nftables and routing rules, which is nil without
 // speaker.netAdmin.
-func (v *View) WhyNoHandoff(node model.NodeName) string {
+func (v *View) WhyNodeCannotHandOff(node model.NodeName) string {
 	if why := v.WhyDataPlanePreventsHandoff(node); why != "" {
 		return why
 	}

@@ -156,7 +156,7 @@ func Put(objs *snapshot.Objects, list client.ObjectList) {
 	case *corev1.NodeList:
 		objs.Nodes = Pointers(list.Items)
 	case *corev1.PodList:
-		objs.SpeakerPods = Pointers(list.Items)
+		objs.HeraldPods = Pointers(list.Items)
 	case *corev1.ResourceQuotaList:
 		objs.ResourceQuotas = Pointers(list.Items)
 	case *corev1.ServiceList:

@@ -170,7 +170,7 @@ func TestUnsupported(t *testing.T) {
 	signs := map[model.Feature]string{
 		model.ConnectionHandoff: "dup to",
 		model.PolicyRouting:     "@herald-gateway0",
-		model.Egress:            "snat to",
+		model.EgressIP:          "snat to",
 	}
 	for missing := range signs {
 		probe := func([]ruleset.Unsupported) []ruleset.Unsupported {
@@ -182,7 +182,7 @@ func TestUnsupported(t *testing.T) {
 			got := r.Status()
 			named := len(got.Unsupported) == 1 && got.Unsupported[0].Feature == string(missing)
 			translates := len(got.Egress) > 0
-			if !named || got.Problem != "" || translates == (missing == model.Egress) {
+			if !named || got.Problem != "" || translates == (missing == model.EgressIP) {
 				return fmt.Errorf("without %s, the status is %+v", missing, got)
 			}
 			return nil
@@ -206,7 +206,7 @@ func TestModuleIsLoadedLater(t *testing.T) {
 		if probes > 1 {
 			return nil
 		}
-		return []ruleset.Unsupported{{Feature: model.Egress, Cause: "it needs a module"}}
+		return []ruleset.Unsupported{{Feature: model.EgressIP, Cause: "it needs a module"}}
 	}
 	vip := netip.MustParseAddr("192.0.2.128")
 	in := ruleset.Inputs{
@@ -227,7 +227,7 @@ func TestModuleIsLoadedLater(t *testing.T) {
 func TestInconclusiveProbe(t *testing.T) {
 	t.Parallel()
 	inconclusive := func(model.Feature, model.Family) error { return nft.ErrInconclusive }
-	for _, before := range [][]ruleset.Unsupported{nil, {{Feature: model.Egress, Family: model.IPv6, Cause: "old"}}} {
+	for _, before := range [][]ruleset.Unsupported{nil, {{Feature: model.EgressIP, Family: model.IPv6, Cause: "old"}}} {
 		if got := probeAll(before, inconclusive); !slices.Equal(got, before) {
 			t.Errorf("got %v, want %v", got, before)
 		}

@@ -82,7 +82,7 @@ func Writes(
 	self status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time.Time,
 ) ([]status.Write, []telemetry.Announcement) {
 	state := n.State
-	state.Unreachable = withRunningSpeaker(n.Unreachable, objs.SpeakerPods)
+	state.Unreachable = withRunningSpeaker(n.Unreachable, objs.HeraldPods)
 	state.ProxyingFor = prose.Strings(n.ProxyingFor)
 	state.ARPOnly = prose.Strings(n.ARPOnly)
 	state.Hung = prose.Strings(n.Hung)

@@ -135,7 +135,7 @@ func TestUnreachable(t *testing.T) {
 	pod := func(node string, phase corev1.PodPhase) *corev1.Pod {
 		return &corev1.Pod{Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: phase}}
 	}
-	objs := snapshot.Objects{SpeakerPods: []*corev1.Pod{pod("b", corev1.PodPending), pod("c", corev1.PodRunning)}}
+	objs := snapshot.Objects{HeraldPods: []*corev1.Pod{pod("b", corev1.PodPending), pod("c", corev1.PodRunning)}}
 	for synced, want := range map[bool][]string{true: {"c"}, false: nil} {
 		n := &report.Node{
 			Status: election.Status{Synced: synced, Unreachable: []model.NodeName{"b", "c", "d"}},

@@ -172,8 +172,8 @@ func (r *Result) addGroup(key netip.Addr, component []int) {
 		g.Candidates = selected
 	}
 	for _, i := range members {
-		if svc := r.parts[i].whole; svc.Rules != nil {
-			r.applyRules(&g, svc, selected)
+		if svc := r.parts[i].whole; svc.Egress != nil {
+			r.applyEgress(&g, svc, selected)
 		}
 	}
 	r.Groups = append(r.Groups, g)

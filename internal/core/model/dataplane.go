@@ -46,7 +46,7 @@ func (d DataPlane) Prevents(feature Feature) string {
 	switch feature {
 	case ConnectionHandoff:
 		return fmt.Sprintf(format, "connection handoff", d, "use the CNI's DSR mode with Maglev hashing instead")
-	case Egress:
+	case EgressIP:
 		return fmt.Sprintf(format, "the egress IP", d, "use the CNI's egress gateway instead")
 	case PolicyRouting: // routing rules that match the source IP need no netfilter
 	}

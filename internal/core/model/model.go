@@ -276,8 +276,8 @@ type Service struct {
 	Request Request
 	// Move requests a switchover of the VIPs to another node. It is zero without a valid request.
 	Move Move
-	// Rules is nil unless an annotation requests egress.
-	Rules *Rules `json:",omitempty"`
+	// Egress is nil unless an annotation requests egress.
+	Egress *Egress `json:",omitempty"`
 
 	// Assigned are the IPs in status.loadBalancer.ingress, in that order.
 	Assigned []netip.Addr

@@ -100,12 +100,12 @@ const (
 	LastReadyPods       Code = "LastReadyPods"
 )
 
-// Reasons of the heraldlb.io/Rules condition.
+// Reasons of the heraldlb.io/Egress condition.
 const (
-	RulesApplied  Code = "RulesApplied"
+	EgressApplied Code = "EgressApplied"
 	NeedsNetAdmin Code = "NeedsNetAdmin"
-	RulesRefused  Code = "RulesRefused"
-	RulesFailed   Code = "RulesFailed"
+	EgressRefused Code = "EgressRefused"
+	EgressFailed  Code = "EgressFailed"
 	PodNotOnOwner Code = "PodNotOnOwner"
 	EgressPending Code = "EgressPending"
 
@@ -152,7 +152,7 @@ func list() []Info {
 		healthReasons(),
 		nodeReasons(),
 		deadNodeReasons(),
-		rulesReasons(),
+		egressReasons(),
 		objectReasons(),
 	)
 }
@@ -517,46 +517,46 @@ func deadNodeReasons() []Info {
 	}
 }
 
-// rulesReasons documents the heraldlb.io/Rules condition.
-func rulesReasons() []Info {
+// egressReasons documents the heraldlb.io/Egress condition.
+func egressReasons() []Info {
 	return []Info{
 		{
-			Code: RulesApplied, Subject: Rules, Good: true,
+			Code: EgressApplied, Subject: Egress, Good: true,
 			Meaning: "The egress annotation is in effect.",
 		},
 		{
-			Code: NeedsNetAdmin, Subject: Rules,
+			Code: NeedsNetAdmin, Subject: Egress,
 			Meaning: "The speakers lack NET_ADMIN.",
 			Fix:     "Set speaker.netAdmin: true in the chart values.",
 		},
 		{
-			Code: RulesRefused, Subject: Rules,
+			Code: EgressRefused, Subject: Egress,
 			Meaning: "The egress annotation is invalid or not allowed.",
-			Fix:     "Change the field or annotation named in the RulesRefused message.",
+			Fix:     "Change the field or annotation named in the EgressRefused message.",
 		},
 		{
-			Code: RulesFailed, Subject: Rules,
+			Code: EgressFailed, Subject: Egress,
 			Meaning: "The node that owns the VIP cannot program its egress rules.",
 			Fix:     "Fix the reported error.",
 		},
 		{
-			Code: PodNotOnOwner, Subject: Rules,
+			Code: PodNotOnOwner, Subject: Egress,
 			Meaning: "A Pod does not run on the node that owns the VIP, so its egress traffic is dropped.",
 			Fix:     "Run one replica, or co-locate them with podAffinity.",
 		},
 		{
-			Code: NetfilterBypassed, Subject: Rules,
+			Code: NetfilterBypassed, Subject: Egress,
 			Meaning: "The node's eBPF data plane bypasses Herald's rules, so egress is neither translated nor blocked.",
 			Fix:     "Remove the annotation, and use the suggested alternative.",
 		},
 		{
-			Code: DataPlaneUnknown, Subject: Rules,
+			Code: DataPlaneUnknown, Subject: Egress,
 			Meaning: "The speaker cannot confirm that netfilter handles Service traffic.",
 			Fix: "Check that the speaker can reach the API server's ClusterIP and the kernel has " +
 				"nf_conntrack_netlink. With eBPF, remove the annotation.",
 		},
 		{
-			Code: EgressPending, Subject: Rules,
+			Code: EgressPending, Subject: Egress,
 			Meaning: "The egress IP is not active yet, so egress traffic is dropped.",
 			Fix:     "Check that the Service has an IP, and a Pod on an eligible node with a speaker.",
 		},

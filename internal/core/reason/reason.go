@@ -50,7 +50,7 @@ const (
 	Record          Subject = "internal Service conditions"
 	Announced       Subject = "Service condition heraldlb.io/Announced"
 	ClientsAnswered Subject = "Service condition heraldlb.io/ClientsAnswered"
-	Rules           Subject = "Service condition heraldlb.io/Rules"
+	Egress          Subject = "Service condition heraldlb.io/Egress"
 	Node            Subject = "whether one node announces a Service"
 	NodeHealth      Subject = "event about the health of a node"
 	DeadNode        Subject = "event about a dead node"

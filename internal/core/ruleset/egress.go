@@ -44,7 +44,7 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []HostNIC) {
 		return nil
 	}
 	for _, request := range in.Egress {
-		if !in.supports(model.Egress, request.Pods[0]) {
+		if !in.supports(model.EgressIP, request.Pods[0]) {
 			continue
 		}
 		announced := announcedOn(request.VIP)

@@ -49,7 +49,7 @@ func TestEgressEnforcement(t *testing.T) {
 			L2Advertisements: []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}},
 			Services: []model.Service{{
 				Key: mail, Local: true, BackendKey: "app", Assigned: list(first),
-				Rules: &model.Rules{LocalPodIPs: list(pod)},
+				Egress: &model.Egress{LocalPodIPs: list(pod)},
 			}},
 		}
 		tc.change(s)

@@ -108,7 +108,7 @@ func (in *Inputs) addEgress(svc *model.Service) {
 		if i := slices.IndexFunc(svc.Assigned, isOfFamily); i >= 0 {
 			request.VIP = svc.Assigned[i]
 		}
-		for _, pod := range svc.Rules.LocalPodIPs {
+		for _, pod := range svc.Egress.LocalPodIPs {
 			if isOfFamily(pod) {
 				request.Pods = append(request.Pods, pod)
 			}

@@ -43,7 +43,7 @@ func TestNewInputs(t *testing.T) {
 	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
 		return model.Service{
 			Key: model.ServiceKey{Name: name}, Local: local, BackendKey: "app", Assigned: assigned,
-			Rules: &model.Rules{LocalPodIPs: list(pod, addr("fd00::5"))},
+			Egress: &model.Egress{LocalPodIPs: list(pod, addr("fd00::5"))},
 		}
 	}
 	s := &model.Snapshot{

@@ -28,7 +28,7 @@ func TestExample(t *testing.T) {
 	want := map[model.Feature][]string{
 		model.ConnectionHandoff: {"ToNext", "ToHead", "ToEntryNode", "DropUnsettled", "RelayOnly", "PathProbes"},
 		model.PolicyRouting:     {"DropUntranslated", "Gateways"},
-		model.Egress:            {"Egress", "Nodes", "ClusterPrefixes"},
+		model.EgressIP:          {"Egress", "Nodes", "ClusterPrefixes"},
 	}
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
 		probed := 0

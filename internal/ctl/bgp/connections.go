@@ -41,7 +41,7 @@ func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	}
 	why := "it covers only TCP"
 	if ctl.HasTCPPort(svc) {
-		why = v.WhyNoHandoffChain(nodes)
+		why = v.WhyECMPGroupCannotHandOff(nodes)
 	}
 	if why == "" {
 		return handedOffConnections(v, svc, nodes)
@@ -96,7 +96,7 @@ func handedOffConnections(v *ctl.View, svc *model.Service, nodes []model.NodeNam
 
 // ruleWarnings returns a sentence for each limit of connection handoff that some of the nodes have reached, and for
 // each problem with their firewalls. These may concern other VIPs. Each node's status must have Rules, the state of its
-// nftables rules, as it does if WhyNoHandoffChain has returned "".
+// nftables rules, as it does if WhyECMPGroupCannotHandOff has returned "".
 func ruleWarnings(v *ctl.View, nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {

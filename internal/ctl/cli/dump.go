@@ -36,7 +36,7 @@ func dumpCommand(s *source) *cobra.Command {
 			if len(args) == 1 {
 				file = args[0]
 			}
-			s.operations = true // also read the leader's Lease and kube-proxy's configuration
+			s.readLeaderAndKubeProxy = true
 			c, err := s.load(cmd, model.ServiceKey{})
 			if err != nil {
 				return err

@@ -37,7 +37,8 @@ type source struct {
 	lbClass         string
 	ignoreExcludeLB bool
 	from            string // the file of a dump, or "-" for standard input
-	operations      bool   // also read the controller's Lease and kube-proxy's ConfigMap; set by commands, not a flag
+
+	readLeaderAndKubeProxy bool
 }
 
 func newSource(build charts.Build) *source {
@@ -113,7 +114,12 @@ func (s *source) read(cmd *cobra.Command, from client.Client, also model.Service
 
 // readOptions returns the options of the flags for a snapshot that is taken now.
 func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) cluster.ReadOptions {
-	opt := cluster.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
+	opt := cluster.ReadOptions{
+		Namespace:          s.heraldNamespace,
+		LeaderAndKubeProxy: s.readLeaderAndKubeProxy,
+		Also:               also,
+		Now:                time.Now(),
+	}
 	if cmd.Flags().Changed("lb-class") {
 		opt.LBClass = &s.lbClass
 	}

@@ -43,7 +43,7 @@ func statusCommand(s *source) *cobra.Command {
 		Example: statusExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.operations = true // also read the leader's Lease and kube-proxy's configuration
+			s.readLeaderAndKubeProxy = true
 			if watch {
 				return watchStatus(cmd, s, output)
 			}

@@ -44,7 +44,7 @@ func uiCommand(s *source) *cobra.Command {
 		Example: uiExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.operations = true // also read the leader's Lease and kube-proxy's configuration
+			s.readLeaderAndKubeProxy = true
 			l, err := listen(cmd.Context(), port, cmd.Flags().Changed("port"))
 			if err != nil {
 				return err

@@ -39,8 +39,8 @@ type ReadOptions struct {
 	// LBClass and IgnoreExcludeLB override the flags that Herald's Pods run with.
 	LBClass         *string
 	IgnoreExcludeLB *bool
-	// Operations also reads which controller leads, and the configuration of kube-proxy.
-	Operations bool
+	// LeaderAndKubeProxy also reads which controller leads, and the configuration of kube-proxy.
+	LeaderAndKubeProxy bool
 	// Also names a Service that is read even if it is not of type LoadBalancer. It need not exist.
 	Also model.ServiceKey
 	// Now is the time of the snapshot.
@@ -66,7 +66,7 @@ func Read(ctx context.Context, from client.Client, opt ReadOptions) (*State, err
 	r.readServices(opt.Also)
 	r.readJournal()
 	r.addPods()
-	if opt.Operations {
+	if opt.LeaderAndKubeProxy {
 		r.readLeader()
 		r.readKubeProxy()
 	}
@@ -227,7 +227,7 @@ func (r *reader) readJournal() {
 // addPods stores Herald's Pods, and the flags that they run with.
 func (r *reader) addPods() {
 	c := r.state
-	for _, p := range byName(r.objs.SpeakerPods) { // despite the name, it also has the controller's Pods
+	for _, p := range byName(r.objs.HeraldPods) {
 		r.addPod(p)
 	}
 	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")

@@ -79,7 +79,7 @@ func (d Drain) Check(wait bool) error {
 	if err := checkSuccessors(d.node, switchovers); err != nil || !wait {
 		return err
 	}
-	if why := d.view.WhyVIPsLackHandoff(d.node); why != "" {
+	if why := d.view.ExceededHandoffLimit(d.node); why != "" {
 		return fmt.Errorf("%s. To drain anyway, omit --wait", why)
 	}
 	for _, s := range switchovers {
@@ -133,7 +133,7 @@ func (d Drain) l2Switchovers() (out []switchover) {
 		out = append(out, switchover{
 			service:   g.Services[0],
 			orphaned:  len(successors) == 0,
-			whyBreaks: ctl.FirstReason(successors, d.view.WhyNoHandoff),
+			whyBreaks: ctl.FirstReason(successors, d.view.WhyNodeCannotHandOff),
 		})
 	}
 	return out
@@ -164,7 +164,7 @@ func (d Drain) bgpSwitchovers() (out []switchover) {
 			}
 			s := switchover{service: p.Key, orphaned: isOnlyPath(own, paths)}
 			if ctl.HasTCPPort(p.Service) {
-				s.whyBreaks = d.view.WhyNoHandoffChain(ctl.Announcers(paths))
+				s.whyBreaks = d.view.WhyECMPGroupCannotHandOff(ctl.Announcers(paths))
 			}
 			out = append(out, s)
 		}
@@ -284,7 +284,7 @@ func checkCountsConnections(v *ctl.View, node string) error {
 		return errors.New("--wait requires speaker.netAdmin: true in the chart values. Without it, " +
 			"draining breaks the node's connections")
 	}
-	if why := v.WhyNoHandoff(name); why != "" {
+	if why := v.WhyNodeCannotHandOff(name); why != "" {
 		return errors.New(why)
 	}
 	return nil

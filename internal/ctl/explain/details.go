@@ -83,7 +83,7 @@ func describeEndpoints(svc *model.Service) string {
 
 // ruleLines says whether the Service's Pods use its VIP as their egress IP, if it requests that, and adds advice.
 func (e *explanation) ruleLines() []string {
-	why := e.view.Announce.Rules(e.svc, e.view.Speakers)
+	why := e.view.Announce.Egress(e.svc, e.view.Speakers)
 	if why.Code == "" {
 		return nil
 	}

@@ -100,7 +100,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	options := cluster.ReadOptions{Namespace: in.Namespace, LBClass: new(p.workloads.class()), Now: time.Now()}
 	// Also read the leader and kube-proxy's configuration. The check after the rollout (verify.go) uses this state to
 	// tell new problems from existing ones.
-	options.Operations = true
+	options.LeaderAndKubeProxy = true
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func AwaitHealthy(ctx context.Context, out io.Writer, from client.Client, namesp
 	lastFailure := time.Now()
 	err := poll.Until(ctx, StartupTimeout, func() (string, error) {
 		var state *cluster.State
-		options := cluster.ReadOptions{Namespace: namespace, Operations: true, Now: time.Now()}
+		options := cluster.ReadOptions{Namespace: namespace, LeaderAndKubeProxy: true, Now: time.Now()}
 		if state, readErr = cluster.Read(ctx, from, options); readErr == nil {
 			failures, others = splitProblems(ctl.NewView(state), scope)
 			failures = seen.lasting(failures, options.Now)

@@ -133,7 +133,7 @@ func (s *Status) checkFailover(v *ctl.View) {
 func (s *Status) checkFastFailover(v *ctl.View, nodes []model.NodeName) {
 	for _, node := range nodes {
 		interval := v.Speakers[node].DeadInterval
-		if why := v.WhyNoHandoff(node); why != "" && 0 < interval && interval < time.Second {
+		if why := v.WhyNodeCannotHandOff(node); why != "" && 0 < interval && interval < time.Second {
 			s.warning(whole("speaker.failoverAfter"), "", "a node that pauses for %v loses its connections: "+
 				"use at least 1s while connection handoff is unavailable (%s)", interval, why)
 			return

@@ -377,7 +377,7 @@ func (s *Status) checkServices(v *ctl.View) {
 		svc := &v.Snapshot.Services[i]
 		about := named(kindService, svc.Key.String())
 		s.Services.Total++
-		if why := v.Announce.Rules(svc, v.Speakers); why.Code != "" && !why.Good() { // egress IP is not in effect
+		if why := v.Announce.Egress(svc, v.Speakers); why.Code != "" && !why.Good() { // egress IP is not in effect
 			s.warning(about, why.Code, "%s", why.Text)
 		}
 		if why := ctl.UnansweredClients(v.Objects[svc.Key]); why.Code != "" {

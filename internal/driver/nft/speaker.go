@@ -282,6 +282,6 @@ func speakerNeeds(feature model.Feature, family model.Family) string {
 	return map[model.Feature]string{
 		model.ConnectionHandoff: modules("nft_dup"+suffix, "nft_ct", "nft_limit", "nft_numgen"),
 		model.PolicyRouting:     modules("nf_tables", "nft_ct"),
-		model.Egress:            modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
+		model.EgressIP:          modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
 	}[feature]
 }

@@ -36,7 +36,7 @@ type conversion struct {
 
 func convert(obj *corev1.Service, endpoints slicesByService, localPods []*corev1.Pod) *conversion {
 	s := service(obj)
-	s.Rules = datapathRules(obj, endpoints[s.Key], localPods)
+	s.Egress = egressRequest(obj, endpoints[s.Key], localPods)
 	setEndpoints(&s, obj, endpoints)
 	return &conversion{obj: obj, endpoints: endpoints[s.Key], service: s}
 }
@@ -46,7 +46,7 @@ func convert(obj *corev1.Service, endpoints slicesByService, localPods []*corev1
 func (c *conversion) isCurrent(endpoints slicesByService) bool {
 	current := endpoints[c.service.Key]
 	isNew := func(s *discoveryv1.EndpointSlice) bool { return !slices.Contains(c.endpoints, s) }
-	return c.service.Rules == nil && len(current) == len(c.endpoints) && !slices.ContainsFunc(current, isNew)
+	return c.service.Egress == nil && len(current) == len(c.endpoints) && !slices.ContainsFunc(current, isNew)
 }
 
 // compare orders conversions like oldestFirst.

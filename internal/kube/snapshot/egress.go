@@ -17,20 +17,20 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// datapathRules returns what the egress annotation of a Service requests, or nil if nothing. The annotation makes the
+// egressRequest returns what the egress annotation of a Service requests, or nil if nothing. The annotation makes the
 // Service's Pods use its LoadBalancer IPs as their source IPs. localPods are the Pods on this speaker's node. The IPs
 // to translate come from them, because a tenant may be able to forge endpoints.
-func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, localPods []*corev1.Pod) *model.Rules {
+func egressRequest(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, localPods []*corev1.Pod) *model.Egress {
 	value, given := obj.Annotations[api.AnnotationEgress]
 	switch {
 	case given && !isBool(value):
 		const format = `the %s annotation is %.40q: use "true" or "false"`
-		return &model.Rules{Invalid: fmt.Sprintf(format, api.AnnotationEgress, value)}
+		return &model.Egress{Invalid: fmt.Sprintf(format, api.AnnotationEgress, value)}
 	case !requestsEgress(obj):
 		return nil
 	}
 	selected := selectedPods(obj, localPods)
-	return &model.Rules{Pods: placements(endpoints), LocalPodIPs: podIPs(selected)}
+	return &model.Egress{Pods: placements(endpoints), LocalPodIPs: podIPs(selected)}
 }
 
 func requestsEgress(obj *corev1.Service) bool { return obj.Annotations[api.AnnotationEgress] == "true" }

@@ -37,8 +37,8 @@ func TestEgressIsForOwnPods(t *testing.T) {
 - {metadata: {namespace: shop, labels: {app: mail}}, spec: {hostNetwork: true}, status: {podIPs: [{ip: 192.0.2.11}]}}`),
 	}
 	got := build(objs).Services
-	if !slices.Equal(got[0].Rules.LocalPodIPs, addrs("10.0.0.1", "fd00::1")) || got[1].Rules.LocalPodIPs != nil {
-		t.Errorf("the Pods are %v, and without a selector %v", got[0].Rules.LocalPodIPs, got[1].Rules.LocalPodIPs)
+	if !slices.Equal(got[0].Egress.LocalPodIPs, addrs("10.0.0.1", "fd00::1")) || got[1].Egress.LocalPodIPs != nil {
+		t.Errorf("the Pods are %v, and without a selector %v", got[0].Egress.LocalPodIPs, got[1].Egress.LocalPodIPs)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestGatewayProblems(t *testing.T) {
 	if diff := cmp.Diff(want, lines(got.problems)); diff != "" || len(got.L2Advertisements) != 2 {
 		t.Errorf("%d advertisements are in use (-want +got):\n%s", len(got.L2Advertisements), diff)
 	}
-	objs.ConfigurationStates[0].Status.Rules = &v1beta1.RulesStatus{}
+	objs.ConfigurationStates[0].Status.Egress = &v1beta1.RulesStatus{}
 	if diff := cmp.Diff(want[1:], lines(build(objs).problems)); diff != "" {
 		t.Errorf("with NET_ADMIN (-want +got):\n%s", diff)
 	}

@@ -54,5 +54,5 @@ type Objects struct {
 	L2Statuses          []*v1beta1.ServiceL2Status
 	BGPStatuses         []*v1beta1.ServiceBGPStatus // the controller lists them only to delete orphans
 	BGPSessions         []*v1alpha1.BGPSession
-	SpeakerPods         []*corev1.Pod
+	HeraldPods          []*corev1.Pod
 }

@@ -150,23 +150,23 @@ func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Wri
 	return w, needed
 }
 
-// Rules returns the write for the heraldlb.io/Rules condition of a Service, and whether it is needed. The condition
+// Egress returns the write for the heraldlb.io/Egress condition of a Service, and whether it is needed. The condition
 // says whether the nftables rules for the Service's egress IP are in effect. The zero Reason removes the condition.
-func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
+func Egress(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
 	if svc.DeletionTimestamp != nil {
 		return Write{}, false
 	}
-	if why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionRules) == nil {
+	if why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionEgress) == nil {
 		return Write{}, false
 	}
 	next := editableCopy(svc)
 	if why.Code == "" {
-		removeConditions(next, api.ConditionRules)
+		removeConditions(next, api.ConditionEgress)
 		return servicePatch(svc, next)
 	}
-	setReason(&next.Status.Conditions, api.ConditionRules, why, svc, now)
+	setReason(&next.Status.Conditions, api.ConditionEgress, why, svc, now)
 	w, needed := servicePatch(svc, next)
-	if !why.Good() && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionRules) {
+	if !why.Good() && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionEgress) {
 		w.Events = []Event{warning(string(why.Code), why.Text)}
 	}
 	return w, needed

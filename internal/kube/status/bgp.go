@@ -75,7 +75,8 @@ func uncarriedMessage(p *bgp.ServicePeers) string {
 	if len(p.Uncarried) == 0 {
 		return ""
 	}
-	return "cannot advertise " + strings.Join(prose.Strings(p.Uncarried), ", ") + ": no BGP session carries that IP family"
+	ips := strings.Join(prose.Strings(p.Uncarried), ", ")
+	return "cannot advertise " + ips + ": no BGP session carries that IP family"
 }
 
 // BGPSessions returns the writes that leave this node with one BGPSession for each configured session, and no others.

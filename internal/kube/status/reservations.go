@@ -55,14 +55,13 @@ func reservationWrite(obj *v1alpha1.IPReservation, h *ipam.Holding, now time.Tim
 }
 
 func reservedAddress(h *ipam.Held) v1alpha1.ReservedAddress {
-	out := v1alpha1.ReservedAddress{
+	return v1alpha1.ReservedAddress{
 		Address:    h.Address.String(),
 		Pool:       h.Pool,
 		State:      v1alpha1.ReservedState(cmp.Or(string(h.State), string(v1alpha1.ReservedFree))),
 		LastUsedBy: h.Last,
+		UsedBy:     prose.Strings(h.UsedBy),
 	}
-	out.UsedBy = prose.Strings(h.UsedBy)
-	return out
 }
 
 // addressList returns the first few IPs, for a column of kubectl get.

@@ -102,7 +102,7 @@ func OwnCondition(c metav1.Condition) bool {
 // allocation of IPs does not depend on such a condition.
 func AboutAnnouncement(c metav1.Condition) bool {
 	switch c.Type {
-	case api.ConditionAnnounced, api.ConditionClientsAnswered, api.ConditionRules:
+	case api.ConditionAnnounced, api.ConditionClientsAnswered, api.ConditionEgress:
 		return true
 	}
 	return hasFactPrefix(c, api.ConditionPrefixL2) || hasFactPrefix(c, api.ConditionPrefixBGP)

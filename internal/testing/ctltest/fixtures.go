@@ -32,7 +32,8 @@ func ThreeNodes(t *testing.T) string {
 // Read returns the state of a cluster with the given objects.
 func Read(t *testing.T, objects string) *cluster.State {
 	t.Helper()
-	c, err := cluster.Read(t.Context(), NewServer(t, objects), cluster.ReadOptions{Now: Now(), Operations: true})
+	options := cluster.ReadOptions{Now: Now(), LeaderAndKubeProxy: true}
+	c, err := cluster.Read(t.Context(), NewServer(t, objects), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 // This file covers two features that need kernel rules on the owner, the node that answers ARP and NDP for a VIP:
 // routing replies through a gateway, and egress IPs. With an egress IP, the owner translates (SNAT) the outbound
-// connections of a Service's Pods to its LoadBalancer IP. model.Service.Rules is the request for that, or nil.
+// connections of a Service's Pods to its LoadBalancer IP. model.Service.Egress is the request for that, or nil.
 
 // ReturnPath returns the first L2Advertisement that names a gateway for the replies from a Service's IP on a node, or
 // nil if none does. The Service must be in the snapshot.
@@ -31,17 +31,17 @@ func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Nod
 	return nil
 }
 
-// applyRules adjusts a group's candidates for a Service that requests an egress IP. svc.Rules must not be nil.
+// applyEgress adjusts a group's candidates for a Service that requests an egress IP. svc.Egress must not be nil.
 //
 // A Pod may need outbound connections from the VIP in order to become ready. While the group has no other candidates,
 // the selected nodes that run one of the Service's Pods therefore become candidates.
-func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) {
+func (r *Result) applyEgress(g *Group, svc *model.Service, selected []Candidate) {
 	if len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
 		return
 	}
 	g.Local = true
 	g.Candidates = slices.DeleteFunc(slices.Clone(selected), func(c Candidate) bool {
-		return !slices.ContainsFunc(svc.Rules.Pods, func(p model.Placement) bool { return p.Node == c.Node })
+		return !slices.ContainsFunc(svc.Egress.Pods, func(p model.Placement) bool { return p.Node == c.Node })
 	})
 }
 
@@ -56,24 +56,24 @@ func (r *Result) RestrictsEgress(svc *model.Service) bool {
 	return hasGroup || len(svc.Assigned) == 0
 }
 
-// Rules says whether the egress IP of a Service is in effect, or why not. It returns the zero Reason if the Service
+// Egress says whether the egress IP of a Service is in effect, or why not. It returns the zero Reason if the Service
 // does not request one, or has no IP and no restriction.
-func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
+func (r *Result) Egress(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
 	if len(svc.Assigned) == 0 && r.RestrictsEgress(svc) {
 		return reason.New(reason.EgressPending, "the Service has no IP yet")
 	}
-	if svc.Rules == nil || len(svc.Assigned) == 0 {
+	if svc.Egress == nil || len(svc.Assigned) == 0 {
 		return reason.Reason{}
 	}
 	group, hasGroup := r.Group(svc.Key.Whole())
 	switch {
-	case svc.Rules.Invalid != "":
-		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
+	case svc.Egress.Invalid != "":
+		return reason.New(reason.EgressRefused, "%s", svc.Egress.Invalid)
 	case !hasGroup && !r.snapshot.HasSeparateIPs(svc):
-		return reason.New(reason.RulesRefused,
+		return reason.New(reason.EgressRefused,
 			"egress needs an L2Advertisement: with BGP, no single node owns the address")
 	case !r.snapshot.HasEgress(svc):
-		return reason.New(reason.RulesRefused,
+		return reason.New(reason.EgressRefused,
 			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
 	}
 	owner := rulesOwner(svc, group, speakers)
@@ -91,7 +91,7 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 			"node %q cannot tell whether its Service traffic passes through netfilter, so its rules may have no effect",
 			owner)
 	}
-	return reason.New(reason.RulesApplied, "the Pods use the egress IP %s", list(svc.Assigned))
+	return reason.New(reason.EgressApplied, "the Pods use the egress IP %s", list(svc.Assigned))
 }
 
 // rulesOwner returns the node that has the rules of a Service, or should have them.
@@ -123,10 +123,10 @@ func egressFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) r
 	problem, translates := speaker.egress(svc.Key)
 	switch {
 	case problem != "":
-		return reason.New(reason.RulesFailed, "node %q: %s", owner, problem)
+		return reason.New(reason.EgressFailed, "node %q: %s", owner, problem)
 	case translates:
 		return reason.Reason{}
-	case len(svc.Rules.Pods) == 0:
+	case len(svc.Egress.Pods) == 0:
 		return reason.New(reason.EgressPending, "the Service has no running Pod")
 	}
 	return reason.New(reason.EgressPending,
@@ -140,14 +140,14 @@ func rulesFailure(owner model.NodeName, speaker *Speaker) reason.Reason {
 	case speaker == nil:
 		return reason.Reason{}
 	case speaker.DataPlane.BypassesNetfilter():
-		return reason.New(reason.NetfilterBypassed, "node %q: %s", owner, speaker.DataPlane.Prevents(model.Egress))
+		return reason.New(reason.NetfilterBypassed, "node %q: %s", owner, speaker.DataPlane.Prevents(model.EgressIP))
 	case !speaker.NetAdmin:
 		return reason.New(reason.NeedsNetAdmin,
 			"the speaker on node %q lacks NET_ADMIN: set speaker.netAdmin: true in the chart values", owner)
-	case speaker.Unsupported[model.Egress] != "":
-		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.Egress])
+	case speaker.Unsupported[model.EgressIP] != "":
+		return reason.New(reason.EgressFailed, "node %q: %s", owner, speaker.Unsupported[model.EgressIP])
 	case speaker.RulesProblem != "":
-		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.RulesProblem)
+		return reason.New(reason.EgressFailed, "node %q: %s", owner, speaker.RulesProblem)
 	}
 	return reason.Reason{}
 }
@@ -156,7 +156,7 @@ func rulesFailure(owner model.NodeName, speaker *Speaker) reason.Reason {
 // returns the zero Reason if there are none.
 func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 	var pods []string
-	for _, p := range svc.Rules.Pods {
+	for _, p := range svc.Egress.Pods {
 		if p.Node == owner {
 			continue
 		}

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Rules describes a Service's request for an egress IP: its Pods use its LoadBalancer IPs as their source IPs (SNAT).
+// Egress describes a Service's request for an egress IP: its Pods use its LoadBalancer IPs as their source IPs (SNAT).
 // This requires nftables rules on the nodes.
-type Rules struct {
+type Egress struct {
 	// Invalid, if not empty, says that the annotation is malformed.
 	Invalid string
 	// Pods are the endpoints that are not terminating, ready or not, sorted by name. Only the controller knows
@@ -28,12 +28,12 @@ type Feature string
 const (
 	ConnectionHandoff Feature = "ConnectionHandoff"
 	PolicyRouting     Feature = "PolicyRouting"
-	Egress            Feature = "Egress"
+	EgressIP          Feature = "Egress"
 )
 
 // Features returns all values of Feature.
 func Features() []Feature {
-	return []Feature{ConnectionHandoff, PolicyRouting, Egress}
+	return []Feature{ConnectionHandoff, PolicyRouting, EgressIP}
 }
 
 // Placement is a Pod and its node.
@@ -44,7 +44,7 @@ type Placement struct {
 
 // HasEgress reports whether a Service requests egress, and is allowed to use it.
 func (s *Snapshot) HasEgress(svc *Service) bool {
-	return svc.Rules != nil && svc.Rules.Invalid == "" && s.EgressRefusal(svc) == ""
+	return svc.Egress != nil && svc.Egress.Invalid == "" && s.EgressRefusal(svc) == ""
 }
 
 // EgressRefusal says why a Service's Pods may not use its LoadBalancer IPs as their source IP, and

@@ -23,7 +23,7 @@ func TestRules(t *testing.T) {
 	here := model.Placement{Pod: "a", Node: "n2"}
 	for name, tc := range map[string]struct {
 		service, pool string
-		rules         model.Rules
+		rules         model.Egress
 		speaker       announce.Speaker
 		want          reason.Code
 		text          string
@@ -31,15 +31,15 @@ func TestRules(t *testing.T) {
 		"a Pod that is not ready": {
 			"local",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
+			model.Egress{Pods: []model.Placement{here}},
 			able,
-			reason.RulesApplied,
+			reason.EgressApplied,
 			"use the egress IP 192.0.2.1",
 		},
 		"the owner has no rule yet": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
+			model.Egress{Pods: []model.Placement{here}},
 			announce.Speaker{NetAdmin: true},
 			reason.EgressPending,
 			`"n2" does not report`,
@@ -47,7 +47,7 @@ func TestRules(t *testing.T) {
 		"egress with Cilium": {
 			"local eps=n2",
 			"",
-			model.Rules{},
+			model.Egress{},
 			announce.Speaker{DataPlane: model.DataPlaneCilium},
 			reason.NetfilterBypassed,
 			"egress gateway",
@@ -55,49 +55,49 @@ func TestRules(t *testing.T) {
 		"an unknown data plane": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
+			model.Egress{Pods: []model.Placement{here}},
 			announce.Speaker{NetAdmin: true, Egress: able.Egress, DataPlane: model.DataPlaneUnknown},
 			reason.DataPlaneUnknown,
 			"cannot tell",
 		},
-		"no Pod": {"local", "", model.Rules{}, able, reason.EgressPending, "no running Pod"},
+		"no Pod": {"local", "", model.Egress{}, able, reason.EgressPending, "no running Pod"},
 		"no way out": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
+			model.Egress{Pods: []model.Placement{here}},
 			announce.Speaker{NetAdmin: true, Egress: map[model.ServiceKey]string{mail: "no gateway"}},
-			reason.RulesFailed,
+			reason.EgressFailed,
 			`"n2": no gateway`,
 		},
 		"two nodes": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here, {Pod: "b", Node: "n1"}}},
+			model.Egress{Pods: []model.Placement{here, {Pod: "b", Node: "n1"}}},
 			able,
 			reason.PodNotOnOwner,
 			`Pod b on node "n1"`,
 		},
-		"no Local": {"eps=n2", "", model.Rules{}, able, reason.RulesRefused, "externalTrafficPolicy"},
+		"no Local": {"eps=n2", "", model.Egress{}, able, reason.EgressRefused, "externalTrafficPolicy"},
 		"everywhere": {
 			"everywhere eps=n2",
 			"",
-			model.Rules{},
+			model.Egress{},
 			able,
-			reason.RulesRefused,
+			reason.EgressRefused,
 			"announce-without-endpoints",
 		},
 		"another pool": {
 			"local eps=n2",
 			"closed",
-			model.Rules{},
+			model.Egress{},
 			able,
-			reason.RulesRefused,
+			reason.EgressRefused,
 			"allowEgress",
 		},
 		"no NET_ADMIN": {
 			"local eps=n2",
 			"",
-			model.Rules{},
+			model.Egress{},
 			announce.Speaker{},
 			reason.NeedsNetAdmin,
 			"speaker.netAdmin",
@@ -105,35 +105,35 @@ func TestRules(t *testing.T) {
 		"a kernel without egress": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
-			lacking(model.Egress),
-			reason.RulesFailed,
+			model.Egress{Pods: []model.Placement{here}},
+			lacking(model.EgressIP),
+			reason.EgressFailed,
 			`"n2": it needs more`,
 		},
 		"a kernel without a feature that is not requested": {
 			"local eps=n2",
 			"",
-			model.Rules{Pods: []model.Placement{here}},
+			model.Egress{Pods: []model.Placement{here}},
 			lacking(model.ConnectionHandoff),
-			reason.RulesApplied,
+			reason.EgressApplied,
 			"use the egress IP",
 		},
 		"rules that fail": {
 			"local eps=n2",
 			"",
-			model.Rules{},
+			model.Egress{},
 			announce.Speaker{NetAdmin: true, RulesProblem: "5.8"},
-			reason.RulesFailed,
+			reason.EgressFailed,
 			`"n2": 5.8`,
 		},
 	} {
 		s := parse(t, "node n1\nnode n2\npool p 192.0.2.0-192.0.2.9\nl2 all\nservice shop/mail 192.0.2.1 "+tc.service)
 		svc := &s.Services[0]
-		svc.Rules = &tc.rules
+		svc.Egress = &tc.rules
 		svc.BackendKey = "app"
 		s.Pools[0].AllowEgress = tc.pool != "closed"
 		plan := announce.Plan(s, "n1")
-		if got := plan.Rules(svc, map[model.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want ||
+		if got := plan.Egress(svc, map[model.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want ||
 			!strings.Contains(got.Text, tc.text) {
 			t.Errorf("%s: got %v, want %s with %q", name, got, tc.want, tc.text)
 		}
