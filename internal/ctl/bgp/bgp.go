@@ -258,6 +258,7 @@ func sessionRoutes(
 			MED:         desired.MED,
 			Communities: formatCommunities(desired.Attributes),
 			Bandwidth:   desired.Bandwidth,
+			Services:    prose.Strings(services[desired.Prefix]),
 			Established: established,
 		}
 		if internal {
@@ -265,7 +266,6 @@ func sessionRoutes(
 		} else {
 			r.Prepend = desired.Prepend
 		}
-		r.Services = prose.Strings(services[desired.Prefix])
 		out = append(out, r)
 	}
 	return out

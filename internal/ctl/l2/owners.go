@@ -82,8 +82,7 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 
 // ownership describes a VIP group, except for the Others field.
 func ownership(v *ctl.View, g *announce.Group) Ownership {
-	o := Ownership{Addresses: g.Addresses, group: g}
-	o.Services = prose.Strings(g.Services)
+	o := Ownership{Addresses: g.Addresses, Services: prose.Strings(g.Services), group: g}
 	o.Nodes, o.Interfaces = v.GroupOwners(g)
 	o.Reason = string(ownershipProblem(v, &o))
 	return o
