@@ -140,14 +140,16 @@ func tenantCanCause(v *ctl.View, f Finding) bool {
 	if f.Kind != kindService {
 		return false
 	}
-	if f.Reason == reason.NoEndpoints { // for example, a wrong targetPort
-		return true
-	}
 	namespace, name, _ := strings.Cut(f.Name, "/")
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}
+	svc, ok := v.Announce.Service(id)
+	neverAnnounced := ok && len(svc.Tentative) > 0 // for example, it requests an IP that another host uses
+	if neverAnnounced || f.Reason == reason.NoEndpoints {
+		return true
+	}
 	// The verdict is why no node may announce the IPs, whichever speakers are alive. It is empty if some node may.
 	verdict := v.Verdict(id).Code
-	if svc, ok := v.Announce.Service(id); ok && verdict == reason.NoCandidate {
+	if ok && verdict == reason.NoCandidate {
 		return svc.Local // externalTrafficPolicy; with Cluster, the administrator has ruled out all nodes
 	}
 	overwritten := f.Text == kubestatus.Overwritten(v.Objects[id.Service])

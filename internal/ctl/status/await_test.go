@@ -50,6 +50,7 @@ spec: {type: LoadBalancer, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2], ports:
 		{"unannounced Service", working, dark, "shop/web", status.ErrUnhealthy},
 		{"Service without endpoints", working, noEndpoints, "shop/web", nil},
 		{"no eligible node", working, excluded, "shop/web", status.ErrUnhealthy},
+		{"never announced", working, strings.Replace(excluded, "IPEstablished", "NeverAnnounced", 1), "shop/web", nil},
 		{"pending Service", working, working + pending, "shop/typo", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
