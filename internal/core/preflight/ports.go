@@ -21,9 +21,8 @@ func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network)
 // Ports checks that the speaker's ports are free on every node. own lists, by node, the ports that Herald's running
 // speakers hold. These are not conflicts, because an upgrade replaces those speakers.
 func (r Reports) Ports(ports []Port, own map[string][]Port) Result {
-	var names, conflicts []string
+	var conflicts []string
 	for _, port := range ports {
-		names = append(names, port.String())
 		nodes := r.nodesWhere(func(n Report) bool { return slices.Contains(n.BusyPorts, port) })
 		nodes = slices.DeleteFunc(nodes, func(node string) bool { return slices.Contains(own[node], port) })
 		if len(nodes) > 0 {
@@ -39,7 +38,7 @@ func (r Reports) Ports(ports []Port, own map[string][]Port) Result {
 				"speaker.memberlist.mlBindPort, prometheus.metricsPort or speaker.healthProbePort.",
 		}
 	case len(own) > 0:
-		return Pass("%s are free, or belong to the running speakers", List(names))
+		return Pass("%s are free, or belong to the running speakers", List(ports))
 	}
-	return Pass("%s are free", List(names))
+	return Pass("%s are free", List(ports))
 }

@@ -102,7 +102,7 @@ func (r Reports) StrictARP(usesL2 bool) Result {
 }
 
 // List joins the first few items with commas, and counts the rest.
-func List(items []string) string {
+func List[T any](items []T) string {
 	const shown = 4
 	return prose.List(items, shown)
 }

@@ -61,7 +61,7 @@ func TestGatewayProblems(t *testing.T) {
 	if diff := cmp.Diff(want, lines(got.problems)); diff != "" || len(got.L2Advertisements) != 2 {
 		t.Errorf("%d advertisements are in use (-want +got):\n%s", len(got.L2Advertisements), diff)
 	}
-	objs.ConfigurationStates[0].Status.Egress = &v1beta1.RulesStatus{}
+	objs.ConfigurationStates[0].Status.Rules = &v1beta1.RulesStatus{}
 	if diff := cmp.Diff(want[1:], lines(build(objs).problems)); diff != "" {
 		t.Errorf("with NET_ADMIN (-want +got):\n%s", diff)
 	}

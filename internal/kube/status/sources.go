@@ -25,8 +25,7 @@ func withSources(status v1beta1.IPAddressPoolStatus, p *model.Pool) v1beta1.IPAd
 	}
 	status.DHCP = nil
 	if p.DHCP != nil {
-		status.DHCP = &v1beta1.DHCPStatus{Leases: Leases(p.DHCP.Leases)}
-		status.DHCP.Clients = prose.Strings(p.DHCP.Clients)
+		status.DHCP = &v1beta1.DHCPStatus{Leases: Leases(p.DHCP.Leases), Clients: prose.Strings(p.DHCP.Clients)}
 	}
 	return status
 }
