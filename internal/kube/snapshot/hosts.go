@@ -58,26 +58,7 @@ func NewHostIndex(o Objects) HostIndex {
 		vips:       map[netip.Addr]bool{},
 	}
 	for _, n := range o.Nodes {
-		name := model.NodeName(n.Name)
-		configured, hasReport := reported[n.Name]
-		internal := nodeIPs(n, corev1.NodeInternalIP)
-		for _, ip := range slices.Concat(internal, nodeIPs(n, corev1.NodeExternalIP)) {
-			addTo := func(index map[netip.Addr]model.NodeName) { index[ip] = min(cmp.Or(index[ip], name), name) }
-			addTo(x.listed)
-			onInterface := slices.Contains(configured, ip.String())
-			used := onInterface || slices.Contains(internal, ip)
-			if used || !hasReport {
-				x.possible[name] = append(x.possible[name], ip)
-			}
-			if used {
-				addTo(x.used)
-			}
-			if live.NodesUp[name] && onInterface {
-				addTo(x.confirmed)
-			} else if live.NodesUp[name] && !hasReport {
-				addTo(x.unreported)
-			}
-		}
+		x.addNode(n, live.NodesUp[model.NodeName(n.Name)], reported)
 	}
 	for _, svc := range o.Services {
 		for _, ip := range Assigned(svc) {
@@ -89,18 +70,38 @@ func NewHostIndex(o Objects) HostIndex {
 	return x
 }
 
+// addNode indexes the IPs of one Node. reported has the IPs that each speaker has found on an interface, by node.
+func (x HostIndex) addNode(n *corev1.Node, alive bool, reported map[string][]string) {
+	name := model.NodeName(n.Name)
+	configured, hasReport := reported[n.Name]
+	internal := nodeIPs(n, corev1.NodeInternalIP)
+	for _, ip := range slices.Concat(internal, nodeIPs(n, corev1.NodeExternalIP)) {
+		addTo := func(index map[netip.Addr]model.NodeName) { index[ip] = min(cmp.Or(index[ip], name), name) }
+		addTo(x.listed)
+		onInterface := slices.Contains(configured, ip.String())
+		used := onInterface || slices.Contains(internal, ip)
+		if used || !hasReport {
+			x.possible[name] = append(x.possible[name], ip)
+		}
+		if used {
+			addTo(x.used)
+		}
+		if alive && onInterface {
+			addTo(x.confirmed)
+		} else if alive && !hasReport {
+			addTo(x.unreported)
+		}
+	}
+}
+
 // Hosts returns the host of each of a Service's IPs that has one. old is what the controller last recorded in the
 // Service's status conditions.
-func (x HostIndex) Hosts(ips []netip.Addr, old Record) (hosts map[netip.Addr]Host) {
+func (x HostIndex) Hosts(ips []netip.Addr, old Record) map[netip.Addr]Host {
+	hosts := map[netip.Addr]Host{}
 	for _, ip := range ips {
-		host := x.hostOf(ip, old)
-		if host.Node == "" {
-			continue
+		if host := x.hostOf(ip, old); host.Node != "" {
+			hosts[ip] = host
 		}
-		if hosts == nil {
-			hosts = map[netip.Addr]Host{}
-		}
-		hosts[ip] = host
 	}
 	return hosts
 }
