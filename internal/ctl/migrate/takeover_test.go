@@ -21,3 +21,11 @@ func TestTakeoverWarnings(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestTakeoverRefusesInvalidObject(t *testing.T) {
+	t.Parallel()
+	err := migrate.CheckTakeover(ctl.NewView(ctltest.ReadCase(t, "../cli/testdata/invalid-pool.txtar")))
+	if err == nil || !strings.Contains(err.Error(), "invalid IPAddressPool") {
+		t.Errorf("got error %v, want one about the invalid pool", err)
+	}
+}
