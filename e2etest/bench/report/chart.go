@@ -10,9 +10,9 @@ import (
 
 // The layout of the chart, in pixels.
 const (
-	chartWidth  = 840
+	chartWidth  = 855
 	chartHeight = 160
-	labelWidth  = 160
+	labelWidth  = 175
 	panelWidth  = 225
 	longestBar  = 150
 	barHeight   = 22
