@@ -144,6 +144,11 @@ func TestNodeListsLiveVIP(t *testing.T) {
 			}))
 		}
 	}
+	for _, svc := range o.Services {
+		if record := snapshot.RecordOf(svc); len(record.IPs) != 1 || len(record.Hosts) > 0 {
+			t.Errorf("%s has the IPs %v and the hosts %v, want one IP and no host", svc.Name, record.IPs, record.Hosts)
+		}
+	}
 }
 
 func nodeWithIPs(name string, ips ...string) *corev1.Node {
