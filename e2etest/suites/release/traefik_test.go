@@ -171,10 +171,13 @@ func (v inspector) sendRequests(ctx context.Context, stats *requestStats) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return v.cluster.Dial(ctx, "client1", &net.Dialer{}, address)
 	}
-	client := &http.Client{
-		Timeout:   5 * time.Second,
-		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: !stats.keepAlive},
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: !stats.keepAlive}
+	if stats.keepAlive {
+		// Otherwise, one slow response can leave a connection in the pool that has never carried a request. While
+		// Traefik shuts down, it neither closes such a connection nor responds on it.
+		transport.MaxConnsPerHost = 1
 	}
+	client := &http.Client{Timeout: 5 * time.Second, Transport: transport}
 	defer client.CloseIdleConnections()
 	var requests sync.WaitGroup
 	defer requests.Wait()
