@@ -78,6 +78,8 @@ type Options struct {
 	AnnounceDelay time.Duration
 	// BGPShutdownDelay is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
 	BGPShutdownDelay time.Duration
+	// BGPReadyTimeout is the longest time that a starting speaker stays unready because of its BGP sessions.
+	BGPReadyTimeout time.Duration
 	// BGPConflictHoldDown is how long a BGP session is left to another program on the node after its last connection.
 	BGPConflictHoldDown time.Duration
 	// BGPStatusLimit turns off ServiceBGPStatus objects in large clusters: they are only written while the number of
@@ -173,6 +175,8 @@ func (o *Options) validateBGP(v *validation) {
 	v.require(o.AnnounceDelay >= 0 && o.AnnounceDelay <= maxAnnounceDelay,
 		"--announce-delay %v is not between 0 and %v (chart: speaker.announceDelay)",
 		o.AnnounceDelay, maxAnnounceDelay)
+	v.require(o.BGPReadyTimeout >= 0,
+		"--bgp-ready-timeout %v is negative (chart: speaker.bgpReadyTimeout)", o.BGPReadyTimeout)
 	v.require(o.BGPConflictHoldDown >= 0,
 		"--bgp-conflict-hold-down %v is negative (chart: speaker.bgpConflictHoldDown)", o.BGPConflictHoldDown)
 	v.require(o.BGPStatusLimit >= 0,

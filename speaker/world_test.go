@@ -278,6 +278,7 @@ func (w *world) start(name model.NodeName) {
 		GossipBindAddr: w.address(
 			name,
 		), GossipBindPort: 7946, L2ProxyTimeout: time.Minute, BGPStatusLimit: w.statusLimit,
+		BGPReadyTimeout: bgp.DefaultReadyTimeout,
 	}
 	if w.disk != "" {
 		o.SavedPlan = filepath.Join(w.disk, string(name))

@@ -393,6 +393,8 @@ speaker:
   announceDelay: ""
   # -- Time between signaling graceful shutdown and withdrawing routes. Empty: 2s.
   bgpShutdownDelay: ""
+  # -- How long a starting speaker waits for its BGP sessions before a rollout continues. `0s` does not wait. Empty: 1m.
+  bgpReadyTimeout: ""
   # -- How long to wait after another BGP daemon on the node last used a session. `0s` connects as soon as the session is free. Empty: 3m.
   bgpConflictHoldDown: ""
   # -- Stop writing ServiceBGPStatus objects when nodes times BGP Services exceeds this number. Null: 2000.

@@ -109,9 +109,20 @@ func (v *View) buildIndexes() {
 	v.ready = map[placement]bool{}
 	for _, p := range v.Cluster.Pods {
 		for _, at := range []placement{{component: p.Component, node: p.Node}, {component: p.Component}} {
-			v.ready[at] = v.ready[at] || p.Ready
+			v.ready[at] = v.ready[at] || p.Ready || v.AwaitsBGP(p)
 		}
 	}
+}
+
+// AwaitsBGP reports whether a Pod is a starting speaker that is not ready because a BGP session is down. Such a speaker
+// already announces VIPs and reports its state, so it is not Down.
+func (v *View) AwaitsBGP(p cluster.ComponentPod) bool {
+	if p.Component != api.ComponentSpeaker || !p.Starting {
+		return false
+	}
+	return slices.ContainsFunc(v.Cluster.Sessions, func(s *v1alpha1.BGPSession) bool {
+		return SessionIDOf(s).Node == p.Node && s.Status.State != v1alpha1.SessionEstablished
+	})
 }
 
 // addReports combines the announcement plan with what the speakers report.

@@ -31,8 +31,8 @@ type Ports struct {
 
 // Endpoints is what a component serves on its Ports.
 type Endpoints struct {
-	// ReadyChecks are the checks of /readyz, by name.
-	ReadyChecks map[string]healthz.Checker
+	// LiveChecks and ReadyChecks are the checks of /healthz and /readyz, by name.
+	LiveChecks, ReadyChecks map[string]healthz.Checker
 	// Pages is the handler of the metrics port.
 	Pages http.Handler
 }
@@ -52,7 +52,8 @@ func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, port
 		return mgr.Add(server)
 	}
 	if ports.Health != 0 {
-		if err := add("health", ports.Health, nil, telemetry.Health(endpoints.ReadyChecks)); err != nil {
+		probes := telemetry.Health(endpoints.LiveChecks, endpoints.ReadyChecks)
+		if err := add("health", ports.Health, nil, probes); err != nil {
 			return err
 		}
 	}

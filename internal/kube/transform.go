@@ -192,12 +192,15 @@ func stripNodePod(p *corev1.Pod) {
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
 }
 
-// stripComponentPod keeps the fields that heraldctl shows for a Herald Pod: its node, image, flags and conditions.
+// stripComponentPod keeps the fields that heraldctl shows for a Herald Pod: its node, image, flags and state.
 func stripComponentPod(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)
 	for i, c := range p.Spec.Containers {
 		p.Spec.Containers[i] = corev1.Container{Name: c.Name, Image: c.Image, Args: c.Args}
 	}
 	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: p.Spec.Containers}
-	p.Status = corev1.PodStatus{Conditions: p.Status.Conditions}
+	for i, c := range p.Status.ContainerStatuses {
+		p.Status.ContainerStatuses[i] = corev1.ContainerStatus{Name: c.Name, State: c.State, Ready: c.Ready}
+	}
+	p.Status = corev1.PodStatus{Conditions: p.Status.Conditions, ContainerStatuses: p.Status.ContainerStatuses}
 }

@@ -8,11 +8,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 )
 
-// Health returns the handler of the health port. /healthz succeeds as long as the process runs. /readyz returns 500
-// while one of the checks fails, and names it. /readyz/NAME has the error of that check, which must contain no secrets.
-func Health(readyChecks map[string]healthz.Checker) http.Handler {
+// Health returns the handler of the health port. /healthz and /readyz return 500 while one of their checks fails, and
+// name it. /healthz/NAME and /readyz/NAME have the error of that check, which must contain no secrets.
+func Health(liveChecks, readyChecks map[string]healthz.Checker) http.Handler {
 	mux := http.NewServeMux()
-	for path, checks := range map[string]map[string]healthz.Checker{"/healthz": nil, "/readyz": readyChecks} {
+	for path, checks := range map[string]map[string]healthz.Checker{"/healthz": liveChecks, "/readyz": readyChecks} {
 		handler := http.StripPrefix(path, &healthz.Handler{Checks: checks})
 		mux.Handle("GET "+path, handler)
 		mux.Handle("GET "+path+"/", handler)

@@ -14,8 +14,11 @@ import (
 
 func TestHealth(t *testing.T) {
 	t.Parallel()
-	var ready error
-	h := Health(map[string]healthz.Checker{"plan": func(*http.Request) error { return ready }})
+	var live, ready error
+	h := Health(
+		map[string]healthz.Checker{"engine": func(*http.Request) error { return live }},
+		map[string]healthz.Checker{"plan": func(*http.Request) error { return ready }},
+	)
 	check := func(path string, status int, body string) {
 		t.Helper()
 		w := httptest.NewRecorder()
@@ -33,5 +36,7 @@ func TestHealth(t *testing.T) {
 	check("/readyz/plan", 500, "internal server error: there is no plan yet\n")
 	ready = nil
 	check("/readyz", 200, "ok")
+	live = errors.New("stuck")
+	check("/healthz", 500, "[-]engine failed: reason withheld\nhealthz check failed\n")
 	check("/", 404, "404 page not found\n")
 }

@@ -86,7 +86,7 @@ func TestConnectionFlood(t *testing.T) { //nolint:paralleltest // it measures me
 		announced.WithLabelValues(fmt.Sprintf("a-namespace/service-%d", i), fmt.Sprint(i)).Set(1)
 	}
 	metrics := serveTest(t, nil, Pages(registry, &PlanPage{}))
-	health := serveTest(t, nil, Health(nil))
+	health := serveTest(t, nil, Health(nil, nil))
 
 	const connections, most = 2000, 20 // MB
 	before := heapMB()
@@ -202,7 +202,7 @@ func TestCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		address := serveTest(t, config, Health(nil))
+		address := serveTest(t, config, Health(nil, nil))
 		want := replace()
 		conn, err := tls.Dial("tcp", address,
 			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})

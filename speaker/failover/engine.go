@@ -32,7 +32,8 @@ type Engine struct {
 	ended       chan struct{} // closed when Run returns
 	leaving     atomic.Bool
 	takeovers   atomic.Uint64
-	longestStep atomic.Int64 // a time.Duration
+	longestStep atomic.Int64              // a time.Duration
+	stepStart   atomic.Pointer[time.Time] // nil between steps
 	bonds       atomic.Pointer[[]bond.Bond]
 
 	// keepaliveMu guards the machine's Keepalive, which Machine.Tick and Machine.Lease use too.
@@ -95,6 +96,14 @@ func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 
 // LongestStep returns the longest time that Run has needed for one step.
 func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestStep.Load()) }
+
+// BusyFor returns how long Run has been working on its current step, or 0 if it is idle.
+func (e *Engine) BusyFor() time.Duration {
+	if start := e.stepStart.Load(); start != nil {
+		return time.Since(*start)
+	}
+	return 0
+}
 
 // SetLeaving records that the speaker will not be restarted on this node, so Run must hand its VIPs over to other nodes
 // before it returns. Call it before canceling Run's context.
@@ -169,6 +178,8 @@ func (e *Engine) optionalInputs() (in optionalInputs) {
 
 // step gives the machine the time, one input and all queued packets, and carries out the work that results.
 func (e *Engine) step(input func()) {
+	e.stepStart.Store(new(time.Now()))
+	defer e.stepStart.Store(nil)
 	now := e.tick()
 	for _, heartbeat := range e.cfg.Gossip.RoutineHeartbeats() { // they are older than the input
 		e.machine.Receive(heartbeat)

@@ -120,6 +120,8 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.BGPShutdownDelay, "bgp-shutdown-delay", 2*time.Second,
 		"how long to advertise routes with the GRACEFUL_SHUTDOWN community before withdrawing them")
+	f.DurationVar(&o.BGPReadyTimeout, "bgp-ready-timeout", bgp.DefaultReadyTimeout,
+		"how long a starting speaker waits for its BGP sessions before it reports that it is ready; 0 disables")
 	f.DurationVar(&o.BGPConflictHoldDown, "bgp-conflict-hold-down", bgp.DefaultHoldDown,
 		"how long to wait before peering after another BGP daemon on this node has held the session; 0 disables")
 	f.Int32Var(&o.BGPStatusLimit, "bgp-status-limit", 2000,

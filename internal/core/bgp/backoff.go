@@ -19,6 +19,9 @@ const (
 	// reconnectInterval is the default time between two attempts to reach a router that was up before. So the session
 	// is back within a second after the router is.
 	reconnectInterval = 850 * time.Millisecond
+	// startupInterval is the default limit of the wait during the first DefaultReadyTimeout of a session that has never
+	// been up. A rollout may be waiting for that session.
+	startupInterval = 4 * time.Second
 	// inUseAttempts limits the frequent checks of a session that is InUse to an hour. Each costs CPU time, and the
 	// other session may stay forever.
 	inUseAttempts = int(time.Hour / RetryInterval)
@@ -61,6 +64,8 @@ type Backoff struct {
 	wasUp    bool // the session has been established before
 	failures int  // the exponent of the backoff
 	inUse    int  // attempts with the outcome InUse since the session was last up
+	// backedOff is the total of all attempts and waits that have made the backoff grow.
+	backedOff time.Duration
 }
 
 // Attempt returns the timeout for the next attempt to connect.
@@ -97,9 +102,21 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 		b.failures = 0
 		return min(heldDownInterval, cmp.Or(b.Connect, DefaultConnect))
 	}
-	wait := min(RetryInterval<<min(b.failures, 20), cmp.Or(b.Connect, DefaultConnect))
+	wait := jitter(min(RetryInterval<<min(b.failures, 20), b.maxWait()), random)
 	b.failures++
-	return jitter(wait, random)
+	b.backedOff += took + wait
+	return wait
+}
+
+// maxWait returns the limit of the exponential backoff.
+func (b *Backoff) maxWait() time.Duration {
+	switch {
+	case b.Connect > 0:
+		return b.Connect
+	case !b.wasUp && b.backedOff < DefaultReadyTimeout:
+		return startupInterval
+	}
+	return DefaultConnect
 }
 
 // jitter shortens a wait by up to a quarter (RFC 4271, section 10).

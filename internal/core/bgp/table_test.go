@@ -133,13 +133,13 @@ func TestBackoff(t *testing.T) {
 		name  string
 		steps []step
 	}{
-		{"never up: longer and longer, up to the limit", []step{
+		{"never up: longer and longer, up to a limit that rises after a minute", []step{
 			{bgp.Unreachable, 0, 500 * ms},
 			{bgp.Unreachable, 0, 1000 * ms},
 			{bgp.Unreachable, 0, 2000 * ms},
 			{bgp.Unreachable, 0, 4000 * ms},
-			{bgp.Unreachable, 0, 8000 * ms},
-			{bgp.Unreachable, 0, 16000 * ms},
+			{bgp.Unreachable, 0, 4000 * ms},
+			{bgp.Unreachable, 45 * time.Second, 4000 * ms},
 			{bgp.Unreachable, 0, 20000 * ms},
 			{bgp.Unreachable, 0, 20000 * ms},
 		}},
@@ -154,7 +154,8 @@ func TestBackoff(t *testing.T) {
 			{bgp.Refused, 0, 1000 * ms},
 			{bgp.Unreachable, 0, 2000 * ms},
 			{bgp.Refused, 0, 4000 * ms},
-			{bgp.Refused, 0, 8000 * ms},
+			{bgp.Refused, time.Minute, 4000 * ms},
+			{bgp.Refused, 0, 16000 * ms},
 		}},
 		{"another daemon has the session: twice a second, and earlier failures are forgotten", []step{
 			{bgp.Refused, 0, 500 * ms},

@@ -254,11 +254,15 @@ func (r *reader) addPod(p *corev1.Pod) {
 	}
 	container := &p.Spec.Containers[i]
 	args := Args(container.Args)
+	starting := slices.ContainsFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+		return s.Name == component && s.State.Running != nil && !s.Ready
+	})
 	c.Pods = append(c.Pods, ComponentPod{
 		Component:      component,
 		Pod:            p.Name,
 		Node:           p.Spec.NodeName,
 		Ready:          PodReady(p),
+		Starting:       starting && p.DeletionTimestamp == nil,
 		Version:        ImageTag(container.Image),
 		NoHealthChecks: !args.Bool("health-checks", true),
 	})

@@ -92,6 +92,8 @@ type ComponentPod struct {
 	Pod       string `json:"pod"`
 	Node      string `json:"node,omitempty"`
 	Ready     bool   `json:"ready"`
+	// Starting means that the component's container is running, but does not pass its readiness probe.
+	Starting bool `json:"starting,omitempty"`
 	// Version is the tag of the image.
 	Version string `json:"version,omitempty"`
 	// NoHealthChecks means that it runs with --health-checks=false.

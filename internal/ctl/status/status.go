@@ -237,6 +237,9 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 		case p.Ready:
 		case p.Component == api.ComponentController:
 			s.warning(named(kindController, p.Pod), "", "the Pod is not ready")
+		case v.AwaitsBGP(p):
+			s.warning(onNode(kindSpeaker, p.Node), "",
+				"the Pod is not ready until its BGP sessions are established, or speaker.bgpReadyTimeout has passed")
 		case v.Down(api.ComponentSpeaker, p.Node) && !reported[node]:
 			reported[node] = true
 			text := "no speaker is ready on the node, so it cannot take over VIPs, and will soon lose any that it owns"

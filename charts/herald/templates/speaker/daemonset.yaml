@@ -135,6 +135,9 @@ spec:
             {{- with $s.bgpShutdownDelay }}
             - --bgp-shutdown-delay={{ . }}
             {{- end }}
+            {{- with $s.bgpReadyTimeout }}
+            - --bgp-ready-timeout={{ . }}
+            {{- end }}
             {{- with $s.bgpConflictHoldDown }}
             - --bgp-conflict-hold-down={{ . }}
             {{- end }}
