@@ -182,6 +182,15 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",messageExpression="(oldSelf ? 'enableGracefulRestart cannot change from true to false, since' : 'enableGracefulRestart cannot change from false to true, since') + ' it is negotiated when the session opens: delete and recreate the BGPPeer'"
 	EnableGracefulRestart bool `json:"enableGracefulRestart,omitempty"`
 
+	// gracefulRestartTime is how long the router keeps a node's routes after it has lost the session, if
+	// enableGracefulRestart is true. It must cover a restart of the speaker, but also applies when a node dies. It is a
+	// duration from 1s to 4095s, in whole seconds, and a change applies to the next connection. Defaults to 120s.
+	// +optional
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') && duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() % 1000 == 0",messageExpression="'gracefulRestartTime \"' + self + '\" is invalid: use whole seconds from 1s to 4095s, such as 60s'"
+	GracefulRestartTime *metav1.Duration `json:"gracefulRestartTime,omitempty"`
+
 	// ebgpMultiHop allows an eBGP session with a router that is more than one hop away. It cannot be used if peerASN
 	// equals myASN, and has no effect on other iBGP sessions.
 	// Defaults to false.

@@ -103,6 +103,7 @@ spec:
   connectTime: 5s
   passwordSecret: {name: bgp}
   enableGracefulRestart: true
+  gracefulRestartTime: 45s
   dualStackAddressFamily: true
   vrf: red`
 	for _, c := range []versionCase{

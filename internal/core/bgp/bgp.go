@@ -52,7 +52,7 @@ type Session struct {
 	Peer string
 	// Key holds the settings that cannot change while the session is up.
 	Key Key
-	// Timers can change without a reset. A new Hold applies to the next connection, the others immediately.
+	// Timers can change without a reset. A new Hold or Restart applies to the next connection.
 	Timers Timers
 	// BFD is the BFD profile, or nil if the session does not use BFD.
 	BFD *model.BFDProfile
@@ -136,7 +136,13 @@ type Timers struct {
 	// Connect is the time between two attempts to connect to an unreachable router, and the longest wait after any
 	// other failure. If it is 0, Backoff chooses.
 	Connect time.Duration
+	// Restart is how long the router should keep the routes after it has lost the session (RFC 4724, section 3). It is 0
+	// without Key.GracefulRestart.
+	Restart time.Duration
 }
+
+// DefaultRestart is Timers.Restart unless the BGPPeer sets gracefulRestartTime. Most routers have the same default.
+const DefaultRestart = 2 * time.Minute
 
 // Route is a prefix with its path attributes.
 type Route struct {

@@ -101,6 +101,7 @@ func (m *Machine) sendOpen() {
 		V6:                 cfg.Key.V6,
 		ExtendedNextHop:    cfg.Key.V4 && cfg.Local.Address.Is6(),
 		GracefulRestart:    cfg.Key.GracefulRestart,
+		RestartTime:        cfg.Timers.Restart,
 		Restarted:          cfg.Key.GracefulRestart && !cfg.WasUp,
 		ExtendedParameters: m.peer.ExtendedParameters,
 	}

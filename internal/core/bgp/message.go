@@ -68,6 +68,8 @@ type Open struct {
 	// GracefulRestart asks the router to keep the routes when the connection is lost (RFC 4724). If it is false, the
 	// capability is still sent, but lists no families and only promises End-of-RIB. It is set only in messages to send.
 	GracefulRestart bool
+	// RestartTime is how long the router should keep them. It is set only in messages to send.
+	RestartTime time.Duration
 	// Restarted is the Restart State bit of RFC 4724. It is set only in messages to send.
 	Restarted bool
 	// ExtendedParameters means that the optional parameters have two-byte lengths (RFC 9072).

@@ -40,6 +40,16 @@ func TestPersistentCauses(t *testing.T) {
 	}
 }
 
+func TestCollisionIsExplained(t *testing.T) {
+	t.Parallel()
+	text := explain(Notification{Code: 6, Subcode: 7}, 1)
+	for _, want := range []string{"earlier session", "BFD", "holdTime"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q does not mention %q", text, want)
+		}
+	}
+}
+
 func TestNameHasNoBrackets(t *testing.T) {
 	t.Parallel()
 	if name := (Endpoint{Address: netip.MustParseAddr("fd00::1"), Port: 179}).Name(); name != "fd00::1:179" {

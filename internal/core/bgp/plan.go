@@ -3,6 +3,7 @@
 package bgp
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -80,6 +81,9 @@ func (p *planner) session(peer *model.Peer) Session {
 		Notice:   peer.Notice,
 		NextHop4: firstOf(p.node.Addresses, model.IPv4),
 		NextHop6: firstOf(p.node.Addresses, model.IPv6),
+	}
+	if peer.GracefulRestart {
+		out.Timers.Restart = cmp.Or(peer.RestartTime, DefaultRestart)
 	}
 	if peer.PasswordSecret != "" {
 		p.useSecret(&out, peer.PasswordSecret)

@@ -289,6 +289,9 @@ func TestPlanSessions(t *testing.T) {
 	if full.Key != want || full.Problem != "no Secret" || !hasProfile {
 		t.Errorf("session %+v, want the key %+v", full, want)
 	}
+	if full.Timers.Restart != bgp.DefaultRestart || plain.Timers.Restart != 0 {
+		t.Errorf("restart times %v and %v, want the default and none", full.Timers.Restart, plain.Timers.Restart)
+	}
 	nodeNextHops := plain.NextHop4 == addr("192.0.2.1") && plain.NextHop6 == addr("2001:db8::1")
 	onlyIPv4 := plain.Key.V4 && !plain.Key.V6
 	if plain.Key.RouterID != addr("192.0.2.1") || !nodeNextHops || !onlyIPv4 {

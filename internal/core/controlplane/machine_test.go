@@ -782,8 +782,10 @@ func TestSharesSession(t *testing.T) {
 	c.ownSessions = true
 	run := (&sessionRace{cluster: c, speakers: speakers}).run
 	for i := range speakers {
-		speakers[i] = &SpeakerSession{Router: c.cfg.Routers[0], GracefulRestart: i == 0, V6: true}
+		speakers[i] = &SpeakerSession{Router: c.cfg.Routers[0], V6: true}
 	}
+	const restartTime = 90 * time.Second
+	speakers[0].RestartTime = restartTime
 	if least, without := run(5*time.Minute, false); least == 0 || without == 0 || without > 20*time.Second {
 		t.Errorf("with a wrong BGPPeer, %d nodes had a session at times, and one had none for %v", least, without)
 	}
@@ -806,7 +808,7 @@ func TestSharesSession(t *testing.T) {
 	first := c.nodes[0]
 	first.machine.SetSpeakerSessions(
 		c.now,
-		[]SpeakerSession{{Router: c.cfg.Routers[0], Up: true, GracefulRestart: true}},
+		[]SpeakerSession{{Router: c.cfg.Routers[0], Up: true, RestartTime: restartTime}},
 	)
 	first.machine.SetSpeakerSessions(c.now, []SpeakerSession{})
 	c.run(trialTime + tick)

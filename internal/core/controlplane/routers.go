@@ -18,8 +18,8 @@ type SpeakerSession struct {
 	Router netip.Addr `json:"router"`
 	// Up means that the session is established.
 	Up bool `json:"up,omitempty"`
-	// GracefulRestart means that the router keeps its routes while the speaker restarts (RFC 4724).
-	GracefulRestart bool `json:"restarts,omitempty"`
+	// RestartTime is how long the router keeps its routes while the speaker restarts (RFC 4724), or 0.
+	RestartTime time.Duration `json:"restartTime,omitempty"`
 	// V4 and V6 are the IP families that the session carries.
 	V4 bool `json:"v4,omitempty"`
 	V6 bool `json:"v6,omitempty"`
@@ -46,11 +46,11 @@ func SpeakerSessions(desired bgp.Desired, states []bgp.SessionState) []SpeakerSe
 			return state.Peer == s.Peer && state.State == bgp.Established
 		})
 		out = append(out, SpeakerSession{
-			Router:          s.Key.Address,
-			Up:              up,
-			GracefulRestart: s.Key.GracefulRestart,
-			V4:              s.Key.V4,
-			V6:              s.Key.V6,
+			Router:      s.Key.Address,
+			Up:          up,
+			RestartTime: s.Timers.Restart,
+			V4:          s.Key.V4,
+			V6:          s.Key.V6,
 		})
 	}
 	return out
@@ -104,10 +104,10 @@ func (r *routerSession) setSpeaker(now time.Time, sessions []SpeakerSession) {
 		}
 	}
 	switch {
-	case r.speaker.Up && r.speaker.GracefulRestart:
-		r.yieldUntil = now.Add(restartTime)
 	case r.speaker.Up:
-		r.yieldUntil = now.Add(DeadInterval) // if the speaker loses the session, it may reconnect first
+		// If the speaker loses the session, it may reconnect first. A connection from this process would also make the
+		// router drop the routes that it keeps for a graceful restart.
+		r.yieldUntil = now.Add(max(DeadInterval, r.speaker.RestartTime))
 	case r.yieldUntil.Sub(now) > trialTime:
 		// The speaker is running but has no session, so stop waiting for a graceful restart. Its BGPPeer may have been
 		// deleted or misconfigured.

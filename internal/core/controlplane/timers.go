@@ -62,8 +62,4 @@ const (
 	// trialPause is the time until the speaker's next trial, if its session did not come up, as with a wrong BGPPeer.
 	// The nodes take turns, so that the routers always have a route.
 	trialPause = 2 * time.Minute
-	// restartTime is how long a session with graceful restart stays reserved for a speaker that has exited. The router
-	// keeps the speaker's routes for this long. If this process connected sooner, the router would drop the routes to
-	// the Services.
-	restartTime = 2 * time.Minute
 )

@@ -107,6 +107,7 @@ type Peer struct {
 
 	BFDProfile      string // empty means no BFD
 	GracefulRestart bool
+	RestartTime     time.Duration `json:",omitempty"` // of graceful restart; 0 means the default
 	EBGPMultiHop    bool
 	VRF             string
 	DualStack       bool

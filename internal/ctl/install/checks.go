@@ -322,7 +322,8 @@ func (inv *inventory) checkRestart() preflight.Result {
 	return preflight.Result{
 		Severity: preflight.Warning,
 		Message:  "graceful restart is disabled for BGPPeer " + preflight.List(unprotected),
-		Fix:      "Restarting the speakers breaks established connections, except TCP with connection handoff.",
+		Fix: "Restarting the speakers breaks established connections, except TCP with connection handoff. " +
+			"To avoid that in future upgrades, recreate the BGPPeer with enableGracefulRestart.",
 	}
 }
 

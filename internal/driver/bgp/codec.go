@@ -19,9 +19,6 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// restartSeconds is how long a router keeps the routes of a speaker that restarts (RFC 4724).
-const restartSeconds = 120
-
 // decode decodes the body of any message but UPDATE. It turns a panic of the library into an error, so that only this
 // session ends.
 func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
@@ -126,7 +123,7 @@ func restartCapability(o bgp.Open, families []packet.RouteFamily) *packet.CapGra
 		// The Forwarding State bit is set, because the kernel forwards traffic while the speaker restarts.
 		preserved = append(preserved, packet.NewCapGracefulRestartTuple(family, true))
 	}
-	return packet.NewCapGracefulRestart(o.Restarted, false, restartSeconds, preserved)
+	return packet.NewCapGracefulRestart(o.Restarted, false, uint16(o.RestartTime/time.Second), preserved)
 }
 
 // twoBytes returns an AS number for a field of two bytes, which is AS_TRANS if it does not fit (RFC 6793).

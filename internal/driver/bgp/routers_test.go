@@ -125,7 +125,7 @@ func session(address netip.Addr, routes ...bgp.Route) bgp.Session {
 			Endpoint: bgp.Endpoint{Address: address, Port: 179}, LocalAS: 64512, PeerAS: 64600,
 			RouterID: netip.MustParseAddr("10.9.9.9"), V4: address.Is4(), V6: address.Is6(),
 		},
-		Timers: bgp.Timers{Hold: 90 * time.Second},
+		Timers: bgp.Timers{Hold: 90 * time.Second, Restart: bgp.DefaultRestart},
 		Routes: routes,
 	}
 }

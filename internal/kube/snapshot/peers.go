@@ -127,6 +127,7 @@ func (v *validator) peer(obj *v1beta2.BGPPeer, spec *v1beta1.BGPPeerSpec) model.
 		PasswordSecret:  spec.PasswordSecret.Name,
 		BFDProfile:      spec.BFDProfile,
 		GracefulRestart: spec.EnableGracefulRestart,
+		RestartTime:     durationOr(spec.GracefulRestartTime, 0),
 		EBGPMultiHop:    spec.EBGPMultiHop,
 		VRF:             spec.VRF,
 		DualStack:       spec.DualStackAddressFamily,

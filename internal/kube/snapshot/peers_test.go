@@ -35,7 +35,7 @@ func TestPeer(t *testing.T) {
 		{name: "all fields", spec: `myASN: 64512, dynamicASN: external, localASN: 64999, interface: eth1,
 			sourceAddress: "2001:db8::2", peerPort: 1179,
 			holdTime: 9s, keepaliveTime: 2s, connectTime: 5s, routerID: 192.0.2.9, passwordSecret: {name: s},
-			bfdProfile: fast, enableGracefulRestart: true,
+			bfdProfile: fast, enableGracefulRestart: true, gracefulRestartTime: 45s,
 			ebgpMultiHop: true, vrf: red, dualStackAddressFamily: true, nodeSelectors: [{matchLabels: {a: b}}]`,
 			want: func(p *model.Peer) {
 				*p = model.Peer{
@@ -45,7 +45,8 @@ func TestPeer(t *testing.T) {
 					ConnectTime:    5 * time.Second,
 					RouterID:       netip.MustParseAddr("192.0.2.9"),
 					PasswordSecret: "s", BFDProfile: "fast", GracefulRestart: true, EBGPMultiHop: true, VRF: "red",
-					DualStack: true,
+					RestartTime: 45 * time.Second,
+					DualStack:   true,
 					NodeSelectors: []model.Selector{
 						{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}},
 					},

@@ -308,6 +308,19 @@ spec:
                     - within
                     type: object
                 type: object
+              gracefulRestartTime:
+                description: |-
+                  gracefulRestartTime is how long the router keeps a node's routes after it has lost the session, if
+                  enableGracefulRestart is true. It must cover a restart of the speaker, but also applies when a node dies. It is a
+                  duration from 1s to 4095s, in whole seconds, and a change applies to the next connection. Defaults to 120s.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - messageExpression: '''gracefulRestartTime "'' + self + ''" is invalid:
+                    use whole seconds from 1s to 4095s, such as 60s'''
+                  rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
+                    && duration(self) >= duration('1s') && duration(self) <= duration('4095s')
+                    && duration(self).getMilliseconds() % 1000 == 0
               holdTime:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
@@ -956,6 +969,19 @@ spec:
                     - within
                     type: object
                 type: object
+              gracefulRestartTime:
+                description: |-
+                  gracefulRestartTime is how long the router keeps a node's routes after it has lost the session, if
+                  enableGracefulRestart is true. It must cover a restart of the speaker, but also applies when a node dies. It is a
+                  duration from 1s to 4095s, in whole seconds, and a change applies to the next connection. Defaults to 120s.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - messageExpression: '''gracefulRestartTime "'' + self + ''" is invalid:
+                    use whole seconds from 1s to 4095s, such as 60s'''
+                  rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
+                    && duration(self) >= duration('1s') && duration(self) <= duration('4095s')
+                    && duration(self).getMilliseconds() % 1000 == 0
               holdTime:
                 description: |-
                   holdTime is the BGP hold time proposed to the router: how long either side waits for a message before it closes
