@@ -28,6 +28,9 @@ import (
 // starved of CPU needs a few seconds at most, and restarting it would only add to its work.
 const deadlockAfter = time.Minute
 
+// listTimeout limits the request for the BGPSessions of the other nodes.
+const listTimeout = 10 * time.Second
+
 var errNoPlan = errors.New("there is no plan yet")
 
 // checkEngine is a liveness check: the failover engine is not deadlocked.
@@ -58,10 +61,10 @@ func (s *speaker) checkSynced(*http.Request) error {
 
 // bgpWait is the state of checkBGP.
 type bgpWait struct {
-	deadline time.Time
-
-	mu   sync.Mutex // guards over, and makes the checks query the API server one at a time
-	over bool
+	mu       sync.Mutex // guards the rest
+	deadline time.Time  // zero until the speaker has a plan
+	over     bool
+	remote   []bgp.RemoteSession // nil until they have been read
 }
 
 // checkBGP is a readiness check that paces rollouts: the speaker has advertised its routes, or Options.BGPReadyTimeout
@@ -73,11 +76,17 @@ func (s *speaker) checkBGP(req *http.Request) error {
 	if wait.over {
 		return nil
 	}
-	err := s.checkAdvertised(req.Context())
-	if err != nil && time.Now().Before(wait.deadline) {
-		return err
+	p := s.planner.planned.Load()
+	if p == nil {
+		return errNoPlan
 	}
-	if err != nil && !errors.Is(err, errNoPlan) {
+	if wait.deadline.IsZero() {
+		wait.deadline = p.at.Add(s.opts.BGPReadyTimeout)
+	}
+	if err := s.checkAdvertised(req.Context(), p); err != nil {
+		if time.Now().Before(wait.deadline) {
+			return err
+		}
 		s.planner.log.Warn("readiness no longer waits for BGP: --bgp-ready-timeout has passed", telemetry.KeyError, err)
 	}
 	wait.over = true
@@ -85,12 +94,8 @@ func (s *speaker) checkBGP(req *http.Request) error {
 }
 
 // checkAdvertised returns what keeps the routers from having this node's routes, or nil. A session sends its routes as
-// soon as it is established.
-func (s *speaker) checkAdvertised(ctx context.Context) error {
-	p := s.planner.planned.Load()
-	if p == nil {
-		return errNoPlan
-	}
+// soon as it is established. The caller holds bgpWait.mu.
+func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 	if !hasPeers(p.snapshot, p.plan.Self) {
 		return nil
 	}
@@ -98,18 +103,23 @@ func (s *speaker) checkAdvertised(ctx context.Context) error {
 	if len(state.Desired.Sessions) == 0 {
 		return errors.New("the BGP sessions have not started yet")
 	}
-	upElsewhere := sync.OnceValues(func() (map[netip.Addr]bool, error) { return s.routersOfOtherNodes(ctx) })
+	var readErr error
 	startup := bgp.Startup{
 		Desired:       state.Desired.Sessions,
 		States:        state.Sessions,
 		SharedRouters: s.drivers.controlPlane.Load().Routes().Routers,
-		UpElsewhere: func(router netip.Addr) bool {
-			routers, err := upElsewhere()
-			return err != nil || routers[router] // waiting is the safe guess
+		Remote: func() []bgp.RemoteSession {
+			if s.bgpWait.remote == nil && readErr == nil {
+				s.bgpWait.remote, readErr = s.readRemoteSessions(ctx)
+			}
+			return s.bgpWait.remote
 		},
 	}
 	if peers := startup.Awaited(); len(peers) > 0 {
 		return fmt.Errorf("no BGP session with %s yet", strings.Join(peers, ", "))
+	}
+	if readErr != nil {
+		return readErr
 	}
 	if waiting := s.gate.status.Load().waiting; len(waiting) > 0 {
 		return fmt.Errorf("the route for Service %s is waiting for the data plane", waiting[0])
@@ -123,20 +133,25 @@ func hasPeers(s *model.Snapshot, node model.NodeName) bool {
 	return found && slices.ContainsFunc(s.Peers, func(p model.Peer) bool { return p.Selects(&s.Nodes[n]) })
 }
 
-// routersOfOtherNodes returns the routers with which other nodes have an established session. It asks the API server,
+// readRemoteSessions returns the sessions of the other nodes, and nil only with an error. It asks the API server,
 // because the cache has only this node's BGPSessions.
-func (s *speaker) routersOfOtherNodes(ctx context.Context) (map[netip.Addr]bool, error) {
+func (s *speaker) readRemoteSessions(ctx context.Context) ([]bgp.RemoteSession, error) {
+	// In a large cluster, this can take longer than the kubelet waits for a probe. The next probe uses the result.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), listTimeout)
+	defer cancel()
 	var sessions v1alpha1.BGPSessionList
 	if err := s.apiReader.List(ctx, &sessions, client.InNamespace(s.opts.Namespace)); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("list the BGPSessions of the other nodes: %w", err)
 	}
-	routers := map[netip.Addr]bool{}
+	remote := []bgp.RemoteSession{}
 	for i := range sessions.Items {
 		session := &sessions.Items[i].Status
-		router, err := netip.ParseAddr(session.PeerAddress)
-		if err == nil && session.Node != s.opts.NodeName && session.State == v1alpha1.SessionEstablished {
-			routers[router] = true
+		if session.Node == s.opts.NodeName {
+			continue
 		}
+		router, _ := netip.ParseAddr(session.PeerAddress) // empty until the router is discovered
+		up := session.State == v1alpha1.SessionEstablished
+		remote = append(remote, bgp.RemoteSession{Peer: session.Peer, Router: router, Up: up})
 	}
-	return routers, nil
+	return remote, nil
 }

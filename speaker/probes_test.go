@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,7 +46,8 @@ func TestReadinessWaitsForBGP(t *testing.T) {
 		}
 		accepted, refused := w.alive["n1"].speaker, w.alive["n2"].speaker
 
-		expectProbe(t, "without a session", 45*time.Second, accepted.checkBGP, false)
+		expectProbe(t, "at the start", time.Second, refused.checkBGP, false)
+		expectProbe(t, "without a session", 44*time.Second, accepted.checkBGP, false)
 		if len(w.answering()) != 1 {
 			t.Errorf("L2 mode waits for BGP: %v answer", w.answering())
 		}
@@ -54,7 +57,7 @@ func TestReadinessWaitsForBGP(t *testing.T) {
 		expectProbe(t, "after the session has failed", time.Second, accepted.checkBGP, true)
 
 		expectProbe(t, "never accepted", 0, refused.checkBGP, false)
-		expectProbe(t, "after the timeout", bgp.DefaultReadyTimeout-46*time.Second, refused.checkBGP, true)
+		expectProbe(t, "after the timeout", bgp.DefaultReadyTimeout-45*time.Second, refused.checkBGP, true)
 	})
 }
 
@@ -72,27 +75,28 @@ func TestReadinessWithoutPeers(t *testing.T) {
 	})
 }
 
-func TestRoutersOfOtherNodes(t *testing.T) {
+func TestReadRemoteSessions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "n1")
 		defer w.stopAll()
 		w.start("n1")
 		for name, status := range map[string]v1alpha1.BGPSessionStatus{
-			"up":   {Node: "n2", PeerAddress: "2001:db8::1", State: v1alpha1.SessionEstablished},
-			"down": {Node: "n2", PeerAddress: "192.0.2.2", State: "Active"},
+			"up":   {Node: "n2", Peer: "a", PeerAddress: "2001:db8::1", State: v1alpha1.SessionEstablished},
+			"down": {Node: "n2", Peer: "b", State: "Active"},
 			"own":  {Node: "n1", PeerAddress: "192.0.2.3", State: v1alpha1.SessionEstablished},
 		} {
 			meta := metav1.ObjectMeta{Namespace: worldNamespace, Name: name}
 			w.api.put("bgpsessions", &v1alpha1.BGPSession{ObjectMeta: meta, Status: status})
 		}
-		got, err := w.alive["n1"].speaker.routersOfOtherNodes(t.Context())
+		got, err := w.alive["n1"].speaker.readRemoteSessions(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := map[netip.Addr]bool{netip.MustParseAddr("2001:db8::1"): true}
+		slices.SortFunc(got, func(a, b bgp.RemoteSession) int { return strings.Compare(a.Peer, b.Peer) })
+		want := []bgp.RemoteSession{{Peer: "a", Router: netip.MustParseAddr("2001:db8::1"), Up: true}, {Peer: "b"}}
 		if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
-			t.Errorf("routers (-want +got):\n%s", diff)
+			t.Errorf("sessions (-want +got):\n%s", diff)
 		}
 	})
 }

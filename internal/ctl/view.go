@@ -114,14 +114,14 @@ func (v *View) buildIndexes() {
 	}
 }
 
-// AwaitsBGP reports whether a Pod is a starting speaker that is not ready because a BGP session is down. Such a speaker
+// AwaitsBGP reports whether a Pod is a starting speaker that is not ready because it waits for BGP. Such a speaker
 // already announces VIPs and reports its state, so it is not Down.
 func (v *View) AwaitsBGP(p cluster.ComponentPod) bool {
 	if p.Component != api.ComponentSpeaker || !p.Starting {
 		return false
 	}
 	return slices.ContainsFunc(v.Cluster.Sessions, func(s *v1alpha1.BGPSession) bool {
-		return SessionIDOf(s).Node == p.Node && s.Status.State != v1alpha1.SessionEstablished
+		return SessionIDOf(s).Node == p.Node
 	})
 }
 

@@ -20,28 +20,48 @@ type Startup struct {
 	States  []SessionState
 	// SharedRouters are the routers whose session "speaker vip" may hold. It hands the session over to the speaker.
 	SharedRouters []netip.Addr
-	// UpElsewhere reports whether another node has an established session with a router.
-	UpElsewhere func(router netip.Addr) bool
+	// Remote returns the sessions of the other nodes. It is called only if they matter.
+	Remote func() []RemoteSession
+}
+
+// RemoteSession is a session of another node.
+type RemoteSession struct {
+	// Peer is the name of the BGPPeer.
+	Peer   string
+	Router netip.Addr
+	Up     bool
 }
 
 // Awaited returns the names of the sessions that are down and worth waiting for, in the order of Desired.
 //
-// A session that another program holds, such as the load balancer that Herald is replacing, never is. Once one session
-// is up, the others are only if their router has a session with another node. Otherwise the router is probably down,
-// and has no path that a rollout could take away.
+// A session is settled if it is established, or if another program holds it, such as the load balancer that Herald is
+// replacing. Once one session is, the others are worth waiting for only if their router has a session with another
+// node. Otherwise the router is probably down, and has no path that a rollout could take away.
 func (s *Startup) Awaited() (peers []string) {
-	anyUp := slices.ContainsFunc(s.States, func(state SessionState) bool { return state.State == Established })
+	anySettled := slices.ContainsFunc(s.States, s.settled)
 	for i := range s.Desired {
 		state := s.stateOf(&s.Desired[i])
-		heldByOther := state.Conflict && !slices.Contains(s.SharedRouters, state.Address)
-		if state.State == Established || heldByOther {
-			continue
-		}
-		if !anyUp || s.UpElsewhere(state.Address) {
+		if !s.settled(state) && (!anySettled || s.upElsewhere(state)) {
 			peers = append(peers, state.Peer)
 		}
 	}
 	return peers
+}
+
+func (s *Startup) settled(state SessionState) bool {
+	heldByOther := state.Conflict && !slices.Contains(s.SharedRouters, state.Address)
+	return state.State == Established || heldByOther
+}
+
+// upElsewhere reports whether the router of a session has an established session with another node. A router is
+// identified by its IP. If no other node uses that IP, as with point-to-point links, it is identified by its BGPPeer.
+func (s *Startup) upElsewhere(state SessionState) bool {
+	remote := s.Remote()
+	sameRouter := func(r RemoteSession) bool { return r.Router.IsValid() && r.Router == state.Address }
+	if !slices.ContainsFunc(remote, sameRouter) {
+		sameRouter = func(r RemoteSession) bool { return r.Peer == state.Peer }
+	}
+	return slices.ContainsFunc(remote, func(r RemoteSession) bool { return r.Up && sameRouter(r) })
 }
 
 // stateOf returns the state of a session. It is Idle until the driver has started the session.

@@ -4,7 +4,6 @@ package bgp_test
 
 import (
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -27,21 +26,32 @@ func TestStartup(t *testing.T) {
 	bDown := bgp.SessionState{Peer: "b", Address: b, State: bgp.OpenConfirm}
 	bHeld := bgp.SessionState{Peer: "b", Address: b, State: bgp.Active, Conflict: true}
 	type states = []bgp.SessionState
-	type routers = []netip.Addr
+	type remote = []bgp.RemoteSession
+	bothUp := remote{{Peer: "a", Router: a, Up: true}, {Peer: "b", Router: b, Up: true}}
+	onlyAUp := remote{{Peer: "a", Router: a, Up: true}, {Peer: "b", Router: b}}
+	otherB := bgp.RemoteSession{Peer: "b", Router: addr("2001:db8:1::1"), Up: true}
 	tests := map[string]struct {
-		states            states
-		elsewhere, shared routers
-		want              []string
+		states states
+		remote remote
+		shared []netip.Addr
+		want   []string
 	}{
-		"not started":               {want: []string{"a", "b"}},
-		"both refuse":               {states: states{aDown, bDown}, want: []string{"a", "b"}},
-		"both up":                   {states: states{aUp, bUp}, elsewhere: routers{a, b}},
-		"one router is down":        {states: states{aUp, bDown}, elsewhere: routers{a}},
-		"one refuses only this":     {states: states{aUp, bDown}, elsewhere: routers{a, b}, want: []string{"b"}},
-		"one is not started":        {states: states{aUp}, elsewhere: routers{b}, want: []string{"b"}},
-		"another program has both":  {states: states{aHeld, bHeld}, elsewhere: routers{a, b}},
-		"another program has one":   {states: states{aHeld, bDown}, want: []string{"b"}},
-		"speaker vip will hand one": {states: states{aHeld, bHeld}, shared: routers{a}, want: []string{"a"}},
+		"not started":                {want: []string{"a", "b"}},
+		"both refuse":                {states: states{aDown, bDown}, want: []string{"a", "b"}},
+		"both up":                    {states: states{aUp, bUp}, remote: bothUp},
+		"one router is down":         {states: states{aUp, bDown}, remote: onlyAUp},
+		"one refuses only this node": {states: states{aUp, bDown}, remote: bothUp, want: []string{"b"}},
+		"one is not started":         {states: states{aUp}, remote: bothUp, want: []string{"b"}},
+		"a BGPPeer for each node": {
+			states: states{aUp, bDown}, remote: remote{{Peer: "b2", Router: b, Up: true}}, want: []string{"b"},
+		},
+		"a router IP for each link":                             {states: states{aUp, bDown}, remote: remote{otherB}, want: []string{"b"}},
+		"the router of this rack is down":                       {states: states{aUp, bDown}, remote: append(remote{otherB}, onlyAUp...)},
+		"another program has both":                              {states: states{aHeld, bHeld}, remote: bothUp},
+		"another program has one, and the other router is down": {states: states{aHeld, bDown}, remote: onlyAUp},
+		"speaker vip will hand one over": {
+			states: states{aHeld, bHeld}, remote: bothUp, shared: []netip.Addr{a}, want: []string{"a"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +60,7 @@ func TestStartup(t *testing.T) {
 				Desired:       desired,
 				States:        tt.states,
 				SharedRouters: tt.shared,
-				UpElsewhere:   func(router netip.Addr) bool { return slices.Contains(tt.elsewhere, router) },
+				Remote:        func() []bgp.RemoteSession { return tt.remote },
 			}
 			if diff := cmp.Diff(tt.want, s.Awaited()); diff != "" {
 				t.Errorf("awaited sessions (-want +got):\n%s", diff)

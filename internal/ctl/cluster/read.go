@@ -23,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
@@ -254,15 +255,12 @@ func (r *reader) addPod(p *corev1.Pod) {
 	}
 	container := &p.Spec.Containers[i]
 	args := Args(container.Args)
-	starting := slices.ContainsFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
-		return s.Name == component && s.State.Running != nil && !s.Ready
-	})
 	c.Pods = append(c.Pods, ComponentPod{
 		Component:      component,
 		Pod:            p.Name,
 		Node:           p.Spec.NodeName,
 		Ready:          PodReady(p),
-		Starting:       starting && p.DeletionTimestamp == nil,
+		Starting:       isStarting(p, component, args, c.Taken.Time),
 		Version:        ImageTag(container.Image),
 		NoHealthChecks: !args.Bool("health-checks", true),
 	})
@@ -275,6 +273,22 @@ func (r *reader) addPod(p *corev1.Pod) {
 	if args.Bool("no-speakers", false) {
 		c.NoSpeakers = true
 	}
+}
+
+// isStarting returns ComponentPod.Starting for the named container, which runs with args.
+func isStarting(p *corev1.Pod, container string, args Args, now time.Time) bool {
+	const timeToPlan = 15 * time.Second // the wait for BGP begins with the first plan
+	value, _ := args.Value("bgp-ready-timeout")
+	timeout, err := time.ParseDuration(value)
+	if err != nil {
+		timeout = bgp.DefaultReadyTimeout
+	}
+	for _, s := range p.Status.ContainerStatuses {
+		if s.Name == container && s.State.Running != nil && !s.Ready {
+			return p.DeletionTimestamp == nil && now.Sub(s.State.Running.StartedAt.Time) < timeToPlan+timeout
+		}
+	}
+	return false
 }
 
 // PodReady reports whether a Pod is ready, and not being deleted.

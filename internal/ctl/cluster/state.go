@@ -92,7 +92,7 @@ type ComponentPod struct {
 	Pod       string `json:"pod"`
 	Node      string `json:"node,omitempty"`
 	Ready     bool   `json:"ready"`
-	// Starting means that the component's container is running, but does not pass its readiness probe.
+	// Starting means that the container is not ready, and has started so recently that it may be waiting for BGP.
 	Starting bool `json:"starting,omitempty"`
 	// Version is the tag of the image.
 	Version string `json:"version,omitempty"`

@@ -239,7 +239,7 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 			s.warning(named(kindController, p.Pod), "", "the Pod is not ready")
 		case v.AwaitsBGP(p):
 			s.warning(onNode(kindSpeaker, p.Node), "",
-				"the Pod is not ready until its BGP sessions are established, or speaker.bgpReadyTimeout has passed")
+				"the Pod is not ready until it has advertised its BGP routes, or speaker.bgpReadyTimeout has passed")
 		case v.Down(api.ComponentSpeaker, p.Node) && !reported[node]:
 			reported[node] = true
 			text := "no speaker is ready on the node, so it cannot take over VIPs, and will soon lose any that it owns"
