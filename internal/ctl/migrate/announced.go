@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,28 @@ const announceTimeout = 30 * time.Second
 // ErrUnannounced means that the takeover has cost a VIP its announcement.
 var ErrUnannounced = errors.New("VIPs that MetalLB announced are no longer announced")
 
-// announcementCheck verifies that Herald announces the VIPs that MetalLB would.
+// announcement is a VIP that is advertised to a BGPPeer or, if peer is empty, announced with either protocol.
+type announcement struct {
+	ip   netip.Addr
+	peer string
+}
+
+func (a announcement) isRoute() bool { return a.peer != "" }
+
+func (a announcement) compare(b announcement) int {
+	return cmp.Or(a.ip.Compare(b.ip), cmp.Compare(a.peer, b.peer))
+}
+
+// String returns, for example, "192.0.2.1 to BGPPeer tor".
+func (a announcement) String() string {
+	if a.isRoute() {
+		return fmt.Sprintf("%s to BGPPeer %s", a.ip, a.peer)
+	}
+	return a.ip.String()
+}
+
+// announcementCheck verifies that Herald announces the VIPs that MetalLB would, and to the same routers. Neither L2
+// mode nor another router makes up for a lost route, because the clients may be behind the router that lost it.
 //
 // It applies the current plan to two sets of reports: MetalLB's last ones, and Herald's. So a VIP does not count if
 // MetalLB had no session for it, or if a tenant has since removed its endpoints or moved them to a node without one.
@@ -62,13 +84,13 @@ func (a *announcementCheck) record(ctx context.Context, c Cluster) error {
 	return nil
 }
 
-// await returns ErrUnannounced, and prints the status, if a VIP stays unannounced for announceTimeout. A VIP passes
-// once it is announced, so Services that keep changing cannot prolong the wait.
+// await returns ErrUnannounced, and prints the status, if an announcement stays lost for announceTimeout. Each
+// passes once it is seen, so Services that keep changing cannot prolong the wait.
 //
 // In L2 mode, each Service has a report of its own, which Herald writes only after the garbage collector has deleted
 // MetalLB's. With many Services that takes minutes, so the time for those VIPs counts from the last progress.
 func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
-	var pending sets.Set[netip.Addr] // nil before the first successful read
+	var pending sets.Set[announcement] // nil before the first successful read
 	start := time.Now()
 	lastProgress := start
 	return poll.Until(ctx, defaultTimeout, func() (string, error) {
@@ -78,7 +100,7 @@ func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
 			lastProgress = start
 			return "the API server", nil //nolint:nilerr // it may be restarting
 		}
-		lost := announcedIPs(v, a.metallb).Difference(announcedIPs(v, heraldReports(v)))
+		lost := a.findLost(v)
 		if pending != nil {
 			lost = lost.Intersection(pending)
 		}
@@ -90,8 +112,8 @@ func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
 		}
 		pending = lost
 		since := lastProgress
-		routed := announcedIPs(v, announce.Reports{Sessions: a.metallb.Sessions})
-		if routed.HasAny(lost.UnsortedList()...) {
+		missing := slices.SortedFunc(maps.Keys(lost), announcement.compare)
+		if slices.ContainsFunc(missing, announcement.isRoute) {
 			since = start
 		}
 		if time.Since(since) < announceTimeout {
@@ -99,9 +121,19 @@ func (a *announcementCheck) await(ctx context.Context, c Cluster) error {
 		}
 		report := status.New(v)
 		_ = status.Print(c.out, &report, render.Format{}) // a closed terminal must not prevent the rollback
-		ips := slices.SortedFunc(maps.Keys(pending), netip.Addr.Compare)
-		return "", fmt.Errorf("%w: %s", ErrUnannounced, render.Enumerate(ips, 5))
+		return "", fmt.Errorf("%w: %s", ErrUnannounced, render.Enumerate(missing, 5))
 	})
+}
+
+// findLost returns the announcements that MetalLB would make, and Herald does not.
+func (a *announcementCheck) findLost(v *ctl.View) sets.Set[announcement] {
+	lost := announcements(v, a.metallb).Difference(announcements(v, heraldReports(v)))
+	for l := range lost {
+		if l.isRoute() {
+			lost.Delete(announcement{ip: l.ip}) // the route is more specific
+		}
+	}
+	return lost
 }
 
 // hasMetalLBReports reports whether one of MetalLB's ServiceL2Status or ServiceBGPStatus objects may be left.
@@ -129,10 +161,10 @@ func heraldReports(v *ctl.View) announce.Reports {
 	})
 }
 
-// announcedIPs returns the VIPs that are announced with either protocol, according to the reports. It ignores a report
-// that a change to the Service has made obsolete.
-func announcedIPs(v *ctl.View, reports announce.Reports) sets.Set[netip.Addr] {
-	ips := sets.New[netip.Addr]()
+// announcements returns what is announced according to the reports. It ignores a report that a change to the Service
+// has made obsolete.
+func announcements(v *ctl.View, reports announce.Reports) sets.Set[announcement] {
+	all := sets.New[announcement]()
 	paths := v.Announce.Paths(&reports)
 	for i := range v.Snapshot.Services {
 		for _, part := range v.Parts(v.Snapshot.Services[i].Key) {
@@ -145,12 +177,29 @@ func announcedIPs(v *ctl.View, reports announce.Reports) sets.Set[netip.Addr] {
 			answered := slices.ContainsFunc(reports.Services[part.ID], answers)
 			kernelAnswers := v.Announce.KernelOwner(part.ID, &reports) != ""
 			for _, ip := range part.Assigned {
-				routes := func(p announce.Path) bool { return p.Reached[model.FamilyOf(ip)] }
-				if answered || kernelAnswers || slices.ContainsFunc(paths[part.ID], routes) {
-					ips.Insert(ip)
+				peers := reachedPeers(v, &reports, paths[part.ID], model.FamilyOf(ip))
+				if answered || kernelAnswers || len(peers) > 0 {
+					all.Insert(announcement{ip: ip})
+				}
+				for _, peer := range peers {
+					all.Insert(announcement{ip: ip, peer: peer})
 				}
 			}
 		}
 	}
-	return ips
+	return all
+}
+
+// reachedPeers returns the BGPPeers that get a route of one family over any of the paths.
+func reachedPeers(v *ctl.View, reports *announce.Reports, paths []announce.Path, family model.Family) (names []string) {
+	for _, peer := range v.Snapshot.Peers {
+		reaches := func(p announce.Path) bool { // Up covers both families of a dual-stack Service
+			return slices.Contains(p.Up, peer.Name) &&
+				!slices.Contains(reports.Sessions[p.Node].Unsent[family], peer.Name)
+		}
+		if peer.Carries(family) && slices.ContainsFunc(paths, reaches) {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -103,6 +104,8 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 	moved := strings.NewReplacer("Policy: Cluster", "Policy: Local", "nodeName: node1", "nodeName: node2").Replace
 	unready := strings.NewReplacer("ready: true", "ready: false").Replace
 	noNodes := strings.NewReplacer("spec: {}", "spec: {nodeSelectors: [{matchLabels: {typo: here}}]}").Replace
+	onNode2 := strings.NewReplacer("node1", "node2").Replace
+	l2 := strings.TrimPrefix(l2Service, webService)
 	routed := bgpService + session("tor", heldByMetalLB)
 	refused := bgpService + session("tor", "Active")
 	established := bgpService + session("tor", "Established")
@@ -116,7 +119,9 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 		{"router refuses Herald, Local", local(routed), local(refused), true},
 		{"router refuses the family", routed, bgpService + session("tor", "Established, unsentFamilies: [IPv4]"), true},
 		{"Herald cannot try to connect", bgpService + session("tor", "Idle"), bgpService + session("tor", "Idle"), true},
-		{"second router is down", routed + session("tor2", heldByMetalLB), established + session("tor2", "Active"), false},
+		{"second router was down with MetalLB", routed + session("tor2", "Active"), established + session("tor2", "Active"), false},
+		{"router was down with MetalLB, and L2 is taken over", refused + l2 + l2Status("Pod"), refused + l2 + l2Status("DaemonSet"), false},
+		{"router gets the VIP from another node", routed, refused + onNode2(session("tor", "Established")), false},
 		{"router was down with MetalLB", refused, refused, false},
 		{"BGP endpoints are gone", routed, unready(refused), false},
 		{"endpoints move to a node without a session", local(routed), moved(established), false},
@@ -145,13 +150,75 @@ func TestRollsBackOnlyIfAnAnnouncementIsLost(t *testing.T) {
 					checkFinished(t, c, true)
 					return
 				}
-				if !strings.Contains(fmt.Sprint(err), "192.0.2.1\nThe migration was rolled back") {
+				if !regexp.MustCompile(`: 192.0.2.1( to BGPPeer tor)?\nThe migration was rolled back`).MatchString(fmt.Sprint(err)) {
 					t.Errorf("got error %v", err)
 				}
 				checkRolledBack(t, c, nativeMetalLB)
 			})
 		})
 	}
+}
+
+func TestRollbackNamesTheRouterThatLostAVIP(t *testing.T) {
+	t.Parallel()
+	l2 := strings.TrimPrefix(l2Service, webService)
+	dualStack := strings.NewReplacer(
+		"192.0.2.0/28", `192.0.2.0/28, "2001:db8::/124"`,
+		"[10.96.0.1]", `[10.96.0.1, "fd00::1"], ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6]`,
+		"{ip: 192.0.2.1}", `{ip: 192.0.2.1}, {ip: "2001:db8::1"}`,
+	).Replace(bgpService)
+	peerPerFamily := strings.Replace(dualStack, "192.168.2.201", `"fd00:2::c9"`, 1)
+	dualStackPeers := strings.ReplaceAll(dualStack, "myASN", "dualStackAddressFamily: true, myASN")
+	held := session("tor", heldByMetalLB) + session("tor2", heldByMetalLB)
+	up := session("tor", "Established")
+	for _, tt := range []struct{ name, objects, before, after, want string }{
+		{"another router accepts Herald", bgpService, held, up, "192.0.2.1 to BGPPeer tor2"},
+		{"no router does", bgpService, held, "", "192.0.2.1 to BGPPeer tor and 192.0.2.1 to BGPPeer tor2"},
+		{
+			"L2 mode announces the VIP", bgpService + l2, session("tor", heldByMetalLB) + l2Status("Pod"),
+			l2Status("DaemonSet"), "192.0.2.1 to BGPPeer tor",
+		},
+		{"the IPv6 router refuses Herald", peerPerFamily, held, up, "2001:db8::1 to BGPPeer tor2"},
+		{
+			"a router refuses IPv6", dualStackPeers, held, up + session("tor2", "Established, unsentFamilies: [IPv6]"),
+			"2001:db8::1 to BGPPeer tor2",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := takeover(t, nativeMetalLB, tt.objects+tt.before, tt.objects+tt.after)
+				err := migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml"))
+				if !strings.Contains(fmt.Sprint(err), "announced: "+tt.want+"\nThe migration was rolled back") {
+					t.Errorf("got error %v, want %q", err, tt.want)
+				}
+				checkRolledBack(t, c, nativeMetalLB)
+			})
+		})
+	}
+}
+
+// A router with an idle-hold timer refuses a neighbor for a while after its session has closed.
+func TestSlowRouterCausesNoRollback(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		oneUp := bgpService + session("tor", "Established")
+		held := bgpService + session("tor", heldByMetalLB) + session("tor2", heldByMetalLB)
+		c := takeover(t, nativeMetalLB, held, oneUp+session("tor2", "Active"))
+		read := c.read
+		bothUp := ctltest.Read(t, ctltest.ThreeNodes(t)+oneUp+session("tor2", "Established"))
+		accepts := time.Now().Add(announceTimeout)
+		c.read = func(tookOver bool) (*cluster.State, error) {
+			if time.Now().After(accepts) {
+				return bothUp, nil
+			}
+			return read(tookOver)
+		}
+		c.must(migrateTo(c, Takeover, filepath.Join(t.TempDir(), "saved.yaml")))
+		if time.Now().Before(accepts) {
+			t.Error("the migration did not wait for the second router")
+		}
+	})
 }
 
 // With many Services, the garbage collector needs minutes for MetalLB's reports, and Herald writes none until then.
