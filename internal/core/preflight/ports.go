@@ -18,9 +18,12 @@ type Port struct {
 // String returns "7946/tcp".
 func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Network) }
 
+// NodePorts lists ports by node name.
+type NodePorts map[string][]Port
+
 // Ports checks that the speaker's ports are free on every node. own lists, by node, the ports that Herald's running
 // speakers hold. These are not conflicts, because an upgrade replaces those speakers.
-func (r Reports) Ports(ports []Port, own map[string][]Port) Result {
+func (r Reports) Ports(ports []Port, own NodePorts) Result {
 	var conflicts []string
 	for _, port := range ports {
 		nodes := r.nodesWhere(func(n Report) bool { return slices.Contains(n.BusyPorts, port) })

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
@@ -198,9 +199,9 @@ func (m *migration) metalLBPlanner(cmd *cobra.Command, o migrate.Options) (*migr
 	}
 	planner := &migrate.MetalLB{Cluster: target, Options: o}
 	if !m.dryRun {
-		planner.CheckImages = func(ctx context.Context, namespace string, manifest []byte) error {
+		planner.CheckOnNodes = func(ctx context.Context, ns string, manifest []byte, held preflight.NodePorts) error {
 			fmt.Fprintln(cmd.OutOrStdout(), "Pulling Herald's images in temporary Pods.")
-			return install.CheckImages(ctx, target.Client, namespace, manifest)
+			return install.CheckOnNodes(ctx, target.Client, ns, manifest, held)
 		}
 	}
 	return planner, nil

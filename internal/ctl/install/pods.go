@@ -54,16 +54,29 @@ type Cluster struct {
 	Timeout time.Duration
 }
 
-// CheckImages runs the images of a rendered chart in temporary Pods, on the nodes that will need them. The client must
-// come from NewClient, and the namespace must exist.
-func CheckImages(ctx context.Context, api client.Client, namespace string, rendered []byte) error {
+// CheckOnNodes runs the images of a rendered chart in temporary Pods, on the nodes that will need them, and checks that
+// the speaker's ports are free there. It accepts the held ports, which belong to a load balancer that Herald replaces.
+// The client must come from NewClient, and the namespace must exist.
+func CheckOnNodes(
+	ctx context.Context, api client.Client, namespace string, rendered []byte, held preflight.NodePorts,
+) error {
 	w, err := parseWorkloads(rendered)
 	if err != nil {
 		return err
 	}
 	c := Cluster{Client: api, Namespace: namespace, Timeout: DefaultTimeout}
-	_, err = c.tryImages(ctx, w)
-	return err
+	reports, err := c.tryImages(ctx, w)
+	if err != nil || !w.hasSpeakers() {
+		return err
+	}
+	own := c.speakerPorts(ctx, w)
+	for node, ports := range held {
+		own[node] = append(own[node], ports...)
+	}
+	if result := reports.Ports(w.hostPorts(), own); result.Severity == preflight.Failure {
+		return fmt.Errorf("%s\n%s", result.Message, result.Fix)
+	}
+	return nil
 }
 
 // tryImages runs the speaker image on all its nodes and the controller image on one, and returns the nodes' reports.

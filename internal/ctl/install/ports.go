@@ -50,7 +50,7 @@ func (w *workloads) addPortChecks(check *corev1.Container) {
 // speakerPorts returns the ports that the release's own speakers hold, by node, so that an upgrade does not report them
 // as conflicts. A speaker that keeps crashing holds none. If the Pods cannot be listed, the checks that follow fail
 // too, and report why.
-func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]preflight.Port {
+func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) preflight.NodePorts {
 	if !w.hasSpeakers() {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) map[string][]p
 	isRunning := func(s corev1.ContainerStatus) bool {
 		return s.Name == w.speakerContainer().Name && s.State.Running != nil
 	}
-	ports := map[string][]preflight.Port{}
+	ports := preflight.NodePorts{}
 	for _, pod := range pods {
 		if !slices.ContainsFunc(pod.Status.ContainerStatuses, isRunning) {
 			continue

@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/preflight"
 )
 
 const controllerOnlyMetalLB = `
@@ -50,9 +52,11 @@ var frrMetalLB = strings.Replace(nativeMetalLB, "native", "frr-k8s", 1) + `
 // migrateTo does what heraldctl migrate --yes does.
 func migrateTo(c *fakeCluster, goal Goal, saved string) error {
 	m := MetalLB{
-		Cluster:     c.cluster(),
-		Options:     Options{Goal: goal, Saved: saved, RollbackOnFailure: true},
-		CheckImages: func(context.Context, string, []byte) error { return c.serveReadOnly("check images") },
+		Cluster: c.cluster(),
+		Options: Options{Goal: goal, Saved: saved, RollbackOnFailure: true},
+		CheckOnNodes: func(context.Context, string, []byte, preflight.NodePorts) error {
+			return c.serveReadOnly("check images")
+		},
 	}
 	steps, err := m.Plan(c.t.Context(), io.Discard)
 	if err != nil {

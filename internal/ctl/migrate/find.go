@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/helm"
 	"github.com/heraldlb/herald/internal/kube"
@@ -62,8 +63,10 @@ type Found struct {
 	// failurePolicy to Ignore, and has not restored it.
 	webhooks        []ref
 	webhooksRelaxed bool
-	// unsupported has an error for each object that would stop working, or keep Herald from working.
+	// unsupported has an error for each object that would stop working, or keep Herald or a rollback from working.
 	unsupported []error
+	// heldPorts lists, by node, the ports that MetalLB releases in the takeover.
+	heldPorts preflight.NodePorts
 	// leftovers are the objects of MetalLB's installation, without pools, peers and advertisements. --finish deletes
 	// them.
 	leftovers []ref
@@ -76,6 +79,17 @@ type Found struct {
 // controllerOnly reports whether neither MetalLB nor Herald has speakers, because the CNI advertises the IPs.
 func (f *Found) controllerOnly() bool {
 	return f.Controller.exists() && !f.Speaker.exists() && f.Herald.kind != kindDaemonSet
+}
+
+// stoppedByTakeover returns MetalLB's speakers and, unless it has other users, frr-k8s.
+func (f *Found) stoppedByTakeover() []Workload {
+	switch {
+	case !f.Speaker.exists():
+		return nil
+	case f.FRR.exists() && len(f.OtherFRR) == 0:
+		return []Workload{f.Speaker, f.FRR}
+	}
+	return []Workload{f.Speaker}
 }
 
 // passedPreflight reports whether an earlier run has begun to install Herald.
@@ -97,6 +111,7 @@ func (f *Found) heraldOnDefaultPorts() bool {
 type Workload struct {
 	ref
 	PodLabels k8slabels.Set
+	podSpec   corev1.PodSpec
 	// HasPods is true until all Pods of a DaemonSet are gone.
 	HasPods bool
 	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date, and for Herald's controller once
@@ -104,8 +119,6 @@ type Workload struct {
 	Ready bool
 	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
 	Stopped bool
-	// Misscheduled is true if a Pod runs on a node where it could not start again, as after the node was tainted.
-	Misscheduled bool
 	// Port is the gossip (memberlist) port of a speaker.
 	Port int
 }
@@ -165,6 +178,9 @@ func find(ctx context.Context, c Cluster) (Found, error) {
 		f.addHeraldOrFRR(&workloads[i])
 	}
 	if err := f.findDefinitions(ctx, api); err != nil {
+		return f, err
+	}
+	if err := f.inspectNodes(ctx, api); err != nil {
 		return f, err
 	}
 	// Reading BGPPeers can require MetalLB's conversion webhook, and a rollback must work while that is down.
@@ -250,11 +266,11 @@ func workloadOf(o *object) Workload {
 	w := Workload{
 		ref:       o.ref(),
 		PodLabels: o.Spec.Template.Labels,
+		podSpec:   o.Spec.Template.Spec,
 		HasPods:   !o.hasNoPods(),
 		Ready:     allReady && upToDate,
 		Stopped:   selectsNoNode || scaledToZero,
 	}
-	w.Misscheduled = st.NumberMisscheduled > 0 && !w.Stopped
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
 			if kube.IsGossipPort(p) {
@@ -448,10 +464,6 @@ func (f Found) String() string {
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
 			strings.Join(f.OtherFRR, ", "))
-	}
-	if f.Speaker.Misscheduled || f.FRR.Misscheduled {
-		b.WriteString("\nSome of its Pods run on nodes whose taints they do not tolerate. " +
-			"A rollback cannot restart those, so add the tolerations to MetalLB first.")
 	}
 	if len(f.UnsetLocalPref) > 0 {
 		fmt.Fprintf(&b, "\nThe default local preference for iBGP peers changes from 0 to 100. "+

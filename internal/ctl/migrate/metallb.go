@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/heraldlb/herald/internal/core/preflight"
 )
 
 // Goal is the state that a migration from MetalLB should reach.
@@ -43,9 +45,9 @@ type Options struct {
 type MetalLB struct {
 	Cluster
 	Options
-	// CheckImages is the preflight check that the nodes can run the rendered chart's images. It is the only check that
-	// creates objects, and the only slow one. A dry run leaves it nil.
-	CheckImages func(ctx context.Context, namespace string, manifest []byte) error
+	// CheckOnNodes is install.CheckOnNodes for this cluster. It is the only preflight check that creates objects, and
+	// the only slow one. A dry run leaves it nil.
+	CheckOnNodes func(ctx context.Context, namespace string, manifest []byte, held preflight.NodePorts) error
 }
 
 // Plan inspects the cluster, prints what it finds, and returns the steps that remain to reach the goal.

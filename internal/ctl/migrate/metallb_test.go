@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/heraldlb/herald/internal/core/preflight"
 	"github.com/heraldlb/herald/internal/ctl/poll"
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
@@ -134,21 +135,6 @@ func TestRerunDoesNotDropEarlierValues(t *testing.T) {
 	})
 }
 
-func TestPlanWarnsIfARollbackWouldMissANode(t *testing.T) {
-	t.Parallel()
-	for _, misscheduled := range []int{0, 1} {
-		c := newFakeCluster(t, nativeMetalLB)
-		c.merge(metallbSpeakerKey, fmt.Sprintf(`{"status": {"numberMisscheduled": %d}}`, misscheduled))
-		var out strings.Builder
-		m := MetalLB{Cluster: c.cluster(), Options: Options{Saved: filepath.Join(t.TempDir(), "saved.yaml")}}
-		_, err := m.Plan(t.Context(), &out)
-		c.must(err)
-		if got := strings.Count(out.String(), "A rollback cannot restart"); got != misscheduled {
-			t.Errorf("%d Pods are misscheduled, and the plan is:\n%s", misscheduled, &out)
-		}
-	}
-}
-
 func TestProblemsAreShownBeforeTheTakeoverOnlyIfTheyStopIt(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[string]bool{"BGP session": false, "speaker": true} {
@@ -211,9 +197,9 @@ func TestResumeChecksImagesAndNodes(t *testing.T) {
 	c := newFakeCluster(t, nativeMetalLB)
 	c.must(c.changeRelease("pending-upgrade", "deployed", c.store, []string{sideBySideFlag}))
 	m := MetalLB{
-		Cluster:     c.cluster(),
-		Options:     Options{HelmArgs: []string{"--set=speaker.nodeSelector.typo=yes"}},
-		CheckImages: func(context.Context, string, []byte) error { return errInjected },
+		Cluster:      c.cluster(),
+		Options:      Options{HelmArgs: []string{"--set=speaker.nodeSelector.typo=yes"}},
+		CheckOnNodes: func(context.Context, string, []byte, preflight.NodePorts) error { return errInjected },
 	}
 	if _, err := m.Plan(t.Context(), io.Discard); !errors.Is(err, errInjected) {
 		t.Errorf("got error %v, want %v", err, errInjected)

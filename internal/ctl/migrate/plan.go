@@ -163,11 +163,10 @@ func stopSpeakers(f Found, r release) Step {
 		return Step{done: true}
 	}
 	title := "Stop MetalLB's speakers"
-	daemonSets := []Workload{f.Speaker}
+	daemonSets := f.stoppedByTakeover()
 	var removePeers []action
 	if f.FRR.exists() && len(f.OtherFRR) == 0 {
 		title += ", and frr-k8s, which holds their BGP sessions"
-		daemonSets = append(daemonSets, f.FRR)
 	} else if f.FRR.exists() {
 		title += ", and remove their peers from frr-k8s, but not its other peers"
 		for _, name := range f.MetalLBFRR {

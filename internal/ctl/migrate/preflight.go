@@ -42,7 +42,7 @@ func (m *MetalLB) checkHelm(ctx context.Context) error {
 }
 
 // preflight returns all the problems that would make one of the steps fail, or break a Service. Once an earlier run has
-// begun to install Herald, it only rechecks the values, the images and unsupported configuration.
+// begun to install Herald, it only rechecks the values, the images, the ports and unsupported configuration.
 func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 	r := newRelease(f, m.Options)
 	manifest, err := m.manifest(ctx, f, r)
@@ -71,10 +71,10 @@ func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
 			rehearseRelease(ctx, dryRun, f.Namespace, objects),
 		)
 	}
-	if m.CheckImages == nil || (problems != nil && !m.Force) {
+	if m.CheckOnNodes == nil || (problems != nil && !m.Force) {
 		return problems
 	}
-	return errors.Join(problems, m.CheckImages(ctx, f.Namespace, manifest))
+	return errors.Join(problems, m.CheckOnNodes(ctx, f.Namespace, manifest, f.heldPorts))
 }
 
 // checkServices verifies that Herald accepts MetalLB's configuration, and keeps the IPs.
@@ -89,8 +89,9 @@ func (c Cluster) checkServices(ctx context.Context, f Found) error {
 	return CheckTakeover(v)
 }
 
-// checkSupported reports the configuration that Herald cannot take over: legacy AddressPools and some FRR settings. A
-// resumed run repeats the check until MetalLB's speakers have stopped, because a GitOps tool may have restored them.
+// checkSupported reports the configuration that Herald cannot take over: legacy AddressPools, some FRR settings, and
+// taints that would defeat a rollback. A resumed run repeats the check until MetalLB's speakers have stopped, because
+// a GitOps tool may have restored them.
 func (f *Found) checkSupported() error {
 	if f.Speaker.Stopped {
 		return nil

@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,6 +29,12 @@ func settingsOf(x *corev1.Container) settings {
 	// Splitting at spaces also finds the flags in a script for sh -c.
 	s.args = strings.Fields(s.expand(strings.Join(slices.Concat(x.Command, x.Args), " ")))
 	return s
+}
+
+// value returns the value of a flag that defaults to an environment variable.
+func (s *settings) value(flag, variable string) string {
+	value, _ := s.args.Value(flag)
+	return cmp.Or(value, s.env[variable])
 }
 
 // expand replaces each $(NAME) of a known variable, as the kubelet does.
