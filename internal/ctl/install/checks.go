@@ -285,7 +285,7 @@ func (inv *inventory) checkNodes(ignoreLabel bool) preflight.Result {
 		return preflight.Result{
 			Severity: preflight.Warning,
 			Message:  "not Ready: " + preflight.List(down),
-			Fix:      "A node that is down can stall the rollout. Repair or delete it first.",
+			Fix:      "A node that is down can stall the rollout. If you can, repair or delete it first.",
 		}
 	}
 	return preflight.Pass("%d of %d are eligible for load balancing", eligible, len(inv.nodes.Items))

@@ -78,6 +78,15 @@ func (h *Helm) installedClass(ctx context.Context) (string, error) {
 	return values.Class, nil
 }
 
+// installedWorkloads returns the workloads of the installed release.
+func (h *Helm) installedWorkloads(ctx context.Context) (*workloads, error) {
+	manifest, err := h.Run(ctx, nil, "get", "manifest", h.Release)
+	if err != nil {
+		return nil, err
+	}
+	return parseWorkloads(manifest)
+}
+
 // plan renders the release against the cluster without changing anything. An upgrade keeps the user's earlier values,
 // and takes the defaults from the new chart.
 func (h *Helm) plan(ctx context.Context) (*helm.Rendered, error) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -116,7 +117,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	}
 	// The release's own speakers do not count as another load balancer.
 	p.inventory.forget(&p.workloads.speaker)
-	in.checkCluster(p, from)
+	in.checkCluster(ctx, p, from)
 	return p, in.stopOnFailure()
 }
 
@@ -137,7 +138,7 @@ func (in *Installer) explainRefusal(ctx context.Context, p *Plan, refusal error)
 	return refusal
 }
 
-func (in *Installer) checkCluster(p *Plan, installedVersion string) {
+func (in *Installer) checkCluster(ctx context.Context, p *Plan, installedVersion string) {
 	fmt.Fprintln(in.Out, "Checking the cluster")
 	in.report(kubernetesCheck, preflight.Pass("%s", in.KubernetesVersion))
 	for _, warning := range p.release.Warnings() {
@@ -147,7 +148,7 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 		in.report(rangesCheck, checkOverlap(p.ranges, p.workloads.lists.unlistedRanges(p.live)))
 	}
 	if p.workloads.hasSpeakers() {
-		in.report(nodesCheck, p.inventory.checkNodes(p.workloads.ignoresExcludeLabel()))
+		in.report(nodesCheck, in.checkNodes(ctx, p))
 	}
 	if p.upgrade {
 		in.report(versionCheck, checkVersions(p.workloads, installedVersion, in.Build.Tag()))
@@ -165,6 +166,26 @@ func (in *Installer) checkCluster(p *Plan, installedVersion string) {
 	if firstPool || p.changesClass() || !p.upgrade {
 		in.report(othersCheck, p.inventory.checkOthers(p.workloads.class(), p.createsPool))
 	}
+}
+
+// checkNodes adds to the inventory's check whether dead nodes would block the rollout. If that cannot be determined,
+// the inventory's warning about them remains.
+func (in *Installer) checkNodes(ctx context.Context, p *Plan) preflight.Result {
+	result := p.inventory.checkNodes(p.workloads.ignoresExcludeLabel())
+	set, unready, err := in.readSpeakers(ctx, p.workloads.speaker.Name)
+	if err != nil || len(unready.stranded) == 0 {
+		return result
+	}
+	// Predict the DaemonSet after the upgrade. The live template has defaults, so compare with Helm's record of it.
+	set.Spec = p.workloads.speaker.Spec
+	installed, err := in.Helm.installedWorkloads(ctx)
+	if err == nil && !equality.Semantic.DeepEqual(installed.speaker.Spec.Template, set.Spec.Template) {
+		set.Status.UpdatedNumberScheduled = 0
+	}
+	if failure, blocked := checkStranded(set, unready.stranded, in.Helm.KubectlFlags); blocked {
+		return failure
+	}
+	return result
 }
 
 // checkAssignedIPs reports the Services that would lose their IPs, because of the class or because of the pools.
@@ -254,11 +275,7 @@ func (in *Installer) Apply(ctx context.Context, p *Plan) error {
 	if err := in.Helm.apply(ctx, p.release); err != nil {
 		return err
 	}
-	err := in.awaitRollout(ctx, p.workloads)
-	if errors.Is(err, poll.ErrTimeout) && p.upgrade {
-		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
-	}
-	return err
+	return in.awaitRollout(ctx, p)
 }
 
 func (in *Installer) stopOnFailure() error {
@@ -322,19 +339,26 @@ func (in *Installer) checkOnNodes(ctx context.Context, p *Plan) {
 	}
 }
 
-func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
+// awaitRollout prints the progress until the rollout is done. It keeps waiting if a dead node blocks the rollout,
+// because the node may be rebooting, or the user may delete its Pod.
+func (in *Installer) awaitRollout(ctx context.Context, p *Plan) error {
 	printed := ""
 	pending := "the rollout"
+	var holdup Holdup
 	err := poll.Until(ctx, in.Timeout, func() (string, error) {
-		progress, done, err := in.rollout(ctx, w)
+		progress, done, err := in.rollout(ctx, p.workloads)
 		if err == nil {
 			pending = "the rollout: " + progress
 		} else {
 			// The API server may be restarting, so keep waiting, but don't extend the timeout.
 			progress = err.Error()
 		}
+		if !done && p.workloads.hasSpeakers() {
+			holdup = in.SpeakerHoldup(ctx, p.workloads.speaker.Name, in.Helm.KubectlFlags)
+			progress = strings.TrimSuffix(progress+"; "+holdup.Text, "; ")
+		}
 		if progress != printed {
-			fmt.Fprintln(in.Out, "  "+progress)
+			fmt.Fprintln(in.Out, "  "+strings.ReplaceAll(progress, "\n", "\n  "))
 			printed = progress
 		}
 		if done {
@@ -342,7 +366,14 @@ func (in *Installer) awaitRollout(ctx context.Context, w *workloads) error {
 		}
 		return pending, nil
 	})
-	return in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
+	if err != nil && holdup.Blocked { // a rollback would be blocked too
+		return fmt.Errorf("%w\n%s", err, holdup.Text)
+	}
+	err = in.explainTimeout(ctx, err, map[string]string{"app.kubernetes.io/instance": in.Helm.Release})
+	if errors.Is(err, poll.ErrTimeout) && p.upgrade {
+		return fmt.Errorf("%w\nTo undo the upgrade: %s", err, in.Helm.printed("rollback"))
+	}
+	return err
 }
 
 func (in *Installer) ignores(name checkName) bool {

@@ -60,7 +60,8 @@ func (c *Cluster) speakerPorts(ctx context.Context, w *workloads) preflight.Node
 	}
 	ports := preflight.NodePorts{}
 	for _, pod := range pods {
-		if !slices.ContainsFunc(pod.Status.ContainerStatuses, isRunning) {
+		// During a rollout, a speaker that is still starting may open its ports before the node is checked.
+		if lastExit(&pod) != "" && !slices.ContainsFunc(pod.Status.ContainerStatuses, isRunning) {
 			continue
 		}
 		for _, p := range pod.Spec.Containers[0].Ports {

@@ -18,7 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/poll"
 )
 
-// rollout describes the progress of both workloads, and reports whether all their Pods are up to date and ready.
+// rollout describes the progress of both workloads, and reports whether all their Pods are up to date and ready,
+// except on dead nodes.
 func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, done bool, err error) {
 	var controller appsv1.Deployment
 	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(&w.controller), &controller); err != nil {
@@ -45,6 +46,13 @@ func (c *Cluster) rollout(ctx context.Context, w *workloads) (progress string, d
 	speakers := max(0, nodes.NumberAvailable-outdatedSpeakers)
 	progress = fmt.Sprintf("%d/%d controllers and %d/%d speakers ready",
 		controllers, *controller.Spec.Replicas, speakers, nodes.DesiredNumberScheduled)
+	// Kubernetes takes five minutes to replace a replica on a dead node, so settle for the others if there are any.
+	partlyAvailable := 0 < controllers && controllers < replicas.Replicas
+	if partlyAvailable && outdatedControllers == 0 {
+		unready, _ := c.unreadyPods(ctx, controller.Spec.Selector.MatchLabels) // best effort
+		isDeleted := func(pod corev1.Pod) bool { return pod.DeletionTimestamp != nil }
+		controllers += int32(len(slices.DeleteFunc(unready.stranded, isDeleted)))
+	}
 	return progress, controllers >= *controller.Spec.Replicas && speakers >= nodes.DesiredNumberScheduled, nil
 }
 

@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/internal/core/preflight"
+	"github.com/heraldlb/herald/internal/ctl/poll"
+	"github.com/heraldlb/herald/internal/kube"
+)
+
+const blockedByNode1 = `an unreachable node blocks the rollout of the speakers: Pod speaker-a on node node1
+Repair the node, or force-delete the Pod:
+  kubectl --context=prod delete pod speaker-a --namespace lb --force
+Or set the chart value speaker.updateStrategy.rollingUpdate.maxUnavailable=2.
+With that value, the final status check still reports the Pod.`
+
+// stuckRollout is a cluster in which node1 is dead, and the speakers of two other nodes are outdated.
+type stuckRollout struct {
+	workloads
+	node   corev1.Node
+	pod    corev1.Pod // the speaker on node1
+	others []client.Object
+}
+
+func newStuckRollout() *stuckRollout {
+	r := &stuckRollout{}
+	r.node.Name = "node1"
+	r.node.Spec.Taints = []corev1.Taint{*unreachableTaint()}
+	r.pod = unreadyPod("speaker-a", "speaker", "node1")
+	r.speaker = appsv1.DaemonSet{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
+		ObjectMeta: componentMeta("speaker", "speaker"),
+		Status:     appsv1.DaemonSetStatus{DesiredNumberScheduled: 2, CurrentNumberScheduled: 2, NumberAvailable: 2},
+	}
+	r.speaker.Spec.Selector = &metav1.LabelSelector{MatchLabels: r.speaker.Labels}
+	r.speaker.Spec.Template.Spec.Containers = []corev1.Container{{Image: "speaker:v1"}}
+	r.controller = appsv1.Deployment{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
+		ObjectMeta: componentMeta("controller", "controller"),
+		Spec:       appsv1.DeploymentSpec{Replicas: new(int32(2))},
+		Status:     appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 2, AvailableReplicas: 2},
+	}
+	r.controller.Spec.Selector = &metav1.LabelSelector{MatchLabels: r.controller.Labels}
+	r.controller.Spec.Template.Spec.Containers = []corev1.Container{{Image: "controller:v1"}}
+	return r
+}
+
+func componentMeta(name, component string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: "lb", Name: name, Labels: map[string]string{kube.LabelComponent: component}}
+}
+
+func unreadyPod(name, component, node string) corev1.Pod {
+	return corev1.Pod{ObjectMeta: componentMeta(name, component), Spec: corev1.PodSpec{NodeName: node}}
+}
+
+func terminate(pod *corev1.Pod) {
+	pod.DeletionTimestamp = new(metav1.Now())
+	pod.Finalizers = []string{"example.com/keep"} // the fake client requires one
+}
+
+func (r *stuckRollout) setMaxUnavailable(value string) {
+	r.speaker.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.Parse(value))}
+}
+
+func (r *stuckRollout) addSession(node, peer string, state v1alpha1.SessionState) {
+	r.others = append(r.others, &v1alpha1.BGPSession{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "lb", Name: node + "-" + peer},
+		Status:     v1alpha1.BGPSessionStatus{Node: node, Peer: peer, State: state},
+	})
+}
+
+// installer returns an Installer for a snapshot of the cluster, whose Helm release has the current workloads.
+func (r *stuckRollout) installer(t *testing.T) *Installer {
+	t.Helper()
+	scheme := kube.NewScheme()
+	controller, controllerErr := yaml.Marshal(r.controller)
+	speaker, speakerErr := yaml.Marshal(r.speaker)
+	if err := errors.Join(appsv1.AddToScheme(scheme), controllerErr, speakerErr); err != nil {
+		t.Fatal(err)
+	}
+	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(r.others...).
+		WithObjects(&r.node, &r.pod, &r.speaker, &r.controller).Build()
+	in := &Installer{Out: io.Discard, Cluster: Cluster{Client: api, Namespace: "lb", Timeout: time.Minute}}
+	in.Helm.KubectlFlags = " --context=prod"
+	in.Helm.Runner = func(context.Context, io.Reader, ...string) ([]byte, error) {
+		return []byte(string(controller) + "---\n" + string(speaker)), nil
+	}
+	return in
+}
+
+func TestSpeakerHoldup(t *testing.T) {
+	t.Parallel()
+	blocked := Holdup{Text: blockedByNode1, Blocked: true}
+	waiting := Holdup{Text: "waiting for the speaker on node1"}
+	for name, tt := range map[string]struct {
+		change func(*stuckRollout)
+		want   Holdup
+	}{
+		"dead node":                 {func(*stuckRollout) {}, blocked},
+		"terminating on dead node":  {func(r *stuckRollout) { terminate(&r.pod) }, blocked},
+		"percentage without room":   {func(r *stuckRollout) { r.setMaxUnavailable("50%") }, blocked},
+		"percentage with room":      {func(r *stuckRollout) { r.setMaxUnavailable("51%") }, Holdup{}},
+		"maxUnavailable has room":   {func(r *stuckRollout) { r.setMaxUnavailable("2") }, Holdup{}},
+		"all others are up to date": {func(r *stuckRollout) { r.speaker.Status.UpdatedNumberScheduled = 2 }, Holdup{}},
+		"OnDelete":                  {func(r *stuckRollout) { r.speaker.Spec.UpdateStrategy.Type = "OnDelete" }, Holdup{}},
+		"graceful node shutdown":    {func(r *stuckRollout) { r.pod.Status.Phase = corev1.PodSucceeded }, Holdup{}},
+		"cordoned":                  {func(r *stuckRollout) { r.node.Spec.Taints[0].Key = corev1.TaintNodeUnschedulable }, waiting},
+		"tainted":                   {func(r *stuckRollout) { r.node.Spec.Taints[0].Key = "dedicated" }, waiting},
+		"terminating on live node": {func(r *stuckRollout) {
+			r.node.Spec.Taints = nil
+			terminate(&r.pod)
+		}, waiting},
+		"BGP sessions": {func(r *stuckRollout) {
+			r.node.Spec.Taints = nil
+			r.addSession("node1", "tor1", v1alpha1.SessionEstablished)
+			r.addSession("node1", "tor2", "Active")
+			r.addSession("node2", "tor3", "Active")
+		}, Holdup{Text: "waiting for the speaker on node1 (no session with BGPPeer tor2 yet)"}},
+		"tolerates every taint": {func(r *stuckRollout) {
+			r.setMaxUnavailable("2")
+			r.speaker.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+		}, Holdup{Blocked: true, Text: `an unreachable node blocks the rollout of the speakers: Pod speaker-a on node node1
+speaker.tolerations covers unreachable nodes, so repair the node, or delete it:
+  kubectl --context=prod delete node node1`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newStuckRollout()
+			tt.change(r)
+			in := r.installer(t)
+			got := in.SpeakerHoldup(t.Context(), "speaker", in.Helm.KubectlFlags)
+			if diff := cmp.Diff(tt.want, got); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestDeadNodeRefusesOnlyARolloutThatItWouldBlock(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		updated               int32
+		image, maxUnavailable string
+		refused               bool
+	}{
+		"new image":             {2, "speaker:v2", "1", true},
+		"new image, with room":  {2, "speaker:v2", "2", false},
+		"no restart":            {2, "speaker:v1", "1", false},
+		"unfinished":            {1, "speaker:v1", "1", true},
+		"unfinished, with room": {1, "speaker:v1", "2", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newStuckRollout()
+			r.speaker.Status.UpdatedNumberScheduled = tt.updated
+			in := r.installer(t)
+
+			next := newStuckRollout()
+			next.speakerContainer().Image = tt.image
+			next.setMaxUnavailable(tt.maxUnavailable)
+			plan := &Plan{workloads: &next.workloads, inventory: &inventory{}}
+			plan.inventory.nodes.Items = []corev1.Node{r.node}
+			if got := in.checkNodes(t.Context(), plan); (got.Severity == preflight.Failure) != tt.refused {
+				t.Errorf("got %+v, want refused: %t", got, tt.refused)
+			}
+		})
+	}
+}
+
+func TestBlockedRolloutNamesTheSpeakerAndAdvisesNoRollback(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newStuckRollout()
+		r.others = append(r.others, new(unreadyPod("controller-a", "controller", "node1")))
+		err := r.installer(t).awaitRollout(t.Context(), &Plan{upgrade: true, workloads: &r.workloads})
+		if !errors.Is(err, poll.ErrTimeout) || !strings.HasSuffix(err.Error(), "speakers ready\n"+blockedByNode1) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestRolloutDoesNotWaitForAControllerOnADeadNode(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		node          string
+		deleted, done bool
+		available     int32
+	}{
+		"dead node":              {node: "node1", available: 1, done: true},
+		"live node":              {node: "node2", available: 1},
+		"already being replaced": {node: "node1", available: 1, deleted: true},
+		"no other replica":       {node: "node1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newStuckRollout()
+			r.speaker.Status.UpdatedNumberScheduled = 2
+			r.controller.Status.AvailableReplicas = tt.available
+			pod := unreadyPod("controller-a", "controller", tt.node)
+			if tt.deleted {
+				terminate(&pod)
+			}
+			r.others = append(r.others, &pod)
+			if _, done, err := r.installer(t).rollout(t.Context(), &r.workloads); done != tt.done || err != nil {
+				t.Errorf("done = %t, error = %v; want done = %t", done, err, tt.done)
+			}
+		})
+	}
+}
+
+// Deleting the Pod of a dead node resumes the rollout, so the next upgrade checks the ports while speakers restart.
+func TestStartingSpeakerHoldsItsPortsUnlessItCrashes(t *testing.T) {
+	t.Parallel()
+	starting := unreadyPod("speaker-a", "speaker", "node1")
+	starting.Spec.Containers = []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 9120}}}}
+	crashing := *starting.DeepCopy()
+	crashing.Spec.NodeName = "node2"
+	crashing.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}},
+	}}
+	c := Cluster{Client: podClient{pods: []corev1.Pod{starting, crashing}}}
+	got := c.speakerPorts(t.Context(), &newStuckRollout().workloads)
+	if len(got["node1"]) != 1 || len(got["node2"]) != 0 {
+		t.Errorf("got %v, want one port on node1", got)
+	}
+}
