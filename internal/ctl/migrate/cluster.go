@@ -35,6 +35,8 @@ type Cluster struct {
 	Exec   Executor
 	// AwaitHealthy is status.AwaitHealthy for this cluster.
 	AwaitHealthy func(ctx context.Context, out io.Writer, namespace string, scope status.Scope) error
+	// SpeakerHoldup says what the rollout of Herald's speakers is waiting for, or returns "" if that is unknown.
+	SpeakerHoldup func(ctx context.Context, namespace, daemonSet string) string
 	// View reads the cluster, and plans it as Herald would with MetalLB's namespace and flags.
 	View func(ctx context.Context, f Found) (*ctl.View, error)
 	// Warn reports a problem that does not stop the migration.

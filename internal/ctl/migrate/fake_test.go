@@ -77,7 +77,10 @@ func (c *fakeCluster) clone() *fakeCluster {
 
 func (c *fakeCluster) cluster() Cluster {
 	warn := func(message string) { c.warnings = append(c.warnings, message) }
-	return Cluster{Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy, View: c.view}
+	return Cluster{
+		Client: c, Helm: c.helm, Exec: c.exec, Warn: warn, AwaitHealthy: c.awaitHealthy, View: c.view,
+		SpeakerHoldup: func(context.Context, string, string) string { return "" },
+	}
 }
 
 // readAfterTakeover is a request whose failure is retried or, in a rollback, only a warning.

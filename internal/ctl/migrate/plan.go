@@ -102,7 +102,7 @@ func stopController(f Found) Step {
 		Title:     "Stop MetalLB's controller. Existing Services keep their IPs, and new ones stay pending",
 		done:      f.Controller.Stopped,
 		needsUndo: f.webhooksRelaxed,
-		undo:      []action{scale(f.Controller.ref, 1), awaitRollout(f.Controller.ref, defaultTimeout)},
+		undo:      []action{scale(f.Controller.ref, 1), awaitRollout(f.Controller.ref)},
 	}
 	for _, webhooks := range f.webhooks {
 		s.do = append(s.do, relaxWebhooks(webhooks))
@@ -145,7 +145,7 @@ func startSideBySide(f Found, r release) Step {
 	}
 	for _, w := range []Workload{f.Speaker, f.FRR} {
 		if r.options.Force && w.Stopped { // undoing stopSpeakers has waited for only one Pod
-			s.undo = append(s.undo, awaitRollout(w.ref, defaultTimeout))
+			s.undo = append(s.undo, awaitRollout(w.ref))
 		}
 	}
 	switch {
@@ -181,7 +181,7 @@ func stopSpeakers(f Found, r release) Step {
 		if r.options.Force { // if Herald's rollout is stalled, its old speakers hold the ports on the other nodes
 			awaitStart = append(awaitStart, awaitFirstPod(w.ref))
 		} else {
-			awaitStart = append(awaitStart, awaitRollout(w.ref, defaultTimeout))
+			awaitStart = append(awaitStart, awaitRollout(w.ref))
 		}
 	}
 	check := &announcementCheck{found: f}

@@ -15,11 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/status"
 )
 
-const (
-	releaseName = "herald"
-	// speakerTimeout is longer than the default, because speakers restart one node at a time.
-	speakerTimeout = 15 * time.Minute
-)
+const releaseName = "herald"
 
 // valuesPolicy is the Helm flag that determines what happens to the values of the previous revision.
 type valuesPolicy string
@@ -111,8 +107,7 @@ func (r release) validate(overrides ...string) action {
 
 // deploy installs or upgrades the release, and waits for the rollout.
 func (r release) deploy(policy valuesPolicy, overrides ...string) []action {
-	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
-	return []action{r.upgrade(policy, overrides...), r.awaitController(), awaitRollout(speakers, speakerTimeout)}
+	return []action{r.upgrade(policy, overrides...), r.awaitController(), r.awaitSpeakers()}
 }
 
 // upgrade installs or upgrades the release.
@@ -155,7 +150,31 @@ func (r release) completePending(ctx context.Context, c Cluster) error {
 }
 
 func (r release) awaitController() action {
-	return awaitRollout(ref{kindDeployment, r.namespace, releaseName + "-controller"}, defaultTimeout)
+	return awaitRollout(ref{kindDeployment, r.namespace, releaseName + "-controller"})
+}
+
+// awaitSpeakers waits for the rollout of the speakers, and prints what holds it up. Each updated node restarts the
+// timeout.
+func (r release) awaitSpeakers() action {
+	speakers := ref{kindDaemonSet, r.namespace, releaseName + "-speaker"}
+	return action{
+		description: "wait for the rollout of " + speakers.String(),
+		run: func(ctx context.Context, c Cluster) error {
+			printed := ""
+			return poll.Until(ctx, defaultTimeout, func() (string, error) {
+				o, err := get[object](ctx, c.Client, speakers)
+				if err != nil || o.rolledOut() {
+					return "", err
+				}
+				if holdup := c.SpeakerHoldup(ctx, r.namespace, speakers.name); holdup != "" && holdup != printed {
+					fmt.Fprintln(c.out, "     "+strings.ReplaceAll(holdup, "\n", "\n     "))
+					printed = holdup
+				}
+				const format = "its Pods (see above): %d of %d are updated"
+				return fmt.Sprintf(format, o.Status.UpdatedNumberScheduled, o.Status.DesiredNumberScheduled), nil
+			})
+		},
+	}
 }
 
 // awaitHealthy runs the heraldctl status checks.
