@@ -38,6 +38,10 @@ const (
 	AnnotationAllowSharedIP       = Prefix + "allow-shared-ip"
 	AnnotationAllowSharedIPLegacy = PrefixLegacy + "allow-shared-ip"
 
+	// AnnotationDifferentPods, if "true" on all Services that share an IP, lets them have different Pods even with
+	// externalTrafficPolicy Local. The IP then prefers a node that runs Pods of all of them.
+	AnnotationDifferentPods = GroupHerald + "/allow-different-pods"
+
 	// AnnotationL2MoveTo requests a switchover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time, or
 	// "NODE TIME IP" for one of several IPs. The speakers move the VIPs once, and only if TIME is at most a minute ago.
 	// While the annotation is present, preferences and balancing do not move the VIPs away again.
@@ -66,6 +70,9 @@ const (
 	// These are sharing keys. kube-vip has none.
 	AnnotationCiliumSharingKey      = "lbipam.cilium.io/sharing-key"
 	AnnotationCiliumSharingKeyAlias = "io.cilium/lb-ipam-sharing-key"
+
+	// AnnotationCiliumDifferentPods is like AnnotationDifferentPods.
+	AnnotationCiliumDifferentPods = "lbipam.cilium.io/sharing-permit-different-pods"
 )
 
 // AnnotationDrain takes a Node out of service if it is "true": it announces no VIP of a Service. heraldctl

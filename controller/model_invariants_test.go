@@ -135,7 +135,10 @@ func (w *world) checkSharedAssignment(r *view, s, t svc, a netip.Addr) {
 }
 
 // localPolicyConflict reports whether two Services select different Pods, and either has externalTrafficPolicy Local.
-func localPolicyConflict(a, b *svcIntent) bool { return (a.local || b.local) && !samePods(a, b) }
+// Equal selectors in different namespaces suffice if both have.
+func localPolicyConflict(a, b *svcIntent) bool {
+	return (a.local || b.local) && !samePods(a, b) && !equalLocalSelectors(a, b)
+}
 
 // checkConverged checks the cluster once the controller is idle. r is its last view.
 func (w *world) checkConverged(r *view) {

@@ -20,6 +20,8 @@ func mayShare(a, b *svcIntent) bool {
 
 func samePods(a, b *svcIntent) bool { return a.ns == b.ns && a.selector == b.selector }
 
+func equalLocalSelectors(a, b *svcIntent) bool { return a.local && b.local && a.selector == b.selector }
+
 // sharingChanged reports whether the sharing properties of s have changed since it was assigned its IPs.
 func sharingChanged(s svc) bool {
 	recorded := model.SharingProperties{Digest: snapshot.RecordOf(s.obj).SharingDigest}
@@ -39,13 +41,19 @@ func takesPrecedence(t, s svc) bool {
 }
 
 // compatible reports whether s can join the users of a. If any has externalTrafficPolicy Local, all must select the
-// same Pods.
+// same Pods, or all must be Local with equal selectors. In that case, s must have a or request it, and not be the oldest.
 func (o *oracle) compatible(s svc, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
 	var users []svc
 	for _, t := range o.servicesByAge {
 		if t.uid() != s.uid() && o.planAssigns(t, a) && counts(t, a) {
 			users = append(users, t)
 		}
+	}
+	otherSelector := func(t svc) bool { return !equalLocalSelectors(t.intent, s.intent) }
+	notNewer := func(t svc) bool { return !s.obj.CreationTimestamp.Before(&t.obj.CreationTimestamp) }
+	mayJoin := slices.Contains(s.intent.requestedIPs, a) && slices.ContainsFunc(users, notNewer)
+	if (mayJoin || slices.Contains(assigned(s), a)) && !slices.ContainsFunc(users, otherSelector) {
+		return true
 	}
 	local := s.intent.local || slices.ContainsFunc(users, func(t svc) bool { return t.intent.local })
 	return !local || !slices.ContainsFunc(users, func(t svc) bool { return !samePods(t.intent, s.intent) })

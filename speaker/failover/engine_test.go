@@ -320,6 +320,21 @@ func TestTerminatingPodRefuses(t *testing.T) {
 	}
 }
 
+// The owner still serves the oldest Service on the VIP, but the Pod of a newer one has been replaced on b.
+func TestTerminatingPodOfSharerKeepsVIP(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, p *pair) {
+		g := announce.Group{Local: true, Candidates: candidates("a", "b"), TerminatingPorts: []netip.AddrPort{podPort}}
+		g.Candidates[1].Score = 1 << 16
+		p.plan(g)
+		p.expect(t, time.Minute, "a probes [10.1.0.1:80]")
+		p.nodes["a"].pods.failed <- podPort
+		synctest.Wait()
+		p.forget("a probes []") // it races with b
+		p.expect(t, 50*time.Millisecond, "b answers", "b claims", "a stops")
+	})
+}
+
 // forget removes a recorded event.
 func (p *pair) forget(line string) {
 	p.mu.Lock()

@@ -17,12 +17,14 @@ type Announcement struct {
 	Address netip.Addr
 	// Advertisement is an index in the snapshot's BGPAdvertisements.
 	Advertisement int
-	// Endpoints is the number of the Service's serving endpoints on the node. It is 0 unless externalTrafficPolicy is
-	// Local, because only then the node's capacity depends on them.
+	// Endpoints is the number of serving endpoints on the node, of the Service that determines the IP's nodes. It is 0
+	// unless externalTrafficPolicy is Local, because only then the node's capacity depends on them.
 	Endpoints int
 	// HealthPort is the Service's healthCheckNodePort, where kube-proxy reports whether it serves these endpoints. It
 	// is 0 if the Service has none.
 	HealthPort uint16
+	// Missing is not 0 if the node cannot serve some of the Services that share the IP. Routers should prefer others.
+	Missing Missing `json:",omitempty"`
 }
 
 // Partition returns the announcements whose IP passes a test, and the Services of the others, sorted.
@@ -60,13 +62,13 @@ func (r *Result) planBGP() {
 
 // addAnnouncements appends to r.BGP what a node announces for a Service that it can serve.
 func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
-	endpoints := 0
-	if svc.Local {
-		endpoints = svc.EndpointsOn(node.Name)
-	}
 	for _, ip := range svc.Assigned {
 		if !r.sharersServe(ip, node.Name) {
 			continue
+		}
+		endpoints := 0
+		if placing := r.placingAt(ip); placing != nil {
+			endpoints = placing.EndpointsOn(node.Name)
 		}
 		for _, ad := range r.bgpAdsFor(ip, node) {
 			if r.BGP == nil {
@@ -78,6 +80,7 @@ func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
 				Advertisement: ad,
 				Endpoints:     endpoints,
 				HealthPort:    svc.HealthPort,
+				Missing:       r.missingAt(ip, node.Name),
 			})
 		}
 	}
@@ -101,6 +104,7 @@ func (r *Result) addTerminating(svc *model.Service, node *model.Node) {
 				Advertisement: ad,
 				Endpoints:     svc.Endpoints[i].Terminating,
 				HealthPort:    svc.HealthPort,
+				Missing:       r.missingAt(ip, node.Name),
 			})
 		}
 	}
@@ -131,8 +135,8 @@ func (r *Result) Successors(vip netip.Addr) (nodes []*model.Node) {
 	return nodes
 }
 
-// sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of
-// them to the same nodes.
+// sharersServe reports whether the node can serve the Service that determines the nodes of an IP. Routers send the
+// traffic of all Services that share it to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 	svc := r.placingAt(ip)
 	return svc == nil || servesOn(svc, node)
@@ -141,10 +145,10 @@ func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 // placingAt returns the Service whose endpoints determine which nodes can announce an IP, or nil if the IP is not tied
 // to particular nodes. See placingService.
 func (r *Result) placingAt(ip netip.Addr) *model.Service {
-	svc, cached := r.placing[ip]
-	if !cached {
-		svc, _ = r.placingService(r.users[ip])
+	if shared := r.shared[ip]; shared != nil {
+		return shared.placing
 	}
+	svc, _ := r.placingService(r.users[ip])
 	return svc
 }
 

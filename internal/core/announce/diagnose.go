@@ -31,10 +31,14 @@ func (r *Result) noEndpointOnOwner(id model.Part, owner model.NodeName) reason.R
 	if !svc.Local || slices.ContainsFunc(svc.Endpoints, servesOnOwner) {
 		return reason.Reason{}
 	}
+	for _, ip := range svc.Assigned {
+		if shared := r.shared[ip]; shared != nil && serves(svc) && !svc.SamePods(shared.first.Service) {
+			return noCommonNode(owner, "answers for", ip)
+		}
+	}
 	return reason.New(reason.NoEndpoints,
 		"node %q answers for %s, but has no serving endpoint of this Service, which externalTrafficPolicy Local "+
-			"requires; with Local, Services that share an address need the same Pods",
-		owner, list(svc.Assigned))
+			"requires", owner, list(svc.Assigned))
 }
 
 // unreachableIP explains why clients do not reach one of the IPs of a Service that is announced. It returns the zero

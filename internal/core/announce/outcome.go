@@ -267,6 +267,9 @@ func (r *Outcomes) answeredByOne(id model.Part, report Report, last model.NodeNa
 // routed is the Outcome of a Service for which no node answers ARP and NDP. previous is the node that was last named
 // as announcing it with BGP, if any.
 func (r *Outcomes) routed(id model.Part, previous model.NodeName) Outcome {
+	if why := r.routedElsewhere(r.part(id).Service); why.Code != "" {
+		return Outcome{Reason: why, Delay: Debounce} // its Pods may be on their way to that node
+	}
 	node, ok := r.announcingNode(r.paths[id], previous)
 	if !ok {
 		return Outcome{Reason: r.nobodyRoutes(id), Delay: Debounce}

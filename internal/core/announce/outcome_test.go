@@ -201,8 +201,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{l2("b", 1)},
 			none,
 			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, ` +
-				`which externalTrafficPolicy Local requires; with Local, ` +
-				`Services that share an address need the same Pods`,
+				`which externalTrafficPolicy Local requires; the last owner was node "b"`,
 			false,
 		},
 		{

@@ -112,7 +112,7 @@ func (r *Result) pathsCacheKey(svc *model.Service) string {
 	}
 	var key []byte
 	for _, ip := range svc.Assigned {
-		if placing, _ := r.placingService(r.users[ip]); placing != nil {
+		if r.placingAt(ip) != nil {
 			return ""
 		}
 		key = append(key, byte(model.FamilyOf(ip)))

@@ -63,7 +63,7 @@ func TestPlan(t *testing.T) {
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web
 //	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is terminating) move=n1@TIME[@IP]
-//	    owners=n1,n2 (of each IP) tentative=IP
+//	    owners=n1,n2 (of each IP) tentative=IP consents pods=SELECTOR
 func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
 	s := &model.Snapshot{}
@@ -168,6 +168,10 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 		switch {
 		case k == "local":
 			svc.Local = true
+		case k == "consents": // to different Pods
+			svc.DifferentPods = true
+		case k == "pods":
+			svc.BackendKey = v
 		case k == "everywhere":
 			svc.Everywhere = true
 		case k == "changed": // since it got its address

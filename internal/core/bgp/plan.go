@@ -7,6 +7,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"time"
@@ -230,9 +232,21 @@ func (p *planner) routesFor(s *Session) []Route {
 	shuttingDown := p.in.ShuttingDown && !s.Key.GracefulRestart
 	routes := make([]Route, 0, len(sources))
 	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
-		routes = append(routes, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], shuttingDown)})
+		route := Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], shuttingDown)}
+		if prefix.IsSingleIP() && len(sources[prefix]) > 0 { // one IP must not steer the others of an aggregate
+			route.depreference(sources[prefix][0].Missing)
+		}
+		routes = append(routes, route)
 	}
 	return routes
+}
+
+// depreference makes routers prefer the nodes that serve more of the Services on a shared IP. The MED gives the exact
+// order, but is compared only within one AS (RFC 4271, section 9.1.2.2). The AS path works between them too, and is
+// longer the older the first missing Service is.
+func (a *Attributes) depreference(missing announce.Missing) {
+	a.Prepend += uint8(bits.Len8(uint8(missing)))
+	a.MED += min(uint32(missing), math.MaxUint32-a.MED)
 }
 
 // controlPlanePrefixes returns the host routes to the control-plane VIPs that a session gets.
@@ -255,11 +269,11 @@ func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
 	if slices.ContainsFunc(ad.Unaggregated, func(r model.Range) bool { return r.Contains(ip) }) {
 		return netip.PrefixFrom(ip, ip.BitLen())
 	}
-	bits := ad.AggregationLengthV6
+	length := ad.AggregationLengthV6
 	if ip.Is4() {
-		bits = ad.AggregationLength
+		length = ad.AggregationLength
 	}
-	return netip.PrefixFrom(ip, bits).Masked()
+	return netip.PrefixFrom(ip, length).Masked()
 }
 
 // attributes merges the path attributes of all announcements for one prefix.
@@ -278,7 +292,7 @@ func (p *planner) attributes(sources []announce.Announcement, shuttingDown bool)
 			out.Large = append(out.Large, ad.LargeCommunities...)
 		}
 		if ad.WeightByEndpoints && a.Endpoints > endpoints[a.Address] {
-			// Services that share an IP have the same endpoints, so count each IP only once.
+			// Services that share an IP have the same number, so count each IP only once.
 			out.Bandwidth += float32(a.Endpoints-endpoints[a.Address]) * bytesPerEndpoint
 			endpoints[a.Address] = a.Endpoints
 		}

@@ -404,6 +404,50 @@ func TestPlanRandom(t *testing.T) {
 	}
 }
 
+// Routers must prefer the nodes that serve more of the Services on a shared IP, the older ones first.
+func TestSharedIPDepreferences(t *testing.T) {
+	t.Parallel()
+	const host = "tor 198.51.100.1/32 pref=100"
+	for _, tt := range []struct {
+		name   string
+		nodes  []model.NodeName // of the Pods of the newer Services
+		change func(*model.Snapshot)
+		want   string
+	}{
+		{"all are here", []model.NodeName{"n1", "n1"}, func(*model.Snapshot) {}, host},
+		{"the newest is missing", []model.NodeName{"n1", "n2"}, func(*model.Snapshot) {}, host + " prepend=1 med=1"},
+		{"an older one is missing", []model.NodeName{"n2", "n1"}, func(*model.Snapshot) {}, host + " prepend=2 med=2"},
+		{"no consent", []model.NodeName{"n2"}, func(s *model.Snapshot) { s.Services[0].DifferentPods = false }, host},
+		{
+			"the bounds",
+			slices.Repeat([]model.NodeName{"n2"}, 300),
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].MED = 4294967290 },
+			host + " prepend=8 med=4294967295",
+		},
+		{
+			"an aggregate",
+			[]model.NodeName{"n2"},
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].AggregationLength = 24 },
+			"tor 198.51.100.0/24 pref=100",
+		},
+	} {
+		s := cluster()
+		for i, node := range tt.nodes {
+			sharer := service(fmt.Sprint("s", i), "198.51.100.1")
+			sharer.Endpoints[0].Node = node
+			s.Services = append(s.Services, sharer)
+		}
+		for i := range s.Services {
+			s.Services[i].Local = true
+			s.Services[i].DifferentPods = true
+		}
+		tt.change(&s)
+		if diff := cmp.Diff([]string{tt.want}, lines(plan(&s))); diff != "" {
+			t.Errorf("%s: routes (-want +got):\n%s", tt.name, diff)
+		}
+	}
+}
+
 func randomCluster(r *rand.Rand) model.Snapshot {
 	s := cluster()
 	s.Peers = nil
@@ -530,12 +574,12 @@ func referenceSources(s *model.Snapshot, a *model.BGPAdvertisement, prefix netip
 		if anywhere == 0 || (v.Local && here == 0) {
 			continue
 		}
-		weight := 0
-		if v.Local && a.WeightByEndpoints {
-			weight = here
-		}
 		for _, ip := range v.Assigned {
-			if prefix.Contains(ip) && covers(s, a, oldest(s, ip)) && !onlyElsewhere(s, ip) {
+			weight, onlyElsewhere := oldestLocalEndpoints(s, ip)
+			if !a.WeightByEndpoints {
+				weight = 0
+			}
+			if prefix.Contains(ip) && covers(s, a, oldest(s, ip)) && !onlyElsewhere {
 				sources = append(sources, referenceSource{ip: ip, weight: weight})
 			}
 		}
@@ -554,15 +598,16 @@ func countEndpoints(v *model.Service) (here, anywhere int) {
 	return here, anywhere
 }
 
-// onlyElsewhere reports whether the oldest Service with policy Local that has the address, and endpoints, has none
-// here.
-func onlyElsewhere(s *model.Snapshot, ip netip.Addr) bool {
+// oldestLocalEndpoints finds the oldest Service with policy Local that has the address, and endpoints. It returns how
+// many of them are here, and whether all are elsewhere.
+func oldestLocalEndpoints(s *model.Snapshot, ip netip.Addr) (here int, onlyElsewhere bool) {
 	for _, v := range s.Services {
 		if v.Local && len(v.Endpoints) > 0 && slices.Contains(v.Assigned, ip) {
-			return !slices.ContainsFunc(v.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == self })
+			here, _ = countEndpoints(&v)
+			return here, here == 0
 		}
 	}
-	return false
+	return 0, false
 }
 
 func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {

@@ -228,17 +228,13 @@ func (rk *ranker) rankAsOwner(g *group, canKeep bool) rank {
 	own := rk.rank(g, rk.cfg.Self)
 	own.eligible = canKeep
 	own.requested = g.Move.To == rk.cfg.Self // for as long as the annotation stays
-	if own.score >= 0 {
-		return own
-	}
-	// A negative score means that all endpoints on this node are terminating. TerminatingPorts is cleared when they
-	// stop accepting connections; see TerminatingEndpoints.
-	if len(g.TerminatingPorts) > 0 {
+	switch {
+	case len(g.TerminatingPorts) > 0: // cleared when they stop accepting connections; see TerminatingEndpoints
 		own.score = math.MaxInt
-		return own
+	case own.score < 0: // all endpoints on this node are terminating
+		own.score = -1 // below every node with a ready endpoint, and above all others
+		own.requested = false
 	}
-	own.score = -1 // below every node with a ready endpoint, and above all others
-	own.requested = false
 	return own
 }
 

@@ -10,8 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 )
 
-// terminatingPenalty is subtracted from a score to make it negative. It exceeds any score, which is a sum of weights of
-// at most 100 each.
+// terminatingPenalty is subtracted from a score to make it negative. It exceeds any announce.Candidate.Score.
 const terminatingPenalty = 1 << 24
 
 // TerminatingEndpoints adjusts the candidates of groups with externalTrafficPolicy Local before a Machine gets them
@@ -39,7 +38,8 @@ func (t *TerminatingEndpoints) Apply(groups []announce.Group) []announce.Group {
 	failedEarlier := t.failed
 	t.failed = map[netip.AddrPort]bool{}
 	t.held = nil
-	if !slices.ContainsFunc(groups, func(g announce.Group) bool { return len(g.Terminating) > 0 }) {
+	isAffected := func(g announce.Group) bool { return len(g.Terminating) > 0 || len(g.TerminatingPorts) > 0 }
+	if !slices.ContainsFunc(groups, isAffected) {
 		return groups
 	}
 	adjusted := slices.Clone(groups)

@@ -41,6 +41,10 @@ type slot struct {
 	nodeIP    bool // the IP is a node's own
 	local     bool // a user has externalTrafficPolicy Local
 	mixedPods bool // the users do not all have the same Pods
+	// mixedSelectors means that the users are not all Local with equal selectors, whatever their namespaces.
+	mixedSelectors bool
+	// needsSamePods means that a user does not consent to different Pods.
+	needsSamePods bool
 }
 
 func compareSlots(a, b *slot) int { return a.compare(b.resource) }
@@ -137,7 +141,9 @@ func (l *ledger) take(svc *service, r resource, from *pool) {
 		s.ports[port] = svc
 	}
 	s.local = s.local || svc.spec.Local
-	s.mixedPods = s.mixedPods || !samePods(svc, s.users[0])
+	s.mixedPods = s.mixedPods || !svc.spec.SamePods(s.users[0].spec)
+	s.mixedSelectors = s.mixedSelectors || !equalLocalSelectors(svc, s.users[0])
+	s.needsSamePods = s.needsSamePods || !svc.spec.DifferentPods
 }
 
 // newSlot creates the slot for the first user of r, and counts r as used.

@@ -234,6 +234,8 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 		svc.BackendKey = value
 	case "pods":
 		svc.BackendKey = value
+	case "different-pods":
+		svc.DifferentPods = true
 	case "recorded":
 		svc.SharingProperties = model.SharingProperties{Digest: value, Description: value}
 	case "labels":

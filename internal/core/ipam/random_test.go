@@ -247,7 +247,7 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 					svc.BackendKey == o.BackendKey
 				otherPods := (slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)) &&
 					(svc.Local || o.Local) &&
-					!samePods
+					!samePods && !equalLocalSelectors(&svc, &o) && (!svc.DifferentPods || !o.DifferentPods)
 				sameKey := svc.SharingKey != "" && svc.SharingKey == o.SharingKey
 				if !sameKey || otherPods || common {
 					t.Errorf("%s and %s both have %s", o.Key, svc.Key, a)
@@ -432,6 +432,7 @@ func (w *world) editService() {
 	b.WriteString(w.maybe(2, "key=k", "key=k", "key=l"))
 	b.WriteString(w.maybe(2, "ports=81", "ports=82", "ports=80,udp/80", "ports=81,83"))
 	b.WriteString(w.maybe(3, "local=x", "local=y", "local=", "pods=x"))
+	b.WriteString(w.maybe(3, "different-pods"))
 	b.WriteString(w.maybe(8, "recorded="))
 	b.WriteString(w.maybe(3, "labels=tier=web", "labels=tier=db"))
 	b.WriteString(w.maybe(6, "ask="+w.four(), "ask="+w.six(), "ask="+w.six()+","+w.four()))

@@ -39,7 +39,7 @@ func (d *reference) mayJoin(s *referenceService, a netip.Addr, fresh bool) bool 
 		}
 	}
 	staysUnchanged := !fresh && !s.changed
-	return !found || staysUnchanged || d.podsCompatible(s, a)
+	return !found || staysUnchanged || d.podsCompatible(s, a, fresh)
 }
 
 func compatible(s, o *referenceService) bool {
@@ -48,10 +48,24 @@ func compatible(s, o *referenceService) bool {
 }
 
 // podsCompatible reports whether s selects the same Pods as all users of a, if any of them has the Local policy.
-func (d *reference) podsCompatible(s *referenceService, a netip.Addr) bool {
+// Consent, and equal selectors across namespaces, are the exceptions.
+func (d *reference) podsCompatible(s *referenceService, a netip.Addr, fresh bool) bool {
 	users := slices.DeleteFunc(slices.Clone(d.svcs), func(o *referenceService) bool {
 		return o == s || o.has[model.FamilyOf(a)].addr != a
 	})
+	objects := func(o *referenceService) bool { return !o.DifferentPods }
+	othersConsent := !slices.ContainsFunc(users, objects)
+	if othersConsent && s.DifferentPods {
+		return true
+	}
+	otherSelector := func(o *referenceService) bool { return !equalLocalSelectors(s.Service, o.Service) }
+	notNewer := func(o *referenceService) bool { return !s.Created.Before(o.Created) }
+	otherNamespace := func(o *referenceService) bool { return o.Key.Namespace != users[0].Key.Namespace }
+	ranked := othersConsent && slices.ContainsFunc(users, otherNamespace)
+	mayJoin := slices.Contains(s.Request.Addresses, a) && slices.ContainsFunc(users, notNewer) && !ranked
+	if (mayJoin || !fresh) && !slices.ContainsFunc(users, otherSelector) {
+		return true
+	}
 	local := s.Local
 	for _, o := range users {
 		local = local || o.Local
@@ -63,6 +77,10 @@ func (d *reference) podsCompatible(s *referenceService, a netip.Addr) bool {
 		}
 	}
 	return true
+}
+
+func equalLocalSelectors(a, b *model.Service) bool {
+	return a.Local && b.Local && a.BackendKey != "" && a.BackendKey == b.BackendKey
 }
 
 // join returns the earliest assigned IP that s can share.

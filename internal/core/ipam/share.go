@@ -60,9 +60,9 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 	}
 	inOtherNamespace := func(user *service) bool { return user.ns != svc.ns }
 	switch {
-	case !s.podsCompatible(svc):
+	case !s.podsCompatible(svc, m):
 		return sharingRefused(s.oldest, "shares it, but with externalTrafficPolicy Local both need the same Pods: "+
-			"the same namespace and the same selector")
+			"the same namespace and the same selector, unless all set heraldlb.io/allow-different-pods to \"true\"")
 	case !s.pool.announcesAlike(svc, s.oldest):
 		return sharingRefused(s.oldest,
 			"shares it, but is announced differently: the same advertisements must select both")
@@ -77,13 +77,30 @@ func (s *slot) conflict(svc *service, m membership) conflict {
 
 // podsCompatible reports whether the Pods of svc allow it to share the slot. With externalTrafficPolicy Local, only
 // nodes that run a Service's Pods can announce its IP. So if any of the Services uses that policy, all must select the
-// same Pods. A node's own IP is exempt, because it never moves.
-func (s *slot) podsCompatible(svc *service) bool {
+// same Pods, or consent to different ones. A node's own IP is exempt, because it never moves.
+func (s *slot) podsCompatible(svc *service, m membership) bool {
 	anyLocal := s.local || svc.spec.Local
-	return s.nodeIP || !anyLocal || (!s.mixedPods && samePods(svc, s.users[0]))
+	samePods := !s.mixedPods && svc.spec.SamePods(s.users[0].spec)
+	allConsent := !s.needsSamePods && svc.spec.DifferentPods
+	return s.nodeIP || !anyLocal || samePods || allConsent || s.sharesAcrossNamespaces(svc, m)
 }
 
-// samePods reports whether two Services have the same Pods. Only equal selectors in one namespace prove that.
-func samePods(a, b *service) bool {
-	return a == b || (a.ns == b.ns && a.spec.BackendKey != "" && a.spec.BackendKey == b.spec.BackendKey)
+// sharesAcrossNamespaces reports whether svc may share the slot because all are Local and have equal selectors. MetalLB
+// allows that even across namespaces, where the Pods differ. The oldest Service then determines the node.
+//
+// A Service joins only on request, because it may well be unreachable. It must not change the node of the others: it
+// would if it were the oldest, or if it ended their unanimous consent to different Pods.
+func (s *slot) sharesAcrossNamespaces(svc *service, m membership) bool {
+	if s.mixedSelectors || !equalLocalSelectors(svc, s.users[0]) {
+		return false
+	}
+	requested := s.ip.IsValid() && svc.request.ips[s.family()] == s.ip
+	isOldest := svc.spec.Created.Before(s.oldest.spec.Created)
+	endsConsent := s.mixedPods && !s.needsSamePods
+	return m == staying || (requested && !isOldest && !endsConsent)
+}
+
+func equalLocalSelectors(a, b *service) bool {
+	bothLocal := a.spec.Local && b.spec.Local
+	return bothLocal && a.spec.BackendKey != "" && a.spec.BackendKey == b.spec.BackendKey
 }

@@ -263,6 +263,9 @@ type Service struct {
 	// SharingKey is the value of the allow-shared-ip annotation, or of Cilium's equivalent.
 	// Empty means that the Service does not share its IPs.
 	SharingKey string
+	// DifferentPods means that the Service consents to share its IPs with Services that have other Pods, even with
+	// externalTrafficPolicy Local, and that these Pods influence its nodes (annotation allow-different-pods).
+	DifferentPods bool `json:",omitempty"`
 	// SharingProperties is what Snapshot.SharingProperties returned when the Service last got or kept
 	// its IPs. The zero value means that nothing was recorded.
 	SharingProperties SharingProperties `json:",omitzero"`
@@ -317,6 +320,12 @@ type Service struct {
 // scan a list whose length a tenant chooses.
 func (s *Service) Admits(client netip.Addr) bool {
 	return len(s.SourceRanges) == 0 || AnyContains(s.SourceRanges, client)
+}
+
+// SamePods reports whether two Services have the same Pods. Only equal selectors in one namespace prove that.
+func (s *Service) SamePods(other *Service) bool {
+	sameSelector := s.BackendKey != "" && s.BackendKey == other.BackendKey
+	return s.Key == other.Key || (s.Key.Namespace == other.Key.Namespace && sameSelector)
 }
 
 // HasPort reports whether a port is one of the Service's.

@@ -16,9 +16,9 @@ import (
 const maxSharingDescription = 1000
 
 // SharingProperties are the properties of a Service on which other Services with the same IP rely: its sharing key,
-// traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them in a
-// condition of the Service when it assigns the IP, so it can later tell which Service has changed. That Service loses
-// the IP if it now conflicts.
+// traffic policy, Pod selector and ports, its consent to different Pods, and the advertisements that select it. The
+// controller records them in a condition of the Service when it assigns the IP, so it can later tell which Service has
+// changed. That Service loses the IP if it now conflicts.
 //
 // The zero value means that the Service shares nothing, or that nothing was recorded.
 type SharingProperties struct {
@@ -38,7 +38,7 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	if svc.SharingKey == "" {
 		return SharingProperties{}
 	}
-	p := sharingInputs{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey}
+	p := sharingInputs{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey, differentPods: svc.DifferentPods}
 	p.ports = slices.SortedFunc(slices.Values(svc.Ports), Port.Compare)
 	for i := range s.L2Advertisements {
 		if ad := &s.L2Advertisements[i]; ad.singlesOut(svc) {
@@ -80,6 +80,7 @@ type sharingInputs struct {
 	key               string
 	local             bool
 	selector          string
+	differentPods     bool
 	ports             []Port
 	l2Advertisements  []string
 	bgpAdvertisements []string
@@ -91,6 +92,9 @@ type sharingInputs struct {
 // upgrade.
 func (p *sharingInputs) digest() string {
 	data := fmt.Appendf(nil, "key=%x\nlocal=%t\nselector=%x\n", p.key, p.local, p.selector)
+	if p.differentPods {
+		data = append(data, "differentPods\n"...)
+	}
 	for _, port := range p.ports {
 		data = fmt.Appendf(data, "port=%s/%d\n", port.Protocol, port.Number)
 	}
@@ -112,6 +116,9 @@ func (p *sharingInputs) describe() string {
 	}
 	if p.selector != "" {
 		parts = append(parts, "selector "+p.selector)
+	}
+	if p.differentPods {
+		parts = append(parts, "allows different Pods")
 	}
 	ports := make([]string, len(p.ports))
 	for i, port := range p.ports {

@@ -54,6 +54,7 @@ const (
 	NoAddress         Code = "NoAddress"
 	NoAdvertisement   Code = "NoAdvertisement"
 	NoEndpoints       Code = "NoEndpoints"
+	NoCommonNode      Code = "NoCommonNode"
 	NoCandidate       Code = "NoCandidate"
 	NoSpeaker         Code = "NoSpeaker"
 	NoSession         Code = "NoSession"
@@ -356,6 +357,12 @@ func announcementReasons() []Info {
 			Meaning: "The Service has no ready endpoint that can receive its traffic.",
 			Fix: "Check Pod readiness and the Service's selector and targetPort. If it needs no Pods, " +
 				"set the heraldlb.io/announce-without-endpoints annotation to \"true\".",
+		},
+		{
+			Code: NoCommonNode, Subject: Announced,
+			Meaning: "The Service shares its IP with an older one, and the traffic goes to a node without its Pods.",
+			Fix: "Run Pods of all these Services on the same nodes, and set heraldlb.io/allow-different-pods " +
+				"to \"true\" on each. Otherwise, use separate IPs.",
 		},
 		{
 			Code: NoCandidate, Subject: Announced,

@@ -193,8 +193,11 @@ func (e *explanation) candidateReason(g *announce.Group, name model.NodeName, ha
 	}
 	c, _ := g.Candidate(name)
 	var details []string
-	if c.Score != 0 {
-		details = append(details, fmt.Sprintf("preference %d", c.Score))
+	if c.Preference() != 0 {
+		details = append(details, fmt.Sprintf("preference %d", c.Preference()))
+	}
+	if slices.ContainsFunc(g.Candidates, func(other announce.Candidate) bool { return other.ServesMoreThan(c) }) {
+		details = append(details, "but not for all Services on the IP")
 	}
 	if len(c.Interfaces) > 0 {
 		details = append(details, "only on "+render.Enumerate(c.Interfaces, 5))

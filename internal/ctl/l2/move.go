@@ -137,10 +137,15 @@ func checkMoveTarget(v *ctl.View, id model.Part, g *announce.Group, from, to str
 		return fmt.Errorf("node %q fails a health check: %s: %s", to, fault.Code, render.TrimNodeName(fault.Text, to))
 	}
 	target, _ := g.Candidate(model.NodeName(to))
-	if owner, ok := g.Candidate(model.NodeName(from)); ok && owner.Score > target.Score {
+	owner, ok := g.Candidate(model.NodeName(from))
+	if ok && owner.ServesMoreThan(target) {
+		return fmt.Errorf("node %q lacks the Pods of a Service that shares the IP of Service %s: "+
+			"run one there first", to, id.Service)
+	}
+	if ok && owner.Score > target.Score {
 		return fmt.Errorf("the addresses of Service %s would move back immediately: node %q has preference %d, "+
 			"and node %q has %d. Change the L2Advertisement's preferredNodeSelectors instead",
-			id.Service, from, owner.Score, to, target.Score)
+			id.Service, from, owner.Preference(), to, target.Preference())
 	}
 	return nil
 }

@@ -144,7 +144,7 @@ func tenantCanCause(v *ctl.View, f Finding) bool {
 	id := model.Part{Service: model.ServiceKey{Namespace: namespace, Name: name}, IP: f.Address}
 	svc, ok := v.Announce.Service(id)
 	neverAnnounced := ok && len(svc.Tentative) > 0 // for example, it requests an IP that another host uses
-	if neverAnnounced || f.Reason == reason.NoEndpoints {
+	if neverAnnounced || f.Reason == reason.NoEndpoints || f.Reason == reason.NoCommonNode {
 		return true
 	}
 	// The verdict is why no node may announce the IPs, whichever speakers are alive. It is empty if some node may.

@@ -25,8 +25,11 @@ func IsRelevantAnnotation(name string) bool {
 			return true
 		}
 	}
-	ciliumSharingKey := name == api.AnnotationCiliumSharingKey || name == api.AnnotationCiliumSharingKeyAlias
-	return ciliumSharingKey || slices.Contains(otherLBsIPAnnotations(), name)
+	switch name {
+	case api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias, api.AnnotationCiliumDifferentPods:
+		return true
+	}
+	return slices.Contains(otherLBsIPAnnotations(), name)
 }
 
 // otherLBsIPAnnotations returns the annotations with which users of other load balancers request IPs.

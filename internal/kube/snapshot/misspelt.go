@@ -42,7 +42,8 @@ func MisspeltAnnotations(annotations map[string]string) []Misspelt {
 			out = append(out, Misspelt{Name: name, Meant: meant})
 		}
 	}
-	for _, name := range []string{api.AnnotationWithoutEndpoints, api.AnnotationHealthChecks} {
+	booleans := []string{api.AnnotationWithoutEndpoints, api.AnnotationHealthChecks, api.AnnotationDifferentPods}
+	for _, name := range booleans {
 		if value, given := annotations[name]; given && !isBool(value) {
 			out = append(out, Misspelt{Name: fmt.Sprintf("%s: %.40q", name, value), Meant: `"true" or "false"`})
 		}
@@ -72,6 +73,7 @@ func nearestAnnotation(name string) string {
 			api.AnnotationEgress,
 			api.AnnotationWithoutEndpoints,
 			api.AnnotationHealthChecks,
+			api.AnnotationDifferentPods,
 		}
 	}
 	if slices.Contains(known, prefix+short) {

@@ -55,6 +55,8 @@ func service(obj *corev1.Service) model.Service {
 		s.HealthPort = uint16(obj.Spec.HealthCheckNodePort)
 	}
 	s.SharingKey, _ = SharingKey(obj)
+	consent, _ := firstAnnotation(obj, api.AnnotationDifferentPods, api.AnnotationCiliumDifferentPods)
+	s.DifferentPods = consent == "true"
 	if s.Local || s.SharingKey != "" {
 		s.BackendKey = labels.Set(obj.Spec.Selector).String() // sorted by key
 	}
@@ -75,22 +77,23 @@ func sourceRanges(obj *corev1.Service) (ranges []netip.Prefix) {
 // setEndpoints fills in where the endpoints of a Service are, and which of its IPs and ports they cannot serve.
 // Portless means that no endpoint has a port that the Service names, and Unserved that none serves an IP's family.
 // Neither applies to a Service that is announced regardless of its endpoints (Everywhere).
-func setEndpoints(s *model.Service, obj *corev1.Service, endpoints slicesByService) {
-	s.Endpoints = endpoints.perNode(s.Key)
+func setEndpoints(s *model.Service, obj *corev1.Service, all slicesByService) {
+	endpoints := all.usable(s.Key)
+	s.Endpoints = perNode(endpoints)
 	if len(s.Endpoints) == 0 || s.Everywhere {
 		return
 	}
 	if s.Local {
-		s.TerminatingPorts = terminatingPorts(endpoints[s.Key]...)
+		s.TerminatingPorts = terminatingPorts(endpoints...)
 	}
-	if !slices.ContainsFunc(endpoints[s.Key], anyReady) {
+	if !slices.ContainsFunc(endpoints, anyReady) {
 		// kube-proxy forwards to terminating endpoints, but its health check node port never counts them.
 		s.HealthPort = 0
 	}
-	s.Portless = onlyNamedTargetPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
+	s.Portless = onlyNamedTargetPorts(obj) && !slices.ContainsFunc(endpoints, servesPort)
 	for _, ip := range s.Assigned {
 		family := model.FamilyOf(ip)
-		s.Unserved[family] = !endpoints.servesFamily(s.Key, family)
+		s.Unserved[family] = !servesFamily(endpoints, family)
 	}
 }
 

@@ -70,6 +70,17 @@ func TestService(t *testing.T) {
 			s.BackendKey = "app=web,b=c,tier=1"
 			s.HealthPort = 30001
 		}},
+		{"consent to different Pods", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"heraldlb.io/allow-different-pods": "true"}
+		}, func(s *model.Service) { s.DifferentPods = true }},
+		{"Cilium's consent to different Pods", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"lbipam.cilium.io/sharing-permit-different-pods": "true"}
+		}, func(s *model.Service) { s.DifferentPods = true }},
+		{"Herald's annotation overrides Cilium's", func(s *corev1.Service) {
+			s.Annotations = map[string]string{
+				"heraldlb.io/allow-different-pods": "false", "lbipam.cilium.io/sharing-permit-different-pods": "true",
+			}
+		}, func(*model.Service) {}},
 		{"without endpoints: Local does not count", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"heraldlb.io/announce-without-endpoints": "true"}
 			s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
@@ -393,6 +404,20 @@ func TestMisspeltTargetPort(t *testing.T) {
 		if got := got.Services[0].Portless; got != tt.want {
 			t.Errorf("targetPort %s, and a slice with %d ports: portless is %t", tt.target.String(), tt.ports, got)
 		}
+	}
+}
+
+// Pods that lack a named target port are in a slice without ports, which kube-proxy ignores.
+func TestSliceWithoutPortsDoesNotServe(t *testing.T) {
+	t.Parallel()
+	with := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
+	with.Ports = make([]discoveryv1.EndpointPort, 1)
+	without := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.2", "n2"))
+	got := build(snapshot.Objects{
+		Services: []*corev1.Service{svc("web")}, EndpointSlices: []*discoveryv1.EndpointSlice{with, without},
+	})
+	if diff := cmp.Diff([]model.NodeEndpoints{{Node: "n1", Count: 1}}, got.Services[0].Endpoints); diff != "" {
+		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
 }
 

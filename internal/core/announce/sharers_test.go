@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package announce_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// sharers returns a cluster in which the Services web and mail share an IP. The arguments are words for parse.
+func sharers(t *testing.T, web, mail string) *model.Snapshot {
+	t.Helper()
+	return parse(t, fmt.Sprintf(`
+		node n1
+		node n2
+		node n3
+		pool p 192.0.2.0-192.0.2.9
+		l2 ad
+		service a/web 192.0.2.1 %s
+		service b/mail 192.0.2.1 %s`, web, mail))
+}
+
+func TestSharersWithBGP(t *testing.T) {
+	t.Parallel()
+	const all = "n1 n2 n3"
+	for _, tt := range []struct {
+		name, web, mail, sessions string
+		want                      reason.Code
+	}{
+		{"a common node", "local consents eps=n1,n2", "local consents eps=n2,n3", all, reason.Announcing},
+		{"it has no session", "local consents eps=n1,n2", "local consents eps=n2", "n1", reason.NoCommonNode},
+		{"no common node", "local consents eps=n1,n2", "local consents eps=n3", all, reason.NoCommonNode},
+		{"no consent", "local eps=n1,n2", "local consents eps=n2", all, reason.NoCommonNode},
+		{"no consent, and Pods on each node", "local eps=n1,n2", "local eps=n1,n2", all, reason.Announcing},
+		{"Cluster and Local", "consents eps=n1", "local consents eps=n3", all, reason.Announcing},
+		{"Local and Cluster", "local consents eps=n1", "consents eps=n3", all, reason.Announcing},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s := sharers(t, tt.web, tt.mail)
+			byBGP(s)
+			reports := announce.Reports{
+				Speakers: speakers("n1:", "n2:", "n3:"),
+				Sessions: map[model.NodeName]announce.Sessions{},
+			}
+			for node := range strings.FieldsSeq(tt.sessions) {
+				reports.Sessions[model.NodeName(node)] = announce.Sessions{Up: []string{"tor"}}
+			}
+			plan := announce.Plan(s, "")
+			outcomes := plan.Outcomes(&reports)
+			for i, want := range []reason.Code{reason.Announcing, tt.want} {
+				if got := outcomes.Outcome(s.Services[i].Key.Whole(), none).Reason; got.Code != want {
+					t.Errorf("%s: %v, want %s", s.Services[i].Key, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestSharerWithoutCommonNodeInL2Mode(t *testing.T) {
+	t.Parallel()
+	s := sharers(t, "local consents eps=n1", "local consents eps=n2")
+	mail := s.Services[1].Key.Whole()
+	reports := announce.Reports{Services: map[model.Part][]announce.Report{mail: {{Node: "n1"}}}}
+	plan := announce.Plan(s, "")
+	got := plan.Outcomes(&reports).Outcome(mail, none).Reason
+	if got.Code != reason.NoCommonNode || !strings.Contains(got.Text, `node "n1" answers for 192.0.2.1`) {
+		t.Errorf("the newer Service reports %v", got)
+	}
+}
+
+func TestTerminatingPodOfNewerSharer(t *testing.T) {
+	t.Parallel()
+	ports := []netip.AddrPort{netip.MustParseAddrPort("10.1.0.1:25")}
+	for _, tt := range []struct {
+		name, web, mail string
+		want            []netip.AddrPort
+	}{
+		{"it keeps the VIP", "local consents eps=n1,n2", "local consents eps=n1~,n2", ports},
+		{"beside a ready Pod", "local consents eps=n1,n2", "local consents eps=n1,n1~,n2", nil},
+		{"without consent", "local eps=n1,n2", "local consents eps=n1~,n2", nil},
+		{"not against the oldest", "local consents eps=n1~,n2", "local consents eps=n1~,n2", nil},
+	} {
+		s := sharers(t, tt.web, tt.mail)
+		s.Services[1].TerminatingPorts = map[model.NodeName][]netip.AddrPort{"n1": ports}
+		if got := announce.Plan(s, "n1").Groups[0].TerminatingPorts; !slices.Equal(got, tt.want) {
+			t.Errorf("%s: the owner probes %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
