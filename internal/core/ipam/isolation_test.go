@@ -185,7 +185,7 @@ func (h *sharingCluster) check(t *testing.T, changed model.ServiceKey, before, a
 		svc := &before.services[i]
 		for _, ip := range svc.Assigned {
 			if svc.Key != changed {
-				unchangedService{Service: svc, before: &before, after: &after}.checkIP(t, ip)
+				unchangedService{Service: svc, changed: changed, before: &before, after: &after}.checkIP(t, ip)
 			}
 		}
 	}
@@ -194,6 +194,7 @@ func (h *sharingCluster) check(t *testing.T, changed model.ServiceKey, before, a
 // unchangedService is a Service, before and after another Service has changed.
 type unchangedService struct {
 	*model.Service
+	changed       model.ServiceKey
 	before, after *clusterState
 	was, is       *announce.Group // of the IP that is being checked
 }
@@ -234,6 +235,9 @@ func (s unchangedService) checkGroup(t *testing.T) {
 	gainedLocal := s.is.Local && !s.was.Local && s.samePods(s.after, s.is)
 	if lostLocal || gainedLocal {
 		return // with the same Pods, some may have externalTrafficPolicy Local
+	}
+	if s.was.Local && s.was.Services[0] == s.changed && s.was.Services[1].Namespace != s.Key.Namespace {
+		return // with equal selectors in several namespaces, the next oldest Service determines the nodes now
 	}
 	s.checkCandidates(t)
 	requestsMove := func(key model.ServiceKey) bool {

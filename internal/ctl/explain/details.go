@@ -35,6 +35,9 @@ func requestLines(svc *model.Service, obj *corev1.Service) []string {
 	if key, annotation := snapshot.SharingKey(obj); key != "" {
 		add("shares addresses with Services that have the same key (annotation %s)", annotation)
 	}
+	if svc.DifferentPods {
+		add("allows these Services to have different Pods, which then influence its node")
+	}
 	if svc.Everywhere {
 		add("is announced regardless of its endpoints and externalTrafficPolicy (annotation %s)",
 			api.AnnotationWithoutEndpoints)
