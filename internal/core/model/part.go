@@ -31,7 +31,8 @@ type IPRecord struct {
 	Owner NodeName `json:",omitempty"`
 	// Host is the node whose own IP this is, or empty. Its Node object may have been deleted.
 	Host NodeName `json:",omitempty"`
-	// HostUnconfirmed means that the IP is an ExternalIP that no speaker has found on an interface. Host is empty.
+	// HostUnconfirmed means that the IP is an ExternalIP or a node's former IP, and that no speaker has found it on an
+	// interface. Host is empty.
 	HostUnconfirmed bool `json:",omitempty"`
 	// PredatesNodes means that the Service had the IP before any node did. A Node that lists it has no claim to it, and
 	// a Host is an address conflict.

@@ -313,7 +313,7 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: NodeIPUnconfirmed, Subject: Record, Good: true,
-			Meaning: "The IP is the Node's ExternalIP, but no speaker has found it on an interface.",
+			Meaning: "The IP is the Node's ExternalIP or former IP, but no speaker finds it on an interface.",
 		},
 		{
 			Code: NodeIPConflict, Subject: Record, Good: true,

@@ -112,23 +112,25 @@ func (x HostIndex) Hosts(ips []netip.Addr, old Record) map[netip.Addr]Host {
 // alive and has the IP on an interface.
 //
 // If a node did, it stays the host until it is known to have different IPs. Deleting a Node object, for example, does
-// not remove the IP from the machine, so another node that announced it would cause an address conflict.
+// not remove the IP from the machine, so another node that announced it would cause an address conflict. A former host
+// stays on record as unconfirmed, or the Service would seem to have had the IP first when the node gets it back.
 func (x HostIndex) hostOf(ip netip.Addr, old Record) Host {
 	recorded := old.Hosts[ip]
 	possible := x.possible[recorded.Node]
+	unconfirmed := Host{Node: cmp.Or(x.listed[ip], recorded.Node), State: reason.NodeIPUnconfirmed}
 	switch {
 	case recorded.State == reason.NodeIPConflict && recorded.Node == x.unreported[ip]: // its speaker may be restarting
 		return recorded
 	case x.vips[ip] || x.staysVIP(ip, old):
 		return Host{Node: x.confirmed[ip], State: reason.NodeIPConflict}
 	case recorded.State == reason.NodeIPUnconfirmed && x.confirmed[ip] == "": // a new listing is no confirmation
-		return Host{Node: x.listed[ip], State: reason.NodeIPUnconfirmed}
+		return unconfirmed
 	case x.used[ip] != "":
 		return Host{Node: x.used[ip], State: reason.NodeIP}
 	case recorded.Node != "" && (len(possible) == 0 || slices.Contains(possible, ip)):
 		return recorded
 	}
-	return Host{Node: x.listed[ip], State: reason.NodeIPUnconfirmed}
+	return unconfirmed
 }
 
 // staysVIP reports whether a Service had an IP first. One that was never announced, and then turns up on an interface

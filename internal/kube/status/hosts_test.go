@@ -48,6 +48,52 @@ func TestNodeIPOutlivesNodeObject(t *testing.T) {
 	}
 }
 
+// The kubelet runs for a while without listing an IP that a Service uses.
+func TestNodeGetsItsIPBack(t *testing.T) {
+	t.Parallel()
+	for ip, clusterIP := range map[string]string{"192.0.2.1": "10.96.0.1", "2001:db8::1": "fd00::1"} {
+		o := cluster(service("web", func(s *corev1.Service) {
+			s.Annotations = map[string]string{api.AnnotationWithoutEndpoints: "true"}
+			s.Spec.ClusterIP = clusterIP
+			s.Spec.ClusterIPs = []string{clusterIP}
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip}} // so it is not tentative
+		}))
+		addr := netip.MustParseAddr(ip)
+		o.Pools[0].Spec.Addresses = []string{netip.PrefixFrom(addr, addr.BitLen()).String()}
+		with := nodeWithIPs("host", "198.51.100.1", ip)
+		without := nodeWithIPs("host", "198.51.100.1")
+		dead := with.DeepCopy()
+		dead.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+		other := nodeWithIPs("other", "198.51.100.2")
+		lister := nodeWithIPs("other", "198.51.100.2", ip)
+		both := []string{"host", "other"}
+		for _, step := range []struct {
+			name       string
+			nodes      []*corev1.Node
+			configured []string
+			want       []string
+		}{
+			{"listed", []*corev1.Node{with, other}, []string{ip}, []string{"host"}},
+			{"not listed", []*corev1.Node{without, other}, nil, both},
+			{"still not listed", []*corev1.Node{without, other}, nil, both},
+			{"merely listed by another node", []*corev1.Node{without, lister}, nil, both},
+			{"merely listed by its former node", []*corev1.Node{with, other}, nil, both},
+			{"found on an interface", []*corev1.Node{with, other}, []string{ip}, []string{"host"}},
+			{"rebooting", []*corev1.Node{dead, other}, []string{ip}, []string{"host"}},
+		} {
+			o.Nodes = step.nodes
+			o.ConfigurationStates = []*v1beta1.ConfigurationState{{
+				ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{api.LabelNodeName: "host"}},
+				Status:     v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}, NodeIPs: step.configured},
+			}}
+			o = apply(t, o, reconcile(o, opt))
+			if got := candidatesOnNewSpeaker(o); !slices.Equal(got, step.want) {
+				t.Errorf("%s, %s: the candidates are %v, want %v", ip, step.name, got, step.want)
+			}
+		}
+	}
+}
+
 func TestExternalIPBindsOnlyIfConfigured(t *testing.T) {
 	t.Parallel()
 	const ip = "192.0.2.1"
