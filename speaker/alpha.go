@@ -99,6 +99,7 @@ func (h *featureHost) addKernelRules() {
 		Lease:                    o.rulesLease(),
 		ConnectionHandoffTimeout: o.connectionHandoffTimeout(),
 		ForwardRate:              o.ConnectionHandoffRate,
+		LoopGuard:                o.BGPLoopGuard,
 		Secret:                   h.key,
 		Announceable:             h.routes.SetAnnounceable,
 		Interfaces:               h.watcher.Snapshot,

@@ -64,13 +64,15 @@ type Options struct {
 	L2AnswerPing bool
 
 	// NetAdmin means that the speaker has the NET_ADMIN capability, and programs nftables and routing rules. Without
-	// it, the connection handoff options and ClusterNetworks are ignored.
+	// it, the connection handoff options, BGPLoopGuard and ClusterNetworks are ignored.
 	NetAdmin bool
 	// ConnectionHandoffTimeout is how long a node keeps serving established connections to a VIP that it no longer
 	// announces; 0: no connection handoff.
 	ConnectionHandoffTimeout time.Duration
 	// ConnectionHandoffRate limits how many packets per second a node forwards to other nodes for connection handoff.
 	ConnectionHandoffRate uint32
+	// BGPLoopGuard drops the packets for an advertised VIP that would loop between the node and the router.
+	BGPLoopGuard bool
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 

@@ -383,6 +383,8 @@ speaker:
   connectionHandoffTimeout: ""
   # -- Maximum packets per second that a node forwards for connection handoff, per IP family. Null: 100000.
   connectionHandoffRate: null
+  # -- With `speaker.netAdmin`, drop packets for unused ports of a BGP VIP, which would otherwise loop.
+  bgpLoopGuard: true
   # -- Pod CIDRs to exempt from egress SNAT, if they differ from the Nodes' `podCIDRs`.
   clusterNetworks: []
   # -- Maximum ARP packets per second, at least 15. Slows failover. Null: off.

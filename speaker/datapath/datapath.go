@@ -47,6 +47,8 @@ type Config struct {
 	ConnectionHandoffTimeout time.Duration
 	// ForwardRate is the most packets per second that connection handoff forwards.
 	ForwardRate uint32
+	// LoopGuard enables ruleset.Desired.DropUntranslated.
+	LoopGuard bool
 	// Secret is the same on all nodes, and unknown to clients. The token in path probes derives from it.
 	Secret []byte
 	// Announceable is called when the set of VIPs that BGP may advertise has changed: those for which the other nodes

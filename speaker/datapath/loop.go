@@ -146,6 +146,7 @@ func (l *loop) completeInputs() *ruleset.Inputs {
 	in.DataPlane = cmp.Or(l.dataPlane, model.DataPlaneUnknown)
 	in.Unsupported = l.support.missing
 	in.ConnectionHandoff = l.cfg.ConnectionHandoffTimeout > 0
+	in.LoopGuard = l.cfg.LoopGuard
 	in.Unreachable = l.handoff.prober.Unreachable()
 	return &in
 }

@@ -108,6 +108,8 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 		"how long to keep serving connections after a VIP moves; 0 disables handoff")
 	f.Uint32Var(&o.ConnectionHandoffRate, "connection-handoff-rate", speaker.DefaultConnectionHandoffRate,
 		"maximum number of packets per second that connection handoff forwards to other nodes")
+	f.BoolVar(&o.BGPLoopGuard, "bgp-loop-guard", true,
+		"with --net-admin, drop packets for unused ports of a BGP VIP, which would otherwise loop")
 	const clusterNetworkHelp = "Pod CIDR for --net-admin, in addition to the Nodes' podCIDRs; can be repeated"
 	f.Func("cluster-network", clusterNetworkHelp, func(text string) error {
 		p, err := netip.ParsePrefix(text)

@@ -209,7 +209,7 @@ func TestFlagsAreKnown(t *testing.T) {
 				"speaker.l2ProxyTimeout=10m,speaker.announceDelay=1s,"+
 				"speaker.bgpShutdownDelay=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
 				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+
-				"speaker.bgpConflictHoldDown=0s,speaker.bgpReadyTimeout=2m,"+
+				"speaker.bgpConflictHoldDown=0s,speaker.bgpReadyTimeout=2m,speaker.bgpLoopGuard=false,"+
 				"speaker.l2AnswerPing=true,speaker.connectionHandoffTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}",
 		),
 	)

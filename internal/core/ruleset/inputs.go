@@ -33,6 +33,8 @@ type Inputs struct {
 	// ConnectionHandoff means that the feature is enabled: after a VIP has moved, the packets of established
 	// connections are forwarded to the node that has their conntrack entry (see Role).
 	ConnectionHandoff bool
+	// LoopGuard enables Desired.DropUntranslated.
+	LoopGuard bool
 	// Unreachable are the nodes that connection handoff skips, because probes to them are lost; see Prober.
 	Unreachable []model.NodeName
 	// Unsupported is what the node's kernel cannot do.

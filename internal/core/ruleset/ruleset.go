@@ -125,8 +125,7 @@ func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem st
 		d.PathProbes[family] = in.ConnectionHandoff && in.supportsFamily(model.ConnectionHandoff, family)
 	}
 	for _, vip := range in.Advertised {
-		hasNftables := in.supports(model.PolicyRouting, vip) // the feature that needs the fewest kernel modules
-		if hasNftables && !in.DataPlane.BypassesNetfilter() {
+		if in.needsLoopGuard(vip, interfaces) {
 			d.DropUntranslated = append(d.DropUntranslated, vip)
 		}
 	}
@@ -147,11 +146,27 @@ func Plan(in *Inputs, roles []Role, interfaces []HostNIC) (d Desired, problem st
 	return d, problem
 }
 
+// needsLoopGuard reports whether an advertised VIP belongs in Desired.DropUntranslated. Packets for a VIP in one of the
+// node's subnets do not go back to the router. They go to the VIP's L2 owner, if any, which may answer a ping.
+func (in *Inputs) needsLoopGuard(vip netip.Addr, interfaces []HostNIC) bool {
+	if !in.LoopGuard || !in.usesNetfilter() {
+		return false
+	}
+	hasNftables := in.supports(model.PolicyRouting, vip) // the feature that needs the fewest kernel modules
+	onLink := slices.ContainsFunc(interfaces, func(nic HostNIC) bool { return nic.onSubnet(vip) })
+	return hasNftables && !onLink
+}
+
+// usesNetfilter reports whether Service traffic is known to pass through nftables and conntrack.
+func (in *Inputs) usesNetfilter() bool {
+	return !in.DataPlane.BypassesNetfilter() && in.DataPlane != model.DataPlaneUnknown
+}
+
 // routedBySource returns Gateway.Sources. Unlike Herald's nftables rules, routing rules do not expire, so they can
 // outlive an uninstallation. They are therefore used only where packet marks may not work, and never for a VIP that is
 // also a node's IP.
 func (in *Inputs) routedBySource(vips []netip.Addr) []netip.Addr {
-	if !in.DataPlane.BypassesNetfilter() && in.DataPlane != model.DataPlaneUnknown {
+	if in.usesNetfilter() {
 		return nil
 	}
 	sources := slices.SortedFunc(slices.Values(vips), netip.Addr.Compare)

@@ -187,6 +187,31 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestLoopGuard(t *testing.T) {
+	t.Parallel()
+	routed := list(addr("198.51.100.1"), addr("2001:db8:ff::1"))
+	onLink := list(addr("192.0.2.128"), addr("2001:db8::80"))
+	nics := []ruleset.HostNIC{{Index: 1, Addrs: []netip.Prefix{prefix("192.0.2.11/24"), prefix("2001:db8::b/64")}}}
+	for name, tc := range map[string]struct {
+		enabled          bool
+		dataPlane        model.DataPlane
+		advertised, want []netip.Addr
+	}{
+		"kube-proxy":            {true, model.DataPlaneKubeProxy, routed, routed},
+		"another proxy":         {true, model.DataPlaneNetfilter, routed, routed},
+		"disabled":              {false, model.DataPlaneKubeProxy, routed, nil},
+		"eBPF":                  {true, model.DataPlaneEBPF, routed, nil},
+		"an unknown data plane": {true, model.DataPlaneUnknown, routed, nil},
+		"in the node's subnet":  {true, model.DataPlaneKubeProxy, onLink, nil},
+	} {
+		in := &ruleset.Inputs{LoopGuard: tc.enabled, DataPlane: tc.dataPlane, Advertised: tc.advertised}
+		got, _ := ruleset.Plan(in, nil, nics)
+		if diff := cmp.Diff(tc.want, got.DropUntranslated, equal); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
 func TestTooManyGateways(t *testing.T) {
 	t.Parallel()
 	var inputs ruleset.Inputs

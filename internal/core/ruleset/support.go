@@ -74,9 +74,10 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 	in := &Inputs{
 		Egress:          []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
 		ReturnPaths:     []ReturnPath{{VIP: owned, Advertisement: ad}},
-		Advertised:      []netip.Addr{owned},
+		Advertised:      []netip.Addr{subnet.Addr().Prev()}, // only a VIP outside the subnet can loop
 		Nodes:           []netip.Addr{neighbour},
 		ClusterPrefixes: nic.Addrs,
+		LoopGuard:       true,
 		Unsupported:     unsupported,
 	}
 	in.ConnectionHandoff = in.supportsFamily(model.ConnectionHandoff, family)

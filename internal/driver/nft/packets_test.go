@@ -236,6 +236,26 @@ func TestEgressWithoutConntrack(t *testing.T) {
 	}
 }
 
+// TestDropUntranslated: the server's IP stands in for an advertised VIP, and the Pods for its clients.
+func TestDropUntranslated(t *testing.T) {
+	t.Parallel()
+	inBothFamilies(t, func(n *network) {
+		n.outside.AddRoute(t, "eth0", n.podCIDR, n.nodeIP)
+		n.node.NFT(t, `table inet proxy {
+			chain raw { type filter hook prerouting priority raw; udp length 17 notrack; }
+			chain no-endpoints { type filter hook forward priority filter; tcp dport 81 reject with tcp reset; }
+		}`)
+		write(t, n.node, &ruleset.Desired{DropUntranslated: []netip.Addr{n.serverIP}}, 1)
+		if _, err := n.dial("tcp", n.pod, 81); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("connecting to a port without endpoints: %v, want a refusal", err)
+		}
+		send := n.flow(n.pod)
+		send("tracked")
+		send("untracked") // 17 bytes with the UDP header
+		n.expect("untracked", n.pod)
+	})
+}
+
 // expectCount waits until the counters of one kind of traffic show that its packets leave the node, or are all lost.
 func (n *network) expectCount(written nft.Written, traffic ruleset.Traffic, leave bool) {
 	n.t.Helper()

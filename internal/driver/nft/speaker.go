@@ -159,12 +159,21 @@ func (t *speakerTable) build(desired *ruleset.Desired) {
 	}
 	toHandoffVIPs := t.addConnectionHandoff(desired)
 	t.addLoopGuard(toHandoffVIPs)
-	if vips := t.filter(desired.DropUntranslated); len(vips) > 0 {
-		untranslated := t.destinationIn(t.addLeasedSet("advertised", vips))
-		t.addFilter("loop-guard", nftables.ChainHookForward, afterNAT).addRule(untranslated, drop())
-	}
+	t.dropUntranslated(t.filter(desired.DropUntranslated))
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
+}
+
+// dropUntranslated drops the packets that the node would forward to the VIPs. It runs after kube-proxy has rejected
+// those for ports without endpoints. Untracked packets pass: they are meant for a data plane that translates them
+// later, as Antrea's proxyAll does in its switch.
+func (t *speakerTable) dropUntranslated(vips []netip.Addr) {
+	if len(vips) == 0 {
+		return
+	}
+	toVIPs := t.destinationIn(t.addLeasedSet("advertised", vips))
+	tracked := matchConntrackBit(expr.CtKeySTATE, expr.CtStateBitUNTRACKED, expr.CmpOpEq)
+	t.addFilter("untranslated", nftables.ChainHookForward, afterFirewalls).addRule(tracked, toVIPs, drop())
 }
 
 // addGateways adds the rules that mark packets for policy routing (driver/netlink), so that traffic from a gateway's

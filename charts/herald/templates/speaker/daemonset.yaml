@@ -119,6 +119,9 @@ spec:
             {{- with $s.connectionHandoffRate }}
             - --connection-handoff-rate={{ int . }}
             {{- end }}
+            {{- if not $s.bgpLoopGuard }}
+            - --bgp-loop-guard=false
+            {{- end }}
             {{- range $s.clusterNetworks }}
             - --cluster-network={{ . }}
             {{- end }}
