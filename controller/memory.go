@@ -171,6 +171,11 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 		if len(ips) == 0 {
 			continue
 		}
+		if earlier := m.memos[svc.key]; earlier.Displaced && now.Before(earlier.Until) {
+			// Users recreate a Service to get back what a pool edit took, so those IPs stay in front.
+			ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(earlier.Addresses, ip) })
+			ips = slices.Concat(earlier.Addresses, ips)
+		}
 		m.memos[svc.key] = m.newMemo(model.Remembered{Key: svc.key, Addresses: ips}, now)
 		added = true
 	}

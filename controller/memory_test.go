@@ -117,6 +117,34 @@ func TestMemoryOfDisplacedServices(t *testing.T) {
 	remembered(t, has(mistyped))
 }
 
+// A Service that is deleted after a pool edit has renumbered it prefers its original IP, while that is remembered.
+func TestMemoryOfDisplacedAndDeletedServices(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		has   string
+		after time.Duration
+		want  string
+	}{
+		"renumbered": {"198.51.100.1", time.Second, "shop/web [192.0.2.1 198.51.100.1]"},
+		"returned":   {"192.0.2.1", time.Second, "shop/web [192.0.2.1]"},
+		"long ago":   {"198.51.100.1", time.Minute, "shop/web [198.51.100.1]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			now := time.Now()
+			displaced := model.Remembered{
+				Key:       model.ServiceKey{Namespace: "shop", Name: "web"},
+				Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+				Displaced: true,
+			}
+			s := &fakeStore{list: []journal.Memo{{Remembered: displaced, Until: now.Add(time.Minute)}}}
+			m := &memory{window: time.Minute, store: s}
+			m.update([]*corev1.Service{having("web", 1, tc.has)}, now)
+			remembered(t, m.update(nil, now.Add(tc.after)), tc.want)
+		})
+	}
+}
+
 func TestMemoryLimits(t *testing.T) {
 	t.Parallel()
 	off := &memory{}

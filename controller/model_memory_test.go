@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
@@ -24,6 +25,40 @@ const retention = time.Minute
 type deletion struct {
 	addrs []netip.Addr
 	at    time.Time // when the replica saw it
+	// displaced are the IPs that pool edits had recently taken from the Service. They outrank addrs.
+	displaced []netip.Addr
+}
+
+// displacement records the IPs that pool edits have taken from a Service.
+type displacement struct {
+	addrs []netip.Addr
+	at    time.Time // of the last loss
+}
+
+// recordDisplacements records the IPs that a plan takes from Services because of the pools.
+func (w *world) recordDisplacements(services []model.Service, plan *ipam.Result) {
+	if w.displacements == nil {
+		w.displacements = map[string]displacement{}
+	}
+	for i := range services {
+		key := services[i].Key.String()
+		if lost := plan.Displaced(&services[i]); len(lost) > 0 {
+			w.displacements[key] = displacement{slices.Concat(w.recentlyDisplaced(key), lost), w.now}
+		}
+	}
+}
+
+// recentlyDisplaced returns the IPs that a Service has lost to pool edits, and that the controller may still remember.
+func (w *world) recentlyDisplaced(key string) []netip.Addr {
+	if d := w.displacements[key]; w.now.Before(d.at.Add(retention)) {
+		return d.addrs
+	}
+	return nil
+}
+
+// outranked reports whether got has a displaced IP in place of a.
+func (d deletion) outranked(a netip.Addr, got []netip.Addr) bool {
+	return slices.ContainsFunc(got, func(b netip.Addr) bool { return b.Is4() == a.Is4() && slices.Contains(d.displaced, b) })
 }
 
 // nullStore is a store that keeps nothing.
@@ -38,7 +73,7 @@ func (r *replica) recordDeletions(w *world, now map[string]svc) {
 		t, ok := now[key]
 		gone := !ok || t.uid() != s.uid() || t.obj.Spec.Type != s.obj.Spec.Type
 		if gone && len(assigned(s)) > 0 {
-			r.deletions[key] = deletion{assigned(s), w.now}
+			r.deletions[key] = deletion{assigned(s), w.now, w.recentlyDisplaced(key)}
 		}
 	}
 	r.previous = now
@@ -70,7 +105,8 @@ func (r *replica) knownDeletions(services map[string]svc) map[string]deletion {
 // half the retention period.
 func (d deletion) fresh(now time.Time) bool { return now.Before(d.at.Add(retention / 2)) }
 
-// checkRecreated checks that a recreated Service gets its former IP back, unless another Service needed it.
+// checkRecreated checks that a recreated Service gets its former IP back, unless another Service needed it, or it
+// returns to one that a pool edit had taken from it.
 func (w *world) checkRecreated(o *oracle) {
 	for _, s := range o.servicesByAge {
 		d, wasDeleted := o.deletions[s.intent.key()]
@@ -86,6 +122,7 @@ func (w *world) checkRecreated(o *oracle) {
 				if o.hasLowerFreeIP(s, a) {
 					w.covered["former IP preferred to a lower one"]++
 				}
+			case d.outranked(a, got):
 			case o.deniedFormerIP(s, a, got):
 				w.fail("%s did not get %s back: got %v", s.intent.key(), a, got)
 			}

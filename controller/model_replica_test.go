@@ -218,6 +218,7 @@ func (r *replica) plan(w *world, maxWrites int, d randomizer) {
 	snap.Remembered = b.remembered
 	w.mutateSnapshot(&snap)
 	b.plan = ipam.Plan(snap)
+	w.recordDisplacements(snap.Services, &b.plan)
 	if !w.forgetDisplaced {
 		r.memory.Follow(snap.Services, &b.plan, w.now)
 	}

@@ -90,6 +90,8 @@ type world struct {
 	covered   coverage
 	deleted   map[string]*svcIntent // Services that users have deleted
 	persisted map[string]deletion   // by the last leader, for the next one
+
+	displacements map[string]displacement // by Service
 }
 
 func newWorld(m mutations) *world {
