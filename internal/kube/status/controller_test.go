@@ -387,11 +387,19 @@ func TestEventsOncePerChange(t *testing.T) {
 	o.Pools[0].Spec.Addresses = []string{"198.51.100.0/24"}
 	writes = reconcile(o, later)
 	got = events(writes)
-	if want := `s0 Normal ClearAssignment: Cleared 192.0.2.0 (`; len(got) == 0 || got[0][:len(want)] != want {
+	if want := `s0 Warning ClearAssignment: Cleared 192.0.2.0 (`; len(got) == 0 || got[0][:len(want)] != want {
 		t.Errorf("events after the pool moved: %q", got)
 	}
 	if want := `s0 Normal IPAllocated: Assigned IP ["198.51.100.0"]`; len(got) < 2 || got[1] != want {
 		t.Errorf("events after the pool moved: %q, want second %q", got, want)
+	}
+
+	// An IP that the Service gives up by itself is no reason for a warning.
+	o = apply(t, o, writes)
+	metav1.SetMetaDataAnnotation(&o.Services[0].ObjectMeta, api.AnnotationLoadBalancerIPs, "198.51.100.77")
+	got = events(reconcile(o, later))
+	if want := `s0 Normal ClearAssignment: Cleared 198.51.100.0 (`; len(got) == 0 || got[0][:len(want)] != want {
+		t.Errorf("events after a request for another IP: %q", got)
 	}
 }
 

@@ -326,7 +326,11 @@ func clearedEvents(d *ipam.Decision) []Event {
 	for i, c := range d.Cleared {
 		parts[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
 	}
-	return []Event{normal(api.EventClearAssignment, "Cleared "+strings.Join(parts, ", "))}
+	text := "Cleared " + strings.Join(parts, ", ")
+	if slices.ContainsFunc(d.Cleared, func(c ipam.Cleared) bool { return c.ByPool }) {
+		return []Event{warning(api.EventClearAssignment, text)} // the Service's owner did not ask for this
+	}
+	return []Event{normal(api.EventClearAssignment, text)}
 }
 
 // release returns the write that removes Herald's annotations and conditions from a Service that is no longer of type
