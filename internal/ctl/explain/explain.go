@@ -160,6 +160,9 @@ func (e *explanation) explainServed() {
 	e.addSection("Pods on dead nodes", e.deadNodeLines())
 	e.adviseOnAnnotations()
 	e.adviseOnExternalIPs()
+	if hint := e.view.FormerIPHints()[e.key]; hint != "" {
+		e.advise("Warning: " + hint)
+	}
 }
 
 // explainConfiguration points out rejected edits and pool warnings, except those of pools that the Service does not

@@ -73,7 +73,17 @@ func (s *Status) summaryLines() []string {
 		lines = append(lines, fmt.Sprintf("BGP sessions\t%s up", s.Sessions))
 	}
 	lines = append(lines, fmt.Sprintf("Services\t%s %s", s.Services, goal))
-	for _, p := range s.Pools {
+	return append(lines, poolLines(s.Pools)...)
+}
+
+// poolLines returns a line for each pool. If many pools are full, they share one.
+func poolLines(pools []PoolFill) (lines []string) {
+	others := slices.DeleteFunc(slices.Clone(pools), PoolFill.full)
+	if full := len(pools) - len(others); full > maxFullPools {
+		lines = append(lines, fmt.Sprintf("%d pools\tfull", full))
+		pools = others
+	}
+	for _, p := range pools {
 		var free []string
 		if p.IPv4.Total > 0 {
 			free = append(free, fmt.Sprintf("%d of %d IPv4 addresses free", p.IPv4.Free, p.IPv4.Total))

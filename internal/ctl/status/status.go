@@ -75,11 +75,20 @@ type PoolFill struct {
 	IPv6 FamilyFill `json:"ipv6"`
 }
 
+// full reports whether the pool has run out of IPs in one of its families.
+func (p PoolFill) full() bool { return p.IPv4.full() || p.IPv6.full() }
+
 // FamilyFill counts the IPs of one family in a pool.
 type FamilyFill struct {
 	Total int64 `json:"total"`
 	Free  int64 `json:"free"`
 }
+
+func (f FamilyFill) full() bool { return f.Total > 0 && f.Free == 0 }
+
+// nearlyFull reports whether at most a tenth of the IPs is free. A pool with a single IP is made for one Service, so it
+// does not count.
+func (f FamilyFill) nearlyFull() bool { return f.Total > 1 && f.Free <= f.Total/10 }
 
 // Finding is a problem or a warning.
 type Finding struct {
@@ -376,6 +385,7 @@ func (s *Status) checkSessions(v *ctl.View) {
 // checkServices counts the Services, and says why for each one that clients cannot reach.
 func (s *Status) checkServices(v *ctl.View) {
 	announced := v.AnnouncedParts()
+	formerIPHints := v.FormerIPHints()
 	for i := range v.Snapshot.Services {
 		svc := &v.Snapshot.Services[i]
 		about := named(kindService, svc.Key.String())
@@ -385,6 +395,9 @@ func (s *Status) checkServices(v *ctl.View) {
 		}
 		if why := ctl.UnansweredClients(v.Objects[svc.Key]); why.Code != "" {
 			s.warning(about, why.Code, "%s", why.Text)
+		}
+		if hint := formerIPHints[svc.Key]; hint != "" {
+			s.warning(about, "", "%s", hint)
 		}
 		// The lease is a DHCP lease. Contested means that another controller keeps overwriting the Service's IPs.
 		if why := v.IPAM.DecisionOf(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
@@ -418,8 +431,12 @@ func (s *Status) checkParts(v *ctl.View, key model.ServiceKey, announced map[mod
 	return reachable
 }
 
+// maxFullPools is how many full pools are reported one by one. More than that share a line.
+const maxFullPools = 3
+
 // checkPools lists the utilization of the pools, and finds those that are nearly full.
 func (s *Status) checkPools(v *ctl.View) {
+	var nearlyFull []PoolFill
 	for i := range v.IPAM.Pools {
 		p := &v.IPAM.Pools[i]
 		fill := PoolFill{Name: p.Name, IPv4: fillOf(p.IPv4), IPv6: fillOf(p.IPv6)}
@@ -430,15 +447,24 @@ func (s *Status) checkPools(v *ctl.View) {
 		if listsOnlyNodeIPs(v, p.Name) {
 			continue // it is meant to be full
 		}
-		s.checkFill(p.Name, model.IPv4, fill.IPv4)
-		s.checkFill(p.Name, model.IPv6, fill.IPv6)
+		if fill.IPv4.nearlyFull() || fill.IPv6.nearlyFull() {
+			nearlyFull = append(nearlyFull, fill)
+		}
+	}
+	if len(nearlyFull) > maxFullPools {
+		s.warning(whole(snapshot.KindPool), reason.PoolsExhausted,
+			"%d pools are full or nearly full: run kubectl get ipaddresspools -n %s", len(nearlyFull), s.Namespace)
+		return
+	}
+	for _, p := range nearlyFull {
+		s.checkFill(p.Name, model.IPv4, p.IPv4)
+		s.checkFill(p.Name, model.IPv6, p.IPv6)
 	}
 }
 
-// checkFill warns if at most a tenth of a pool's IPs of one family is free. A pool with a single IP is made for one
-// Service, so it may be full.
+// checkFill warns if a pool is nearly full in one family.
 func (s *Status) checkFill(pool string, family model.Family, fill FamilyFill) {
-	if fill.Total > 1 && fill.Free <= fill.Total/10 {
+	if fill.nearlyFull() {
 		s.warning(named("IPAddressPool", pool), reason.PoolsExhausted,
 			"%d of %d %s addresses are free", fill.Free, fill.Total, family)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
+	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/ctl/status"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
@@ -110,5 +111,35 @@ func TestLeaseExpiredBeforeRestart(t *testing.T) {
 	got := fmt.Sprint(status.New(ctl.NewView(ctltest.Read(t, objects))).Problems)
 	if !strings.Contains(got, "no controller is the leader") {
 		t.Errorf("problems: %s", got)
+	}
+}
+
+// Many full pools take one line in the summary, and one warning.
+func TestStatusSummarizesFullPools(t *testing.T) {
+	t.Parallel()
+	objects := ctltest.ThreeNodes(t) + `---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: roomy, namespace: metallb-system},
+ spec: {addresses: [198.51.100.0/28]}}
+`
+	for i := range 60 {
+		objects += fmt.Sprintf(`---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: tenant-%[1]d, namespace: metallb-system},
+ spec: {addresses: [10.7.%[1]d.2/31]}}
+---
+{apiVersion: v1, kind: Service, spec: {type: LoadBalancer, clusterIP: 10.96.0.1, ipFamilies: [IPv4], ports: [{port: 80}]},
+ metadata: {name: s%[1]d, namespace: shop, annotations: {metallb.io/loadBalancerIPs: "10.7.%[1]d.2,10.7.%[1]d.3"}}}
+`, i)
+	}
+	s := status.New(ctl.NewView(ctltest.Read(t, objects)))
+	var out bytes.Buffer
+	if err := status.Print(&out, &s, render.Format{}); err != nil {
+		t.Fatal(err)
+	}
+	text := out.String()
+	if strings.Contains(text, "tenant-") || strings.Count(text, "60 pools") != 2 || !strings.Contains(text, "pool roomy") {
+		t.Errorf("want two lines about 60 pools, and one about the other pool:\n%s", text)
+	}
+	if len(s.Pools) != 61 {
+		t.Errorf("the data has %d pools, want all 61", len(s.Pools))
 	}
 }
