@@ -19,6 +19,10 @@ import (
 // BGP state for a Service: an IP family is Carried if a peer is configured to get its routes, and Reached if such a
 // session is up. Messages that begin with "but" are appended to one that names the announcing node.
 
+// unsentFamilyFix is the advice for an established session that cannot carry a family for which it is configured.
+const unsentFamilyFix = "activate the family for this neighbor on the router, " +
+	"and check that the node has an address in that family"
+
 // noEndpointOnOwner explains that a Service with externalTrafficPolicy Local has no endpoint on the node that answers
 // for its VIP. That happens if the owner was chosen for other Services that share the VIP and have other Pods. It
 // returns the zero Reason if the owner can serve the Service.
@@ -76,6 +80,10 @@ func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.
 	paths := r.paths[id]
 	family := model.FamilyOf(ip)
 	sessionUp := func(p Path) bool { return p.Reached[family] && r.hasLiveSpeaker(p.Node) }
+	unsent := func(p Path) bool {
+		isPeerOfPath := func(peer string) bool { return slices.Contains(p.Peers, peer) }
+		return r.hasLiveSpeaker(p.Node) && slices.ContainsFunc(r.reports.Sessions[p.Node].Unsent[family], isPeerOfPath)
+	}
 	switch {
 	case slices.ContainsFunc(paths, func(p Path) bool { return sessionUp(p) && !p.Waiting }):
 		return reason.Reason{}
@@ -83,6 +91,9 @@ func (r *Outcomes) notRouted(id model.Part, ip netip.Addr, inGroup bool) reason.
 		node := paths[slices.IndexFunc(paths, sessionUp)].Node
 		waiting := r.waitText(r.part(id).Service, node)
 		return reason.New(reason.ProxyNotReady, "but %s is unreachable: its routes are %s", ip, waiting)
+	case slices.ContainsFunc(paths, unsent):
+		return reason.New(reason.NoSession,
+			"but %s is unreachable: the BGP session is up, but does not carry %s; %s", ip, family, unsentFamilyFix)
 	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
 		return reason.New(reason.NoSession,
 			"but %s is unreachable: no BGP session that carries it is up; see BGPSession objects", ip)
@@ -193,8 +204,8 @@ func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
 		return fmt.Sprintf("node %q has no session that carries the family of %s; "+
 			"see the BGPPeer's dualStackAddressFamily", p.Node, list(r.uncarriedIPs(svc, p)))
 	case len(p.Up) == 0 && slices.ContainsFunc(r.reports.Sessions[p.Node].Up, isPeerOfPath):
-		return fmt.Sprintf("node %q has a session, but cannot send routes of this family on it; "+
-			"see BGPSession objects", p.Node)
+		return fmt.Sprintf("node %q has a session, but cannot send routes of this family on it; %s",
+			p.Node, unsentFamilyFix)
 	case len(p.Up) == 0:
 		return fmt.Sprintf("node %q is eligible to advertise the Service, but has no session with %s; "+
 			"see BGPSession objects", p.Node, list(p.Peers))

@@ -529,14 +529,16 @@ func TestOutcomeBGP(t *testing.T) {
 			"NoSession: " + fromA + "; but 2001:db8::1 is unreachable: no BGP session that carries it is up",
 			announce.Debounce},
 		{"the router does not take the family", nil, unsent, unsent, routedBy("a"),
-			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Debounce},
+			`NoSession: node "a" has a session, but cannot send routes of this family on it; activate the family`,
+			announce.Debounce},
 		{
 			"it does not take one of the two",
 			bothFamilies,
 			announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent},
 			unsent,
 			routedBy("a"),
-			"NoSession: " + fromA + "; but 192.0.2.1 is unreachable: no BGP session that carries it is up",
+			"NoSession: " + fromA + "; but 192.0.2.1 is unreachable: the BGP session is up, but does not carry IPv4; " +
+				"activate the family for this neighbor on the router",
 			announce.Debounce,
 		},
 		{
