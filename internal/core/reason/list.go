@@ -124,6 +124,7 @@ const (
 	UnusableSecret     Code = "UnusableSecret"
 	UnknownCommunity   Code = "UnknownCommunity"
 	DuplicateCommunity Code = "DuplicateCommunity"
+	DuplicatePeer      Code = "DuplicatePeer"
 	ConflictingLocal   Code = "ConflictingLocalPref"
 	AggregateTooWide   Code = "AggregateTooWide"
 	BadField           Code = "BadField"
@@ -416,8 +417,8 @@ func healthReasons() []Info {
 		{
 			Code: ClientsUnanswered, Subject: ClientsAnswered,
 			Meaning: "Most new TCP connections get no answer on a node. The cause may be a Pod, a policy or the node.",
-			Fix: "Check the Pods, NetworkPolicies and firewalls. If only the node is at fault, " +
-				"run heraldctl drain NODE.",
+			Fix: "Check the Pods, NetworkPolicies and firewalls. For an IPv6 VIP, the node's interface needs " +
+				"a link-local address. If only the node is at fault, run heraldctl drain NODE.",
 		},
 		{
 			Code: NodeHealthy, Subject: NodeHealth, Good: true,
@@ -602,6 +603,11 @@ func objectReasons() []Info {
 			Meaning: "The password Secret is missing, malformed or unreadable. " +
 				"Existing sessions stay up until a speaker restarts.",
 			Fix: "Create a Secret of type kubernetes.io/basic-auth with a password key, or fix the name.",
+		},
+		{
+			Code: DuplicatePeer, Subject: Object, Good: true,
+			Meaning: "An older BGPPeer connects a node to the same router, which accepts only one session per IP.",
+			Fix:     "Delete one of the BGPPeers, and name the other in the BGPAdvertisements.",
 		},
 		{
 			Code: UnknownCommunity, Subject: Object,

@@ -73,7 +73,7 @@ func overlaps(r model.Range, p netip.Prefix) bool {
 	return p.Contains(r.From) || p.Contains(r.To) || r.Contains(p.Addr())
 }
 
-// noteIneffective adds hints about pools that do not fit the networks of the nodes.
+// noteIneffective adds hints about pools that do not fit the networks of the nodes, and about redundant peers.
 func (b *builder) noteIneffective(s *model.Snapshot) {
 	if len(s.Nodes) == 0 {
 		return
@@ -83,6 +83,48 @@ func (b *builder) noteIneffective(s *model.Snapshot) {
 		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &b.facts)
 		b.validatorFor(KindPool, p.Name).checkBGPOnly(p, s, &b.facts)
 		b.validatorFor(KindPool, p.Name).checkPodCIDRs(p, s.Nodes)
+	}
+	b.noteDuplicatePeers(s)
+}
+
+// noteDuplicatePeers adds a hint to each BGPPeer that makes the same connection as an older one on some node. It skips
+// those whose addresses differ by node.
+func (b *builder) noteDuplicatePeers(s *model.Snapshot) {
+	type connection struct {
+		source, router netip.Addr
+		port           uint16
+		iface, vrf     string
+	}
+	groups := map[connection][]*model.Peer{}
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		namesRouter := p.Address.IsValid() || p.Interface != ""
+		if namesRouter && p.FromNode.SourceAddress.Key == "" {
+			c := connection{source: p.SourceAddress, router: p.Address, port: p.Port, iface: p.Interface, vrf: p.VRF}
+			groups[c] = append(groups[c], p)
+		}
+	}
+	for _, peers := range groups { // iteration order does not affect the result
+		slices.SortStableFunc(peers, func(x, y *model.Peer) int { return x.Created.Compare(y.Created) })
+		for i := 1; i < len(peers); i++ {
+			b.validatorFor(KindPeer, peers[i].Name).checkOlderPeers(peers[i], peers[:i], s.Nodes)
+		}
+	}
+}
+
+// checkOlderPeers adds a hint about the first node that both a peer and one of the older ones select.
+func (v *validator) checkOlderPeers(p *model.Peer, older []*model.Peer, nodes []model.Node) {
+	for i := range nodes {
+		node := &nodes[i]
+		if !p.Selects(node) {
+			continue
+		}
+		if n := slices.IndexFunc(older, func(other *model.Peer) bool { return other.Selects(node) }); n >= 0 {
+			v.report(reason.DuplicatePeer, "spec", "", "the older BGPPeer %q already connects node %q to this router, "+
+				"which accepts only one session: delete one of them, and name the other in the BGPAdvertisements",
+				older[n].Name, node.Name)
+			return
+		}
 	}
 }
 

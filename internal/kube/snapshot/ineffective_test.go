@@ -97,6 +97,43 @@ func TestBGPOnlyInNodeSubnet(t *testing.T) {
 	}
 }
 
+func TestDuplicatePeers(t *testing.T) {
+	t.Parallel()
+	const (
+		router = "peerAddress: 192.0.2.1"
+		zoneA  = ", nodeSelectors: [{matchLabels: {zone: a}}]"
+		zoneB  = ", nodeSelectors: [{matchLabels: {zone: b}}]"
+	)
+	for name, tc := range map[string]struct {
+		older, newer string
+		duplicate    bool
+	}{
+		"same router":   {router, router + zoneB, true},
+		"IPv6":          {"peerAddress: '2001:db8::1'" + zoneB, "peerAddress: '2001:db8::1'", true},
+		"unnumbered":    {"interface: eth1", "interface: eth1" + zoneB, true},
+		"other nodes":   {router + zoneA, router + zoneB, false},
+		"other router":  {router, "peerAddress: 192.0.2.2", false},
+		"other VRF":     {router, router + ", vrf: red", false},
+		"other sources": {router + ", sourceAddress: 192.0.2.8", router + ", sourceAddress: 192.0.2.9", false},
+	} {
+		older := peer(t, "old", "{myASN: 1, peerASN: 2, "+tc.older+"}")
+		newer := peer(t, "new", "{myASN: 1, peerASN: 2, "+tc.newer+"}")
+		newer.CreationTimestamp.Time = older.CreationTimestamp.AddDate(0, 0, 1)
+		objs := snapshot.Objects{
+			Nodes: []*corev1.Node{node("n1", map[string]string{"zone": "a"}), node("n2", map[string]string{"zone": "b"})},
+			Peers: []*v1beta2.BGPPeer{older, newer},
+		}
+		var want []string
+		if tc.duplicate {
+			want = []string{`BGPPeer new: DuplicatePeer: spec: the older BGPPeer "old" already connects node "n2" to ` +
+				"this router, which accepts only one session: delete one of them, and name the other in the BGPAdvertisements"}
+		}
+		if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
 func TestUnusableSecret(t *testing.T) {
 	t.Parallel()
 	speaker := speakerOn("n1", nil)
