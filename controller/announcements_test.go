@@ -100,6 +100,7 @@ func (s *announceFixture) after(d time.Duration) []string {
 	s.t.Helper()
 	s.now = s.now.Add(d)
 	s.a.converter = snapshot.Converter{} // unlike a cache, the tests modify objects in place
+	s.a.changes = changeTracker{}
 	writes, again := s.a.decide(s.objs, s.now)
 	s.again = again
 	var out []string
@@ -148,14 +149,14 @@ func TestDisabledSpeakersAreNotMissing(t *testing.T) {
 	s.objs.ConfigurationStates = nil
 	s.after(0)
 	s.after(time.Minute)
-	if got := unreachableServices(s.objs.Services, s.a.opts); len(got) != 1 {
+	if got := s.a.unreachable; len(got) != 1 {
 		t.Errorf("unreachable with missing speakers: %v, want one Service", got)
 	}
 
 	s.a.opts.NoSpeakers = true
 	s.want("speakers disabled", s.after(0), "no condition")
 	s.want("later", s.after(time.Minute))
-	if got := unreachableServices(s.objs.Services, s.a.opts); len(got) != 0 {
+	if got := s.a.unreachable; len(got) != 0 {
 		t.Errorf("unreachable with disabled speakers: %v, want none", got)
 	}
 }

@@ -3,6 +3,9 @@
 package controller
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -42,7 +45,8 @@ func TestUnreachable(t *testing.T) {
 		}
 		return s
 	}
-	got := unreachableServices([]*corev1.Service{
+	var r announcementReconciler
+	r.updateUnreachable([]*corev1.Service{
 		service("fine", "", true, reason.AddressAssigned, reason.Announcing),
 		service("unreachable", "", true, reason.AddressAssigned, reason.NoSpeaker),
 		// it has an address, though not the one that it asks for
@@ -50,7 +54,10 @@ func TestUnreachable(t *testing.T) {
 		service("waits", "", false, reason.PoolsExhausted, ""),
 		service("new", "", false, "", ""),
 		service("not-ours", "example.com/other", true, reason.AddressAssigned, reason.NoSpeaker),
-	}, Options{})
+	}, scope{all: true})
+	got := slices.SortedFunc(maps.Values(r.unreachable), func(a, b telemetry.Unreachable) int {
+		return strings.Compare(a.Service, b.Service)
+	})
 	want := []telemetry.Unreachable{
 		{Service: "shop/unreachable", Reason: "NoSpeaker"},
 		{Service: "shop/waits", Reason: "PoolsExhausted"},

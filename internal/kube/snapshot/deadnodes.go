@@ -41,7 +41,7 @@ func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
 		}
 	}
 	for _, slice := range objs.EndpointSlices {
-		needsReadiness := local[serviceOf(slice)] || HasUDPPort(slice)
+		needsReadiness := local[ServiceOf(slice)] || HasUDPPort(slice)
 		s.Endpoints = appendReadyEndpoints(s.Endpoints, slice, needsReadiness)
 	}
 	return s
@@ -60,7 +60,7 @@ func HasUDPPort(slice *discoveryv1.EndpointSlice) bool {
 func appendReadyEndpoints(
 	out []deadnode.Endpoint, slice *discoveryv1.EndpointSlice, needsReadiness bool,
 ) []deadnode.Endpoint {
-	key := serviceOf(slice)
+	key := ServiceOf(slice)
 	if key.Name == "" {
 		return out
 	}
