@@ -26,12 +26,37 @@ const (
 // draw an IP away from an older one.
 type Missing uint8
 
-// rankingServices returns the Services that rank the nodes of a shared IP, oldest first. placing, which may be nil, is
-// the Service that all these nodes serve. sharers must be in the order of unchangedFirst.
-func (r *Result) rankingServices(sharers []int, placing *model.Service) (ranking []*model.Service) {
+// podsCompatible reports whether Services may share an IP wherever their Pods are: all consent, or all are Local and
+// have equal selectors. The controller then evicts none of them because of its Pods.
+func (r *Result) podsCompatible(sharers []int) bool {
+	first := &r.parts[sharers[0]]
+	allConsent := true
+	equalSelectors := first.BackendKey != ""
 	for _, i := range sharers {
 		p := &r.parts[i]
-		if !p.DifferentPods && !p.changed { // the controller may be about to evict a changed one
+		allConsent = allConsent && p.DifferentPods
+		equalSelectors = equalSelectors && p.Local && p.BackendKey == first.BackendKey
+	}
+	return allConsent || equalSelectors
+}
+
+// placingOrder returns the sharers in the order in which their Pods count. A changed Service keeps its place while the
+// Pods are compatible. Otherwise, a new port would move the IP to another Service's nodes and back.
+func (r *Result) placingOrder(sharers []int) []int {
+	if len(sharers) > 1 && r.podsCompatible(sharers) {
+		return slices.Sorted(slices.Values(sharers))
+	}
+	return r.unchangedFirst(sharers)
+}
+
+// rankingServices returns the Services that rank the nodes of a shared IP, oldest first. placing, which may be nil, is
+// the Service that all these nodes serve. sharers must be in placingOrder.
+func (r *Result) rankingServices(sharers []int, placing *model.Service) (ranking []*model.Service) {
+	mayEvict := !r.podsCompatible(sharers)
+	for _, i := range sharers {
+		p := &r.parts[i]
+		leaving := p.changed && mayEvict
+		if !p.DifferentPods && !leaving {
 			return nil
 		}
 		if p.DifferentPods && p.Local && p.Service != placing && serves(p.Service) && len(ranking) < maxRanking {
@@ -135,7 +160,7 @@ type sharedIP struct {
 	first *part
 }
 
-// newSharedIP plans an IP for the parts that use it, which must be in the order of unchangedFirst.
+// newSharedIP plans an IP for the parts that use it, which must be in placingOrder.
 func (r *Result) newSharedIP(sharers []int) *sharedIP {
 	shared := &sharedIP{}
 	shared.placing, _ = r.placingService(sharers)
