@@ -33,7 +33,7 @@ type Options struct {
 	Size Size
 	// Events selects the events of the everyday benchmark.
 	Events *regexp.Regexp
-	// ProfileDir, if set, receives CPU profiles of Herald's speakers from the idle and cold-start benchmarks.
+	// ProfileDir, if set, receives CPU profiles of Herald's speakers from idle, cold-start and growth.
 	ProfileDir string
 	// Root is the top of the source tree.
 	Root string

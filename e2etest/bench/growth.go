@@ -7,6 +7,7 @@ package bench
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,12 +20,17 @@ const (
 	churnInterval = time.Second / 3
 	// usageRound divides the usage window. In each round, a busy cluster also moves one Pod and gains one Service.
 	usageRound = 10 * time.Second
+	// announcementInterval separates events that change an announcement. It outlasts the conflict probe, and the
+	// delayed status updates and saves that follow, which two events would otherwise share.
+	announcementInterval = 8 * time.Second
 	// eventTail extends the measurement after the last event, to include delayed announcements and status updates.
 	eventTail = 5 * time.Second
 )
 
 // An event is a change to the cluster whose cost is measured.
 type event struct {
+	// name is part of the file names of profiles.
+	name    string
 	metrics report.CPUMetrics
 	count   int
 	// interval is long enough to keep a load balancer from handling several events in one batch.
@@ -38,15 +44,18 @@ func (f *fleet) events() []event {
 	size := f.opts.Size
 	return []event{
 		{
-			metrics: report.PodReplaced(), count: size.PodReplacements, interval: 500 * time.Millisecond,
+			name: "pod-replaced", metrics: report.PodReplaced(),
+			count: size.PodReplacements, interval: 500 * time.Millisecond,
 			cause: f.replacePods,
 		},
 		{
-			metrics: report.PodMoved(), count: size.AnnouncementChanges, interval: 2 * time.Second,
+			name: "pod-moved", metrics: report.PodMoved(),
+			count: size.AnnouncementChanges, interval: announcementInterval,
 			cause: f.movePod, awaitEffect: f.awaitLocalService,
 		},
 		{
-			metrics: report.ServiceAdded(), count: size.AnnouncementChanges, interval: 2 * time.Second,
+			name: "service-added", metrics: report.ServiceAdded(),
+			count: size.AnnouncementChanges, interval: announcementInterval,
 			cause: f.addService, awaitEffect: f.awaitNewest,
 		},
 	}
@@ -75,7 +84,10 @@ func (f *fleet) measureEvents(ctx context.Context, s report.Scale) error {
 		return err
 	}
 	for _, e := range f.events() {
+		name := fmt.Sprintf("growth-%s-%d-%s", s.Mode, s.Services, e.name)
+		awaitProfiles := f.startProfiles(ctx, name, f.nodes, time.Duration(e.count)*e.interval)
 		busy, err := f.measureCPU(func() error { return e.repeat(ctx) })
+		awaitProfiles()
 		if err != nil {
 			return err
 		}

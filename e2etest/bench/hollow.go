@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -24,7 +23,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/heraldlb/herald/e2etest/bench/report"
 	"github.com/heraldlb/herald/e2etest/internal/burst"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -106,9 +104,6 @@ func (c *cluster) addHollowNodes(ctx context.Context, n int) ([]hollowNode, erro
 		return nil, fmt.Errorf("the neighbor table is too small for %d nodes: "+
 			"run sysctl net.ipv4.neigh.default.gc_thresh3=%d", n, need)
 	}
-	if err := os.WriteFile(filepath.Join(c.Dir(), "secretkey"), []byte("the key of a lab"), 0o600); err != nil {
-		return nil, err
-	}
 	nodes := make([]hollowNode, n)
 	for i := range nodes {
 		nodes[i] = hollowNode{name: fmt.Sprint("hollow", i), ip: hollowIP(i)}
@@ -160,11 +155,21 @@ func (c *cluster) speakerCommand(ctx context.Context, n hollowNode) (*exec.Cmd, 
 	if err != nil {
 		return nil, err
 	}
+	speaker, err := newContainer(pod, filepath.Join(c.Dir(), pod.Name))
+	if err != nil {
+		return nil, err
+	}
+	args, env, err := speaker.invocation()
+	if err != nil {
+		return nil, err
+	}
+	// The controller creates one of the Secrets.
+	if err := await(ctx, func(ctx context.Context) error { return c.writeVolumes(ctx, speaker) }); err != nil {
+		return nil, err
+	}
 	logFile := filepath.Join(c.LogDir(), "speaker-"+n.name+".log")
 	argv := []string{"sh", "-c", `exec "$@" >"$0" 2>&1`, logFile, c.speakerBinary}
-	if c.setup == report.Fast {
-		argv = append(argv, "--failover-after=250ms", "--net-admin")
-	}
+	argv = append(argv, args...)
 	if c.profiling() {
 		argv = append(argv, "--pprof-bind-address="+pprofAddress)
 	}
@@ -175,21 +180,9 @@ func (c *cluster) speakerCommand(ctx context.Context, n hollowNode) (*exec.Cmd, 
 	// The kernel divides CPU time among sessions (autogroup in sched(7)). In a session of its own, a speaker has the
 	// weight of a container.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	cmd.Env = append(cmd.Env,
-		"GOGC=", // Command sets it for kubectl.
-		"KUBECONFIG="+kubeconfig,
-		"METALLB_NAMESPACE="+namespace,
-		"METALLB_NODE_NAME="+n.name,
-		"METALLB_POD_NAME="+pod.Name,
-		"METALLB_HOST="+n.ip.String(),
-		"METALLB_ML_BIND_ADDR="+n.ip.String(),
-		"METALLB_ML_SECRET_KEY_PATH="+c.Dir(),
-	)
-	for _, v := range pod.Spec.Containers[0].Env {
-		if v.Name == "METALLB_ML_LABELS" {
-			cmd.Env = append(cmd.Env, v.Name+"="+v.Value)
-		}
-	}
+	// The first two variables replace the service account's volume. Nothing is inherited, since GOGC or GOMAXPROCS
+	// would change the results.
+	cmd.Env = append([]string{"KUBECONFIG=" + kubeconfig, "METALLB_NAMESPACE=" + namespace}, env...)
 	return cmd, nil
 }
 
@@ -199,7 +192,7 @@ func (c *cluster) markPodRunning(ctx context.Context, n hollowNode) (pod *corev1
 	// Only the Pods of a DaemonSet have this label.
 	speaker := metav1.ListOptions{LabelSelector: "pod-template-generation", FieldSelector: "spec.nodeName=" + n.name}
 	status := fmt.Appendf(nil, `{"status": {"phase": "Running", "podIP": %[1]q, "podIPs": [{"ip": %[1]q}],
-		"conditions": [{"type": "Ready", "status": "True"}]}}`, n.ip)
+		"hostIP": %[1]q, "conditions": [{"type": "Ready", "status": "True"}]}}`, n.ip)
 	err = await(ctx, func(ctx context.Context) error {
 		list, err := pods.List(ctx, speaker)
 		if err != nil {
