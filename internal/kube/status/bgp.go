@@ -45,7 +45,7 @@ type Sessions struct {
 // BGPStatuses returns the writes that leave this node with exactly one ServiceBGPStatus for each Service that it
 // advertises to a peer.
 func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
-	var desired []*v1beta1.ServiceBGPStatus
+	desired := make([]v1beta1.ServiceBGPStatusStatus, 0, len(announced))
 	for i := range announced {
 		p := &announced[i]
 		if len(p.Peers) == 0 {
@@ -56,18 +56,25 @@ func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced
 			peers[j], _ = bgp.SplitName(session)
 		}
 		slices.Sort(peers)
-		desired = append(desired, &v1beta1.ServiceBGPStatus{
-			ObjectMeta: speaker.reportMeta(api.GenerateNameBGPStatus, p.Service.Namespace, p.Service.Name),
-			Status: v1beta1.ServiceBGPStatusStatus{
-				Node:             string(speaker.Node),
-				ServiceName:      p.Service.Name,
-				ServiceNamespace: p.Service.Namespace,
-				Peers:            slices.Compact(peers),
-				Message:          uncarriedMessage(p),
-			},
+		desired = append(desired, v1beta1.ServiceBGPStatusStatus{
+			Node:             string(speaker.Node),
+			ServiceName:      p.Service.Name,
+			ServiceNamespace: p.Service.Namespace,
+			Peers:            slices.Compact(peers),
+			Message:          uncarriedMessage(p),
 		})
 	}
-	return syncReports(speaker, current, desired, func(s *v1beta1.ServiceBGPStatus) any { return s.Status })
+	kind := reportKind[*v1beta1.ServiceBGPStatus, v1beta1.ServiceBGPStatusStatus]{
+		statusOf: func(obj *v1beta1.ServiceBGPStatus) *v1beta1.ServiceBGPStatusStatus { return &obj.Status },
+		partOf: func(s *v1beta1.ServiceBGPStatusStatus) model.Part {
+			return model.ServiceKey{Namespace: s.ServiceNamespace, Name: s.ServiceName}.Whole()
+		},
+		newObject: func(s *v1beta1.ServiceBGPStatusStatus) *v1beta1.ServiceBGPStatus {
+			meta := speaker.reportMeta(api.GenerateNameBGPStatus, s.ServiceNamespace, s.ServiceName)
+			return &v1beta1.ServiceBGPStatus{ObjectMeta: meta, Status: *s}
+		},
+	}
+	return kind.sync(speaker, current, desired)
 }
 
 // uncarriedMessage names the IPs of a Service whose family no session carries. It is empty if there are none.

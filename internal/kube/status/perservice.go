@@ -3,6 +3,7 @@
 package status
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,58 +12,61 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// syncReports returns the writes that leave this node with exactly the desired reports of one kind, ServiceL2Status or
-// ServiceBGPStatus. There is one report per Service, or per IP if they have separate L2 owners (see model.Part), and
-// statusOf returns its status. A report is never updated: an outdated one is deleted, and a new one is created, which
-// takes only one request.
-func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statusOf func(T) any) []Write {
-	missing := make(map[model.Part]T, len(desired))
-	for _, obj := range desired {
-		missing[reportedPart(obj)] = obj
+// reportKind describes ServiceL2Status or ServiceBGPStatus. T is the object, and S is its status.
+type reportKind[T snapshot.Object, S any] struct {
+	statusOf func(T) *S
+	// partOf returns what a report is about.
+	partOf    func(*S) model.Part
+	newObject func(*S) T
+}
+
+// sync returns the writes that leave this node with exactly the desired reports. There is one report per Service, or
+// per IP if they have separate L2 owners (see model.Part). A report is never updated: an outdated one is deleted, and a
+// new one is created, which takes only one request.
+func (k reportKind[T, S]) sync(speaker Speaker, current []T, desired []S) []Write {
+	missing := make(map[model.Part]*S, len(desired))
+	for i := range desired {
+		missing[k.partOf(&desired[i])] = &desired[i]
 	}
-	sameStatus := func(a, b T) bool { return equality.Semantic.DeepEqual(statusOf(a), statusOf(b)) }
 	byName := func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) }
 
 	var out []Write
 	for _, obj := range slices.SortedFunc(slices.Values(current), byName) {
-		if obj.GetLabels()[api.LabelNode] != string(speaker.Node) {
+		labels := obj.GetLabels()
+		if labels[api.LabelNode] != string(speaker.Node) {
 			continue // the report of another node
 		}
-		key := reportedPart(obj)
-		match, found := missing[key]
-		if found && sameOwner(obj.GetOwnerReferences(), match.GetOwnerReferences()) && sameStatus(obj, match) {
-			delete(missing, key)
+		part := k.partOf(k.statusOf(obj))
+		labeled := model.ServiceKey{Namespace: labels[api.LabelServiceNamespace], Name: labels[api.LabelServiceName]}
+		sameMeta := labeled == part.Service && sameOwner(obj.GetOwnerReferences(), speaker.DaemonSet)
+		if status := missing[part]; status != nil && sameMeta && k.hasStatus(obj, status) {
+			delete(missing, part)
 		} else {
 			out = append(out, Write{Object: obj, Delete: true})
 		}
 	}
-	for _, obj := range desired {
-		if _, isMissing := missing[reportedPart(obj)]; isMissing {
+	for i := range desired {
+		if status := &desired[i]; missing[k.partOf(status)] != nil {
 			out = append(out, Write{
-				Object:    obj,
+				Object:    k.newObject(status),
 				Create:    true,
 				PatchType: types.MergePatchType,
-				Patch:     encode(map[string]any{"status": statusOf(obj)}),
-				Complete:  func(created snapshot.Object) bool { return sameStatus(created.(T), obj) },
+				Patch:     encode(map[string]any{"status": status}),
+				Complete:  func(created snapshot.Object) bool { return k.hasStatus(created.(T), status) },
 			})
 		}
 	}
 	return out
 }
 
-// reportedPart returns what a report is about. Only a ServiceL2Status can be about a single IP.
-func reportedPart(report snapshot.Object) model.Part {
-	labels := report.GetLabels()
-	part := model.ServiceKey{Namespace: labels[api.LabelServiceNamespace], Name: labels[api.LabelServiceName]}.Whole()
-	if l2, ok := report.(*v1beta1.ServiceL2Status); ok {
-		part.IP = snapshot.ReportedPart(l2).IP
-	}
-	return part
+// hasStatus reports whether an object has a status. The first test is much faster, and the second one also accepts an
+// empty list for a missing one.
+func (k reportKind[T, S]) hasStatus(obj T, status *S) bool {
+	return reflect.DeepEqual(k.statusOf(obj), status) || equality.Semantic.DeepEqual(k.statusOf(obj), status)
 }
 
 // reportMeta returns the metadata of a new report about the Service with the given namespace and name.
