@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/heraldlb/herald/api"
 )
 
 func TestOnlyConditionUpdatesWait(t *testing.T) {
@@ -28,5 +30,30 @@ func TestOnlyConditionUpdatesWait(t *testing.T) {
 	}
 	if waits.Create(event.CreateEvent{Object: after}) || waits.Delete(event.DeleteEvent{Object: after}) {
 		t.Error("a new or deleted Service waits")
+	}
+}
+
+func TestServiceWithoutIPCausesNoPlan(t *testing.T) {
+	t.Parallel()
+	ignored := creationsWithoutIP()
+	pending := &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
+	if !ignored.Create(event.CreateEvent{Object: pending}) {
+		t.Error("a Service without an IP is planned")
+	}
+	assigned := pending.DeepCopy()
+	assigned.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
+	egress := pending.DeepCopy()
+	egress.Annotations = map[string]string{api.AnnotationEgress: "true"}
+	for name, isIgnored := range map[string]bool{
+		"a new Service with an IP":  ignored.Create(event.CreateEvent{Object: assigned}),
+		"a new Service with egress": ignored.Create(event.CreateEvent{Object: egress}),
+		"a new Node":                ignored.Create(event.CreateEvent{Object: &corev1.Node{}}),
+		"a new IP":                  ignored.Update(event.UpdateEvent{ObjectOld: pending, ObjectNew: assigned}),
+		"a lost IP":                 ignored.Update(event.UpdateEvent{ObjectOld: assigned, ObjectNew: pending}),
+		"a deletion":                ignored.Delete(event.DeleteEvent{Object: pending}),
+	} {
+		if isIgnored {
+			t.Errorf("%s is not planned", name)
+		}
 	}
 }
