@@ -9,6 +9,7 @@ package audit
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -47,27 +48,25 @@ type announcement struct {
 	protocol string
 }
 
-// announcements is a set. The values are the interfaces of L2 announcements.
-type announcements map[announcement][]string
+func (a announcement) compare(b announcement) int {
+	return cmp.Or(a.service.Compare(b.service), a.ip.Compare(b.ip), cmp.Compare(a.protocol, b.protocol))
+}
 
-// without returns the announcements that other lacks, sorted.
-func (set announcements) without(other announcements) (rest []announcement) {
-	for a := range set {
-		if _, found := other[a]; !found {
-			rest = append(rest, a)
-		}
-	}
-	slices.SortFunc(rest, func(a, b announcement) int {
-		return cmp.Or(a.service.Compare(b.service), a.ip.Compare(b.ip), cmp.Compare(a.protocol, b.protocol))
-	})
-	return rest
+// sighting is the last time that an announcement was found in a State.
+type sighting struct {
+	// update is the value of Log.updates at that time.
+	update uint64
+	// interfaces are those of an L2 announcement.
+	interfaces []string
 }
 
 // Log is the audit log of one node. Only AddTakeovers may be called concurrently with other methods.
 type Log struct {
-	log    *slog.Logger
-	node   model.NodeName
-	logged announcements
+	log  *slog.Logger
+	node model.NodeName
+	// logged is updated in place, because it may have thousands of entries, and nearly all stay.
+	logged  map[announcement]*sighting
+	updates uint64
 
 	mu        sync.Mutex // guards takeovers, and is never held while logging
 	takeovers []election.Takeover
@@ -75,7 +74,11 @@ type Log struct {
 
 // New returns the Log of a node that announces nothing yet.
 func New(node model.NodeName, log *slog.Logger) *Log {
-	return &Log{node: node, log: log.With(telemetry.KeyComponent, telemetry.ComponentAudit)}
+	return &Log{
+		node:   node,
+		log:    log.With(telemetry.KeyComponent, telemetry.ComponentAudit),
+		logged: map[announcement]*sighting{},
+	}
 }
 
 // AddTakeovers queues takeovers for the next Update. It does no I/O.
@@ -88,25 +91,47 @@ func (l *Log) AddTakeovers(takeovers []election.Takeover) {
 // Update logs what has changed since the last call.
 func (l *Log) Update(s *State) {
 	l.logTakeovers(s.Plan)
-	current := make(announcements, len(l.logged))
-	s.addL2(current)
-	s.addBGP(current)
-	for _, a := range l.logged.without(current) {
-		l.about(a).Info("withdrew IP", telemetry.KeyReason, s.whyWithdrawn(a, l.logged[a]))
+	l.updates++
+	var added []announcement
+	see := func(a announcement, interfaces []string) {
+		last := l.logged[a]
+		if last == nil {
+			last = &sighting{}
+			l.logged[a] = last
+			added = append(added, a)
+		}
+		*last = sighting{update: l.updates, interfaces: interfaces}
 	}
-	for _, a := range current.without(l.logged) {
+	s.visitL2(see)
+	s.visitBGP(see)
+	for _, a := range l.unseen() {
+		l.about(a).Info("withdrew IP", telemetry.KeyReason, s.whyWithdrawn(a, l.logged[a].interfaces))
+		delete(l.logged, a)
+	}
+	slices.SortFunc(added, announcement.compare)
+	for _, a := range added {
 		l.about(a).Info("announced IP", telemetry.KeyReason, reason.Announcing)
 	}
-	l.logged = current
+}
+
+// unseen returns the logged announcements that the current update has not found, sorted.
+func (l *Log) unseen() (gone []announcement) {
+	for a, last := range l.logged { // sorted below
+		if last.update != l.updates {
+			gone = append(gone, a)
+		}
+	}
+	slices.SortFunc(gone, announcement.compare)
+	return gone
 }
 
 // Stop logs the end of all announcements, when the speaker exits.
 func (l *Log) Stop(plan *announce.Result) {
 	l.logTakeovers(plan)
-	for _, a := range l.logged.without(nil) {
+	for _, a := range slices.SortedFunc(maps.Keys(l.logged), announcement.compare) {
 		l.about(a).Info("withdrew IP", telemetry.KeyReason, speakerStopped)
 	}
-	l.logged = nil
+	clear(l.logged)
 }
 
 // logTakeovers logs the queued takeovers, with one line for each IP of each Service.
@@ -135,20 +160,20 @@ func (l *Log) about(a announcement) *slog.Logger {
 		telemetry.KeyNode, string(l.node), telemetry.KeyProtocol, a.protocol)
 }
 
-// addL2 adds the VIPs that the node answers for. Those that it is still probing do not count.
-func (s *State) addL2(set announcements) {
+// visitL2 visits the VIPs that the node answers for. Those that it is still probing do not count.
+func (s *State) visitL2(visit func(a announcement, interfaces []string)) {
 	for _, vip := range s.VIPs {
 		if len(vip.Interfaces) == 0 {
 			continue
 		}
 		for _, svc := range s.Plan.ServicesAt(vip.IP) {
-			set[announcement{service: svc.Key, ip: vip.IP, protocol: announce.ProtocolL2}] = vip.Interfaces
+			visit(announcement{service: svc.Key, ip: vip.IP, protocol: announce.ProtocolL2}, vip.Interfaces)
 		}
 	}
 }
 
-// addBGP adds the IPs that the node advertises on at least one established session.
-func (s *State) addBGP(set announcements) {
+// visitBGP visits the IPs that the node advertises on at least one established session.
+func (s *State) visitBGP(visit func(a announcement, interfaces []string)) {
 	carries := map[string][2]bool{} // by peer and model.Family
 	for i := range s.Routes.Sessions {
 		desired := &s.Routes.Sessions[i]
@@ -164,7 +189,7 @@ func (s *State) addBGP(set announcements) {
 	for _, svc := range s.Routes.Services {
 		for _, ip := range svc.Addresses {
 			if slices.ContainsFunc(svc.Peers, func(peer string) bool { return carries[peer][model.FamilyOf(ip)] }) {
-				set[announcement{service: svc.Service, ip: ip, protocol: announce.ProtocolBGP}] = nil
+				visit(announcement{service: svc.Service, ip: ip, protocol: announce.ProtocolBGP}, nil)
 			}
 		}
 	}
