@@ -26,6 +26,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/readiness"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -135,7 +136,14 @@ func newStage(b *testing.B, n int, byBGP bool) *benchSpeaker {
 	})
 	t := &benchSpeaker{speaker: s, objs: benchCluster(n, byBGP)}
 	t.planner.planFromCluster(t.objs)
+	t.stepGate()
 	return t
+}
+
+// stepGate passes the newest plan through the gate of a node that has been forwarding all along.
+func (t *benchSpeaker) stepGate() {
+	gate := t.planner.gate
+	gate.step(time.Now(), <-gate.inputs, readiness.Node{HasRules: true})
 }
 
 // synced waits until the engine has taken the plan. The engine was idle when it got
@@ -174,6 +182,7 @@ func BenchmarkPlanReconcile(b *testing.B) {
 			i++
 			t.touch(i % len(t.objs.Services))
 			t.planner.planFromCluster(t.objs)
+			t.stepGate()
 			t.synced()
 		}
 	})
