@@ -55,7 +55,7 @@ func (t *target) repliesTo(in *Packet) bool {
 	if !t.proxiedMAC().isZero() {
 		return !in.isAddressProbe()
 	}
-	return t.state == announcing
+	return t.answersAsOwner()
 }
 
 // proxiedMAC returns the MAC address of the other node for which the target answers now, or zero. That node is an owner

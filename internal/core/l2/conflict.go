@@ -76,6 +76,11 @@ func (m *Machine) handleClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	if fromPeer && mac != t.ProxyWhileProbing {
 		t.previousOwnerReplaced = true
 	}
+	// The target of a switchover has accepted. The election may need a long step to learn that, and each reply until
+	// then would draw a client back to this node.
+	if fromPeer && t.AnswerOnly && in.isGratuitous() {
+		t.takenOver = true
+	}
 	if t.state != announcing && !t.blocksProbing(in, fromPeer) {
 		return
 	}

@@ -95,7 +95,8 @@ type VIP struct {
 	// Generation restarts the announcements or probes of the VIP when it differs from that of the previous Set.
 	Generation uint64
 	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a switchover, because
-	// clients follow the last announcement that they receive. Clearing it restarts the announcements.
+	// clients follow the last announcement that they receive. The replies end when another node announces the VIP.
+	// Clearing it resumes them, and restarts the announcements.
 	AnswerOnly bool
 	// OnShims makes the node also answer on its macvlan interfaces (shims) on top of Interface, once it announces the
 	// VIP. See Shim.

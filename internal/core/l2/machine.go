@@ -60,6 +60,8 @@ type target struct {
 	defendedAt   time.Time  // when the VIP was last announced because of such a claim
 	// previousOwnerReplaced means that a third node has claimed the VIP, which ends VIP.ProxyWhileProbing.
 	previousOwnerReplaced bool
+	// takenOver means that another node has announced the VIP while it was VIP.AnswerOnly, which ends the replies.
+	takenOver bool
 	// namedNode is the MAC of the cluster node that has the VIP according to a reply to the current probes, or zero.
 	// namedNodeProbed is set once that node has been sent a unicast probe to confirm it. See target.needsConfirmation.
 	namedNode       MAC
@@ -123,6 +125,7 @@ func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
 		t.due = now
 		m.wakeBy(now)
 	}
+	t.takenOver = t.takenOver && vip.AnswerOnly
 	t.VIP = vip
 	t.lastSet = m.setCount
 	m.order = append(m.order, t)
@@ -146,6 +149,9 @@ func (t *target) mustBeReplaced(vip VIP) bool {
 // isHeld reports whether the probes of a target have ended, and only VIP.Held keeps it from being announced. The caller
 // sets Held while the node waits to be able to forward the VIP's traffic.
 func (t *target) isHeld() bool { return t.state == probing && t.due.IsZero() }
+
+// answersAsOwner reports whether the node replies to requests for the VIP with its own MAC.
+func (t *target) answersAsOwner() bool { return t.state == announcing && !t.takenOver }
 
 // isProxy reports whether the target exists to answer for another node, even if that has ended.
 func (t *target) isProxy() bool { return !t.ProxyFor.isZero() }

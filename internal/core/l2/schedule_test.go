@@ -260,6 +260,42 @@ func countAnnouncements(packets []Packet) (n int) {
 	return n
 }
 
+// TestAnswerOnlyEndsWithTakeover: only another node's announcement of an offered VIP ends the replies, and only until
+// the offer is withdrawn.
+func TestAnswerOnlyEndsWithTakeover(t *testing.T) {
+	t.Parallel()
+	announcement := func(ip netip.Addr, mac MAC) Packet {
+		other := New(DefaultConfig())
+		other.Set(start, desired(on(ip, Interface{Index: eth0.Index, MAC: mac})))
+		return other.Tick(start, nil)[0]
+	}
+	for _, request := range []Packet{arpRequest(ip4), solicitation(ip6)} {
+		ip := request.TargetIP
+		m := New(DefaultConfig())
+		for _, step := range []struct {
+			name        string
+			offered     bool
+			received    Packet
+			wantReplies bool
+		}{
+			{name: "a node announces it without an offer", received: announcement(ip, otherMAC), wantReplies: true},
+			{name: "another host announces it", offered: true, received: announcement(ip, clientMAC), wantReplies: true},
+			{name: "a node announces it", offered: true, received: announcement(ip, otherMAC)},
+			{name: "the offer is repeated", offered: true},
+			{name: "the offer is withdrawn", wantReplies: true},
+			{name: "it is offered again", offered: true, wantReplies: true},
+		} {
+			w := desired(VIP{IP: ip, Interface: eth0, AnswerOnly: step.offered})
+			w.PeerMACs = []MAC{otherMAC}
+			m.Set(start, w)
+			m.Step(start, step.received)
+			if _, replies := m.Step(start, request); replies != step.wantReplies {
+				t.Errorf("%v: after %s, it replies: %v, want %v", ip, step.name, replies, step.wantReplies)
+			}
+		}
+	}
+}
+
 // TestAnswerOnly: a VIP that is offered to another node is answered for but not announced, not even by packets that
 // were due just before. If it stays on this node, its burst restarts.
 func TestAnswerOnly(t *testing.T) {

@@ -66,7 +66,7 @@ func (m *Machine) answerOnShim(now time.Time, in *Packet) (Packet, bool) {
 		return Packet{}, false
 	}
 	t := m.target(in.TargetIP, m.shims[i].Parent)
-	if t == nil || !t.OnShims || t.state != announcing {
+	if t == nil || !t.OnShims || !t.answersAsOwner() {
 		return Packet{}, false
 	}
 	if in.isAddressProbe() || m.recentSenders.contains(now, in.Src) {

@@ -65,6 +65,21 @@ func TestLongStepsMoveNothing(t *testing.T) {
 	})
 }
 
+// A slow owner needs two steps to act on the claim with which its offer is accepted. Clients that ask meanwhile are all
+// served, and none is drawn back to it.
+func TestSlowSwitchoverMovesOnce(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		target := w.other(owner)
+		w.SetCPU(owner, 0.2) // an idle step takes 250 ms
+		w.requestMove(w.vip, target)
+		w.wantServedFor(3*time.Second, w.vip)
+		w.wantOwner(w.vip, target)
+		w.SetCPU(owner, 0)
+		return nodeList{owner}
+	})
+}
+
 // A speaker that resumes with long steps does not answer before it has learnt that its VIPs have moved.
 func TestSlowSpeakerWaitsForTheTable(t *testing.T) {
 	t.Parallel()
