@@ -147,6 +147,7 @@ type history struct {
 	rng    *rand.Rand
 	timing liveness.Timing
 	lossy  bool // the network loses packets, which counts as a fault too
+	slow   bool // the speakers are short of CPU
 
 	incidents    []incident
 	faulty       map[model.NodeName]bool // the node has a fault, or has just recovered from one
@@ -210,6 +211,7 @@ func (h *history) slowDownSpeakers(seed uint64) {
 	if seed%7 != 3 {
 		return
 	}
+	h.slow = true
 	scale := float64(liveness.MinHeartbeatInterval) / float64(h.timing.HeartbeatInterval())
 	for _, node := range h.Nodes() {
 		h.SetCPU(node, scale*pick(h.rng, 2.5, 5, 20))
@@ -263,10 +265,10 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	if duration < tolerated {
 		f.effects &^= losesLAN | losesSecond | losesVIP
 	}
-	if f.effects.has(portFault) && f.effects.has(losesLAN) && duration >= toleratedSilence {
+	end := h.Now() + duration
+	if f.effects.has(portFault) && f.effects.has(losesLAN) && end-h.offLANSince() >= toleratedSilence {
 		f.effects |= losesSecond
 	}
-	end := h.Now() + duration
 	h.incidents = append(h.incidents, incident{effects: f.effects, node: node, begin: h.Now(), end: end})
 	h.faulty[node] = true
 	h.lastFaultEnd = max(h.lastFaultEnd, end)
@@ -278,6 +280,17 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	}
 	h.After(duration, func() { f.set(h, node, false) })
 	h.After(duration+300*ms, func() { h.faulty[node] = false })
+}
+
+// offLANSince returns since when a node whose port fails now has been off the LAN. That is earlier than now if the
+// switch has failed first.
+func (h *history) offLANSince() time.Duration {
+	for _, i := range h.incidents { // in the order of their beginnings
+		if i.effects.has(stopsLAN) && i.end >= h.Now() {
+			return i.begin
+		}
+	}
+	return h.Now()
 }
 
 // effects is a set of things that a fault does to its node.

@@ -23,6 +23,8 @@ const (
 	noReferenceHost    limitation = "A VIP can leave the last working node on a subnet that has no gateway."
 	missedUpdate       limitation = "A VIP can move again if a speaker received no messages during its last move."
 	claimInFlight      limitation = "A VIP can move twice within 200 ms, before its new claim has spread."
+	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
+	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
@@ -46,7 +48,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
-		silentInPartition, faultWithoutSpeaker, slowRelearning, noFailback,
+		silentInPartition, slowClaims, startBeforeOutage, faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
 			t.Errorf("%s lacks the sentence %q", path, sentence)
@@ -56,18 +58,26 @@ func TestLimitationsAreDocumented(t *testing.T) {
 
 // knownLimitation returns the limitation that explains why a VIP has left a healthy node. It is empty if there is none.
 func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limitation {
-	if singleFault := h.faultCount() < 2 && !h.lossy; singleFault {
-		return ""
-	}
+	singleFault := h.faultCount() < 2 && !h.lossy
 	switch {
+	case singleFault && move.At < h.lastFaultEnd:
+		return "" // the speakers agree on the new owner, however slow they are
+	case h.slow && h.followsSlowClaim(move, earlierMoves):
+		return slowClaims
+	case singleFault:
+		return ""
 	case move.Forgotten:
 		return ownerForgotten
 	case move.VIP == h.secondVIP && h.noOtherNodeCouldCarry(move):
 		return noReferenceHost
-	case h.followsMissedUpdate(move, earlierMoves):
+	case h.followsMissedUpdate(move, earlierMoves), h.followsMoveDuringPortFault(move, earlierMoves):
 		return missedUpdate
-	case followsFreshTakeover(move, earlierMoves), h.lossy && followsOtherBackup(move, earlierMoves):
+	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
+	case h.lossy && followsOtherBackup(move, earlierMoves, claimSpreadTime):
+		return claimInFlight
+	case h.slow && h.followsStartBeforeOutage(move):
+		return startBeforeOutage
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
 	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
@@ -149,20 +159,61 @@ func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bo
 	return false
 }
 
+// followsMoveDuringPortFault reports whether a VIP goes to a node whose port has just recovered, and which has missed
+// a move between two other nodes meanwhile. That node takes over from the owner that it still knows.
+func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		wasCutOff := i.node == move.To && i.effects.has(portFault) && i.effects.has(losesMessages)
+		justRecovered := i.end <= move.At && move.At <= i.end+settleTime
+		missed := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+			meanwhile := i.begin <= earlier.At && earlier.At <= i.end
+			return earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
+		})
+		return wasCutOff && justRecovered && missed
+	})
+}
+
+// followsSlowClaim reports whether a VIP moves again while slow speakers are still exchanging their claims. A claim
+// waits for the end of one step, and takes effect at the end of the next. Each can last for a heartbeat interval.
+func (h *history) followsSlowClaim(move sim.Move, earlierMoves []sim.Move) bool {
+	spreadTime := claimSpreadTime + 2*h.timing.HeartbeatInterval()
+	return followsFreshTakeover(move, earlierMoves, spreadTime) || followsOtherBackup(move, earlierMoves, spreadTime)
+}
+
+// followsStartBeforeOutage reports whether a VIP goes to a node whose speaker had only just started when the switch
+// failed. That speaker has no reference host yet, so it cannot tell that it is isolated. It blames the owner whenever
+// that is late in answering the link probes on the second segment (docs/development/protocol.md, section 4.3).
+func (h *history) followsStartBeforeOutage(move sim.Move) bool {
+	for _, outage := range h.incidents {
+		movedMeanwhile := outage.begin <= move.At && move.At <= outage.end+settleTime
+		justStarted := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			uptime := outage.begin - i.end
+			return i.node == move.To && i.effects.has(losesTable) && 0 <= uptime && uptime <= h.firstProbeTime()
+		})
+		if outage.effects.has(stopsLAN) && movedMeanwhile && justStarted {
+			return true
+		}
+	}
+	return false
+}
+
+// firstProbeTime returns how long a slow speaker may need to get the table and to probe its peers: a few steps.
+func (h *history) firstProbeTime() time.Duration { return 3 * h.timing.HeartbeatInterval() }
+
 // followsFreshTakeover reports whether a move undoes one that the previous owner may not know of yet. A move that was
 // undone immediately has the same node as From and To.
-func followsFreshTakeover(move sim.Move, earlierMoves []sim.Move) bool {
+func followsFreshTakeover(move sim.Move, earlierMoves []sim.Move, spreadTime time.Duration) bool {
 	return slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 		returns := move.To == earlier.From || move.To == move.From
-		return earlier.VIP == move.VIP && returns && move.At-earlier.At <= claimSpreadTime
+		return earlier.VIP == move.VIP && returns && move.At-earlier.At <= spreadTime
 	})
 }
 
 // followsOtherBackup reports whether a VIP leaves a node that has only just got it, for a third node.
-func followsOtherBackup(move sim.Move, earlierMoves []sim.Move) bool {
+func followsOtherBackup(move sim.Move, earlierMoves []sim.Move, spreadTime time.Duration) bool {
 	return slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 		movesOn := move.From == earlier.To && move.To != earlier.From
-		return earlier.VIP == move.VIP && movesOn && move.At-earlier.At <= claimSpreadTime
+		return earlier.VIP == move.VIP && movesOn && move.At-earlier.At <= spreadTime
 	})
 }
 
