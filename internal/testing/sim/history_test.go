@@ -227,7 +227,7 @@ func (h *history) settle() {
 // checkMoves checks that no VIP has left a healthy owner, unless a known limitation explains that.
 func (h *history) checkMoves() {
 	for i, move := range h.Moves {
-		if h.couldNotCarry(move.From, move) || h.endsPartition(move) {
+		if h.couldNotCarry(move.From, move) || h.followsLongSilence(move) || h.endsPartition(move) {
 			continue
 		}
 		excuse := h.knownLimitation(move, h.Moves[:i])
@@ -265,10 +265,10 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	if duration < tolerated {
 		f.effects &^= losesLAN | losesSecond | losesVIP
 	}
-	end := h.Now() + duration
-	if f.effects.has(portFault) && f.effects.has(losesLAN) && end-h.offLANSince() >= toleratedSilence {
+	if f.effects.has(portFault) && f.effects.has(losesLAN) && duration >= toleratedSilence {
 		f.effects |= losesSecond
 	}
+	end := h.Now() + duration
 	h.incidents = append(h.incidents, incident{effects: f.effects, node: node, begin: h.Now(), end: end})
 	h.faulty[node] = true
 	h.lastFaultEnd = max(h.lastFaultEnd, end)
@@ -280,17 +280,6 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	}
 	h.After(duration, func() { f.set(h, node, false) })
 	h.After(duration+300*ms, func() { h.faulty[node] = false })
-}
-
-// offLANSince returns since when a node whose port fails now has been off the LAN. That is earlier than now if the
-// switch has failed first.
-func (h *history) offLANSince() time.Duration {
-	for _, i := range h.incidents { // in the order of their beginnings
-		if i.effects.has(stopsLAN) && i.end >= h.Now() {
-			return i.begin
-		}
-	}
-	return h.Now()
 }
 
 // effects is a set of things that a fault does to its node.
@@ -330,6 +319,11 @@ type incident struct {
 }
 
 func (i incident) overlaps(other incident) bool { return i.begin <= other.end && other.begin <= i.end }
+
+// failsLANPort reports whether the incident is a fault of the port that carries the speaker's messages.
+func (i incident) failsLANPort() bool {
+	return i.effects.has(portFault) && i.effects.has(losesMessages)
+}
 
 func (i incident) String() string {
 	return fmt.Sprintf("%s %09b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
@@ -412,6 +406,25 @@ func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
 		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+settleTime
 		return i.node == node && i.effects.has(h.disabling(move.VIP)) && inTime
 	})
+}
+
+// followsLongSilence reports whether the VIP on the second segment leaves a node that was off the LAN for longer than
+// toleratedSilence, partly because of its port and partly because of the switch.
+func (h *history) followsLongSilence(move sim.Move) bool {
+	if move.VIP != h.secondVIP {
+		return false
+	}
+	for _, own := range h.incidents {
+		addsUp := func(outage incident) bool {
+			silence := min(move.At, max(own.end, outage.end)) - min(own.begin, outage.begin)
+			inTime := move.At <= max(own.end, outage.end)+settleTime
+			return outage.effects.has(stopsLAN) && outage.overlaps(own) && silence >= toleratedSilence && inTime
+		}
+		if own.node == move.From && own.failsLANPort() && slices.ContainsFunc(h.incidents, addsUp) {
+			return true
+		}
+	}
+	return false
 }
 
 // noticedBy returns the latest time at which the client may first see the effects of a fault. That is the end of the

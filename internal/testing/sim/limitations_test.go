@@ -25,6 +25,7 @@ const (
 	claimInFlight      limitation = "A VIP can move twice within 200 ms, before its new claim has spread."
 	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
 	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
+	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
@@ -48,7 +49,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
-		silentInPartition, slowClaims, startBeforeOutage, faultWithoutSpeaker, slowRelearning, noFailback,
+		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage,
+		faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
 			t.Errorf("%s lacks the sentence %q", path, sentence)
@@ -60,8 +62,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limitation {
 	singleFault := h.faultCount() < 2 && !h.lossy
 	switch {
-	case singleFault && move.At < h.lastFaultEnd:
-		return "" // the speakers agree on the new owner, however slow they are
+	case singleFault && len(h.incidents) == 1 && move.At < h.lastFaultEnd:
+		return "" // while just one node is out, the others agree on its successor, however slow they are
 	case h.slow && h.followsSlowClaim(move, earlierMoves):
 		return slowClaims
 	case singleFault:
@@ -78,6 +80,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return claimInFlight
 	case h.slow && h.followsStartBeforeOutage(move):
 		return startBeforeOutage
+	case h.followsUnnoticedOutage(move):
+		return unnoticedOutage
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
 	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
@@ -159,18 +163,39 @@ func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bo
 	return false
 }
 
-// followsMoveDuringPortFault reports whether a VIP goes to a node whose port has just recovered, and which has missed
-// a move between two other nodes meanwhile. That node takes over from the owner that it still knows.
+// followsMoveDuringPortFault reports whether a node has missed a move because its port on the LAN was down, and could
+// act on the owner that it still knew. On the LAN, it can take over once the port has recovered. On the second segment,
+// it can take over or proxy at any time.
 func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
-		wasCutOff := i.node == move.To && i.effects.has(portFault) && i.effects.has(losesMessages)
-		justRecovered := i.end <= move.At && move.At <= i.end+settleTime
 		missed := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 			meanwhile := i.begin <= earlier.At && earlier.At <= i.end
 			return earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
 		})
-		return wasCutOff && justRecovered && missed
+		tookOverAfterwards := i.node == move.To && i.end <= move.At
+		couldAct := tookOverAfterwards || move.VIP == h.secondVIP
+		return i.failsLANPort() && missed && couldAct && move.At <= i.end+settleTime
 	})
+}
+
+// followsUnnoticedOutage reports whether a VIP returns to a node whose port failed while no other node answered its
+// probes. The node then does not count as isolated, and defends its VIPs as after a partition.
+func (h *history) followsUnnoticedOutage(move sim.Move) bool {
+	const probeInterval = time.Second // of a path that has failed
+	for _, own := range h.incidents {
+		justRecovered := own.end <= move.At && move.At <= own.end+settleTime
+		answered := func(node model.NodeName) bool {
+			return !slices.ContainsFunc(h.incidents, func(i incident) bool {
+				wasOut := i.begin <= own.begin && own.begin <= i.end+probeInterval
+				return i.node == node && i.effects.has(losesLAN) && wasOut
+			})
+		}
+		wasAlone := !slices.ContainsFunc(h.allExcept(own.node), answered)
+		if own.node == move.To && own.failsLANPort() && justRecovered && wasAlone {
+			return true
+		}
+	}
+	return false
 }
 
 // followsSlowClaim reports whether a VIP moves again while slow speakers are still exchanging their claims. A claim
