@@ -136,8 +136,8 @@ type Timers struct {
 	// Connect is the time between two attempts to connect to an unreachable router, and the longest wait after any
 	// other failure. If it is 0, Backoff chooses.
 	Connect time.Duration
-	// Restart is how long the router should keep the routes after it has lost the session (RFC 4724, section 3). It is 0
-	// without Key.GracefulRestart.
+	// Restart is how long the router should keep the routes after it has lost the session (RFC 4724, section 3). It
+	// is 0 without Key.GracefulRestart.
 	Restart time.Duration
 }
 

@@ -104,7 +104,8 @@ func explain(n Notification, localAS uint32) string {
 			"it has no neighbor configured with this node's address, or is not ready yet"
 	case [2]uint8{codeCease, subCollision}:
 		return "router still has an earlier session with this node (NOTIFICATION 6/7), as after a hard reboot " +
-			"with a password: it accepts the new one when its hold time ends. To shorten that, use BFD or a lower holdTime"
+			"with a password: it accepts the new one when its hold time ends. " +
+			"To shorten that, use BFD or a lower holdTime"
 	case [2]uint8{codeCease, subBFDDown}:
 		return "router closed the session because its BFD session with this node is down"
 	}

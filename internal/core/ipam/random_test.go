@@ -243,11 +243,8 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 		for _, a := range r.Services[i].Addresses {
 			for _, o := range holders[a] {
 				common := slices.ContainsFunc(svc.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
-				samePods := svc.Key.Namespace == o.Key.Namespace && svc.BackendKey != "" &&
-					svc.BackendKey == o.BackendKey
-				otherPods := (slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)) &&
-					(svc.Local || o.Local) &&
-					!samePods && !equalLocalSelectors(&svc, &o) && (!svc.DifferentPods || !o.DifferentPods)
+				joined := slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)
+				otherPods := joined && podsForbidSharing(&svc, &o)
 				sameKey := svc.SharingKey != "" && svc.SharingKey == o.SharingKey
 				if !sameKey || otherPods || common {
 					t.Errorf("%s and %s both have %s", o.Key, svc.Key, a)
@@ -256,6 +253,13 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 			holders[a] = append(holders[a], svc)
 		}
 	}
+}
+
+// podsForbidSharing reports whether two Services must not start to share an IP, because they may run on different nodes.
+func podsForbidSharing(a, b *model.Service) bool {
+	samePods := a.Key.Namespace == b.Key.Namespace && a.BackendKey != "" && a.BackendKey == b.BackendKey
+	bothConsent := a.DifferentPods && b.DifferentPods
+	return (a.Local || b.Local) && !samePods && !equalLocalSelectors(a, b) && !bothConsent
 }
 
 // checkOldestFirst checks that no pending Service without a request is passed over for a newer one, except because of a

@@ -38,7 +38,9 @@ func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	if svc.SharingKey == "" {
 		return SharingProperties{}
 	}
-	p := sharingInputs{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey, differentPods: svc.DifferentPods}
+	p := sharingInputs{
+		key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey, differentPods: svc.DifferentPods,
+	}
 	p.ports = slices.SortedFunc(slices.Values(svc.Ports), Port.Compare)
 	for i := range s.L2Advertisements {
 		if ad := &s.L2Advertisements[i]; ad.singlesOut(svc) {

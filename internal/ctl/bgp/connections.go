@@ -59,7 +59,8 @@ func describeConnections(v *ctl.View, p ctl.Part) *Connections {
 	if peers := peersWithoutGracefulRestart(v, paths); len(peers) > 0 {
 		c.Notes = append(c.Notes, "- a speaker restarts, as in a Herald upgrade")
 		c.Remedies = append(c.Remedies, fmt.Sprintf("Recreate BGPPeer %s with enableGracefulRestart, and turn on "+
-			"graceful restart on the router. It keeps connections when a speaker restarts.", render.Enumerate(peers, 3)))
+			"graceful restart on the router. It keeps connections when a speaker restarts.",
+			render.Enumerate(peers, 3)))
 	}
 	c.Remedies = append(c.Remedies, hashingRemedy)
 	lacksNetAdmin := func(node model.NodeName) bool {
