@@ -12,11 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 func TestOnlyConditionUpdatesWait(t *testing.T) {
 	t.Parallel()
-	waits := conditionUpdates()
+	waits := kube.ConditionUpdates()
 	before := &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
 	after := &corev1.Service{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}, Spec: before.Spec}
 	after.Status.Conditions = []metav1.Condition{{Type: "l2.heraldlb.io/node1"}}
