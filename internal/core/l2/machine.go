@@ -228,7 +228,7 @@ func (m *Machine) Revision() uint64 { return m.revision }
 // Announces reports whether the node answers for an IP with its own MAC, on the interface with this index.
 func (m *Machine) Announces(ip netip.Addr, index int) bool {
 	t := m.target(ip, index)
-	return t != nil && t.state == announcing
+	return t != nil && t.answersAsOwner()
 }
 
 // ShouldSend reports whether a packet that Tick returned must still be sent. A Set since then may have removed its VIP.
