@@ -106,6 +106,16 @@ func TestRegressionHistories(t *testing.T) {
 	}
 }
 
+// TestSlowSwitchoverHistories runs histories in which a slow owner drew clients back after its offer was accepted.
+func TestSlowSwitchoverHistories(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{4119, 6030, 7101930} {
+		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != "" {
+			t.Errorf("seed %d: %s%s", seed, failure, met)
+		}
+	}
+}
+
 // historyRun shares the seeds of runHistories among its workers.
 type historyRun struct {
 	t         *testing.T
@@ -227,7 +237,7 @@ func (h *history) settle() {
 // checkMoves checks that no VIP has left a healthy owner, unless a known limitation explains that.
 func (h *history) checkMoves() {
 	for i, move := range h.Moves {
-		if h.couldNotCarry(move.From, move) || h.followsLongSilence(move) || h.endsPartition(move) {
+		if h.couldNotCarry(move.From, move) || h.endsPartition(move) {
 			continue
 		}
 		excuse := h.knownLimitation(move, h.Moves[:i])
@@ -406,25 +416,6 @@ func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
 		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+settleTime
 		return i.node == node && i.effects.has(h.disabling(move.VIP)) && inTime
 	})
-}
-
-// followsLongSilence reports whether the VIP on the second segment leaves a node that was off the LAN for longer than
-// toleratedSilence, partly because of its port and partly because of the switch.
-func (h *history) followsLongSilence(move sim.Move) bool {
-	if move.VIP != h.secondVIP {
-		return false
-	}
-	for _, own := range h.incidents {
-		addsUp := func(outage incident) bool {
-			silence := min(move.At, max(own.end, outage.end)) - min(own.begin, outage.begin)
-			inTime := move.At <= max(own.end, outage.end)+settleTime
-			return outage.effects.has(stopsLAN) && outage.overlaps(own) && silence >= toleratedSilence && inTime
-		}
-		if own.node == move.From && own.failsLANPort() && slices.ContainsFunc(h.incidents, addsUp) {
-			return true
-		}
-	}
-	return false
 }
 
 // noticedBy returns the latest time at which the client may first see the effects of a fault. That is the end of the

@@ -26,6 +26,7 @@ const (
 	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
 	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
+	longSilence        limitation = "An overlapping outage of the whole network can count toward that time."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
@@ -49,7 +50,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
-		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage,
+		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence,
 		faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
@@ -82,6 +83,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return startBeforeOutage
 	case h.followsUnnoticedOutage(move):
 		return unnoticedOutage
+	case h.followsLongSilence(move):
+		return longSilence
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
 	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
@@ -168,13 +171,14 @@ func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bo
 // it can take over or proxy at any time.
 func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
-		missed := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+		actedOnMissedMove := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 			meanwhile := i.begin <= earlier.At && earlier.At <= i.end
-			return earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
+			missed := earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
+			tookOver := move.To == i.node && (i.end <= move.At || move.VIP == h.secondVIP)
+			proxied := move.To == earlier.From && move.VIP == h.secondVIP
+			return missed && (tookOver || proxied)
 		})
-		tookOverAfterwards := i.node == move.To && i.end <= move.At
-		couldAct := tookOverAfterwards || move.VIP == h.secondVIP
-		return i.failsLANPort() && missed && couldAct && move.At <= i.end+settleTime
+		return i.failsLANPort() && actedOnMissedMove && move.At <= i.end+settleTime
 	})
 }
 
@@ -192,6 +196,26 @@ func (h *history) followsUnnoticedOutage(move sim.Move) bool {
 		}
 		wasAlone := !slices.ContainsFunc(h.allExcept(own.node), answered)
 		if own.node == move.To && own.failsLANPort() && justRecovered && wasAlone {
+			return true
+		}
+	}
+	return false
+}
+
+// followsLongSilence reports whether the VIP on the second segment leaves a node that was off the LAN for longer than
+// toleratedSilence, partly because of its port and partly because of the switch.
+func (h *history) followsLongSilence(move sim.Move) bool {
+	if move.VIP != h.secondVIP {
+		return false
+	}
+	for _, own := range h.incidents {
+		addsUp := func(outage incident) bool {
+			silence := min(move.At, max(own.end, outage.end)) - min(own.begin, outage.begin)
+			inTime := move.At <= max(own.end, outage.end)+settleTime
+			extended := outage.overlaps(own) && (own.begin < outage.begin || own.end > outage.end)
+			return outage.effects.has(stopsLAN) && extended && silence >= toleratedSilence && inTime
+		}
+		if own.node == move.From && own.failsLANPort() && slices.ContainsFunc(h.incidents, addsUp) {
 			return true
 		}
 	}
