@@ -175,7 +175,8 @@ func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.M
 			meanwhile := i.begin <= earlier.At && earlier.At <= i.end
 			missed := earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
 			tookOver := move.To == i.node && (i.end <= move.At || move.VIP == h.secondVIP)
-			proxied := move.To == earlier.From && move.VIP == h.secondVIP
+			undone := move.To == move.From // the owner's reply came right after the proxy's
+			proxied := (move.To == earlier.From || undone) && move.VIP == h.secondVIP
 			return missed && (tookOver || proxied)
 		})
 		return i.failsLANPort() && actedOnMissedMove && move.At <= i.end+settleTime
