@@ -31,10 +31,10 @@ build: ## Build the controller, the speaker and heraldctl into bin/
 
 generate: bin/helm ## Regenerate deep copies, CRDs, manifests and reference pages
 	go generate ./...
-	tools/render-manifests.sh
+	tools/generate/manifests.sh
 
 verify: bin/helm ## Check generated files, go.mod files, formatting and the chart
-	@tools/verify.sh
+	@tools/check/verify.sh
 
 lint: lint-shell lint-go ## Run shellcheck and golangci-lint
 
@@ -46,7 +46,7 @@ lint-go: bin/golangci-lint
 	done; exit $$status
 
 lint-shell:
-	@command -v shellcheck >/dev/null || tools/deps.sh shellcheck
+	@command -v shellcheck >/dev/null || tools/install/deps.sh shellcheck
 	git ls-files --cached --others --exclude-standard '*.sh' .ci/run | xargs shellcheck -x -P SCRIPTDIR
 
 lint-workflows: bin/actionlint
@@ -65,29 +65,29 @@ clean: ## Remove bin/
 
 .PHONY: test test-unit test-drivers test-api test-chart test-race test-ui test-arm64 test-images sim fuzz
 test: driver-programs api-programs ## Run test-unit, test-drivers, test-api and test-chart; list skipped tests
-	@tools/test.sh unit+drivers api+chart
+	@tools/test/run.sh unit+drivers api+chart
 
 test-unit: bin/gotestsum ## Test the planners, state machines, reconcilers and heraldctl
-	@tools/test.sh unit
+	@tools/test/run.sh unit
 
 test-drivers: driver-programs
-	@tools/test.sh drivers
+	@tools/test/run.sh drivers
 
 test-api test-chart: test-%: api-programs
-	@tools/test.sh $*
+	@tools/test/run.sh $*
 
 test-race: driver-programs c-compiler ## Run the unit and driver tests with the race detector
-	@tools/test.sh race
+	@tools/test/run.sh race
 
 test-ui: bin/gotestsum chromium build
-	@tools/test.sh ui
+	@tools/test/run.sh ui
 
 test-arm64: deps deb-xz-utils bin/gotestsum bin/arm64
 	GOARCH=arm64 go build -trimpath -ldflags "-s -w" -o bin/arm64/bin/ ./cmd/speaker
-	@tools/test.sh arm64-unit arm64-drivers arm64-failover
+	@tools/test/run.sh arm64-unit arm64-drivers arm64-failover
 
 test-images: bin/gotestsum bin/ko
-	@tools/test.sh images
+	@tools/test/run.sh images
 
 # The unit tests already cover the first 700 seeds.
 SEEDS ?= 600000
@@ -98,7 +98,7 @@ sim:
 
 FUZZTIME ?= 1m
 fuzz:
-	@tools/fuzz.sh $(FUZZTIME)
+	@tools/test/fuzz.sh $(FUZZTIME)
 
 # Only root on Debian can install packages, and kube-apiserver only runs on Linux. Elsewhere, some tests are skipped.
 LINUX := $(filter Linux,$(shell uname -s))
@@ -132,10 +132,10 @@ release-docs: bin/release-tool
 VULNDB ?= https://vuln.go.dev
 .PHONY: vuln vuln-go
 vuln: bin/govulncheck
-	@tools/vuln.sh $(VULNDB)
+	@tools/check/vuln.sh $(VULNDB)
 
 vuln-go: bin/govulncheck
-	@tools/vuln.sh $(VULNDB) go
+	@tools/check/vuln.sh $(VULNDB) go
 
 include tools/tools.mk
 include e2etest/lab.mk

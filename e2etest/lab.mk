@@ -5,7 +5,7 @@
 # List this prerequisite first, so that an unsuitable host fails before anything is built.
 .PHONY: check-lab
 check-lab:
-	@tools/check-lab.sh $(MAKECMDGOALS)
+	@tools/check/lab.sh $(MAKECMDGOALS)
 
 # Demos
 
@@ -46,48 +46,48 @@ lab-shell lab-status lab-down: lab-%: check-lab bin/lab
 
 .PHONY: test-e2e test-lab test-scenarios test-k3s test-noalpha test-everyday test-conformance test-release test-kernels
 test-e2e: scenario-programs ## Run test-lab and test-scenarios, or only the scenarios that match RUN
-	@tools/test.sh $(if $(RUN),,lab) scenarios
+	@tools/test/run.sh $(if $(RUN),,lab) scenarios
 
 test-lab: lab-programs bin/gotestsum
-	@tools/test.sh lab
+	@tools/test/run.sh lab
 
 test-scenarios: scenario-programs
-	@tools/test.sh scenarios
+	@tools/test/run.sh scenarios
 
 CORE_SCENARIOS := quickstart|cable-cut|switchover|partition|api-down-restart|dual-stack|bgp-md5|bgp-restart
 test-k3s: lab-programs bin/gotestsum bin/kine
-	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test.sh k3s
+	@RUN='$(or $(RUN),$(CORE_SCENARIOS)|vip-k3s)' tools/test/run.sh k3s
 
 # The trap restores the regular binaries.
 test-noalpha: check-lab
 	@trap '$(MAKE) build' EXIT; $(MAKE) test-scenarios TAGS=noalpha RUN='$(CORE_SCENARIOS)'
 
 test-everyday: lab-programs bin/gotestsum bin/firewalls
-	@tools/test.sh everyday
+	@tools/test/run.sh everyday
 
 test-conformance: lab-programs bin/gotestsum bin/kubetests bin/agnhost.tar
-	@tools/test.sh conformance
+	@tools/test/run.sh conformance
 
 .PHONY: test-compat
 test-compat: lab-programs bin/gotestsum
-	@tools/test.sh compat
+	@tools/test/run.sh compat
 
 test-release: release-programs bin/gotestsum
-	@tools/test.sh release
+	@tools/test/run.sh release
 
 test-kernels: kernel-programs bin/gotestsum
-	@tools/test.sh kernels
+	@tools/test/run.sh kernels
 
 # This needs root only to drop privileges. It also checks that make demo names the fix before it builds anything.
 .PHONY: test-unprivileged
 test-unprivileged: check-lab deps bin/gotestsum
-	(! tools/unprivileged.sh user make demo 2>&1) | grep '^Fix: run sudo'
-	(! tools/unprivileged.sh container make demo 2>&1) | grep '^Fix: .* --privileged'
-	@tools/test.sh as-user+as-container
+	(! tools/test/unprivileged.sh user make demo 2>&1) | grep '^Fix: run sudo'
+	(! tools/test/unprivileged.sh container make demo 2>&1) | grep '^Fix: .* --privileged'
+	@tools/test/run.sh as-user+as-container
 
 .PHONY: test-all
 test-all: check-lab ## Run every test suite
-	+@KUBERNETES=$(or $(KUBERNETES),source) tools/make-each.sh test test-unprivileged test-race test-lab \
+	+@KUBERNETES=$(or $(KUBERNETES),source) tools/test/make-each.sh test test-unprivileged test-race test-lab \
 		'test-scenarios ALL=1' test-everyday test-conformance test-compat test-ui test-images test-release \
 		test-kernels test-arm64 test-k3s test-noalpha
 
@@ -108,7 +108,7 @@ pictures: picture-demo picture-ui
 picture-demo:
 	@mkdir -p bin
 	$(if $(DEMO_LOG),,$(MAKE) demo 2>&1 | tee bin/demo.log)
-	awk -f tools/demo-svg.awk $(or $(DEMO_LOG),bin/demo.log) >bin/demo.svg
+	awk -f tools/generate/demo-svg.awk $(or $(DEMO_LOG),bin/demo.log) >bin/demo.svg
 	mv bin/demo.svg docs/demo.svg
 
 picture-ui: chromium build

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	checkHostScript = "../tools/check-host.sh"
+	checkHostScript = "../tools/check/host.sh"
 	kernelConfig    = "boot/config-6.8.0"
 )
 
-// fakeHost is a directory with the files that tools/check-host.sh reads. Its modprobe and sysctl only change these.
+// fakeHost is a directory with the files that tools/check/host.sh reads. Its modprobe and sysctl only change these.
 type fakeHost struct {
 	*testing.T
 	root string

@@ -12,46 +12,43 @@ DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-
 	procps tcpdump
 .PHONY: deps chromium
 deps:
-	@tools/deps.sh $(DEBIAN_PACKAGES)
+	@tools/install/deps.sh $(DEBIAN_PACKAGES)
 
 deb-%: FORCE
-	@tools/deps.sh $*
+	@tools/install/deps.sh $*
 
 chromium:
-	@command -v chromium >/dev/null || tools/deps.sh chromium
+	@command -v chromium >/dev/null || tools/install/deps.sh chromium
 
 # Debian packages that are only unpacked, because installing them would start daemons on the host.
 
 bin/containerd: PACKAGES = containerd crun libyajl2 containernetworking-plugins
 bin/docker: PACKAGES = docker.io containerd runc libdevmapper1.02.1
 bin/prometheus: PACKAGES = prometheus
-bin/containerd bin/docker bin/prometheus: tools/unpack.sh | bin
-	tools/unpack.sh $@ $(PACKAGES)
+bin/containerd bin/docker bin/prometheus: tools/install/unpack.sh | bin
+	tools/install/unpack.sh $@ $(PACKAGES)
 	@touch $@
 
 bin/firewalls: | deb-python3
-bin/routers bin/firewalls bin/qemu: bin/%: tools/%.sh tools/unpack.sh | bin
-	$< $@
-	@touch $@
-
-bin/arm64: tools/arm64/unpack.sh tools/unpack.sh | bin
+bin/routers bin/firewalls bin/qemu bin/arm64: bin/%: tools/install/%.sh tools/install/unpack.sh | bin
 	$< $@
 	@touch $@
 
 bin/kernel: bin/qemu FORCE
-	@tools/kernel.sh $(KERNEL)
+	@tools/install/kernel.sh $(KERNEL)
 
 # The root filesystem of the kind and containerlab images. Delete it after changing the package list.
 bin/debian.tar: | bin
-	@tools/deps.sh mmdebstrap
+	@tools/install/deps.sh mmdebstrap
 	mmdebstrap --quiet --format=tar --variant=essential \
 		--include=containerd,containernetworking-plugins,curl,frr,iproute2,iputils-arping,mount,runc bookworm $@.new
 	@mv $@.new $@
 
-# Kubernetes. KUBERNETES is a directory of binaries, a version such as 1.31.4, or "source": see tools/kubernetes.sh.
+# Kubernetes. KUBERNETES is a directory of binaries, a version such as 1.31.4, or "source".
+# See tools/install/kubernetes.sh.
 
 bin/kubernetes: FORCE
-	@MAKE='$(MAKE)' tools/kubernetes.sh $(KUBERNETES)
+	@MAKE='$(MAKE)' tools/install/kubernetes.sh $(KUBERNETES)
 
 KUBE_VERSION := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2; exit}' e2etest/third_party/kube/go.mod)
 KUBE_MINOR := $(word 2,$(subst ., ,$(KUBE_VERSION)))
@@ -86,7 +83,8 @@ bin/kubetests: $(wildcard e2etest/third_party/kubetests/*.go e2etest/third_party
 	GOGC=400 go build -C e2etest/third_party/kubetests -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "-s -w" -o $(CURDIR)/$@ .
 	@touch $@
 
-bin/agnhost.tar: $(wildcard e2etest/third_party/kubetests/agnhost/* e2etest/third_party/kubetests/go.*) tools/unpack.sh | bin
+bin/agnhost.tar: $(wildcard e2etest/third_party/kubetests/agnhost/* e2etest/third_party/kubetests/go.*) \
+		tools/install/unpack.sh | bin
 	e2etest/third_party/kubetests/agnhost/image.sh $@
 
 bin/kine: $(wildcard e2etest/third_party/kine/*)
@@ -138,7 +136,7 @@ bin/goreleaser bin/ko bin/syft: FORCE
 TOOL_helm := helm.sh/helm/v4/cmd/helm
 TOOL_gotestsum := gotest.tools/gotestsum
 TOOL_kind := sigs.k8s.io/kind
-# A symlink points to a prebuilt program from tools/kubernetes.sh, and is kept.
+# A symlink points to a prebuilt program from tools/install/kubernetes.sh, and is kept.
 bin/helm bin/gotestsum bin/kind: tools/go.mod tools/go.sum
 	@if [[ ! -L $@ || ! -e $@ ]]; then \
 		echo "building $@"; \
@@ -155,17 +153,17 @@ bin/golangci-lint bin/govulncheck: bin/%: tools/%/go.mod tools/%/go.sum
 bin/actionlint:
 	GOBIN=$(CURDIR)/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
-bin/helm3 bin/containerlab: bin/%: tools/%.sh | bin
+bin/helm3 bin/containerlab: bin/%: tools/install/%.sh | bin
 	$< $@
 	@touch $@
 
 # Herald's previous release. In a shallow clone, the script creates nothing.
-bin/previous: tools/previous.sh
+bin/previous: tools/install/previous.sh
 	$< $@
 	@touch -c $@
 
 # The website's dependencies. Debian 12's Node.js 18 is recent enough.
 tools/site/node_modules: tools/site/package.json tools/site/package-lock.json
-	@command -v npm >/dev/null || tools/deps.sh ca-certificates nodejs npm
+	@command -v npm >/dev/null || tools/install/deps.sh ca-certificates nodejs npm
 	npm --prefix tools/site ci --ignore-scripts --no-audit --no-fund
 	@touch $@

@@ -22,4 +22,4 @@ jobs:
           cache-dependency-path: |
             **/go.sum
             .github/workflows/quick.yaml
-      - run: tools/make-each.sh test-unit lint verify
+      - run: tools/test/make-each.sh test-unit lint verify

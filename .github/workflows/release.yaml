@@ -78,7 +78,7 @@ jobs:
       - name: Point the documentation and the upgrade test at this release
         run: |
           make release-docs VERSION="$GITHUB_REF_NAME" REGISTRY="ghcr.io/$GITHUB_REPOSITORY_OWNER"
-          sed -i "s/^previous=.*/previous=$GITHUB_REF_NAME/" tools/previous.sh
+          sed -i "s/^previous=.*/previous=$GITHUB_REF_NAME/" tools/install/previous.sh
           git config user.name 'github-actions[bot]'
           git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
           git commit --all --message "docs: refer to $GITHUB_REF_NAME"

@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0 # the previous release is built from the history
           persist-credentials: false
       - name: Prepare and check the host's kernel
-        run: sudo tools/check-host.sh --fix
+        run: sudo tools/check/host.sh --fix
       - name: Free disk space # GitHub only guarantees 14 GB
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - name: Download micromamba # it gets Kubernetes, Helm and other test programs from conda-forge

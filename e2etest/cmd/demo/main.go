@@ -45,7 +45,7 @@ func run(root string, keep, vip bool) int {
 		return 130
 	case err != nil:
 		fmt.Fprintf(os.Stderr, "\ndemo: %v\n\n", err)
-		fmt.Fprint(os.Stderr, "To check the kernel for missing features, run `tools/check-host.sh` on the host.\n"+
+		fmt.Fprint(os.Stderr, "To check the kernel for missing features, run `tools/check/host.sh` on the host.\n"+
 			"To look around in the same lab, run `bin/lab up`, `bin/lab shell` and `bin/lab logs`,\n"+
 			"or `bin/demo -keep`, which leaves its lab running.\n")
 		return 1

@@ -41,7 +41,7 @@ func versionCommands() map[string]command {
 // previousRelease is both the install= value and the condition for the previous release.
 const previousRelease = "previous"
 
-// previousDir is where tools/previous.sh puts the programs and the chart of the previous release.
+// previousDir is where tools/install/previous.sh puts the programs and the chart of the previous release.
 func previousDir(root string) string { return filepath.Join(root, "bin", "previous") }
 
 func installPrevious(o *lab.Options, root string) {

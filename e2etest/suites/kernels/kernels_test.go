@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	kernel = flag.String("kernel", "", "the directory of the kernel, which tools/kernel.sh has made")
+	kernel = flag.String("kernel", "", "the directory of the kernel, which tools/install/kernel.sh has made")
 	arm64  = flag.Bool("arm64", false, "this process runs in a guest of make test-arm64")
 	guests = flag.Int("guests", min(runtime.NumCPU(), 4), "how many guests run at the same time")
 )
@@ -94,7 +94,7 @@ func TestScenarios(t *testing.T) {
 	running.Wait()
 }
 
-// TestARM64 runs one failover. Unlike TestScenarios, it boots no guest: tools/arm64/exec.sh has started it in one.
+// TestARM64 runs one failover. Unlike TestScenarios, it boots no guest: tools/test/arm64/exec.sh has started it in one.
 func TestARM64(t *testing.T) {
 	if !*arm64 {
 		t.Skip("NOT TESTED: make test-arm64 runs this in QEMU")

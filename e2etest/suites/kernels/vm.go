@@ -42,7 +42,7 @@ type Config struct {
 	Name string
 	// Root is the repository root.
 	Root string
-	// Kernel is a directory that tools/kernel.sh has made.
+	// Kernel is a directory that tools/install/kernel.sh has made.
 	Kernel string
 	// Artifacts is the directory for the files of failed scenarios.
 	Artifacts string

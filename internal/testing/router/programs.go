@@ -31,7 +31,7 @@ func Program(tb testing.TB, name string) string {
 			return path
 		}
 	}
-	netns.Skip(tb, name+" is missing: run tools/routers.sh bin/routers, or install it")
+	netns.Skip(tb, name+" is missing: run tools/install/routers.sh bin/routers, or install it")
 	return ""
 }
 

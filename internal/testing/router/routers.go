@@ -3,8 +3,8 @@
 //go:build linux
 
 // Package router runs real routers in the network namespaces of tests: FRR, BIRD, GoBGP and OpenBGPD. It takes them
-// from bin/routers (tools/routers.sh), or else from the host. A test whose router cannot run is skipped, or fails on
-// CI.
+// from bin/routers (tools/install/routers.sh), or else from the host. A test whose router cannot run is skipped, or
+// fails on CI.
 package router
 
 import (

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Fills bin/kubernetes with links to etcd and the Kubernetes binaries, and makes bin/helm a link if helm is among them.
-# usage: tools/kubernetes.sh [WHICH]
+# usage: tools/install/kubernetes.sh [WHICH]
 #   DIRECTORY   the programs in that directory
 #   1.31.4      that version, from conda-forge (needs micromamba), with etcd built from source
 #   source      the version in e2etest/third_party/kube/go.mod, built from source
@@ -12,7 +12,7 @@ programs="kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubel
 
 which=${1:-}
 [[ ! -d $which ]] || which=$(cd "$which" && pwd)
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 mkdir -p bin/kubernetes
 
 # fetch VERSION gets the packages, once.

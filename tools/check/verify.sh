@@ -2,7 +2,7 @@
 # Checks that generated files and go.mod files are up to date, that the code is formatted, and that the chart renders.
 # shellcheck disable=SC2317,SC2329 # check calls the functions indirectly
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Builds the release that the tests upgrade from: its programs and its chart.
-# usage: tools/previous.sh DIRECTORY
+# usage: tools/install/previous.sh DIRECTORY
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 # A tag or a commit. The release workflow updates it.
 previous=b4f748e403a238159368bf9f2a4e166003231363

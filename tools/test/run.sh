@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs test suites in order, continues after a failure, and ends with one summary. Use it through make, which first
 # builds what the suites need. docs/development/testing.md describes the suites and their environment variables.
-# usage: tools/test.sh SUITE...    SUITE+SUITE runs two suites in parallel
+# usage: tools/test/run.sh SUITE...    SUITE+SUITE runs two suites in parallel
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 logs=$PWD/bin/test
 gotestsum=$PWD/bin/gotestsum
@@ -26,7 +26,7 @@ run() {
 # run_arm64 user|system SUITE DIRECTORY GO-TEST-ARGUMENT... runs the tests for arm64, in that QEMU mode.
 # -trimpath lets it share the build cache with the images.
 run_arm64() {
-	GOARCH=arm64 run "$2" "$3" -trimpath -short -exec "'$PWD/tools/arm64/exec.sh' $1" "${@:4}"
+	GOARCH=arm64 run "$2" "$3" -trimpath -short -exec "'$PWD/tools/test/arm64/exec.sh' $1" "${@:4}"
 }
 
 # skip_suite SUITE REQUIREMENT records a suite that cannot run on this host. In CI, that is a failure.
@@ -69,7 +69,7 @@ suite() {
 	unit) run unit . $(packages_except "$drivers") ;;
 	drivers) run drivers . -p 4 -parallel 8 $(packages "$drivers") ;; # they mostly wait
 	as-user | as-container)
-		run "$1" . -short -p 4 -parallel 8 -exec "'$PWD/tools/unprivileged.sh' ${1#as-}" $(packages "$drivers")
+		run "$1" . -short -p 4 -parallel 8 -exec "'$PWD/tools/test/unprivileged.sh' ${1#as-}" $(packages "$drivers")
 		;;
 	race) # speaker/routes takes longest, so it starts early
 		command -v "$(go env CC)" >/dev/null || { skip_suite "$1" "a C compiler"; return; }
@@ -141,7 +141,7 @@ summarize() {
 }
 
 echo "== summary"
-summarize failed,errors | awk -f tools/skipped.awk
+summarize failed,errors | awk -f tools/test/skipped.awk
 cat "$logs/skipped-suites" 2>/dev/null || true
 summarize skipped
 for name in scenarios k3s; do

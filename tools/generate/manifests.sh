@@ -2,7 +2,7 @@
 # Renders the chart with its defaults into config/manifests, for those who use kustomize: one source of truth, two ways to
 # install it. The CRDs are in config/crd already. Warnings name the namespace, which the kustomization may change.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 out=config/manifests/herald.yaml
 {

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs make once per argument, continues after a failure, and prints the result and duration of each run.
-# usage: tools/make-each.sh 'TARGET [VARIABLE=VALUE...]'...
+# usage: tools/test/make-each.sh 'TARGET [VARIABLE=VALUE...]'...
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 status=0
 summary=

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Unpacks Debian packages into a new directory. It does not install them: their scripts would start daemons on this machine.
-# usage: tools/unpack.sh [--libraries] DIRECTORY PACKAGE...    a PACKAGE is a name, or a .deb file
+# usage: tools/install/unpack.sh [--libraries] DIRECTORY PACKAGE...    a PACKAGE is a name, or a .deb file
 #   --libraries   also the libraries that they need, even those that this machine has: the directory still works after
 #                 "apt-get autoremove". Only the C library is left out, which must be the one of the machine's loader.
 set -euo pipefail

@@ -3,12 +3,12 @@
 #   DIRECTORY/host     QEMU and its libraries
 #   DIRECTORY/guest    the guest's root file system: the kernel, its modules, and the programs that the tests call
 #   DIRECTORY/initrd   unpacks most of that file system into memory
-# usage: tools/arm64/unpack.sh DIRECTORY
+# usage: tools/install/arm64.sh DIRECTORY
 set -euo pipefail
 
 target=$(realpath -m "$1")
 new=$target.new
-unpack=$(dirname "$0")/../unpack.sh
+unpack=$(dirname "$0")/unpack.sh
 
 # apt gets separate package lists, so dpkg needs no foreign architecture.
 unpack_guest() (
@@ -67,7 +67,7 @@ make_initrd() {
 		busybox mount -t tmpfs tmpfs /guest
 		busybox tar -C /guest -xf /guest.tar
 		busybox mount -t 9p -o trans=virtio,msize=512000,ro,cache=loose source /guest/source
-		exec busybox switch_root /guest /bin/sh /source/tools/arm64/init.sh
+		exec busybox switch_root /guest /bin/sh /source/tools/test/arm64/init.sh
 	END
 	chmod 755 "$dir/init"
 	(cd "$dir" && find . | "$new/host/bin/busybox" cpio -o -H newc 2>/dev/null) >"$new/initrd"

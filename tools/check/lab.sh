@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks that this process is allowed to start a lab, and explains the fix if not. It prints nothing on success.
-# tools/check-host.sh checks the kernel features and limits that the full test suite needs.
-# usage: tools/check-lab.sh [TARGET...]    the make targets to name in the fix
+# tools/check/host.sh checks the kernel features and limits that the full test suite needs.
+# usage: tools/check/lab.sh [TARGET...]    the make targets to name in the fix
 set -euo pipefail
 
 # fail PROBLEM FIX

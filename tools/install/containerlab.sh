@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds containerlab with the versions of modules that its own go.mod names.
-# usage: tools/containerlab.sh PROGRAM
+# usage: tools/install/containerlab.sh PROGRAM
 set -euo pipefail
 version=v0.81.0
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Unpacks QEMU, and the programs that its guests need, with their libraries into a new directory, without installing them.
 # DIRECTORY/commands has the commands qemu-system-x86_64, busybox, depmod, modprobe, ipset and ipvsadm.
-# usage: tools/qemu.sh DIRECTORY
+# usage: tools/install/qemu.sh DIRECTORY
 set -euo pipefail
 
 target=$(realpath -m "$1")

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Runs govulncheck on cmd/, as the Go on the PATH builds it. Fails on every reachable vulnerability that the VEX document
 # does not rule out.
-# usage: tools/vuln.sh DATABASE [go]
+# usage: tools/check/vuln.sh DATABASE [go]
 #   DATABASE   a URL, or "module" for the newest version of the golang.org/x/vulndb module
 #   go         only look up the Go version, and fail on any vulnerability in its standard library. This analyses no code.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 db=$1
 if [[ $db == module ]]; then

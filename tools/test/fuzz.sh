@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs every fuzz test in turn, because go test can fuzz only one at a time.
-# usage: tools/fuzz.sh DURATION [DIRECTORY]
+# usage: tools/test/fuzz.sh DURATION [DIRECTORY]
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 tests=$(git grep -Eo '^func Fuzz[A-Za-z0-9_]*' -- "${2-}*_test.go" | sed 's/:func /:/')
 status=0

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Gets Helm 3: from conda-forge if micromamba is installed, and from source otherwise.
-# usage: tools/helm3.sh FILE
+# usage: tools/install/helm3.sh FILE
 set -euo pipefail
 
 version=3.19.0

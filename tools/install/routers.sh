@@ -2,14 +2,14 @@
 # Unpacks FRR, BIRD, GoBGP, OpenBGPD, radvd, dnsmasq and Kea with their libraries into a new directory, without installing them.
 # DIRECTORY/bin has the commands zebra, bgpd, bfdd, vtysh, bird, birdc, gobgpd, gobgp, openbgpd, bgpctl, radvd, dnsmasq
 # and kea-dhcp4. They take the usual arguments.
-# usage: tools/routers.sh DIRECTORY
+# usage: tools/install/routers.sh DIRECTORY
 set -euo pipefail
 
 target=$(realpath -m "$1")
-tools=$(dirname "$0")
+unpack=$(dirname "$0")/unpack.sh
 new=$target.new
 
-"$tools/unpack.sh" --libraries "$new" frr bird2 gobgpd openbgpd radvd dnsmasq-base kea-dhcp4-server kea-common
+"$unpack" --libraries "$new" frr bird2 gobgpd openbgpd radvd dnsmasq-base kea-dhcp4-server kea-common
 
 # FRR and OpenBGPD see this directory as /etc. They insist on their users and groups: here they are other names of root.
 printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh _openbgpd:x:0:0::/:/bin/sh >"$new/etc/passwd"

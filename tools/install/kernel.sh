@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Unpacks a Debian kernel into bin/kernels, unless it is there, and makes bin/kernel a link to it. It needs bin/qemu.
 # The directory has "image" and "initrd" for QEMU, and commands/modprobe for the guest.
-# usage: tools/kernel.sh [PACKAGE | FILE.deb]    the default is the current kernel of this Debian release
+# usage: tools/install/kernel.sh [PACKAGE | FILE.deb]    the default is the current kernel of this Debian release
 set -euo pipefail
 
-root=$(realpath "$(dirname "$0")/..")
+root=$(realpath "$(dirname "$0")/../..")
 qemu=$root/bin/qemu
 
 current() { apt-cache depends linux-image-amd64 2>/dev/null | awk '$1 == "Depends:" {print $2; found = 1} END {exit !found}'; }
@@ -58,7 +58,7 @@ make_initrd() {
 if [[ ! -d $target ]]; then
 	echo "unpacking $name"
 	mkdir -p "$root/bin/kernels"
-	"$root/tools/unpack.sh" "$new" "$package"
+	"$root/tools/install/unpack.sh" "$new" "$package"
 	[[ -d $new/lib ]] || ln -s usr/lib "$new/lib"
 	version=$(ls "$new/lib/modules")
 	"$qemu/commands/depmod" -b "$new" "$version"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks that the host's kernel has what the tests need, and prints how to fix what is missing.
 # Run it on the host, not in a container. See "Host requirements" in docs/development/testing.md.
-# usage: tools/check-host.sh [--fix]
+# usage: tools/check/host.sh [--fix]
 #   --fix   apply the fixes, and check again. This needs root, and the changes last until the next reboot.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Unpacks Debian's ufw and firewalld, for the everyday events. A node of the lab lays the directories usr and etc over
 # its own, so neither program ever runs on this machine. Both need Debian's python3.
-# usage: tools/firewalls.sh DIRECTORY
+# usage: tools/install/firewalls.sh DIRECTORY
 set -euo pipefail
 
 target=$1

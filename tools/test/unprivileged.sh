@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a program with reduced privileges, in a copy of the source tree without bin/. Run it as root.
-# usage: tools/unprivileged.sh user|container PROGRAM [ARGUMENT...]
+# usage: tools/test/unprivileged.sh user|container PROGRAM [ARGUMENT...]
 #   user        as nobody
 #   container   as root in an unprivileged container
 set -euo pipefail
@@ -17,7 +17,7 @@ container) id=0 ;;
 esac
 
 # Other users may not be able to read the checkout or Go's build directory, so copy both the source and the program.
-root=$(realpath "$(dirname "$0")/..")
+root=$(realpath "$(dirname "$0")/../..")
 work=$(mktemp -d /tmp/herald.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/src"

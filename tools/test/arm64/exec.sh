@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Runs a test binary for arm64 in QEMU, for the -exec flag of go test. It needs bin/arm64.
-# usage: tools/arm64/exec.sh user|system BINARY ARGUMENT...
+# usage: tools/test/arm64/exec.sh user|system BINARY ARGUMENT...
 #   user     emulates only the process. That is fast, but netlink and packet sockets do not fully work
 #   system   boots Debian's kernel in a guest that has no network and sees the source tree read-only
 set -euo pipefail
 
-root=$(realpath "$(dirname "$0")/../..")
+root=$(realpath "$(dirname "$0")/../../..")
 tree=$root/bin/arm64
 mode=$1 binary=$2
 shift 2
