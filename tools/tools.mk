@@ -1,5 +1,7 @@
 # Rules that download or build third-party programs into bin/.
 
+include tools/versions.env
+
 .PHONY: FORCE
 FORCE:
 
@@ -95,9 +97,9 @@ bin/kine: $(wildcard e2etest/third_party/kine/*)
 
 MICROMAMBA_CREATE := micromamba create --yes --quiet --channel conda-forge --override-channels
 
-bin/flux: PACKAGES = flux=2.8.8
-bin/talosctl: PACKAGES = talosctl=1.12.6
-bin/traefik: PACKAGES = traefik=3.7.1
+bin/flux: PACKAGES = flux=$(FLUX_VERSION)
+bin/talosctl: PACKAGES = talosctl=$(TALOSCTL_VERSION)
+bin/traefik: PACKAGES = traefik=$(TRAEFIK_VERSION)
 bin/flux bin/talosctl bin/traefik:
 	@if command -v micromamba >/dev/null; then \
 		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@-env $(PACKAGES); \
@@ -107,7 +109,7 @@ bin/flux bin/talosctl bin/traefik:
 # The argocd binary also contains the application controller and the repo server.
 bin/argocd:
 	@if command -v micromamba >/dev/null; then \
-		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@ argocd-cli=3.4.3 redis-server=8.8.0; \
+		$(MICROMAMBA_CREATE) --prefix $(CURDIR)/$@ argocd-cli=$(ARGOCD_VERSION) redis-server=$(REDIS_VERSION); \
 	fi
 
 # Release tools. They come from conda-forge if micromamba can get them, and are compiled otherwise.
@@ -118,9 +120,9 @@ release-tools: bin/release-tool bin/goreleaser bin/ko bin/syft bin/helm
 bin/release-tool: FORCE
 	go build -C tools/release -o ../../$@ .
 
-bin/goreleaser: PINNED = github.com/goreleaser/goreleaser/v2@v2.11.2
-bin/ko: PINNED = github.com/google/ko@v0.18.1
-bin/syft: PINNED = github.com/anchore/syft/cmd/syft@v1.44.0
+bin/goreleaser: PINNED = github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION)
+bin/ko: PINNED = github.com/google/ko@v$(KO_VERSION)
+bin/syft: PINNED = github.com/anchore/syft/cmd/syft@v$(SYFT_VERSION)
 PINNED_VERSION = $(lastword $(subst @v, ,$(PINNED)))
 bin/goreleaser bin/ko bin/syft: FORCE
 	@prefix=$(CURDIR)/$@-$(PINNED_VERSION); \
@@ -151,9 +153,9 @@ bin/golangci-lint bin/govulncheck: bin/%: tools/%/go.mod tools/%/go.sum
 	@touch $@
 
 bin/actionlint:
-	GOBIN=$(CURDIR)/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+	GOBIN=$(CURDIR)/bin go install github.com/rhysd/actionlint/cmd/actionlint@v$(ACTIONLINT_VERSION)
 
-bin/helm3 bin/containerlab: bin/%: tools/install/%.sh | bin
+bin/helm3 bin/containerlab: bin/%: tools/install/%.sh tools/versions.env | bin
 	$< $@
 	@touch $@
 

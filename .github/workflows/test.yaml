@@ -17,7 +17,6 @@ jobs:
     # The tests need Debian, but a job with "container:" cannot prepare its host, so a step starts the container.
     env:
       IMAGE: golang:1.26-bookworm
-      MICROMAMBA_VERSION: 2.9.0-0
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
@@ -29,6 +28,7 @@ jobs:
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - name: Download micromamba # it gets Kubernetes, Helm and other test programs from conda-forge
         run: |
+          source tools/versions.env
           curl -fsSL --retry 3 -o "$RUNNER_TEMP/micromamba" \
             "https://github.com/mamba-org/micromamba-releases/releases/download/$MICROMAMBA_VERSION/micromamba-linux-64"
           chmod +x "$RUNNER_TEMP/micromamba"

@@ -2,7 +2,8 @@
 # Builds containerlab with the versions of modules that its own go.mod names.
 # usage: tools/install/containerlab.sh PROGRAM
 set -euo pipefail
-version=v0.81.0
+source "$(dirname "$0")/../versions.env"
+version=v$CONTAINERLAB_VERSION
 
 program=$(realpath -m "$1")
 work=$(mktemp -d)

@@ -3,7 +3,8 @@
 # usage: tools/install/helm3.sh FILE
 set -euo pipefail
 
-version=3.19.0
+source "$(dirname "$0")/../versions.env"
+version=$HELM3_VERSION
 out=$1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -7,7 +7,8 @@
 #   nothing     the default version from conda-forge if micromamba is installed, and "source" otherwise
 set -euo pipefail
 
-default=1.34.3
+source "$(dirname "$0")/../versions.env"
+default=$KUBERNETES_VERSION
 programs="kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl"
 
 which=${1:-}
@@ -28,7 +29,7 @@ fetch() {
 
 case $which in
 "")
-	if ! command -v micromamba >/dev/null || ! fetch $default; then
+	if ! command -v micromamba >/dev/null || ! fetch "$default"; then
 		which=source
 		[[ -e bin/kube ]] || echo "Building Kubernetes from source, because there are no prebuilt binaries. To save 10 minutes," \
 			"install micromamba, or name a directory that has them: make KUBERNETES=DIRECTORY ..."
