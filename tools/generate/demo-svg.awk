@@ -14,20 +14,22 @@ BEGIN {
 	draw("$ make demo", white)
 }
 
-# The heading of a step.
-/^ *[0-9.]+ s [ 0-9][0-9]  / {
-	rows += 0.5
-	draw($0, blue)
-}
+# The heading of a step. It is drawn with the step's first selected line, so that the picture has no empty steps.
+/^ *[0-9.]+ s [ 0-9][0-9]  / { heading = $0 }
 
 NF == 0 { inService = 0 }
 /\$ kubectl get service [^ ]+$/ { inService = 1 }
 inService { show("service", $0, white) }
 
-/\$ heraldctl drain .*--wait$/ { show("drain", $0, white) }
+/\$ kubectl rollout restart / { show("restart", $0, white) }
 
 # The summary of each download.
-/^ +[0-9]+ bytes in / { show("download", $0, white) }
+/ s +[a-z0-9]+ received / { show("download", $0, white) }
+
+# The first two paragraphs of the diagnosis: the cause and the fix.
+/\$ heraldctl explain / { paragraphs = 2 }
+NF == 0 && paragraphs > 0 { paragraphs-- }
+NF > 0 && paragraphs > 0 { show("diagnosis", $0, white) }
 
 # The timeline of the failover follows its legend.
 / s +[.x]+$/ {
@@ -43,7 +45,7 @@ inService { show("service", $0, white) }
 { previous = $0 }
 
 END {
-	count = split("service drain download timeline result end", parts)
+	count = split("service download restart timeline diagnosis result end", parts)
 	for (i = 1; i <= count; i++) {
 		if (!(parts[i] in found)) fail("the " parts[i] " line is missing; expected a complete run of make demo")
 	}
@@ -62,6 +64,11 @@ END {
 
 function show(part, line, colour) {
 	found[part] = 1
+	if (heading != "") {
+		rows += 0.5
+		draw(heading, blue)
+		heading = ""
+	}
 	draw(line, colour)
 }
 

@@ -20,26 +20,29 @@ import (
 )
 
 func main() {
-	keep := flag.Bool("keep", false, "leave the lab running at the end")
-	root := flag.String("root", "", "repository root; default: found from the working directory")
-	vip := flag.Bool("vip", false, "show the address of the control plane instead")
+	o := demo.Options{Out: os.Stdout}
+	flag.BoolVar(&o.Fast, "fast", false, "use fast failover and connection handoff (alpha) instead of the defaults")
+	flag.BoolVar(&o.Keep, "keep", false, "leave the lab running at the end")
+	flag.StringVar(&o.Root, "root", "", "repository root; default: found from the working directory")
+	flag.BoolVar(&o.VIP, "vip", false, "show the address of the control plane instead")
 	flag.Parse()
-	os.Exit(run(*root, *keep, *vip))
+	os.Exit(run(o))
 }
 
-func run(root string, keep, vip bool) int {
+func run(o demo.Options) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := lab.CheckPrivileges(); err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		return 1
 	}
-	root, err := findRoot(root)
+	root, err := findRoot(o.Root)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		return 1
 	}
-	switch err := demo.Run(ctx, demo.Options{Out: os.Stdout, Root: root, Keep: keep, VIP: vip}); {
+	o.Root = root
+	switch err := demo.Run(ctx, o); {
 	case ctx.Err() != nil:
 		fmt.Fprintln(os.Stderr, "\ndemo: interrupted; the lab is gone")
 		return 130

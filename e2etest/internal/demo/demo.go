@@ -18,8 +18,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/heraldlb/herald/e2etest/internal/harness"
 	"github.com/heraldlb/herald/e2etest/internal/probe"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
@@ -36,6 +34,8 @@ type Options struct {
 	Keep bool
 	// VIP shows the control-plane VIP, instead of the VIP of a Service.
 	VIP bool
+	// Fast installs Herald with fast failover and connection handoff, instead of the default values.
+	Fast bool
 }
 
 const (
@@ -48,7 +48,8 @@ const (
 	// waitLimit is for anything that should take a second or two.
 	waitLimit = 30 * time.Second
 	downLimit = 20 * time.Second
-	// pauseTime is long enough for a failover, and short enough for the paused node to keep its connections.
+	// pauseTime is too short for a failover by default. With fast failover, it is long enough for one, and short
+	// enough for the paused node to keep its connections.
 	pauseTime = time.Second
 )
 
@@ -59,10 +60,15 @@ func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{narrator: newNarrator(o.Out), opts: o}
 	title := "Herald: a LoadBalancer Service on bare metal, from installation to failover"
-	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.pause, d.cut, d.after}
-	if o.VIP {
+	var steps []func(context.Context) error
+	switch {
+	case o.VIP:
 		title = "Herald: one VIP for three API servers, and a node that loses power"
-		steps = []func(context.Context) error{d.controlPlane}
+		steps = append(steps, d.controlPlane)
+	case o.Fast:
+		steps = append(steps, d.apply, d.reach, d.move, d.pauseWithFailover, d.cut)
+	default:
+		steps = append(steps, d.apply, d.reach, d.pause, d.restart, d.cut, d.diagnose)
 	}
 	d.title(title)
 	if err := d.start(ctx); err != nil {
@@ -90,7 +96,12 @@ type demo struct {
 func (d *demo) start(ctx context.Context) (err error) {
 	d.step("Start a cluster of 3 nodes and a client on 192.168.2.0/24; " +
 		"install Herald with Helm into " + namespace)
-	values := []string{"speaker.failoverAfter=250ms", "speaker.netAdmin=true"}
+	var values []string
+	setup := "Herald runs with the chart's default values"
+	if d.opts.Fast {
+		values = lab.FastFailover()
+		setup = "this is the fast setup, not the default: " + strings.Join(values, ", ")
+	}
 	name := fmt.Sprintf("demo-%d", os.Getpid())
 	if d.opts.Keep {
 		name = keptName
@@ -109,7 +120,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 		return err
 	}
 	if !d.opts.VIP {
-		d.highlight("this is the fast setup, not the default: " + strings.Join(values, ", "))
+		d.highlight(setup)
 	}
 	return d.kubectl(ctx, "get", "pods", "-n", namespace, "-o", "wide")
 }
@@ -120,8 +131,7 @@ func (d *demo) apply(ctx context.Context) error {
 	if err := d.kubectl(ctx, "cordon", "node2", cutNode); err != nil {
 		return err
 	}
-	sample := filepath.Join(d.opts.Root, "config", "samples", "quickstart.yaml")
-	if err := d.kubectl(ctx, "apply", "-f", sample); err != nil {
+	if err := d.applySample(ctx); err != nil {
 		return err
 	}
 	const ingressIPs = "jsonpath={.status.loadBalancer.ingress[*].ip}"
@@ -140,16 +150,22 @@ func (d *demo) apply(ctx context.Context) error {
 		return err
 	}
 	d.say("both Pods are ready on node1, and " + d.owner + " answers for the VIP")
-	return d.kubectl(ctx, "get", "service", service)
+	return d.inspect(ctx)
 }
 
+func (d *demo) applySample(ctx context.Context) error {
+	return d.kubectl(ctx, "apply", "-f", filepath.Join(d.opts.Root, "config", "samples", "quickstart.yaml"))
+}
+
+// inspect shows what kubectl reports about the Service.
 func (d *demo) inspect(ctx context.Context) error {
-	d.step("Inspect it with kubectl")
+	if err := d.kubectl(ctx, "get", "service", service); err != nil {
+		return err
+	}
 	if err := d.kubectl(ctx, "get", "ipaddresspools,l2advertisements,servicel2statuses", "-n", namespace); err != nil {
 		return err
 	}
-	if err := d.until(ctx, "True", "get", "service", service, "-o",
-		`jsonpath={.status.conditions[?(@.type=="heraldlb.io/Announced")].status}`); err != nil {
+	if err := d.untilAnnounced(ctx); err != nil {
 		return err
 	}
 	if err := d.kubectl(ctx, "describe", "service", service); err != nil {
@@ -185,61 +201,74 @@ func (d *demo) reach(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reach both Pods: %w", err)
 	}
-	return d.exec(ctx, client, "ip", "neighbour", "show", vip().String())
-}
-
-func (d *demo) move(ctx context.Context) error {
-	d.step("Move the VIP away from " + d.owner + " during a download")
-	err := d.downloadDuring(ctx, func(ctx context.Context) error {
-		return d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--wait")
-	})
-	if err != nil {
+	if err := d.exec(ctx, client, "ip", "neighbour", "show", vip().String()); err != nil {
 		return err
 	}
-	d.highlight("the download continued through " + d.owner + " and completed")
-	if err := d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--undo"); err != nil {
-		return err
-	}
-	return d.findOwner(ctx, d.owner)
-}
-
-func (d *demo) pause(ctx context.Context) error {
-	paused := d.owner
-	d.step(fmt.Sprintf("Pause %s for %.0f s during a download, as a VM snapshot would", paused, pauseTime.Seconds()))
-	err := d.downloadDuring(ctx, func(ctx context.Context) error { return d.lab.Pause(ctx, paused, pauseTime) })
-	if err != nil {
-		return err
-	}
-	if err := d.findOwner(ctx, paused); err != nil {
-		return err
-	}
-	d.highlight(d.owner + " took over the VIP, and the download survived the pause")
+	d.highlight("both Pods answer at " + vip().String() + ", through " + d.owner)
 	return nil
 }
 
-// downloadDuring starts a download from the VIP, runs event once it is connected, and waits for both to finish.
-func (d *demo) downloadDuring(ctx context.Context, event func(context.Context) error) error {
-	curl := []string{
-		"curl", "-sS", "--limit-rate", "4M", "-o", "/dev/null", "-w", "%{size_download} bytes in %{time_total} s\n",
-		"http://" + vip().String() + "/?bytes=40000000",
-	}
-	var got []byte
-	download, downloading := errgroup.WithContext(ctx)
-	download.Go(func() (err error) {
-		got, err = d.lab.Exec(downloading, client, curl...)
-		return err
+func (d *demo) pause(ctx context.Context) error {
+	d.step(d.pauseHeading())
+	return d.rideOut(ctx, func(ctx context.Context) error { return d.lab.Pause(ctx, d.owner, pauseTime) })
+}
+
+func (d *demo) pauseHeading() string {
+	return fmt.Sprintf("Pause %s for %.0f s during a download, as a VM snapshot would", d.owner, pauseTime.Seconds())
+}
+
+func (d *demo) restart(ctx context.Context) error {
+	d.step("Restart all speakers during a download, as an upgrade would")
+	return d.rideOut(ctx, func(ctx context.Context) error {
+		const speakers = "daemonset/herald-speaker"
+		if err := d.kubectl(ctx, "rollout", "restart", speakers, "-n", namespace); err != nil {
+			return err
+		}
+		return d.kubectl(ctx, "rollout", "status", speakers, "-n", namespace)
 	})
-	err := poll(downloading, func(ctx context.Context) error {
-		_, err := d.lab.Exec(ctx, client, "sh", "-c", "ss -Htn state established dst "+vip().String()+" | grep -q .")
+}
+
+// rideOut runs an event that must neither break a download nor move the VIP.
+func (d *demo) rideOut(ctx context.Context, event func(context.Context) error) error {
+	err := d.downloadDuring(ctx, func(ctx context.Context) error { return d.withoutMove(ctx, event) })
+	if err != nil {
 		return err
+	}
+	d.highlight("the VIP stayed on " + d.owner + ", and the download completed")
+	return nil
+}
+
+// move needs the fast setup, for its connection handoff.
+func (d *demo) move(ctx context.Context) error {
+	drained := d.owner
+	d.step("Move the VIP away from " + drained + " during a download")
+	err := d.downloadDuring(ctx, func(ctx context.Context) error {
+		if err := d.exec(ctx, "cp", "heraldctl", "drain", drained); err != nil {
+			return err
+		}
+		return d.findOwner(ctx, drained)
 	})
-	if err == nil {
-		err = event(downloading)
-	}
-	if err := errors.Join(err, download.Wait()); err != nil {
+	if err != nil {
 		return err
 	}
-	d.command(client, "curl --limit-rate 4M -o /dev/null "+curl[len(curl)-1], string(got))
+	d.highlight(d.owner + " took over the VIP, and the download continued through " + drained)
+	return d.exec(ctx, "cp", "heraldctl", "drain", drained, "--undo")
+}
+
+// pauseWithFailover is the pause step of the fast setup.
+func (d *demo) pauseWithFailover(ctx context.Context) error {
+	paused := d.owner
+	d.step(d.pauseHeading())
+	err := d.downloadDuring(ctx, func(ctx context.Context) error {
+		if err := d.lab.Pause(ctx, paused, pauseTime); err != nil {
+			return err
+		}
+		return d.findOwner(ctx, paused)
+	})
+	if err != nil {
+		return err
+	}
+	d.highlight(d.owner + " took over the VIP, and the download survived the pause")
 	return nil
 }
 
@@ -273,12 +302,11 @@ func (d *demo) cut(ctx context.Context) error {
 	tried, accepted, _ := s.Counts()
 	d.say(fmt.Sprintf("%d of %d connections were accepted", accepted, tried))
 	d.say(fmt.Sprintf("longest gap between responses: %d ms", s.Longest().Duration().Milliseconds()))
-	d.highlight("this is the VIP's failover alone; if Pods die with the node, some errors last a few seconds")
-	return nil
+	d.highlight("this is the VIP's failover alone; if Pods die with the node, some errors last a few seconds longer")
+	return d.showNewOwner(ctx)
 }
 
-func (d *demo) after(ctx context.Context) error {
-	d.step("Check the new owner")
+func (d *demo) showNewOwner(ctx context.Context) error {
 	if err := d.findOwner(ctx, d.owner); err != nil {
 		return err
 	}
@@ -290,6 +318,40 @@ func (d *demo) after(ctx context.Context) error {
 		ctx, client, "curl", "-sS", "-f", "--max-time", "2", "--retry", "5", "--retry-all-errors",
 		"http://"+vip().String()+"/",
 	)
+}
+
+// diagnose makes a common mistake, and has heraldctl find it.
+func (d *demo) diagnose(ctx context.Context) error {
+	d.step("Plug the cable back in, delete the L2Advertisement by mistake, and ask Herald what is wrong")
+	if err := d.lab.Act(ctx, lab.Plug, cutNode); err != nil {
+		return err
+	}
+	if err := d.kubectl(ctx, "delete", "l2advertisement", "example", "-n", namespace); err != nil {
+		return err
+	}
+	explain := []string{"heraldctl", "explain", "service", "default/" + service}
+	err := poll(ctx, func(ctx context.Context) error {
+		out, err := d.lab.Exec(ctx, "cp", explain...)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(string(out), "NoAdvertisement") {
+			return fmt.Errorf("heraldctl does not report the missing advertisement:\n%s", out)
+		}
+		d.command("cp", strings.Join(explain, " "), string(out))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := d.applySample(ctx); err != nil {
+		return err
+	}
+	if err := d.untilAnnounced(ctx); err != nil {
+		return err
+	}
+	d.highlight("with the L2Advertisement restored, the Service is announced again")
+	return nil
 }
 
 func (d *demo) finish(ctx context.Context) error {
@@ -322,6 +384,11 @@ func (d *demo) findOwner(ctx context.Context, old string) error {
 		d.owner = owners[0]
 		return nil
 	})
+}
+
+func (d *demo) untilAnnounced(ctx context.Context) error {
+	const announced = `jsonpath={.status.conditions[?(@.type=="heraldlb.io/Announced")].status}`
+	return d.until(ctx, "True", "get", "service", service, "-o", announced)
 }
 
 func (d *demo) until(ctx context.Context, pattern string, args ...string) error {
