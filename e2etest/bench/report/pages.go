@@ -42,7 +42,7 @@ func renderFiles(root string) (map[string]string, error) {
 	}
 	pages := map[string]map[string]string{
 		readmeFile: {
-			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout,
+			"summary": rs.summary(NodeFailure, PodFailure, NodeHang, L2Rollout, BGPRollout, BGPGracefulRollout,
 				BGPNodeMemory, SpeakerCPU, ControllerCPU, ControllerMemory, newServiceCost()),
 		},
 		benchmarksFile: {
