@@ -1,5 +1,5 @@
 # Renders an excerpt of the output of make demo as an SVG image. Lines are selected and coloured, but never changed.
-# usage: awk -f tools/demo-svg.awk LOG >docs/demo.svg
+# usage: awk -f tools/generate/demo-svg.awk LOG >docs/demo.svg
 #
 # The patterns match the layout of e2etest/internal/demo/narrator.go rather than the wording of the demo.
 
