@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -121,8 +122,12 @@ func (f *fleet) createLocalService(ctx context.Context) error {
 	services := f.Kube.CoreV1().Services(metav1.NamespaceDefault)
 	service := burst.LoadBalancer(localService, "")
 	service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
-	if _, err := services.Create(ctx, service, metav1.CreateOptions{}); err != nil {
+	service, err := services.Create(ctx, service, metav1.CreateOptions{})
+	if err != nil {
 		return fmt.Errorf("create Service %s: %w", localService, err)
+	}
+	if err := f.answerHealthChecks(service.Spec.HealthCheckNodePort); err != nil {
+		return err
 	}
 	if err := f.createFakeEndpoint(ctx, localService); err != nil {
 		return err
@@ -139,6 +144,22 @@ func (f *fleet) createLocalService(ctx context.Context) error {
 		f.localVIP, err = netip.ParseAddr(ingress[0].IP)
 		return err
 	})
+}
+
+// answerHealthChecks stands in for kube-proxy at a health check node port, until the cluster stops. Without an answer,
+// a speaker would poll the port for a second whenever it gets a Pod.
+func (f *fleet) answerHealthChecks(port int32) error {
+	healthy := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
+	server := &http.Server{Handler: healthy, ReadHeaderTimeout: time.Second}
+	context.AfterFunc(f.lifetime, func() { _ = server.Close() })
+	for _, n := range f.nodes {
+		listener, err := f.Listen(f.lifetime, n.name, fmt.Sprintf("%s:%d", n.ip, port))
+		if err != nil {
+			return err
+		}
+		go func() { _ = server.Serve(listener) }()
+	}
+	return nil
 }
 
 // scaleTo switches the mode and adds Services as needed, and returns when the fleet is at rest.
