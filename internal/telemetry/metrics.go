@@ -130,25 +130,14 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 		state:  m.Unreachable.Get,
 		labels: []string{"service", "reason"},
 		values: func(u *Unreachable) []string { return []string{u.Service, u.Reason} },
-		metrics: []metric[Unreachable]{
-			{
-				name: "herald_service_unreachable", kind: gauge,
-				help:  "1 per Service that is unallocated, unannounced or on a hung node.",
-				value: func(*Unreachable) float64 { return 1 },
-			},
-		},
+		metrics: presence[Unreachable]("herald_service_unreachable",
+			"1 per Service that is unallocated, unannounced or on a hung node."),
 	})
 	addGroup(m, &group[Invalid]{
-		state:  m.Invalid.Get,
-		labels: []string{"kind", "name", "reason"},
-		values: func(i *Invalid) []string { return []string{i.Kind, i.Name, i.Reason} },
-		metrics: []metric[Invalid]{
-			{
-				name: "herald_object_invalid", kind: gauge,
-				help:  "1 per invalid configuration object.",
-				value: func(*Invalid) float64 { return 1 },
-			},
-		},
+		state:   m.Invalid.Get,
+		labels:  []string{"kind", "name", "reason"},
+		values:  func(i *Invalid) []string { return []string{i.Kind, i.Name, i.Reason} },
+		metrics: presence[Invalid]("herald_object_invalid", "1 per invalid configuration object."),
 	})
 	addHealth(m)
 	return m
@@ -156,28 +145,17 @@ func NewControllerMetrics(stale func() bool) *Metrics {
 
 func addHealth(m *Metrics) {
 	addGroup(m, &group[UnhealthyNode]{
-		state:  m.UnhealthyNodes.Get,
-		labels: []string{"node", "reason"},
-		values: func(u *UnhealthyNode) []string { return []string{u.Node, u.Reason} },
-		metrics: []metric[UnhealthyNode]{
-			{
-				name: "herald_node_unhealthy", kind: gauge,
-				help:  "1 per node that is down or failing a health check.",
-				value: func(*UnhealthyNode) float64 { return 1 },
-			},
-		},
+		state:   m.UnhealthyNodes.Get,
+		labels:  []string{"node", "reason"},
+		values:  func(u *UnhealthyNode) []string { return []string{u.Node, u.Reason} },
+		metrics: presence[UnhealthyNode]("herald_node_unhealthy", "1 per node that is down or failing a health check."),
 	})
 	addGroup(m, &group[Unanswered]{
 		state:  m.Unanswered.Get,
 		labels: []string{"service", "node"},
 		values: func(u *Unanswered) []string { return []string{u.Service, u.Node} },
-		metrics: []metric[Unanswered]{
-			{
-				name: "herald_service_clients_unanswered", kind: gauge,
-				help:  "1 per Service and announcing node where most new TCP connections get no answer.",
-				value: func(*Unanswered) float64 { return 1 },
-			},
-		},
+		metrics: presence[Unanswered]("herald_service_clients_unanswered",
+			"1 per Service and announcing node where most new TCP connections get no answer."),
 	})
 	failovers := m.counter("herald_health_check_failovers_total", "Services moved off a hung node.")
 	m.HealthFailovers = failovers.WithLabelValues()
@@ -188,38 +166,20 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 	m := newMetrics(from.Stale)
 	m.Client.loaded.WithLabelValues().Set(0)
 	addGroup(m, &group[Announcement]{
-		state:  m.Announced.Get,
-		labels: []string{"service", "protocol", "node", "ip"},
-		values: func(a *Announcement) []string { return []string{a.Service, a.Protocol, a.Node, a.IP} },
-		metrics: []metric[Announcement]{
-			{
-				name: "metallb_speaker_announced", kind: gauge,
-				help:  "1 per IP that this node announces.",
-				value: func(*Announcement) float64 { return 1 },
-			},
-		},
+		state:   m.Announced.Get,
+		labels:  []string{"service", "protocol", "node", "ip"},
+		values:  func(a *Announcement) []string { return []string{a.Service, a.Protocol, a.Node, a.IP} },
+		metrics: presence[Announcement]("metallb_speaker_announced", "1 per IP that this node announces."),
 	})
-	addGroup(m, &group[uint64]{
-		state:  from.Takeovers,
-		values: func(*uint64) []string { return nil },
-		metrics: []metric[uint64]{
-			{
-				name: "herald_l2_takeovers_total", kind: counter,
-				help:  "VIP takeovers. Simultaneous ones count once.",
-				value: func(n *uint64) float64 { return float64(*n) },
-			},
-		},
+	addScalar(m, from.Takeovers, metric[uint64]{
+		name: "herald_l2_takeovers_total", kind: counter,
+		help:  "VIP takeovers. Simultaneous ones count once.",
+		value: func(n *uint64) float64 { return float64(*n) },
 	})
-	addGroup(m, &group[time.Duration]{
-		state:  from.LongestStep,
-		values: func(*time.Duration) []string { return nil },
-		metrics: []metric[time.Duration]{
-			{
-				name: "herald_l2_longest_step_seconds", kind: gauge,
-				help:  "Longest failover loop iteration. Above 0.2s, backups answer for this node.",
-				value: (*time.Duration).Seconds,
-			},
-		},
+	addScalar(m, from.LongestStep, metric[time.Duration]{
+		name: "herald_l2_longest_step_seconds", kind: gauge,
+		help:  "Longest failover loop iteration. Above 0.2s, backups answer for this node.",
+		value: (*time.Duration).Seconds,
 	})
 	addClients(m, from.Clients, from.SkippedSYNs)
 	addL2(m, from.L2)
@@ -254,17 +214,11 @@ func addClients(m *Metrics, state func() []health.Counts, skipped func() []uint6
 			},
 		},
 	})
-	addGroup(m, &group[uint64]{
-		state:  skipped,
-		values: func(*uint64) []string { return nil },
-		metrics: []metric[uint64]{
-			{
-				name: health.MetricSkipped, kind: counter,
-				help: "SYNs not examined: over 1,000 per second per NIC, or over 10,000 pending attempts. " +
-					"While it grows, the other client metrics are incomplete.",
-				value: func(n *uint64) float64 { return float64(*n) },
-			},
-		},
+	addScalar(m, skipped, metric[uint64]{
+		name: health.MetricSkipped, kind: counter,
+		help: "SYNs not examined: over 1,000 per second per NIC, or over 10,000 pending attempts. " +
+			"While it grows, the other client metrics are incomplete.",
+		value: func(n *uint64) float64 { return float64(*n) },
 	})
 }
 
@@ -449,8 +403,7 @@ func addBFD(m *Metrics, state func() []bfd.Status) {
 func addSpeakers(m *Metrics, state func() []liveness.View) {
 	type others = liveness.View
 	addGroup(m, &group[others]{
-		state:  state,
-		values: func(*others) []string { return nil },
+		state: state,
 		metrics: []metric[others]{
 			{
 				name: "herald_speakers_known", kind: gauge,
@@ -525,7 +478,6 @@ func newMetrics(stale func() bool) *Metrics {
 			cacheStale := stale != nil && stale()
 			return []bool{m.Client.failed.Load() || cacheStale}
 		},
-		values: func(*bool) []string { return nil },
 		metrics: []metric[bool]{
 			{
 				name: "metallb_k8s_client_config_stale_bool", kind: gauge,

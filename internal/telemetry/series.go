@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/utils/ptr"
 )
 
 // Definition describes a metric, without its values. docs/reference/metrics.md lists the definitions of both
@@ -52,6 +53,7 @@ func (m *Metrics) histogram(name, help string, buckets []float64, labels ...stri
 type group[T any] struct {
 	state func() []T
 	// labels are the label names that all metrics of the group have, and values returns their values for one item.
+	// Both are nil in a group without labels.
 	labels  []string
 	values  func(*T) []string
 	metrics []metric[T]
@@ -61,6 +63,16 @@ type group[T any] struct {
 type metric[T any] struct {
 	name, kind, help string
 	value            func(*T) float64
+}
+
+// presence returns the only metric of a group whose labels carry all the information: a gauge that is 1 for each item.
+func presence[T any](name, help string) []metric[T] {
+	return []metric[T]{{name: name, kind: gauge, help: help, value: func(*T) float64 { return 1 }}}
+}
+
+// addScalar registers one metric without labels. state returns at most one element.
+func addScalar[T any](m *Metrics, state func() []T, only metric[T]) {
+	addGroup(m, &group[T]{state: state, metrics: []metric[T]{only}})
 }
 
 func addGroup[T any](m *Metrics, g *group[T]) {
@@ -88,7 +100,10 @@ func (g *group[T]) Collect(ch chan<- prometheus.Metric) {
 	items := g.state()
 	seen := make(map[string]bool, len(items))
 	for i := range items {
-		values := g.values(&items[i])
+		var values []string
+		if g.values != nil {
+			values = g.values(&items[i])
+		}
 		key := strings.Join(values, "\x00")
 		if seen[key] {
 			continue
@@ -112,9 +127,4 @@ type Latest[T any] struct{ items atomic.Pointer[[]T] }
 func (l *Latest[T]) Set(items []T) { l.items.Store(&items) }
 
 // Get returns the state.
-func (l *Latest[T]) Get() []T {
-	if p := l.items.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
+func (l *Latest[T]) Get() []T { return ptr.Deref(l.items.Load(), nil) }
