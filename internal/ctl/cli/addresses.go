@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/addresses"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -33,11 +34,7 @@ func addressesCommand(s *source) *cobra.Command {
 		Long:    addressesLong,
 		Example: addressesExample,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, model.ServiceKey{}) // no extra Service to read besides the load balancers
-			if err != nil {
-				return err
-			}
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, _ model.ServiceKey) error {
 			f.Namespace = s.namespaceFilter()
 			list, err := addresses.List(v, f)
 			if err != nil {
@@ -47,7 +44,7 @@ func addressesCommand(s *source) *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), "No Service has an address"+describeFilter(f)+".")
 			}
 			return addresses.Print(cmd.OutOrStdout(), list, output)
-		},
+		}),
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Pool, "pool", "", "filter by IPAddressPool")

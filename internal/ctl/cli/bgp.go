@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/bgp"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -45,11 +46,7 @@ func sessionsCommand(s *source) *cobra.Command {
 		Long:    sessionsLong,
 		Example: `  heraldctl bgp sessions --peer tor1`,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, model.ServiceKey{})
-			if err != nil {
-				return err
-			}
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, _ model.ServiceKey) error {
 			list, err := bgp.Sessions(v, f)
 			if err != nil {
 				return err
@@ -62,7 +59,7 @@ func sessionsCommand(s *source) *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), "No BGP sessions: no valid BGPPeer selects a node with a speaker.")
 			}
 			return bgp.PrintSessions(cmd.OutOrStdout(), list, output)
-		},
+		}),
 	}
 	addBGPFlags(s, cmd, &f)
 	s.addAllNamespacesFlag(cmd)
@@ -83,16 +80,8 @@ func routesCommand(s *source) *cobra.Command {
 		Example:           `  heraldctl bgp routes shop/web --node node1`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: s.complete(cluster.Services),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var err error
-			f.Service, err = s.optionalServiceKey(args)
-			if err != nil {
-				return err
-			}
-			v, err := s.view(cmd, f.Service)
-			if err != nil {
-				return err
-			}
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
+			f.Service = key
 			f.Namespace = s.namespaceFilter()
 			list, err := bgp.Routes(v, f)
 			if err != nil {
@@ -103,7 +92,7 @@ func routesCommand(s *source) *cobra.Command {
 					"No routes found. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
 			}
 			return bgp.PrintRoutes(cmd.OutOrStdout(), list, output)
-		},
+		}),
 	}
 	addBGPFlags(s, cmd, &f)
 	s.addAllNamespacesFlag(cmd)
@@ -124,22 +113,14 @@ func explainBGPCommand(s *source) *cobra.Command {
 		Example:           `  heraldctl bgp explain shop/web`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: s.complete(cluster.Services),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var err error
-			f.Service, err = s.serviceKey(args[0])
-			if err != nil {
-				return err
-			}
-			v, err := s.view(cmd, f.Service)
-			if err != nil {
-				return err
-			}
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
+			f.Service = key
 			explanation, err := bgp.Explain(v, f)
 			if err != nil {
 				return err
 			}
 			return bgp.PrintExplanation(cmd.OutOrStdout(), explanation, output)
-		},
+		}),
 	}
 	addBGPFlags(s, cmd, &f)
 	addOutputFlag(cmd, &output)

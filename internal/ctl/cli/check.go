@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/check"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -35,9 +37,7 @@ func checkCommand(s *source) *cobra.Command {
 		Example:           checkExample,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: s.complete(cluster.Services),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return runCheck(cmd, s, args, output)
-		},
+		RunE:              checkRunner(s, &output),
 	}
 	s.addFromFlag(cmd)
 	s.addAllNamespacesFlag(cmd)
@@ -45,24 +45,19 @@ func checkCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-func runCheck(cmd *cobra.Command, s *source, args []string, output render.Format) error {
-	key, err := s.optionalServiceKey(args)
-	if err != nil {
-		return err
-	}
-	v, err := s.view(cmd, key)
-	if err != nil {
-		return err
-	}
-	checks, err := check.Run(cmd.Context(), v, netcheck.Host{}, s.namespaceFilter(), key)
-	if err != nil {
-		return err
-	}
-	if err := check.Print(cmd.OutOrStdout(), checks, output); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(checks, func(c check.Check) bool { return c.Failed }) {
-		return program.Exit(exitProblems)
-	}
-	return nil
+// checkRunner returns the function that runs heraldctl check. It reads output only when it runs.
+func checkRunner(s *source, output *render.Format) func(*cobra.Command, []string) error {
+	return s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
+		checks, err := check.Run(cmd.Context(), v, netcheck.Host{}, s.namespaceFilter(), key)
+		if err != nil {
+			return err
+		}
+		if err := check.Print(cmd.OutOrStdout(), checks, *output); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(checks, func(c check.Check) bool { return c.Failed }) {
+			return program.Exit(exitProblems)
+		}
+		return nil
+	})
 }

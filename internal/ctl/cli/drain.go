@@ -47,7 +47,7 @@ func drainCommand(s *source) *cobra.Command {
 			if undo {
 				return undoDrain(cmd, api, node)
 			}
-			if err := checkDrain(cmd, s, api, node, wait); err != nil {
+			if err := checkDrain(cmd, s, node, wait); err != nil {
 				return err
 			}
 			if dryRun {
@@ -74,13 +74,12 @@ func undoDrain(cmd *cobra.Command, api client.Client, node string) error {
 }
 
 // checkDrain returns an error if the node must not be drained, and prints the warnings otherwise.
-func checkDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
-	c, err := s.read(cmd, api, model.ServiceKey{})
+func checkDrain(cmd *cobra.Command, s *source, node string, wait bool) error {
+	v, err := s.view(cmd, model.ServiceKey{})
 	if err != nil {
 		return err
 	}
-	printNotes(cmd, c)
-	d := drain.New(ctl.NewView(c), node)
+	d := drain.New(v, node)
 	if err := d.Check(wait); err != nil {
 		return err
 	}

@@ -174,7 +174,8 @@ func (d *deployment) verify(cmd *cobra.Command, installer *install.Installer, pl
 		fmt.Fprintln(installer.Out)
 		_ = explainService(cmd, d.source, key.String()) // best effort
 		fmt.Fprintln(installer.Out)
-		_ = runCheck(cmd, d.source, []string{key.String()}, render.Format{})
+		runCheck := checkRunner(d.source, &render.Format{})
+		_ = runCheck(cmd, []string{key.String()})
 	})
 	if errors.Is(err, install.ErrUnreachable) {
 		fmt.Fprintln(installer.Out, "\nHerald is installed, but the test Service is unreachable (see above).")

@@ -44,18 +44,14 @@ func ownersCommand(s *source) *cobra.Command {
 		Long:    ownersLong,
 		Example: `  heraldctl l2 owners --node node1`,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.view(cmd, model.ServiceKey{})
-			if err != nil {
-				return err
-			}
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, _ model.ServiceKey) error {
 			f.Namespace = s.namespaceFilter()
 			list, err := l2.Owners(v, f)
 			if err != nil {
 				return err
 			}
 			return l2.PrintOwners(cmd.OutOrStdout(), list, l2.Shares(v), output)
-		},
+		}),
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
@@ -107,12 +103,10 @@ func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to st
 	if err != nil {
 		return err
 	}
-	c, err := s.read(cmd, api, key)
+	v, err := s.view(cmd, key)
 	if err != nil {
 		return err
 	}
-	printNotes(cmd, c)
-	v := ctl.NewView(c)
 	moves, err := l2.Moves(v, key, ip, to)
 	if err != nil {
 		return err
@@ -124,7 +118,7 @@ func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to st
 	}
 	printWarning(cmd, l2.MoveWarning(v, moves...))
 	for _, m := range moves {
-		if err := applyMove(cmd, api, c.Namespace, m); err != nil {
+		if err := applyMove(cmd, api, v.Cluster.Namespace, m); err != nil {
 			return err
 		}
 	}
@@ -164,12 +158,10 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	c, err := s.read(cmd, api, model.ServiceKey{})
+	v, err := s.view(cmd, model.ServiceKey{})
 	if err != nil {
 		return err
 	}
-	printNotes(cmd, c)
-	v := ctl.NewView(c)
 	moves := l2.Balance(v)
 	printWarning(cmd, l2.MoveWarning(v, moves...))
 	if len(moves) == 0 {
@@ -181,7 +173,7 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 			fmt.Fprintf(cmd.OutOrStdout(), "%s would move from node %s to node %s.\n", m.Subject(), m.From, m.To)
 			continue
 		}
-		if err := applyMove(cmd, api, c.Namespace, m); err != nil {
+		if err := applyMove(cmd, api, v.Cluster.Namespace, m); err != nil {
 			errs = append(errs, err)
 			if cmd.Context().Err() != nil {
 				break
