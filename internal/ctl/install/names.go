@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/heraldlb/herald/internal/core/prose"
 )
 
 // checkName is the name of a check, which users pass to --ignore-checks.
@@ -36,15 +38,12 @@ const (
 )
 
 // IgnorableChecks returns the sorted names that --ignore-checks accepts.
-func IgnorableChecks() (names []string) {
-	for _, name := range []checkName{
+func IgnorableChecks() []string {
+	return prose.Strings([]checkName{
 		advertisementsCheck, announcementCheck, assignedIPsCheck, bgpCheck, dataPlaneCheck, deletionsCheck,
 		freeIPsCheck, imagesCheck, nodesCheck, othersCheck, portsCheck, rangesCheck, statusCheck, strictARPCheck,
 		subnetCheck, testServiceCheck, valuesCheck, versionCheck,
-	} {
-		names = append(names, string(name))
-	}
-	return names
+	})
 }
 
 // ValidateIgnored returns an error for a name that is not among IgnorableChecks.

@@ -38,11 +38,7 @@ const (
 
 // NewClient returns a client for the kinds that this package uses.
 func NewClient(cfg *rest.Config) (client.Client, error) {
-	scheme := kube.NewScheme()
-	if err := appsv1.AddToScheme(scheme); err != nil {
-		return nil, err
-	}
-	return client.New(cfg, client.Options{Scheme: scheme})
+	return client.New(cfg, client.Options{Scheme: kube.NewScheme()})
 }
 
 // Cluster is the target of an installation.
