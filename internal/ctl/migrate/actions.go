@@ -30,17 +30,13 @@ func setField(description string, r ref, value any, path ...string) action {
 	return action{
 		description: description,
 		run: func(ctx context.Context, c Cluster) error {
-			return mergePatch(ctx, c.Client, r, patch)
+			data, err := json.Marshal(patch)
+			if err != nil {
+				return err
+			}
+			return c.Client.Patch(ctx, r.stub(), client.RawPatch(types.MergePatchType, data))
 		},
 	}
-}
-
-func mergePatch(ctx context.Context, api client.Client, r ref, patch any) error {
-	data, err := json.Marshal(patch)
-	if err != nil {
-		return err
-	}
-	return api.Patch(ctx, r.stub(), client.RawPatch(types.MergePatchType, data))
 }
 
 func annotate(r ref, key, value string) action {
