@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // CompareAnnouncement orders advertisements by how they announce an IP. It returns 0 if they differ
@@ -35,7 +37,7 @@ func (a *BGPAdvertisement) CompareAnnouncement(b *BGPAdvertisement) int {
 		slices.Compare(a.Communities, b.Communities),
 		slices.CompareFunc(a.LargeCommunities, b.LargeCommunities, LargeCommunity.Compare),
 		slices.Compare(a.Peers, b.Peers),
-		compareBools(a.WeightByEndpoints, b.WeightByEndpoints),
+		sorted.CompareBools(a.WeightByEndpoints, b.WeightByEndpoints),
 	)
 }
 
@@ -54,15 +56,4 @@ func comparePreferences(a, b Preference) int {
 // Compare orders large communities numerically.
 func (c LargeCommunity) Compare(o LargeCommunity) int {
 	return cmp.Or(cmp.Compare(c.Global, o.Global), cmp.Compare(c.Local1, o.Local1), cmp.Compare(c.Local2, o.Local2))
-}
-
-// compareBools orders false before true.
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
 }

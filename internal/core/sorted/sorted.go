@@ -18,3 +18,14 @@ func SetFunc[T comparable](items []T, compare func(a, b T) int) []T {
 	slices.SortFunc(set, compare)
 	return slices.Compact(set)
 }
+
+// CompareBools orders false before true. cmp.Compare does not accept booleans.
+func CompareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/bgp"
 	"github.com/heraldlb/herald/internal/ctl/render"
@@ -186,15 +187,7 @@ func (e partExplanation) bgpAnnouncement() announcement {
 }
 
 // announcedFirst orders paths whose routes were sent before all others.
-func announcedFirst(a, b bgp.Path) int {
-	switch {
-	case a.Announced == b.Announced:
-		return 0
-	case a.Announced:
-		return -1
-	}
-	return 1
-}
+func announcedFirst(a, b bgp.Path) int { return sorted.CompareBools(b.Announced, a.Announced) }
 
 // pathLine formats a path as a line in the list of nodes.
 func pathLine(p bgp.Path) nodeLine {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 const (
@@ -58,15 +59,7 @@ func chooseClients(
 }
 
 // trueFirst is a comparison function that sorts true before false.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
-}
+func trueFirst(a, b bool) int { return sorted.CompareBools(b, a) }
 
 // canRequest reports whether the node is in a subnet where it can request a lease. See CanRequestIn.
 func (r NodeReport) canRequest(source *model.DHCPSource, leased netip.Addr) bool {
