@@ -38,7 +38,7 @@ type Selection = map[client.Object]cache.ByObject
 // ControllerSelection is what the controller caches. namespace is Herald's own.
 func ControllerSelection(namespace string) Selection {
 	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
-	return Selection{
+	return withConfiguration(own, Selection{
 		// Services of all types: the controller must avoid their IPs, and clean up after a change of type.
 		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
@@ -47,18 +47,13 @@ func ControllerSelection(namespace string) Selection {
 		&discoveryv1.EndpointSlice{}: {Transform: transform(stripControllerEndpointSlice)},
 		&v1alpha1.IPReservation{}:    {Transform: transform(stripCustomResource)},
 
-		&v1beta1.IPAddressPool{}:    own,
-		&v1beta1.L2Advertisement{}:  own,
-		&v1beta1.BGPAdvertisement{}: own,
-		&v1beta2.BGPPeer{}:          own,
-		&v1beta1.BFDProfile{}:       own,
-		&v1beta1.Community{}:        own,
+		&v1beta1.IPAddressPool{}: own,
 
 		// The speakers' reports. ServiceBGPStatus is left out, because there is one for each node and Service.
 		&v1beta1.ConfigurationState{}: own,
 		&v1beta1.ServiceL2Status{}:    own,
 		&v1alpha1.BGPSession{}:        own,
-	}
+	})
 }
 
 // SpeakerSelection is what the speaker of a node caches. namespace is Herald's own, and speakers selects the Pods of
@@ -69,7 +64,7 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 	ownReports.Label = labels.SelectorFromSet(labels.Set{api.LabelNode: node})
 	ownState := own
 	ownState.Field = fields.AndSelectors(in(namespace), named(api.ComponentSpeaker+"-"+node))
-	return Selection{
+	return withConfiguration(own, Selection{
 		&corev1.Service{}:            {Field: loadBalancers(), Transform: transform(stripSpeakerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Pod{}:                {Field: in(namespace), Label: speakers, Transform: transform(stripPod)},
@@ -77,18 +72,13 @@ func SpeakerSelection(namespace, node string, speakers labels.Selector) Selectio
 		// A speaker needs only kube-system, whose UID identifies the cluster.
 		&corev1.Namespace{}: {Field: named(metav1.NamespaceSystem), Transform: transform(stripNamespace)},
 
-		&v1beta1.IPAddressPool{}:    own,
-		&v1beta1.L2Advertisement{}:  own,
-		&v1beta1.BGPAdvertisement{}: own,
-		&v1beta2.BGPPeer{}:          own,
-		&v1beta1.BFDProfile{}:       own,
-		&v1beta1.Community{}:        own,
+		&v1beta1.IPAddressPool{}: own,
 
 		&v1beta1.ConfigurationState{}: ownState,
 		&v1beta1.ServiceL2Status{}:    ownReports,
 		&v1beta1.ServiceBGPStatus{}:   ownReports,
 		&v1alpha1.BGPSession{}:        ownReports,
-	}
+	})
 }
 
 // NodePodSelection selects the Pods on one node, in all namespaces. The speaker uses them to decide which Pod IPs may
@@ -107,7 +97,7 @@ func ViewSelection(namespace, searched string) Selection {
 	pools.Field = in(searched)
 	components := []string{api.ComponentController, api.ComponentSpeaker}
 	isComponent, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
-	return Selection{
+	return withConfiguration(own, Selection{
 		&corev1.Service{}:            {Transform: transform(stripControllerService)},
 		&corev1.Node{}:               {Transform: transform(stripNode)},
 		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
@@ -125,17 +115,22 @@ func ViewSelection(namespace, searched string) Selection {
 			Transform: transform(stripDaemonSet),
 		},
 
-		&v1beta1.IPAddressPool{}:    pools,
-		&v1beta1.L2Advertisement{}:  own,
-		&v1beta1.BGPAdvertisement{}: own,
-		&v1beta2.BGPPeer{}:          own,
-		&v1beta1.BFDProfile{}:       own,
-		&v1beta1.Community{}:        own,
+		&v1beta1.IPAddressPool{}: pools,
 
 		&v1beta1.ConfigurationState{}: own,
 		&v1beta1.ServiceL2Status{}:    own,
 		&v1alpha1.BGPSession{}:        own,
-	}
+	})
+}
+
+// withConfiguration adds the configuration kinds other than pools, which all components read in the same way.
+func withConfiguration(own cache.ByObject, s Selection) Selection {
+	s[&v1beta1.L2Advertisement{}] = own
+	s[&v1beta1.BGPAdvertisement{}] = own
+	s[&v1beta2.BGPPeer{}] = own
+	s[&v1beta1.BFDProfile{}] = own
+	s[&v1beta1.Community{}] = own
+	return s
 }
 
 // in selects the objects in one namespace, or in all namespaces if it is empty. The cache turns this selector into
