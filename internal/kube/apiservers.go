@@ -42,21 +42,15 @@ func (a *apiServers) pick() (string, bool) {
 	return (*addresses)[rand.IntN(len(*addresses))], true
 }
 
-// apiServerFollower is the manager.Runnable that keeps the addresses of the API servers up to date.
-type apiServerFollower struct {
-	reader  client.Reader
-	servers *apiServers
-}
-
-// Start implements manager.Runnable. It keeps the last addresses while it cannot read any.
-func (f *apiServerFollower) Start(ctx context.Context) error {
+// follow keeps the addresses up to date until ctx ends. It keeps the last addresses while it cannot read any.
+func (a *apiServers) follow(ctx context.Context, reader client.Reader) error {
 	for {
 		pause := resyncPeriod
-		addresses, err := listAPIServers(ctx, f.reader)
+		addresses, err := listAPIServers(ctx, reader)
 		if err != nil {
 			pause = pollInterval // the informers report what is wrong with the API server
 		} else if len(addresses) > 0 {
-			f.servers.addresses.Store(&addresses)
+			a.addresses.Store(&addresses)
 		}
 		if !sleep.For(ctx, pause) {
 			return nil

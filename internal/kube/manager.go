@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -67,8 +68,8 @@ func NewManager(cfg *rest.Config, o ManagerOptions) (manager.Manager, *Cache, er
 		return nil, nil, fmt.Errorf("add the informers: %w", err)
 	}
 	if usesKubernetesService(cfg) {
-		follower := &apiServerFollower{reader: mgr.GetAPIReader(), servers: &connections.apiServers}
-		if err := mgr.Add(onEveryReplica{follower.Start}); err != nil {
+		follow := func(ctx context.Context) error { return connections.apiServers.follow(ctx, mgr.GetAPIReader()) }
+		if err := mgr.Add(onEveryReplica{follow}); err != nil {
 			return nil, nil, fmt.Errorf("follow the API servers: %w", err)
 		}
 	}
