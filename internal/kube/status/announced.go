@@ -52,7 +52,7 @@ func Announced(
 	}
 	if snapshot.LeftToOtherLB(svc) { // Herald does not know whether the IP is announced
 		next := editableCopy(svc)
-		removeConditions(next, api.ConditionAnnounced)
+		meta.RemoveStatusCondition(&next.Status.Conditions, api.ConditionAnnounced)
 		recordAnnouncer(next, record, announce.Outcome{}, record.Tentative, now)
 		return servicePatch(svc, next)
 	}
@@ -74,7 +74,7 @@ func Announced(
 // the write removes the condition. No IP remains tentative, because clients may use it as soon as it is assigned.
 func AnnouncedExternally(svc *corev1.Service, record snapshot.Record, now time.Time) (Write, bool) {
 	next := editableCopy(svc)
-	removeConditions(next, api.ConditionAnnounced)
+	meta.RemoveStatusCondition(&next.Status.Conditions, api.ConditionAnnounced)
 	recordAnnouncer(next, record, announce.Outcome{}, nil, now)
 	return servicePatch(svc, next)
 }
@@ -133,19 +133,9 @@ func announcementEvents(before *metav1.Condition, why reason.Reason) []Event {
 // ClientsAnswered returns the write for the heraldlb.io/ClientsAnswered condition of a Service, and whether it is
 // needed. The zero Reason removes the condition. Only a new condition comes with an event.
 func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
-	exists := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionClientsAnswered) != nil
-	if svc.DeletionTimestamp != nil || (why.Code == "" && !exists) {
-		return Write{}, false
-	}
-	next := editableCopy(svc)
-	if why.Code == "" {
-		removeConditions(next, api.ConditionClientsAnswered)
-		return servicePatch(svc, next)
-	}
-	setReason(&next.Status.Conditions, api.ConditionClientsAnswered, why, svc, now)
-	w, needed := servicePatch(svc, next)
-	if !exists {
-		w.Events = []Event{warning(string(why.Code), why.Text)}
+	w, needed := optionalCondition(svc, api.ConditionClientsAnswered, why, now)
+	if meta.FindStatusCondition(svc.Status.Conditions, api.ConditionClientsAnswered) != nil {
+		w.Events = nil
 	}
 	return w, needed
 }
@@ -153,20 +143,24 @@ func ClientsAnswered(svc *corev1.Service, why reason.Reason, now time.Time) (Wri
 // Egress returns the write for the heraldlb.io/Egress condition of a Service, and whether it is needed. The condition
 // says whether the nftables rules for the Service's egress IP are in effect. The zero Reason removes the condition.
 func Egress(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
-	if svc.DeletionTimestamp != nil {
-		return Write{}, false
-	}
-	if why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionEgress) == nil {
+	return optionalCondition(svc, api.ConditionEgress, why, now)
+}
+
+// optionalCondition returns the write that sets a condition of a Service, or removes it for the zero Reason, and
+// whether it is needed. A new or changed problem comes with a warning event.
+func optionalCondition(svc *corev1.Service, kind string, why reason.Reason, now time.Time) (Write, bool) {
+	exists := meta.FindStatusCondition(svc.Status.Conditions, kind) != nil
+	if svc.DeletionTimestamp != nil || (why.Code == "" && !exists) {
 		return Write{}, false
 	}
 	next := editableCopy(svc)
 	if why.Code == "" {
-		removeConditions(next, api.ConditionEgress)
+		meta.RemoveStatusCondition(&next.Status.Conditions, kind)
 		return servicePatch(svc, next)
 	}
-	setReason(&next.Status.Conditions, api.ConditionEgress, why, svc, now)
+	setReason(&next.Status.Conditions, kind, why, svc, now)
 	w, needed := servicePatch(svc, next)
-	if !why.Good() && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionEgress) {
+	if !why.Good() && conditionChanged(svc.Status.Conditions, next.Status.Conditions, kind) {
 		w.Events = []Event{warning(string(why.Code), why.Text)}
 	}
 	return w, needed

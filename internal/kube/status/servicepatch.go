@@ -121,10 +121,3 @@ func aboutAnnouncement(c metav1.Condition) bool {
 	}
 	return hasFactPrefix(c, api.ConditionPrefixL2) || hasFactPrefix(c, api.ConditionPrefixBGP)
 }
-
-// removeConditions removes the conditions of the given types from an editableCopy.
-func removeConditions(svc *corev1.Service, kinds ...string) {
-	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool {
-		return slices.Contains(kinds, c.Type)
-	})
-}
