@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -80,25 +81,22 @@ func request(obj *corev1.Service) model.Request {
 // requestedIPs returns the IPs in the value of an annotation or in spec.loadBalancerIP. If the request is malformed,
 // it returns none, and an explanation for the user.
 func requestedIPs(annotation, value, specIP string) (ips []netip.Addr, invalid string) {
-	switch {
-	case value != "" && specIP != "":
+	if value != "" && specIP != "" {
 		return nil, fmt.Sprintf("the annotation %s %q and spec.loadBalancerIP %q are both set: remove one of them",
 			annotation, value, specIP)
-	case value != "":
-		parsed, err := parseIPList(value)
-		if err != nil {
-			return nil, fmt.Sprintf("the annotation %s %q %v", annotation, value, err)
-		}
-		return parsed, ""
-	case specIP != "":
-		parsed, err := parseIPList(specIP)
-		if err != nil {
-			return nil, fmt.Sprintf("spec.loadBalancerIP %q %v", specIP, err)
-		}
-		return parsed, ""
-	default:
+	}
+	text := cmp.Or(value, specIP)
+	if text == "" {
 		return nil, ""
 	}
+	ips, err := parseIPList(text)
+	switch {
+	case err == nil:
+		return ips, ""
+	case value != "":
+		return nil, fmt.Sprintf("the annotation %s %q %v", annotation, value, err)
+	}
+	return nil, fmt.Sprintf("spec.loadBalancerIP %q %v", specIP, err)
 }
 
 // parseIPList parses a comma-separated list of IPs, and omits duplicates. The error continues a sentence whose subject

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -51,20 +53,14 @@ func usesPeer(a *model.BGPAdvertisement, name string) bool {
 
 // sharePrefix reports whether both advertisements can announce the same prefix.
 func sharePrefix(pools []model.Pool, a, b *model.BGPAdvertisement) bool {
-	ofA := edgePrefixes(pools, a)
-	for p := range edgePrefixes(pools, b) {
-		if ofA[p] {
-			return true
-		}
-	}
-	return false
+	return edgePrefixes(pools, a).Intersection(edgePrefixes(pools, b)).Len() > 0
 }
 
 // edgePrefixes returns the aggregates of the first and last IP of each range that an advertisement selects. These are
 // sufficient to find a common prefix: ranges are disjoint, so an aggregate that spans two of them contains an end of
 // each.
-func edgePrefixes(pools []model.Pool, a *model.BGPAdvertisement) map[netip.Prefix]bool {
-	out := map[netip.Prefix]bool{}
+func edgePrefixes(pools []model.Pool, a *model.BGPAdvertisement) sets.Set[netip.Prefix] {
+	out := sets.New[netip.Prefix]()
 	for i := range pools {
 		if !a.SelectsPool(pools[i].Name) {
 			continue
@@ -74,8 +70,8 @@ func edgePrefixes(pools []model.Pool, a *model.BGPAdvertisement) map[netip.Prefi
 			if model.FamilyOf(r.From) == model.IPv6 {
 				bits = a.AggregationLengthV6
 			}
-			out[netip.PrefixFrom(r.From, bits).Masked()] = true
-			out[netip.PrefixFrom(r.To, bits).Masked()] = true
+			out.Insert(netip.PrefixFrom(r.From, bits).Masked())
+			out.Insert(netip.PrefixFrom(r.To, bits).Masked())
 		}
 	}
 	return out
