@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -245,7 +246,7 @@ func TestGuard(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			// It has not just gone: see TestGuardWaitsForFurtherDeletions.
-			g := &guard{definitions: &tt.answer, existing: map[string]bool{"main": true}}
+			g := &guard{definitions: &tt.answer, existing: sets.New("main")}
 			frozen, again, err := g.check(t.Context(), snapshot.Objects{
 				Pools:    tt.pools,
 				Services: []*corev1.Service{tt.service},
@@ -266,8 +267,7 @@ func TestGuardIgnoresForgedPoolNames(t *testing.T) {
 	without := service("none", "x")
 	without.Status.LoadBalancer.Ingress = nil
 	services := []*corev1.Service{service("many", "a,b,c,d"), without}
-	if diff := cmp.Diff(map[string]bool{"a": true, "b": true},
-		missingPools(services, map[string]bool{"main": true})); diff != "" {
+	if diff := cmp.Diff(sets.New("a", "b"), missingPools(services, sets.New("main"))); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
 	}
 }
@@ -419,8 +419,8 @@ func TestEachIPCanHaveAMissingPool(t *testing.T) {
 	t.Parallel()
 	svc := having("web", 1, "192.0.2.1", "198.51.100.1", "203.0.113.1")
 	svc.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "a,b,c,forged"}
-	missing := missingPools([]*corev1.Service{svc}, map[string]bool{"a": true, "b": true})
-	if len(missing) != 1 || !missing["c"] {
+	missing := missingPools([]*corev1.Service{svc}, sets.New("a", "b"))
+	if len(missing) != 1 || !missing.Has("c") {
 		t.Errorf("missing pools: %v, want c", missing)
 	}
 }

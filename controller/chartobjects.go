@@ -20,7 +20,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
@@ -85,15 +84,6 @@ func (o *Options) chartObjects() (chartObjects, error) {
 		}
 	}
 	return objects, nil
-}
-
-// all returns the objects of all values, in a stable order.
-func (c chartObjects) all() []*unstructured.Unstructured {
-	var all []*unstructured.Unstructured
-	for _, value := range slices.Sorted(maps.Keys(c)) {
-		all = append(all, c[value]...)
-	}
-	return all
 }
 
 // storedObjects maps each chart value to all objects of its kind in Herald's namespace.
@@ -260,12 +250,14 @@ func (r *chartObjectReconciler) plan(ctx context.Context) ([]chartWrite, error) 
 		return nil, err
 	}
 	writes := r.deletions(stored)
-	for _, want := range r.wanted.all() {
-		pending, err := writesFor(want, stored[want.GetLabels()[api.LabelChartValue]])
-		if err != nil {
-			return nil, err
+	for _, value := range slices.Sorted(maps.Keys(r.wanted)) {
+		for _, want := range r.wanted[value] {
+			pending, err := writesFor(want, stored[value])
+			if err != nil {
+				return nil, err
+			}
+			writes = append(writes, pending...)
 		}
-		writes = append(writes, pending...)
 	}
 	slices.SortStableFunc(writes, func(a, b chartWrite) int { return cmp.Compare(a.action, b.action) })
 	return writes, nil

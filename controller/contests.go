@@ -61,14 +61,14 @@ func (cs *contests) mark(services []model.Service, now time.Time) (expiry time.D
 // follow records the IPs that a plan assigns, and hooks into its writes to count the revocations that succeed. A
 // revocation is a write that only removes IPs (Revokes), or one that replaces them. The latter has a Fallback, which
 // only removes them, and is sent instead if the API server rejects the replacement.
-func (cs *contests) follow(services []model.Service, plan []ipam.Decision, writes []status.Write, now time.Time) {
-	if len(cs.byID) == 0 && !slices.ContainsFunc(plan, clearsIPs) {
+func (cs *contests) follow(services []model.Service, plan *ipam.Result, writes []status.Write, now time.Time) {
+	if len(cs.byID) == 0 && !slices.ContainsFunc(plan.Services, clearsIPs) {
 		return
 	}
 	onRevoked := map[model.ServiceKey]func(){}
 	for i := range services {
 		svc := &services[i]
-		d := decisionOf(plan, svc.Key)
+		d := plan.DecisionOf(svc.Key)
 		if svc.Contested || (cs.byID[svc.ID] == nil && len(d.Cleared) == 0) {
 			continue
 		}
@@ -94,14 +94,6 @@ func (cs *contests) follow(services []model.Service, plan []ipam.Decision, write
 }
 
 func clearsIPs(d ipam.Decision) bool { return len(d.Cleared) > 0 }
-
-// decisionOf returns the decision about a Service that was in the snapshot of the plan.
-func decisionOf(plan []ipam.Decision, key model.ServiceKey) *ipam.Decision {
-	i, _ := slices.BinarySearchFunc(plan, key, func(d ipam.Decision, key model.ServiceKey) int {
-		return d.Key.Compare(key)
-	})
-	return &plan[i]
-}
 
 // of returns the contest of a Service. It creates one if there is none.
 func (cs *contests) of(id uint64, now time.Time) *contest {

@@ -48,7 +48,7 @@ func (c *contestCluster) step() time.Duration {
 	expiry := c.contests.mark(snap.Services, c.now)
 	plan := ipam.Plan(snap)
 	writes := status.Controller(c.objs, plan, nil, status.ControllerOptions{Namespace: ns, Now: c.now})
-	c.contests.follow(snap.Services, plan.Services, writes, c.now)
+	c.contests.follow(snap.Services, &plan, writes, c.now)
 	for _, w := range writes {
 		if c.onlyFallbacks && w.Fallback != nil {
 			w = *w.Fallback

@@ -5,11 +5,11 @@ package controller
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube"
@@ -41,9 +41,9 @@ type guard struct {
 	created map[string]time.Time
 
 	// existing are the pools that existed at the previous check.
-	existing map[string]bool
+	existing sets.Set[string]
 	// missing are the pools that Services had IPs from, but that did not exist, at the previous check.
-	missing map[string]bool
+	missing sets.Set[string]
 	// graceUntil is the end of deletionGrace after the latest deletion.
 	graceUntil time.Time
 }
@@ -65,7 +65,7 @@ func (g *guard) check(
 	if len(g.missing) == 0 {
 		return nil, 0, nil
 	}
-	missing := slices.Sorted(maps.Keys(g.missing))
+	missing := sets.List(g.missing)
 	reinstallGrace, err := g.definitions.RemainingGrace(ctx, poolDefinition)
 	if err != nil {
 		return nil, 0, fmt.Errorf("check whether pools %v were deleted: %w", missing, err)
@@ -84,17 +84,17 @@ func (g *guard) check(
 
 // observe records which pools exist and which are missing, and restarts deletionGrace if one has gone.
 func (g *guard) observe(objs snapshot.Objects, now time.Time) {
-	existing := map[string]bool{}
+	existing := sets.New[string]()
 	created := map[string]time.Time{}
 	for _, pool := range objs.Pools {
-		existing[pool.Name] = true
+		existing.Insert(pool.Name)
 		created[pool.Name] = pool.CreationTimestamp.Time
 	}
 	missing := missingPools(objs.Services, existing)
 	for name := range missing {
 		created[name] = g.created[name]
 	}
-	poolDeleted := !isSubset(g.existing, existing)
+	poolDeleted := !existing.IsSuperset(g.existing)
 	// The grace period also starts when the first pools are seen: a new leader may have missed a deletion, and
 	// restored pools reappear one by one. A new missing name does not start it, because any tenant can write one
 	// into an annotation.
@@ -107,23 +107,13 @@ func (g *guard) observe(objs snapshot.Objects, now time.Time) {
 	g.missing = missing
 }
 
-// isSubset reports whether all names of a are in b.
-func isSubset(a, b map[string]bool) bool {
-	for name := range a {
-		if !b[name] {
-			return false
-		}
-	}
-	return true
-}
-
 // missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists at all, it
 // returns none, because the planner revokes no IPs in that case.
 //
 // The pool names come from an annotation that tenants can edit. To bound the work, only about as many names are read as
 // the Service has IPs.
-func missingPools(services []*corev1.Service, existing map[string]bool) map[string]bool {
-	missing := map[string]bool{}
+func missingPools(services []*corev1.Service, existing sets.Set[string]) sets.Set[string] {
+	missing := sets.New[string]()
 	if len(existing) == 0 {
 		return missing
 	}
@@ -134,8 +124,8 @@ func missingPools(services []*corev1.Service, existing map[string]bool) map[stri
 		pools := snapshot.AllocatedPools(svc)
 		limit := max(len(svc.Status.LoadBalancer.Ingress), 2) // a dual-stack Service may just have lost one IP
 		for _, name := range pools[:min(len(pools), limit)] {
-			if !existing[name] {
-				missing[name] = true
+			if !existing.Has(name) {
+				missing.Insert(name)
 			}
 		}
 	}
