@@ -129,8 +129,8 @@ func (s *speaker) checkAdvertised(ctx context.Context, p *planned) error {
 
 // hasPeers reports whether a BGPPeer selects a node.
 func hasPeers(s *model.Snapshot, node model.NodeName) bool {
-	n, found := s.SearchNode(node)
-	return found && slices.ContainsFunc(s.Peers, func(p model.Peer) bool { return p.Selects(&s.Nodes[n]) })
+	n := s.Node(node)
+	return n != nil && slices.ContainsFunc(s.Peers, func(p model.Peer) bool { return p.Selects(n) })
 }
 
 // readRemoteSessions returns the sessions of the other nodes, and nil only with an error. It asks the API server,

@@ -28,12 +28,12 @@ func FixOf(code reason.Code) string {
 // ReturnPathProblem says why asymmetric routing on a VIP's owner may keep clients behind a router from reaching the
 // VIP, and how to fix that. The problem is "" if none is known.
 func (v *View) ReturnPathProblem(key model.ServiceKey, vip netip.Addr, node model.NodeName) (problem, fix string) {
-	i := slices.IndexFunc(v.Snapshot.Nodes, func(n model.Node) bool { return n.Name == node })
-	if i < 0 {
+	n := v.Snapshot.Node(node)
+	if n == nil {
 		return "", ""
 	}
 	state := v.SpeakerState(string(node))
-	ad := v.Announce.ReturnPath(key, vip, &v.Snapshot.Nodes[i]) // the L2Advertisement that names a gateway, if any
+	ad := v.Announce.ReturnPath(key, vip, n) // the L2Advertisement that names a gateway, if any
 	switch {
 	case AnyContains(state.StrictRPFSubnets, vip):
 		problem = fmt.Sprintf("%s drops requests for %s that come through a router: "+

@@ -257,9 +257,7 @@ func (v *View) AnnouncementFailure(id model.Part) reason.Reason {
 }
 
 // HasNode reports whether the cluster has a node with that name.
-func (v *View) HasNode(name string) bool {
-	return slices.ContainsFunc(v.Snapshot.Nodes, func(n model.Node) bool { return string(n.Name) == name })
-}
+func (v *View) HasNode(name string) bool { return v.Snapshot.Node(model.NodeName(name)) != nil }
 
 // PoolOf names the pool of a Service's i-th IP: the one that the controller has recorded or, if that is ambiguous, the
 // one that contains the IP. It returns "" if the pool is unknown.

@@ -71,6 +71,6 @@ func (n *Node) describeFiltering(self model.NodeName, p Plan, key model.ServiceK
 
 // hasGateway reports whether an advertisement names a gateway for a VIP on a node. Its clients are behind that router.
 func hasGateway(self model.NodeName, p Plan, key model.ServiceKey, vip netip.Addr) bool {
-	i := slices.IndexFunc(p.Snapshot.Nodes, func(node model.Node) bool { return node.Name == self })
-	return i >= 0 && p.Plan.ReturnPath(key, vip, &p.Snapshot.Nodes[i]) != nil
+	node := p.Snapshot.Node(self)
+	return node != nil && p.Plan.ReturnPath(key, vip, node) != nil
 }

@@ -48,10 +48,10 @@ func newPasswords(secrets kube.Secrets) *passwords {
 
 // secretsOf returns the names of the Secrets of the peers that select a node.
 func secretsOf(s *model.Snapshot, node model.NodeName) []string {
-	n, found := s.SearchNode(node)
+	n := s.Node(node)
 	var names []string
 	for i := range s.Peers {
-		if peer := &s.Peers[i]; found && peer.PasswordSecret != "" && peer.Selects(&s.Nodes[n]) {
+		if peer := &s.Peers[i]; n != nil && peer.PasswordSecret != "" && peer.Selects(n) {
 			names = append(names, peer.PasswordSecret)
 		}
 	}

@@ -179,11 +179,10 @@ func (r *Result) bgpAdsOf(svc *model.Service, node *model.Node) []int {
 
 // eligibleNode returns the named node if it may announce VIPs at all, and otherwise nil and the reason.
 func (r *Result) eligibleNode(name model.NodeName) (*model.Node, reason.Reason) {
-	i, ok := r.snapshot.SearchNode(name)
-	if !ok {
+	node := r.snapshot.Node(name)
+	if node == nil {
 		return nil, reason.New(reason.NodeNotSelected, "node %q does not exist", name)
 	}
-	node := &r.snapshot.Nodes[i]
 	switch {
 	case node.NetworkUnavailable:
 		return nil, reason.New(reason.NodeNetworkUnavailable, "node %q: its NetworkUnavailable condition is True", name)

@@ -49,7 +49,7 @@ type ControlPlane struct{ Addresses, Routers []netip.Addr }
 // Plan returns the desired BGP state of node self: a session for each peer that selects it, with the routes for the
 // announcements (announce.Result.BGP). It is empty if the snapshot does not have the node.
 func Plan(s *model.Snapshot, self model.NodeName, announcements []announce.Announcement, in Inputs) Desired {
-	node := findNode(s, self)
+	node := s.Node(self)
 	if node == nil {
 		return Desired{}
 	}

@@ -79,7 +79,7 @@ type Resolver struct {
 // numbers. A BGPPeer with spec.defaultGateways becomes one peer per gateway. routes returns the node's default routes,
 // and is only called if a peer needs them. states are the current states of the sessions from the previous call.
 func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []SessionState) *model.Snapshot {
-	node := findNode(s, r.Node)
+	node := s.Node(r.Node)
 	if node == nil {
 		return s
 	}
@@ -105,15 +105,6 @@ func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []
 	out.Peers = result.peers
 	out.BGPAdvertisements = result.advertisements
 	return &out
-}
-
-// findNode returns the node of that name in a snapshot, or nil.
-func findNode(s *model.Snapshot, name model.NodeName) *model.Node {
-	i, found := s.SearchNode(name)
-	if !found {
-		return nil
-	}
-	return &s.Nodes[i]
 }
 
 // resolution collects the result of one Resolve.

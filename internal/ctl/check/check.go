@@ -228,10 +228,7 @@ func (c *checker) runsOnNode() bool {
 // ownerIPsOnLink returns the IPs of the VIP's owner for which this host uses the same interface and source IP as for
 // the VIP.
 func (c *checker) ownerIPsOnLink() (ips []netip.Addr) {
-	for _, n := range c.view.Snapshot.Nodes {
-		if n.Name != c.owner {
-			continue
-		}
+	if n := c.view.Snapshot.Node(c.owner); n != nil {
 		for _, ip := range n.Addresses {
 			if source, iface, _ := c.net.Route(ip); iface == c.iface && source == c.source {
 				ips = append(ips, ip)
