@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/sorted"
 )
 
 // Plan returns the nodes to probe or, once s.Reached has all the results that it needs, the Pods to patch. To mark a
@@ -150,8 +151,7 @@ func (p *planner) markablePods(node model.NodeName) []Pod {
 			pods = append(pods, e.Pod)
 		}
 	}
-	slices.SortFunc(pods, comparePods)
-	return slices.Compact(pods)
+	return sorted.SetFunc(pods, comparePods)
 }
 
 // recoveringNodes returns the nodes with marked Pods that no trusted speaker reports as unreachable any more, by name.
@@ -175,8 +175,7 @@ func (p *planner) missingProbes(mayMark bool, recovering []model.NodeName) []mod
 			nodes = append(nodes, p.reportersToProbe(node)...)
 		}
 	}
-	slices.Sort(nodes)
-	return slices.DeleteFunc(slices.Compact(nodes), func(node model.NodeName) bool {
+	return slices.DeleteFunc(sorted.Set(nodes), func(node model.NodeName) bool {
 		_, probed := p.Reached[node]
 		return probed
 	})
@@ -312,6 +311,5 @@ func (p *planner) recentlyDead() []model.NodeName {
 			nodes = append(nodes, node)
 		}
 	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return sorted.Set(nodes)
 }

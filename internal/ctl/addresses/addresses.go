@@ -137,8 +137,7 @@ func (l *lister) routing(key model.ServiceKey, ip netip.Addr) routing {
 			routers = append(routers, carrying...)
 		}
 	}
-	slices.Sort(routers)
-	l.routings[cacheKey] = routing{nodes: slices.Clip(nodes), routers: slices.Compact(routers)}
+	l.routings[cacheKey] = routing{nodes: slices.Clip(nodes), routers: sorted.Set(routers)}
 	return l.routings[cacheKey]
 }
 

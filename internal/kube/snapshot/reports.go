@@ -202,8 +202,7 @@ func addServices(set []model.ServiceKey, texts []string) []model.ServiceKey {
 	for _, text := range texts {
 		set = append(set, parseServiceKey(text))
 	}
-	slices.SortFunc(set, model.ServiceKey.Compare)
-	return slices.Compact(set)
+	return sorted.SetFunc(set, model.ServiceKey.Compare)
 }
 
 // parseServiceKey parses "namespace/name".
