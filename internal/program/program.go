@@ -43,8 +43,7 @@ func Execute(ctx context.Context, cmd *cobra.Command) (code int) {
 	cmd.SilenceUsage = true
 	cmd.SilenceErrors = true
 	if err := cmd.ExecuteContext(ctx); err != nil {
-		var exit Exit
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[Exit](err); ok {
 			return int(exit)
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", cmd.Name(), err)

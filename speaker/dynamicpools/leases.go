@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -96,10 +98,7 @@ func (c *Leases) Set(s *model.Snapshot) {
 // Requested returns the leases that this node has requested, granted or not, by pool name.
 // The caller must not modify the result.
 func (c *Leases) Requested() map[string][]model.Lease {
-	if requested := c.requested.Load(); requested != nil {
-		return *requested
-	}
-	return nil
+	return ptr.Deref(c.requested.Load(), nil)
 }
 
 // Run requests, renews and releases leases until ctx ends. It always returns nil.

@@ -215,9 +215,7 @@ func (m *Monitor) countUnanswered(port Port) {
 func (m *Monitor) countAnswered(port Port, at time.Time) {
 	counts := m.countsOf(port.Service)
 	counts.Answered++
-	if at.After(counts.LastAnswered) {
-		counts.LastAnswered = at
-	}
+	counts.LastAnswered = pace.Later(counts.LastAnswered, at)
 	if w := m.windows[port]; w != nil {
 		w.answered++
 	}

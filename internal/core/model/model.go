@@ -126,12 +126,7 @@ type Pool struct {
 
 // Contains reports whether a lies in one of the pool's ranges.
 func (p *Pool) Contains(a netip.Addr) bool {
-	for _, r := range p.Ranges {
-		if r.Contains(a) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Ranges, func(r Range) bool { return r.Contains(a) })
 }
 
 // IPVSInterface is where kube-proxy in IPVS mode puts the IPs of Services, on all nodes.

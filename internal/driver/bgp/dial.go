@@ -5,6 +5,7 @@
 package bgp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,10 +56,8 @@ func dialTCP(ctx context.Context, e bgp.Endpoint, address netip.Addr) (*net.TCPC
 	}
 	d.Control = func(_, _ string, raw syscall.RawConn) error {
 		var err error
-		if outer := raw.Control(func(fd uintptr) { err = configure(int(fd), e, address) }); outer != nil {
-			return outer
-		}
-		return err
+		controlErr := raw.Control(func(fd uintptr) { err = configure(int(fd), e, address) })
+		return cmp.Or(controlErr, err)
 	}
 	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(address.String(), strconv.Itoa(int(e.Port))))
 	if err != nil {

@@ -302,11 +302,8 @@ func leavesNode() exprs {
 // The match is limited to bridges because other interfaces, such as a balance-alb bond, may receive on several MAC
 // addresses. They do not see bridged frames, except for a VLAN with bridge-nf-pass-vlan-input-dev.
 func passesBridge(mac l2.MAC) exprs {
-	kind := make([]byte, unix.IFNAMSIZ)
-	copy(kind, "bridge")
 	return slices.Concat(
-		loadMeta(metaInputKind),
-		equal(kind),
+		matchInterface(metaInputKind, "bridge"),
 		loadMeta(expr.MetaKeyIIFTYPE), // "nft list" needs it to decode the Ethernet header
 		equal(binaryutil.NativeEndian.PutUint16(unix.ARPHRD_ETHER)),
 		loadPayload(expr.PayloadBaseLLHeader, 0, uint32(len(mac)), unix.NFT_REG_1),

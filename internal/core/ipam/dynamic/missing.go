@@ -4,6 +4,7 @@ package dynamic
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -46,10 +47,6 @@ func (m *MissingReports) Await(
 			again = pace.Earlier(again, end)
 		}
 	}
-	out := make([]NodeReport, 0, len(byNode))
-	for _, r := range byNode { // sorted below
-		out = append(out, r)
-	}
-	slices.SortFunc(out, func(a, b NodeReport) int { return cmp.Compare(a.Node, b.Node) })
-	return out, again
+	byName := func(a, b NodeReport) int { return cmp.Compare(a.Node, b.Node) }
+	return slices.SortedFunc(maps.Values(byNode), byName), again
 }
