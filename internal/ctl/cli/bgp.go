@@ -15,14 +15,8 @@ import (
 )
 
 func bgpCommand(s *source) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "bgp",
-		Short: "Show BGP sessions and routes",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
-	}
-	cmd.AddCommand(sessionsCommand(s), routesCommand(s), explainBGPCommand(s))
-	return cmd
+	return groupCommand("bgp", "Show BGP sessions and routes",
+		sessionsCommand(s), routesCommand(s), explainBGPCommand(s))
 }
 
 // addBGPFlags adds the flags that all bgp commands have.

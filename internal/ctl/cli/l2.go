@@ -22,14 +22,8 @@ const l2Long = `Each L2 VIP has one owner: the node that answers ARP and NDP for
 established connections unless speaker.netAdmin is set (see docs/how-to/connection-handoff.md).`
 
 func l2Command(s *source) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "l2",
-		Short: "List and move L2 VIPs",
-		Long:  l2Long,
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
-	}
-	cmd.AddCommand(ownersCommand(s), moveCommand(s), balanceCommand(s))
+	cmd := groupCommand("l2", "List and move L2 VIPs", ownersCommand(s), moveCommand(s), balanceCommand(s))
+	cmd.Long = l2Long
 	return cmd
 }
 

@@ -63,9 +63,16 @@ func rootCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-// showHelp is the action of a command that only groups others.
-func showHelp(cmd *cobra.Command, _ []string) error {
-	return cmd.Help()
+// groupCommand returns a command that only groups others. On its own, it shows its help.
+func groupCommand(use, short string, subcommands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   use,
+		Short: short,
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(subcommands...)
+	return cmd
 }
 
 // oneArgument accepts exactly one argument. Otherwise it fails with the message.

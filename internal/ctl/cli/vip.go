@@ -41,14 +41,8 @@ Exit code:
   2  problems found`
 
 func vipCommand(build charts.Build) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "vip",
-		Short: "Set up and inspect the control-plane VIP",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
-	}
-	cmd.AddCommand(vipManifestCommand(build), vipStatusCommand())
-	return cmd
+	return groupCommand("vip", "Set up and inspect the control-plane VIP",
+		vipManifestCommand(build), vipStatusCommand())
 }
 
 func vipManifestCommand(build charts.Build) *cobra.Command {
