@@ -56,35 +56,28 @@ func NewDecoder() *Decoder {
 // Decode returns the Event for a payload from another speaker. The result holds no reference to the payload. The
 // error is ErrUnknownType, or says why the payload is not valid.
 func (d *Decoder) Decode(payload []byte) (Event, error) {
-	var envelope wireEnvelope[cbor.RawMessage]
-	if err := d.mode.Unmarshal(payload, &envelope); err != nil {
-		return Event{}, err
-	}
-	switch envelope.Type {
-	case typeReplication:
-		msg, err := decodeBody(d.mode, envelope.Body, (*validator).message)
-		return Event{Message: msg}, err
-	default:
-		return Event{}, ErrUnknownType
-	}
+	msg, err := decodeAs(d.mode, payload, typeReplication, (*validator).message)
+	return Event{Message: msg}, err
 }
 
 // decodeHello is Decode for hellos, by which the nodes for the control-plane VIP discover each other on another port.
 func (d *Decoder) decodeHello(payload []byte) (*controlplane.Hello, error) {
-	var envelope wireEnvelope[cbor.RawMessage]
-	if err := d.mode.Unmarshal(payload, &envelope); err != nil {
-		return nil, err
-	}
-	if envelope.Type != typeHello {
-		return nil, ErrUnknownType
-	}
-	return decodeBody(d.mode, envelope.Body, (*validator).hello)
+	return decodeAs(d.mode, payload, typeHello, (*validator).hello)
 }
 
-// decodeBody decodes the body of a message into its wire type, and converts that.
-func decodeBody[Wire, Msg any](mode cbor.DecMode, body []byte, convert func(*validator, *Wire) *Msg) (*Msg, error) {
+// decodeAs decodes a payload of the wanted type into its wire form, and converts that.
+func decodeAs[Wire, Msg any](
+	mode cbor.DecMode, payload []byte, wantType uint64, convert func(*validator, *Wire) *Msg,
+) (*Msg, error) {
+	var envelope wireEnvelope[cbor.RawMessage]
+	if err := mode.Unmarshal(payload, &envelope); err != nil {
+		return nil, err
+	}
+	if envelope.Type != wantType {
+		return nil, ErrUnknownType
+	}
 	var wire Wire
-	if err := mode.Unmarshal(body, &wire); err != nil {
+	if err := mode.Unmarshal(envelope.Body, &wire); err != nil {
 		return nil, err
 	}
 	var v validator
