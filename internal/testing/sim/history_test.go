@@ -46,7 +46,7 @@ const (
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	history := func(seed uint64) (string, limitation) { return runHistory(seed, deadIntervalFor(seed)) }
-	runHistories(t, history, *seedCount, 5+*seedCount/350)
+	runHistories(t, history, *seedCount, 5+*seedCount/500)
 }
 
 // A historyFunc runs the history of a seed. It returns the first check that has failed, and the first known limitation
