@@ -255,7 +255,7 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	}
 }
 
-// podsForbidSharing reports whether two Services must not start to share an IP, because they may run on different nodes.
+// podsForbidSharing reports whether two Services must not start to share an IP, because their nodes may differ.
 func podsForbidSharing(a, b *model.Service) bool {
 	samePods := a.Key.Namespace == b.Key.Namespace && a.BackendKey != "" && a.BackendKey == b.BackendKey
 	bothConsent := a.DifferentPods && b.DifferentPods

@@ -27,6 +27,7 @@ const (
 	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
 	longSilence        limitation = "An overlapping outage of the whole network can count toward that time."
+	startsAlone        limitation = "A speaker that starts and finds no other one does not wait for those 5 seconds."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
@@ -50,7 +51,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	}
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
-		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence,
+		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
 		faultWithoutSpeaker, slowRelearning, noFailback,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
@@ -85,6 +86,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return unnoticedOutage
 	case h.followsLongSilence(move):
 		return longSilence
+	case move.VIP == h.secondVIP && h.followsStartAlone(move):
+		return startsAlone
 	case h.followsSuccessiveFlaps(move):
 		return successiveFlaps
 	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
@@ -221,6 +224,24 @@ func (h *history) followsLongSilence(move sim.Move) bool {
 		}
 	}
 	return false
+}
+
+// followsStartAlone reports whether a VIP leaves an owner that is off the LAN, for a node whose speaker has started
+// while no other one could send it the table. Such an owner does not answer VIP probes (docs/development/protocol.md,
+// section 6.9).
+func (h *history) followsStartAlone(move sim.Move) bool {
+	ownerIsOffLAN := slices.ContainsFunc(h.incidents, func(i incident) bool {
+		return i.node == move.From && i.failsLANPort() && i.begin <= move.At && move.At <= i.end
+	})
+	return ownerIsOffLAN && slices.ContainsFunc(h.incidents, func(restart incident) bool {
+		justStarted := restart.effects.has(losesTable) && restart.end <= move.At && move.At <= restart.end+settleTime
+		hadTable := func(node model.NodeName) bool {
+			return !slices.ContainsFunc(h.incidents, func(i incident) bool {
+				return i.node == node && i.effects.has(losesLAN|losesTable) && i.overlaps(restart)
+			})
+		}
+		return restart.node == move.To && justStarted && !slices.ContainsFunc(h.allExcept(move.To), hadTable)
+	})
 }
 
 // followsSlowClaim reports whether a VIP moves again while slow speakers are still exchanging their claims. A claim
