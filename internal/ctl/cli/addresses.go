@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/addresses"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
@@ -50,7 +50,7 @@ func addressesCommand(s *source) *cobra.Command {
 	cmd.Flags().StringVar(&f.Pool, "pool", "", "filter by IPAddressPool")
 	s.addAllNamespacesFlag(cmd)
 	addTableFlags(cmd, &output)
-	completeFlag(cmd, "pool", s.complete(cluster.Pools))
+	completeFlag(cmd, "pool", s.complete(&v1beta1.IPAddressPoolList{}))
 	return cmd
 }
 

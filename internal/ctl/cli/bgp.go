@@ -6,11 +6,12 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/bgp"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
@@ -24,8 +25,8 @@ func addBGPFlags(s *source, cmd *cobra.Command, f *bgp.Filter) {
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
 	cmd.Flags().StringVar(&f.Peer, "peer", "", "filter by BGPPeer")
-	completeFlag(cmd, "node", s.complete(cluster.Nodes))
-	completeFlag(cmd, "peer", s.complete(cluster.Peers))
+	completeFlag(cmd, "node", s.complete(&corev1.NodeList{}))
+	completeFlag(cmd, "peer", s.complete(&v1beta2.BGPPeerList{}))
 }
 
 const sessionsLong = `Lists BGP sessions with their state, prefixes (sent and expected), BFD state and error.
@@ -73,7 +74,7 @@ func routesCommand(s *source) *cobra.Command {
 		Long:              routesLong,
 		Example:           `  heraldctl bgp routes shop/web --node node1`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
 			f.Service = key
 			f.Namespace = s.namespaceFilter()
@@ -106,7 +107,7 @@ func explainBGPCommand(s *source) *cobra.Command {
 		Long:              explainBGPLong,
 		Example:           `  heraldctl bgp explain shop/web`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
 			f.Service = key
 			explanation, err := bgp.Explain(v, f)

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/check"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/render"
 	"github.com/heraldlb/herald/internal/driver/netcheck"
 	"github.com/heraldlb/herald/internal/program"
@@ -36,7 +36,7 @@ func checkCommand(s *source) *cobra.Command {
 		Long:              checkLong,
 		Example:           checkExample,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE:              checkRunner(s, &output),
 	}
 	s.addFromFlag(cmd)

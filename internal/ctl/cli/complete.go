@@ -10,14 +10,17 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 )
 
-// complete returns a shell completion with the names of one kind in the cluster. After an error it completes nothing.
-func (s *source) complete(kind cluster.Kind) cobra.CompletionFunc {
+// complete returns a shell completion with the names of the list's kind in the cluster. After an error it completes
+// nothing.
+func (s *source) complete(list client.ObjectList) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		if kind == cluster.Services && len(args) > 0 { // commands take only one Service
+		if _, ofServices := list.(*corev1.ServiceList); ofServices && len(args) > 0 { // commands take only one Service
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), cluster.BestEffortTimeout)
@@ -26,10 +29,7 @@ func (s *source) complete(kind cluster.Kind) cobra.CompletionFunc {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		names, err := cluster.Names(ctx, api, kind, s.namespace)
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
+		names, _ := cluster.Names(ctx, api, list, s.namespace) // best effort
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs may ask for it
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -34,7 +34,7 @@ func (s *source) addConnectionFlags(root *cobra.Command) {
 		f.Lookup(name).Usage = usage
 	}
 	root.PersistentFlags().AddFlagSet(f)
-	completeFlag(root, "namespace", s.complete(cluster.Namespaces))
+	completeFlag(root, "namespace", s.complete(&corev1.NamespaceList{}))
 	completeFlag(root, "context", s.completeContexts)
 
 	printUsage := root.UsageFunc()

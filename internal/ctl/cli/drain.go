@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/drain"
 	"github.com/heraldlb/herald/internal/sleep"
 )
@@ -37,7 +37,7 @@ func drainCommand(s *source) *cobra.Command {
 		Example: `  heraldctl drain node2 --wait
   heraldctl drain node2 --undo`,
 		Args:              oneArgument("specify one node: heraldctl drain NODE"),
-		ValidArgsFunction: s.complete(cluster.Nodes),
+		ValidArgsFunction: s.complete(&corev1.NodeList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			api, err := s.connect()
 			if err != nil {

@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/explain"
 )
 
@@ -21,7 +20,7 @@ func explainCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "explain",
 		Short:             "Explain the state of a Service",
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				return explainService(cmd, s, args[0])
@@ -54,7 +53,7 @@ func explainServiceCommand(s *source) *cobra.Command {
 		Long:              explainServiceLong,
 		Example:           explainServiceExample,
 		Args:              oneArgument("specify one Service: heraldctl explain service NAMESPACE/NAME"),
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return explainService(cmd, s, args[0])
 		},

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/l2"
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
@@ -49,7 +49,7 @@ func ownersCommand(s *source) *cobra.Command {
 	}
 	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "filter by node")
-	completeFlag(cmd, "node", s.complete(cluster.Nodes))
+	completeFlag(cmd, "node", s.complete(&corev1.NodeList{}))
 	s.addAllNamespacesFlag(cmd)
 	addTableFlags(cmd, &output)
 	return cmd
@@ -74,14 +74,14 @@ func moveCommand(s *source) *cobra.Command {
 		Long:              moveLong,
 		Example:           moveExample,
 		Args:              oneArgument("specify one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
-		ValidArgsFunction: s.complete(cluster.Services),
+		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runMove(cmd, s, args[0], ip, to)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "destination node")
 	cmd.Flags().TextVar(&ip, "ip", netip.Addr{}, "move only this `IP` (default: all of the Service's)")
-	completeFlag(cmd, "to", s.complete(cluster.Nodes))
+	completeFlag(cmd, "to", s.complete(&corev1.NodeList{}))
 	return cmd
 }
 

@@ -7,7 +7,11 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/testing/ctltest"
 )
@@ -28,23 +32,23 @@ func TestNames(t *testing.T) {
 		objects.WriteString("---\n{apiVersion: " + o + "}\n")
 	}
 	for _, tc := range []struct {
-		kind      cluster.Kind
+		list      client.ObjectList
 		namespace string
 		want      []string
 	}{
-		{cluster.Services, "", []string{"infra/dns", "shop/web"}},
-		{cluster.Services, "shop", []string{"web"}},
-		{cluster.Namespaces, "", []string{"shop"}},
-		{cluster.Nodes, "shop", []string{"node1", "node2"}},
-		{cluster.Pools, "", []string{"main"}},
-		{cluster.Peers, "", []string{"tor"}},
+		{&corev1.ServiceList{}, "", []string{"infra/dns", "shop/web"}},
+		{&corev1.ServiceList{}, "shop", []string{"web"}},
+		{&corev1.NamespaceList{}, "", []string{"shop"}},
+		{&corev1.NodeList{}, "shop", []string{"node1", "node2"}},
+		{&v1beta1.IPAddressPoolList{}, "", []string{"main"}},
+		{&v1beta2.BGPPeerList{}, "", []string{"tor"}},
 	} {
-		got, err := cluster.Names(t.Context(), ctltest.NewServer(t, objects.String()), tc.kind, tc.namespace)
+		got, err := cluster.Names(t.Context(), ctltest.NewServer(t, objects.String()), tc.list, tc.namespace)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(tc.want, got); diff != "" {
-			t.Errorf("kind %d in %q (-want +got):\n%s", tc.kind, tc.namespace, diff)
+			t.Errorf("%T in %q (-want +got):\n%s", tc.list, tc.namespace, diff)
 		}
 	}
 }
