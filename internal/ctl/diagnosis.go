@@ -67,30 +67,16 @@ func gatewayField(ip netip.Addr) string {
 // condition True.
 func NeedsAttention(why reason.Reason) bool { return FixOf(why.Code) != "" }
 
-// AnnouncedParts returns the set of parts that some node reports that it announces, with either protocol. A part is the
+// Announced reports whether some node announces a part, with either protocol, according to the speakers. A part is the
 // IPs of a Service that are announced together, usually all of them.
-func (v *View) AnnouncedParts() map[model.Part]bool {
-	out := map[model.Part]bool{}
-	for _, s := range v.Cluster.L2Statuses {
-		if claimsOwnership(v.Cluster, s) {
-			out[partOf(s)] = true
-		}
-	}
-	for key := range v.silentOwners {
-		out[key] = true
-	}
-	for key, paths := range v.BGPPaths {
-		if slices.ContainsFunc(paths, func(p announce.Path) bool { return p.Announces() }) {
-			out[key] = true
-		}
-	}
-	return out
+func (v *View) Announced(id model.Part) bool {
+	advertises := func(p announce.Path) bool { return p.Announces() }
+	return len(v.Owners(id)) > 0 || slices.ContainsFunc(v.BGPPaths[id], advertises)
 }
 
-// WhyUnreachable reports whether a part is unreachable, and why. announced is the part's entry in AnnouncedParts. It
-// may run for thousands of Services, so unlike heraldctl explain, it relies on the heraldlb.io/Announced condition
-// instead of examining each node.
-func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unreachable bool) {
+// WhyUnreachable reports whether a part is unreachable, and why. It may run for thousands of Services, so unlike
+// heraldctl explain, it relies on the heraldlb.io/Announced condition instead of examining each node.
+func (v *View) WhyUnreachable(svc Part) (why reason.Reason, unreachable bool) {
 	d := v.IPAM.DecisionOf(svc.Key)
 	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
@@ -107,7 +93,7 @@ func (v *View) WhyUnreachable(svc Part, announced bool) (why reason.Reason, unre
 	if failure := v.AnnouncementFailure(svc.ID); failure.Code != "" {
 		return failure, true
 	}
-	if announced {
+	if v.Announced(svc.ID) {
 		return reason.Reason{}, false
 	}
 	return v.whyNotAnnounced(svc.ID), true

@@ -79,7 +79,6 @@ func Run(ctx context.Context, v *ctl.View, net Network, namespace string, key mo
 		return nil, err
 	}
 	var checkers []*checker
-	announced := v.AnnouncedParts()
 	for _, svc := range services {
 		for _, p := range v.Parts(svc.Key) {
 			vips := p.Assigned
@@ -88,7 +87,7 @@ func Run(ctx context.Context, v *ctl.View, net Network, namespace string, key mo
 			}
 			for _, vip := range vips {
 				c := &checker{Check: Check{Service: svc.Key.String(), Address: vip}, view: v, net: net, svc: p}
-				c.checkStatus(announced[p.ID])
+				c.checkStatus()
 				checkers = append(checkers, c)
 			}
 		}
@@ -156,14 +155,14 @@ func (c *checker) fail(name, text, fix string) {
 }
 
 // checkStatus adds the first step: what Herald reports about the Service.
-func (c *checker) checkStatus(announced bool) {
+func (c *checker) checkStatus() {
 	const name = "Herald"
 	key := c.svc.Key
 	owners := c.view.Owners(c.svc.ID)
 	if g, ok := c.view.Announce.Group(c.svc.ID); ok && g.Has(c.Address) && len(owners) > 0 {
 		c.owner = model.NodeName(owners[0].Node)
 	}
-	why, unreachable := c.view.WhyUnreachable(c.svc, announced)
+	why, unreachable := c.view.WhyUnreachable(c.svc)
 	c.knownFault = unreachable
 	switch {
 	case unreachable:
@@ -172,7 +171,7 @@ func (c *checker) checkStatus(announced bool) {
 		c.skip(name, "the speakers are disabled, so the CNI must advertise the address")
 	case c.owner != "":
 		c.pass(name, fmt.Sprintf("reports that %s answers", c.owner))
-	case announced:
+	case c.view.Announced(c.svc.ID):
 		c.pass(name, "reports that it has sent a route to the routers")
 	default:
 		c.skip(name, "another load balancer assigned the address")

@@ -384,7 +384,6 @@ func (s *Status) checkSessions(v *ctl.View) {
 
 // checkServices counts the Services, and says why for each one that clients cannot reach.
 func (s *Status) checkServices(v *ctl.View) {
-	announced := v.AnnouncedParts()
 	formerIPHints := v.FormerIPHints()
 	for i := range v.Snapshot.Services {
 		svc := &v.Snapshot.Services[i]
@@ -405,18 +404,18 @@ func (s *Status) checkServices(v *ctl.View) {
 		} else if ctl.NeedsAttention(why) && len(svc.Assigned) > 0 && !svc.Contested { // checkParts reports the others
 			s.warning(about, why.Code, "%s", why.Text)
 		}
-		if s.checkParts(v, svc.Key, announced) {
+		if s.checkParts(v, svc.Key) {
 			s.Services.Good++
 		}
 	}
 }
 
 // checkParts adds a problem for each part of a Service that clients cannot reach, and reports whether they reach all. A
-// part is a set of IPs that are announced together. announced is the result of AnnouncedParts.
-func (s *Status) checkParts(v *ctl.View, key model.ServiceKey, announced map[model.Part]bool) (reachable bool) {
+// part is a set of IPs that are announced together.
+func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (reachable bool) {
 	reachable = true
 	for _, p := range v.Parts(key) {
-		why, unreachable := v.WhyUnreachable(p, announced[p.ID])
+		why, unreachable := v.WhyUnreachable(p)
 		if !unreachable {
 			continue
 		}
