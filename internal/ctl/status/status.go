@@ -116,42 +116,37 @@ const (
 	kindControlPlane = "control plane"
 )
 
-// subject is what a Finding is about: its fields About, Kind, Name and Address.
-type subject struct {
-	about, kind, name string
-	address           netip.Addr
+// whole starts a Finding about a kind as a whole, such as "kube-proxy".
+func whole(kind string) Finding {
+	return Finding{About: kind, Kind: kind}
 }
 
-// whole is the subject for a kind as a whole, such as "kube-proxy".
-func whole(kind string) subject {
-	return subject{about: kind, kind: kind}
+// named starts a Finding about one object, such as "Service shop/web".
+func named(kind, name string) Finding {
+	return Finding{About: kind + " " + name, Kind: kind, Name: name}
 }
 
-// named is the subject for one object, such as "Service shop/web".
-func named(kind, name string) subject {
-	return subject{about: kind + " " + name, kind: kind, name: name}
+// onNode starts a Finding about a component on one node, such as "speaker on node1".
+func onNode(kind, node string) Finding {
+	return Finding{About: kind + " on " + render.OrDash(node), Kind: kind, Name: node}
 }
 
-// onNode is the subject for a component on one node, such as "speaker on node1".
-func onNode(kind, node string) subject {
-	return subject{about: kind + " on " + render.OrDash(node), kind: kind, name: node}
-}
-
-func newFinding(of subject, code reason.Code, text string) Finding {
-	return Finding{
-		About: of.about, Kind: of.kind, Name: of.name, Address: of.address,
-		Reason: code, Text: text, Fix: ctl.FixOf(code),
-	}
+// with completes a Finding that has only its subject.
+func (f Finding) with(code reason.Code, text string) Finding {
+	f.Reason = code
+	f.Text = text
+	f.Fix = ctl.FixOf(code)
+	return f
 }
 
 // problem adds a problem. The code may be empty.
-func (s *Status) problem(of subject, code reason.Code, format string, args ...any) {
-	s.Problems = append(s.Problems, newFinding(of, code, fmt.Sprintf(format, args...)))
+func (s *Status) problem(about Finding, code reason.Code, format string, args ...any) {
+	s.Problems = append(s.Problems, about.with(code, fmt.Sprintf(format, args...)))
 }
 
 // warning adds a warning. The code may be empty.
-func (s *Status) warning(of subject, code reason.Code, format string, args ...any) {
-	s.Warnings = append(s.Warnings, newFinding(of, code, fmt.Sprintf(format, args...)))
+func (s *Status) warning(about Finding, code reason.Code, format string, args ...any) {
+	s.Warnings = append(s.Warnings, about.with(code, fmt.Sprintf(format, args...)))
 }
 
 // New checks the whole cluster.
@@ -370,7 +365,7 @@ func (s *Status) checkSessions(v *ctl.View) {
 		about := named(kindSession, session.Node+" to "+session.Peer)
 		if !session.Working() {
 			text := cmp.Or(session.Problem, "the session is "+render.OrDash(session.State))
-			f := newFinding(about, reason.NoSession, text)
+			f := about.with(reason.NoSession, text)
 			f.Fix = bgp.SessionFix(v, model.NodeName(session.Node))
 			s.Problems = append(s.Problems, f)
 			continue
@@ -422,8 +417,8 @@ func (s *Status) checkParts(v *ctl.View, key model.ServiceKey) (reachable bool) 
 		reachable = false
 		about := named(kindService, key.String())
 		if p.ID.IP.IsValid() {
-			about.address = p.ID.IP
-			about.about += " at " + p.ID.IP.String()
+			about.Address = p.ID.IP
+			about.About += " at " + p.ID.IP.String()
 		}
 		s.problem(about, why.Code, "%s", why.Text)
 	}
