@@ -435,13 +435,8 @@ func (s *Status) checkPools(v *ctl.View) {
 		p := &v.IPAM.Pools[i]
 		fill := PoolFill{Name: p.Name, IPv4: fillOf(p.IPv4), IPv6: fillOf(p.IPv6)}
 		s.Pools = append(s.Pools, fill)
-		if slices.ContainsFunc(v.Snapshot.Pools, func(x model.Pool) bool { return x.Name == p.Name && x.Frozen }) {
-			continue // it assigns no IPs, and has a finding of its own
-		}
-		if listsOnlyNodeIPs(v, p.Name) {
-			continue // it is meant to be full
-		}
-		if fill.IPv4.nearlyFull() || fill.IPv6.nearlyFull() {
+		isExempt := func(x model.Pool) bool { return x.Name == p.Name && mayBeFull(v, &x) }
+		if (fill.IPv4.nearlyFull() || fill.IPv6.nearlyFull()) && !slices.ContainsFunc(v.Snapshot.Pools, isExempt) {
 			nearlyFull = append(nearlyFull, fill)
 		}
 	}
@@ -474,10 +469,10 @@ func (s *Status) checkStrayPools(v *ctl.View) {
 	}
 }
 
-// listsOnlyNodeIPs reports whether a pool consists of the nodes' own IPs.
-func listsOnlyNodeIPs(v *ctl.View, pool string) bool {
+// mayBeFull reports whether a full pool needs no warning. A frozen pool assigns no IPs, and has a finding of its own.
+// A pool that consists of the nodes' own IPs is meant to be full.
+func mayBeFull(v *ctl.View, p *model.Pool) bool {
 	isOther := func(r model.Range) bool { return !v.Snapshot.IsNodeIP(r) }
-	return slices.ContainsFunc(v.Snapshot.Pools, func(p model.Pool) bool {
-		return p.Name == pool && len(p.Ranges) > 0 && !slices.ContainsFunc(p.Ranges, isOther)
-	})
+	onlyNodeIPs := len(p.Ranges) > 0 && !slices.ContainsFunc(p.Ranges, isOther)
+	return p.Frozen || onlyNodeIPs
 }
