@@ -14,14 +14,17 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/render"
 )
 
+// currentSpeakers returns the sorted nodes whose speakers' reports are up to date.
+func currentSpeakers(v *ctl.View) []model.NodeName {
+	isStale := func(node model.NodeName) bool { return v.WhyStale(node) != "" }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Speakers)), isStale)
+}
+
 // checkFirewalls warns about traffic between the nodes, such as probes and health checks, that a host firewall or a
 // switch blocks.
 func (s *Status) checkFirewalls(v *ctl.View) {
 	blockedFrom := map[string][]model.NodeName{}
-	for _, node := range slices.Sorted(maps.Keys(v.Speakers)) {
-		if v.WhyStale(node) != "" {
-			continue
-		}
+	for _, node := range currentSpeakers(v) {
 		state := v.SpeakerState(string(node))
 		for _, checked := range state.ChecksBlocked {
 			blockedFrom[checked] = append(blockedFrom[checked], node)
@@ -64,9 +67,9 @@ func (s *Status) checkHandoffLimits(v *ctl.View) { s.warnOfRules(v, ctl.LimitPro
 // routing rules. Many nodes usually have the same problem, so each problem gets one warning.
 func (s *Status) warnOfRules(v *ctl.View, problemsOf func(*v1beta1.RulesStatus) []string) {
 	nodesWith := map[string][]model.NodeName{}
-	for _, node := range slices.Sorted(maps.Keys(v.Speakers)) {
+	for _, node := range currentSpeakers(v) {
 		rules := v.SpeakerState(string(node)).Rules
-		if rules == nil || v.WhyStale(node) != "" {
+		if rules == nil {
 			continue
 		}
 		for _, problem := range problemsOf(rules) {

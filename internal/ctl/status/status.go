@@ -260,10 +260,7 @@ func (s *Status) checkPods(v *ctl.View) (reported map[model.NodeName]bool) {
 // reports of speakers that are down, which would keep listing a node as unreachable after it has recovered.
 func (s *Status) checkReachability(v *ctl.View, skip map[model.NodeName]bool) {
 	unreachableFrom := map[model.NodeName][]model.NodeName{}
-	for _, observer := range slices.Sorted(maps.Keys(v.Speakers)) {
-		if v.WhyStale(observer) != "" {
-			continue
-		}
+	for _, observer := range currentSpeakers(v) {
 		for _, node := range v.Speakers[observer].Unreachable {
 			unreachableFrom[node] = append(unreachableFrom[node], observer)
 		}
