@@ -82,7 +82,8 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 		if err != nil {
 			return err
 		}
-		return server.Show(ctl.NewView(c), "")
+		server.Show(ctl.NewView(c), "")
+		return nil
 	}
 	cfg, err := s.restConfig()
 	if err != nil {
@@ -131,9 +132,7 @@ func (u *updater) read() error {
 func (u *updater) run(ctx context.Context) {
 	readError := ""
 	for {
-		if err := u.server.Show(u.view, readError); err != nil {
-			panic("heraldctl: " + err.Error()) // an overview can always be encoded
-		}
+		u.server.Show(u.view, readError)
 		if !sleep.For(ctx, redrawPauseFactor*time.Since(u.readStarted)) {
 			return
 		}
