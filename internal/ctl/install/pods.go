@@ -111,10 +111,7 @@ func (c *Cluster) inspectNodes(ctx context.Context, w *workloads) (preflight.Rep
 	}
 	reports := preflight.Reports{}
 	err = poll.Until(ctx, c.Timeout, func() (string, error) { return c.collectReports(ctx, set, reports) })
-	if err != nil {
-		return nil, c.explainTimeout(ctx, err, pod.Labels)
-	}
-	return reports, nil
+	return reports, c.explainTimeout(ctx, err, pod.Labels)
 }
 
 // explainRejection adds advice if Pod Security admission may be what forbids a speaker Pod.
@@ -272,10 +269,7 @@ func (c *Cluster) runPod(ctx context.Context, pod *corev1.Pod) (message string, 
 		}
 		return pending, err
 	})
-	if err != nil {
-		return "", c.explainTimeout(ctx, err, pod.Labels)
-	}
-	return message, nil
+	return message, c.explainTimeout(ctx, err, pod.Labels)
 }
 
 // outcome returns the termination message of a Pod's first container, or an error if that cannot start or has failed.
