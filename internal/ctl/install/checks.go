@@ -37,8 +37,8 @@ type inventory struct {
 	pools      v1beta1.IPAddressPoolList
 	peers      v1beta2.BGPPeerList
 	cilium     ciliumScope
-	// poolIPs are the IPs of the existing pools.
-	poolIPs ipSet
+	// inPools reports whether an IP is in an existing pool.
+	inPools func(netip.Addr) bool
 }
 
 func (c *Cluster) readInventory(ctx context.Context) (*inventory, error) {
@@ -207,7 +207,7 @@ func enablesServiceLB(node corev1.Node) bool {
 
 // servedByOthers names the Services of a class that have an IP from outside the existing pools.
 func (inv *inventory) servedByOthers(class string) (names []string) {
-	isForeign := func(ip netip.Addr) bool { return !inv.poolIPs.Contains(ip) }
+	isForeign := func(ip netip.Addr) bool { return !inv.inPools(ip) }
 	for _, svc := range inv.services.Items {
 		ownClass := ptr.Deref(svc.Spec.LoadBalancerClass, "")
 		if ownClass == class && slices.ContainsFunc(snapshot.IngressIPs(svc.Status.LoadBalancer), isForeign) {
@@ -222,7 +222,7 @@ func (inv *inventory) checkClass(class string) preflight.Result {
 	var names []string
 	for _, svc := range inv.services.Items {
 		ownClass := ptr.Deref(svc.Spec.LoadBalancerClass, "")
-		if ownClass != class && slices.ContainsFunc(snapshot.Assigned(&svc), inv.poolIPs.Contains) {
+		if ownClass != class && slices.ContainsFunc(snapshot.Assigned(&svc), inv.inPools) {
 			names = append(names, svc.Namespace+"/"+svc.Name)
 		}
 	}
@@ -253,7 +253,7 @@ func (inv *inventory) assigned() map[netip.Addr]bool {
 	ips := map[netip.Addr]bool{}
 	for _, svc := range inv.services.Items {
 		for _, ip := range snapshot.IngressIPs(svc.Status.LoadBalancer) {
-			ips[ip] = inv.poolIPs.Contains(ip)
+			ips[ip] = inv.inPools(ip)
 		}
 	}
 	return ips

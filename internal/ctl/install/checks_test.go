@@ -32,7 +32,7 @@ func inventoryOf(t *testing.T, pairs ...string) *inventory {
 	for i := range inv.pools.Items {
 		live.Pools = append(live.Pools, &inv.pools.Items[i])
 	}
-	inv.poolIPs = ipsOfPools(live)
+	inv.inPools = inPoolsOf(live)
 	return inv
 }
 

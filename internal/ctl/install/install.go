@@ -105,7 +105,7 @@ func (in *Installer) Plan(ctx context.Context, upgrade bool) (*Plan, error) {
 	if p.live, err = cluster.Read(ctx, in.ViewClient, options); err != nil {
 		return nil, err
 	}
-	p.inventory.poolIPs = ipsOfPools(p.live)
+	p.inventory.inPools = inPoolsOf(p.live)
 	if p.next, err = p.workloads.lists.appliedTo(p.live); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func planRenumbering(c, next *cluster.State) renumbering {
 	if len(pools) == 0 && len(c.Pools) == 0 {
 		return r
 	}
-	poolIPs := ipsOfPools(c)
+	inPools := inPoolsOf(c)
 	v := ctl.NewView(next)
 	for i := range v.Snapshot.Services {
 		svc := &v.Snapshot.Services[i]
@@ -47,7 +47,7 @@ func planRenumbering(c, next *cluster.State) renumbering {
 			return !slices.Contains(d.Addresses, ip) || lacksLease(pools, d.Pools, ip)
 		}
 		// IPs are another load balancer's if no annotation names their pool, and no current pool contains them.
-		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, poolIPs.Contains)
+		isLeftover := len(svc.AssignedPools) == 0 && !slices.ContainsFunc(svc.Assigned, inPools)
 		getsIP := len(d.Addresses) > 0 || d.Reason.Code == reason.LeasePending
 		switch {
 		case len(pools) == 0:
@@ -105,22 +105,13 @@ func hasAdvertisement(v *ctl.View, pool string, svc *model.Service) bool {
 		slices.ContainsFunc(v.Snapshot.BGPAdvertisements, withBGP)
 }
 
-// ipSet is a set of IPs.
-type ipSet []model.Range
-
-// Contains reports whether an IP is in the set.
-func (s ipSet) Contains(ip netip.Addr) bool {
-	return slices.ContainsFunc(s, func(r model.Range) bool { return r.Contains(ip) })
-}
-
-// ipsOfPools returns the IPs of the cluster's pools as the allocator sees them, including DHCP leases and IPv6
-// prefixes.
-func ipsOfPools(c *cluster.State) ipSet {
-	var ips ipSet
-	for _, pool := range ctl.NewView(c).Snapshot.Pools {
-		ips = append(ips, pool.Ranges...)
+// inPoolsOf returns a function that reports whether an IP is in one of the cluster's pools as the allocator sees them,
+// including DHCP leases and IPv6 prefixes.
+func inPoolsOf(c *cluster.State) func(netip.Addr) bool {
+	pools := ctl.NewView(c).Snapshot.Pools
+	return func(ip netip.Addr) bool {
+		return slices.ContainsFunc(pools, func(p model.Pool) bool { return p.Contains(ip) })
 	}
-	return ips
 }
 
 // lacksLease reports whether all the named pools use DHCP, and none has leased the IP. That happens when a pool is
