@@ -256,14 +256,14 @@ func Balance(v *ctl.View) []Move {
 	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
 	for i := range v.Announce.Groups {
 		g := &v.Announce.Groups[i]
-		o := ownership(v, g)
-		if len(o.Nodes) != 1 { // it has no owner, or a switchover is in progress
+		owners, _ := v.GroupOwners(g)
+		if len(owners) != 1 { // it has no owner, or a switchover is in progress
 			continue
 		}
 		moves[g.Key] = newMove(g.Parts[0], g)
 		assignments = append(assignments, balance.Assignment{
 			Key:        g.Key,
-			Owner:      model.NodeName(o.Nodes[0]),
+			Owner:      model.NodeName(owners[0]),
 			Candidates: preferredCandidates(v, g),
 			Siblings:   closestSiblings(g),
 		})

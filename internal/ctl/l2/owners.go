@@ -5,9 +5,9 @@
 package l2
 
 import (
-	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -33,8 +33,6 @@ type Ownership struct {
 	// Reason is the code of the reason why Nodes is empty, if that is known. If Nodes is not empty, it is
 	// AddressConflict if another host answers as well, ReversePathFilter, or NodeHung.
 	Reason string `json:"reason,omitempty"`
-
-	group *announce.Group
 }
 
 // NodeShare counts what one node owns.
@@ -64,14 +62,13 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 	nodeKnown := f.Node == "" || v.HasNode(f.Node)
 	inNamespace := func(key model.ServiceKey) bool { return ctl.Matches(f.Namespace, key.Namespace) }
 	for i := range v.Announce.Groups {
-		o := ownership(v, &v.Announce.Groups[i])
-		if f.Node != "" && !slices.Contains(o.Nodes, f.Node) {
+		g := &v.Announce.Groups[i]
+		if owners, _ := v.GroupOwners(g); f.Node != "" && !slices.Contains(owners, f.Node) {
 			continue
 		}
 		nodeKnown = true
-		if slices.ContainsFunc(o.group.Services, inNamespace) {
-			o.Others = otherCandidates(v, &o)
-			out = append(out, o)
+		if slices.ContainsFunc(g.Services, inNamespace) {
+			out = append(out, ownership(v, g))
 		}
 	}
 	if !nodeKnown {
@@ -80,35 +77,29 @@ func Owners(v *ctl.View, f OwnersFilter) ([]Ownership, error) {
 	return out, nil
 }
 
-// ownership describes a VIP group, except for the Others field.
+// ownership describes a VIP group.
 func ownership(v *ctl.View, g *announce.Group) Ownership {
-	o := Ownership{Addresses: g.Addresses, Services: prose.Strings(g.Services), group: g}
+	o := Ownership{Addresses: g.Addresses, Services: prose.Strings(g.Services)}
 	o.Nodes, o.Interfaces = v.GroupOwners(g)
-	o.Reason = string(ownershipProblem(v, &o))
-	return o
-}
-
-// otherCandidates returns the eligible nodes of a VIP group that could serve it and do not own it.
-func otherCandidates(v *ctl.View, o *Ownership) (out []string) {
-	for _, c := range o.group.Candidates {
-		if node := string(c.Node); v.CanServe(o.group, c.Node) && !slices.Contains(o.Nodes, node) {
-			out = append(out, node)
+	o.Reason = string(ownershipProblem(v, g, len(o.Nodes) == 0))
+	for _, c := range g.Candidates {
+		if node := string(c.Node); v.CanServe(g, c.Node) && !slices.Contains(o.Nodes, node) {
+			o.Others = append(o.Others, node)
 		}
 	}
-	return out
+	return o
 }
 
 // ownershipProblem returns the value of Ownership.Reason: from the plan if that has one, and otherwise from the
 // condition heraldlb.io/Announced of one of the group's Services.
-func ownershipProblem(v *ctl.View, o *Ownership) reason.Code {
-	unowned := len(o.Nodes) == 0
-	if verdict := v.Announce.Verdict(announce.ProtocolL2, o.group.Parts[0]); unowned && verdict.Code != "" {
+func ownershipProblem(v *ctl.View, g *announce.Group, unowned bool) reason.Code {
+	if verdict := v.Announce.Verdict(announce.ProtocolL2, g.Parts[0]); unowned && verdict.Code != "" {
 		return verdict.Code
 	}
-	if unowned && v.NoSpeakerReady(o.group.Parts[0]) {
+	if unowned && v.NoSpeakerReady(g.Parts[0]) {
 		return reason.NoSpeaker
 	}
-	for _, id := range o.group.Parts {
+	for _, id := range g.Parts {
 		code := v.AnnouncementFailure(id).Code
 		if affectsWholeGroup(code) || (unowned && code != "") {
 			return code
@@ -130,20 +121,20 @@ func Shares(v *ctl.View) []NodeShare {
 		byNode[string(node)] = newShare(v, node)
 	}
 	for i := range v.Announce.Groups {
-		o := ownership(v, &v.Announce.Groups[i])
-		for _, node := range o.Nodes {
+		g := &v.Announce.Groups[i]
+		owners, _ := v.GroupOwners(g)
+		for _, node := range owners {
 			if byNode[node] == nil { // the Node is deleted, but its reports still exist
 				byNode[node] = newShare(v, model.NodeName(node))
 			}
-			byNode[node].Addresses += len(o.Addresses)
+			byNode[node].Addresses += len(g.Addresses)
 			byNode[node].Sets++
 		}
 	}
 	var out []NodeShare
-	for _, share := range byNode {
-		out = append(out, *share)
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		out = append(out, *byNode[node])
 	}
-	slices.SortFunc(out, func(a, b NodeShare) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }
 
