@@ -46,20 +46,15 @@ func (m Move) Subject() string { return describePart(m.part()) }
 // newMove returns the Move of a part, without From and To. g is its VIP group: the IPs that must have the same owner,
 // with all Services that share them.
 func newMove(id model.Part, g *announce.Group) Move {
-	return Move{Service: id.Service, IP: id.IP, With: sharers(g, id.Service)}
-}
-
-// sharers returns one Service of a VIP group from each namespace other than that of the given Service.
-func sharers(g *announce.Group, service model.ServiceKey) []model.ServiceKey {
-	var out []model.ServiceKey
-	seen := map[string]bool{service.Namespace: true}
+	m := Move{Service: id.Service, IP: id.IP}
+	seen := map[string]bool{id.Service.Namespace: true}
 	for _, key := range g.Services {
 		if !seen[key.Namespace] {
 			seen[key.Namespace] = true
-			out = append(out, key)
+			m.With = append(m.With, key)
 		}
 	}
-	return out
+	return m
 }
 
 // Moves plans the moves of a Service's VIPs to a node: one, or one for each VIP if they have separate owners. A valid
