@@ -67,12 +67,8 @@ func Explain(v *ctl.View, f Filter) (*Explanation, error) {
 	if err := validateFilter(v, f); err != nil {
 		return nil, err
 	}
-	parts := v.Parts(f.Service)
-	if len(parts) == 0 {
-		return nil, v.NotServedError(f.Service)
-	}
 	e := &Explanation{Paths: []Path{}}
-	for _, p := range parts {
+	for _, p := range v.Parts(f.Service) {
 		for _, path := range TracePaths(v, p, f) {
 			path.Address = p.ID.IP
 			e.Paths = append(e.Paths, path)
