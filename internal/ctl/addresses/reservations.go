@@ -27,7 +27,7 @@ func (l *lister) unusedReservedIPs() []Address {
 	var out []Address
 	for _, h := range l.view.IPAM.Reservations {
 		for _, held := range h.Addresses {
-			if l.assigned(held.Address) {
+			if len(l.view.Announce.ServicesAt(held.Address)) > 0 { // in a status, and not only planned
 				continue
 			}
 			out = append(out, Address{
@@ -40,12 +40,6 @@ func (l *lister) unusedReservedIPs() []Address {
 		}
 	}
 	return out
-}
-
-// assigned reports whether an IP is in the status of a Service. An IP that is only planned for one is not.
-func (l *lister) assigned(ip netip.Addr) bool {
-	hasIP := func(s model.Service) bool { return slices.Contains(s.Assigned, ip) }
-	return slices.ContainsFunc(l.view.Snapshot.Services, hasIP)
 }
 
 // quota returns a namespace's use of a pool in one family as "used/limit", or "" if there is no limit.
