@@ -11,15 +11,11 @@ import (
 // malformed is decoded with that part empty, and carries the error. A dump would otherwise lose these errors, because
 // the objects omit them from their JSON.
 func (c *State) collectDecodeErrors() {
+	c.DecodeErrors = map[string]api.DecodeErrors{}
 	for name, obj := range c.customResources() {
-		errs := api.DecodeErrorsOf(obj)
-		if errs == (api.DecodeErrors{}) {
-			continue
+		if errs := api.DecodeErrorsOf(obj); errs != (api.DecodeErrors{}) {
+			c.DecodeErrors[name] = errs
 		}
-		if c.DecodeErrors == nil {
-			c.DecodeErrors = map[string]api.DecodeErrors{}
-		}
-		c.DecodeErrors[name] = errs
 	}
 }
 
