@@ -241,10 +241,7 @@ func (e *explanation) deadNodesWithEndpoints() map[model.NodeName]bool {
 			continue
 		}
 		for _, ep := range slice.Endpoints {
-			if ep.NodeName == nil {
-				continue
-			}
-			node := model.NodeName(*ep.NodeName)
+			node := model.NodeName(ptr.Deref(ep.NodeName, ""))
 			if e.view.Dead[node] && e.view.Proxies[node] == "" {
 				ready := ptr.Deref(ep.Conditions.Ready, true)
 				out[node] = out[node] || ready
