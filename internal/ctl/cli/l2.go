@@ -75,9 +75,15 @@ func moveCommand(s *source) *cobra.Command {
 		Example:           moveExample,
 		Args:              oneArgument("specify one Service: heraldctl l2 move NAMESPACE/NAME --to NODE"),
 		ValidArgsFunction: s.complete(&corev1.ServiceList{}),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return runMove(cmd, s, args[0], ip, to)
+		PreRunE: func(_ *cobra.Command, args []string) error {
+			if to == "" {
+				return fmt.Errorf("--to is required: heraldctl l2 move %s --to NODE", args[0])
+			}
+			return nil
 		},
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, key model.ServiceKey) error {
+			return runMove(cmd, s, v, key, ip, to)
+		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "destination node")
 	cmd.Flags().TextVar(&ip, "ip", netip.Addr{}, "move only this `IP` (default: all of the Service's)")
@@ -85,19 +91,8 @@ func moveCommand(s *source) *cobra.Command {
 	return cmd
 }
 
-func runMove(cmd *cobra.Command, s *source, service string, ip netip.Addr, to string) error {
-	if to == "" {
-		return fmt.Errorf("--to is required: heraldctl l2 move %s --to NODE", service)
-	}
-	key, err := s.serviceKey(service)
-	if err != nil {
-		return err
-	}
+func runMove(cmd *cobra.Command, s *source, v *ctl.View, key model.ServiceKey, ip netip.Addr, to string) error {
 	api, err := s.connect()
-	if err != nil {
-		return err
-	}
-	v, err := s.view(cmd, key)
 	if err != nil {
 		return err
 	}
@@ -139,20 +134,16 @@ func balanceCommand(s *source) *cobra.Command {
 		Long:    balanceLong,
 		Example: `  heraldctl l2 balance --dry-run`,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runBalance(cmd, s, dryRun)
-		},
+		RunE: s.withView(func(cmd *cobra.Command, v *ctl.View, _ model.ServiceKey) error {
+			return runBalance(cmd, s, v, dryRun)
+		}),
 	}
 	addDryRunFlag(cmd.Flags(), &dryRun, "only print the moves")
 	return cmd
 }
 
-func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
+func runBalance(cmd *cobra.Command, s *source, v *ctl.View, dryRun bool) error {
 	api, err := s.connect()
-	if err != nil {
-		return err
-	}
-	v, err := s.view(cmd, model.ServiceKey{})
 	if err != nil {
 		return err
 	}
