@@ -89,14 +89,6 @@ func checkDrain(cmd *cobra.Command, s *source, node string, wait bool) error {
 	return nil
 }
 
-func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
-	if err := drain.SetDrained(cmd.Context(), api, node, true); err != nil {
-		return err
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "Node %s stays drained until you run: heraldctl drain %[1]s --undo\n", node)
-	return followDrain(cmd, s, api, node, wait)
-}
-
 // printWarning prints a warning, unless it is empty.
 func printWarning(cmd *cobra.Command, warning string) {
 	if warning != "" {
@@ -104,8 +96,12 @@ func printWarning(cmd *cobra.Command, warning string) {
 	}
 }
 
-// followDrain prints the state of a drained node whenever that changes, until the drain is done.
-func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
+// runDrain takes a node out of service, and prints its state whenever that changes, until the drain is done.
+func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) error {
+	if err := drain.SetDrained(cmd.Context(), api, node, true); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Node %s stays drained until you run: heraldctl drain %[1]s --undo\n", node)
 	deadline := time.Now().Add(withdrawalTimeout)
 	withdrawn := false // never reset: a restarted speaker may briefly report that it is not drained
 	printed := ""
