@@ -83,7 +83,7 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		m.Warn("the CRDs are already replaced, and --back needs the file that the first run saved: " +
 			backupErr.Error())
 	}
-	if err := m.checkValuesKept(ctx, f); err != nil {
+	if err := m.checkValuesKept(ctx, f, r); err != nil {
 		return nil, err
 	}
 	steps = remaining(steps)
@@ -94,7 +94,7 @@ func (m *MetalLB) Plan(ctx context.Context, out io.Writer) ([]Step, error) {
 		return steps, nil
 	}
 	fmt.Fprintln(out, "Running preflight checks.")
-	if err := m.preflight(ctx, f, steps); err != nil {
+	if err := m.preflight(ctx, f, r, steps); err != nil {
 		if !m.Force {
 			return nil, fmt.Errorf("preflight checks failed, and nothing was changed:\n%w", err)
 		}

@@ -43,8 +43,7 @@ func (m *MetalLB) checkHelm(ctx context.Context) error {
 
 // preflight returns all the problems that would make one of the steps fail, or break a Service. Once an earlier run has
 // begun to install Herald, it only rechecks the values, the images, the ports and unsupported configuration.
-func (m *MetalLB) preflight(ctx context.Context, f Found, steps []Step) error {
-	r := newRelease(f, m.Options)
+func (m *MetalLB) preflight(ctx context.Context, f Found, r release, steps []Step) error {
 	manifest, err := m.manifest(ctx, f, r)
 	if err != nil {
 		return fmt.Errorf("helm cannot install Herald: %w", err)

@@ -21,8 +21,7 @@ func redeploys(f Found, r release) bool {
 // checkValuesKept fails if a run without Helm arguments would reset values that the user has set. Reusing the release's
 // values is not an option, because they may include the temporary ports that let Herald run alongside MetalLB (see
 // sideBySideValues).
-func (m *MetalLB) checkValuesKept(ctx context.Context, f Found) error {
-	r := newRelease(f, m.Options)
+func (m *MetalLB) checkValuesKept(ctx context.Context, f Found, r release) error {
 	if !redeploys(f, r) || len(m.HelmArgs) > 0 {
 		return nil
 	}
