@@ -110,8 +110,7 @@ func (f *Found) heraldOnDefaultPorts() bool {
 // Workload is a Deployment or a DaemonSet. The zero value means that there is none.
 type Workload struct {
 	ref
-	PodLabels k8slabels.Set
-	podSpec   corev1.PodSpec
+	template corev1.PodTemplateSpec
 	// HasPods is true until all Pods of a DaemonSet are gone.
 	HasPods bool
 	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date, and for Herald's controller once
@@ -126,7 +125,7 @@ type Workload struct {
 func (w Workload) exists() bool { return w.name != "" }
 
 func (w Workload) selects(pod *object) bool {
-	return w.PodLabels.AsSelector().Matches(k8slabels.Set(pod.Metadata.Labels))
+	return k8slabels.Set(w.template.Labels).AsSelector().Matches(k8slabels.Set(pod.Metadata.Labels))
 }
 
 // errNone means that the cluster has no MetalLB, not even a stopped one.
@@ -264,12 +263,11 @@ func workloadOf(o *object) Workload {
 	allReady := st.NumberReady > 0 && st.NumberReady == st.DesiredNumberScheduled
 	upToDate := st.ObservedGeneration == o.Metadata.Generation && st.NumberReady == st.UpdatedNumberScheduled
 	w := Workload{
-		ref:       o.ref(),
-		PodLabels: o.Spec.Template.Labels,
-		podSpec:   o.Spec.Template.Spec,
-		HasPods:   !o.hasNoPods(),
-		Ready:     allReady && upToDate,
-		Stopped:   selectsNoNode || scaledToZero,
+		ref:      o.ref(),
+		template: o.Spec.Template,
+		HasPods:  !o.hasNoPods(),
+		Ready:    allReady && upToDate,
+		Stopped:  selectsNoNode || scaledToZero,
 	}
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {

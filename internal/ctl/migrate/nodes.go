@@ -52,7 +52,7 @@ func (w Workload) checkTaints(node *corev1.Node) error {
 		builtIn := strings.HasPrefix(taint.Key, "node.kubernetes.io/")
 		blocks := !builtIn && taint.Effect != corev1.TaintEffectPreferNoSchedule
 		tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, true) }
-		if blocks && !slices.ContainsFunc(w.podSpec.Tolerations, tolerates) {
+		if blocks && !slices.ContainsFunc(w.template.Spec.Tolerations, tolerates) {
 			return fmt.Errorf("%s does not tolerate the %s taint of node %s, so a rollback could not restart its Pod "+
 				"there: add the taint to its tolerations, or delete the Pod", w.ref, taint.ToString(), node.Name)
 		}
@@ -67,7 +67,7 @@ func (w Workload) hostPorts() (ports []preflight.Port) {
 		number, _ := strconv.Atoi(port) // 0 matches no port
 		ports = append(ports, preflight.Port{Network: network, Number: number})
 	}
-	for _, c := range w.podSpec.Containers {
+	for _, c := range w.template.Spec.Containers {
 		for _, p := range c.Ports {
 			if !kube.IsGossipPort(p) {
 				ports = append(ports, preflight.Port{Network: "tcp", Number: int(p.ContainerPort)})
