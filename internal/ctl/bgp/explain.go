@@ -44,7 +44,8 @@ const (
 )
 
 func newPath(node model.NodeName, peer string, why reason.Reason, fix string) Path {
-	return Path{Node: string(node), Peer: peer, Reason: why.Code, Text: why.Text, Fix: fix}
+	announced := why.Code == reason.Announcing
+	return Path{Node: string(node), Peer: peer, Announced: announced, Reason: why.Code, Text: why.Text, Fix: fix}
 }
 
 // Configured reports whether the node is configured to advertise the Service to the router, even if it currently
@@ -170,9 +171,7 @@ func peerPaths(v *ctl.View, svc ctl.Part, node *model.Node, peer string, plan *c
 			continue
 		}
 		why, fix := explainSession(v, svc, node, session, plan)
-		p := newPath(node.Name, session.Peer, why, fix)
-		p.Announced = why.Code == reason.Announcing
-		out = append(out, p)
+		out = append(out, newPath(node.Name, session.Peer, why, fix))
 	}
 	if out == nil {
 		why := reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node")
