@@ -12,6 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/ctl/cluster"
 	"github.com/heraldlb/herald/internal/ctl/drain"
 	"github.com/heraldlb/herald/internal/sleep"
 )
@@ -106,7 +107,7 @@ func runDrain(cmd *cobra.Command, s *source, api client.Client, node string, wai
 	withdrawn := false // never reset: a restarted speaker may briefly report that it is not drained
 	printed := ""
 	for {
-		c, err := s.read(cmd, api, model.ServiceKey{})
+		c, err := cluster.Read(cmd.Context(), api, s.readOptions(cmd, model.ServiceKey{}))
 		if err != nil {
 			return err
 		}

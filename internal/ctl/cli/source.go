@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/rest"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/charts"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -104,12 +103,7 @@ func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*cluster.State
 	if err != nil {
 		return nil, err
 	}
-	return s.read(cmd, api, also)
-}
-
-// read takes a snapshot of the cluster, with the options of the flags.
-func (s *source) read(cmd *cobra.Command, from client.Client, also model.ServiceKey) (*cluster.State, error) {
-	return cluster.Read(cmd.Context(), from, s.readOptions(cmd, also))
+	return cluster.Read(cmd.Context(), api, s.readOptions(cmd, also))
 }
 
 // readOptions returns the options of the flags for a snapshot that is taken now.
