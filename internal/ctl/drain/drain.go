@@ -233,8 +233,10 @@ func (d Drain) Progress(wait bool) (Progress, error) {
 
 // Warnings returns the caveats of the drain: IPs that cannot move, and connections that will be reset.
 func (d Drain) Warnings() (warnings []string) {
-	if warning := d.ownIPWarning(); warning != "" {
-		warnings = append(warnings, warning)
+	if users := d.usersOfOwnIPs(); len(users) > 0 {
+		const format = "node %q keeps receiving traffic for Service %s on its own IP, which cannot move. " +
+			"Remove that IP from DNS before you shut the node down"
+		warnings = append(warnings, fmt.Sprintf(format, d.node, render.Enumerate(users, maxNamedServices)))
 	}
 	movesTraffic := len(d.l2Switchovers()) > 0 || len(d.bgpSwitchovers()) > 0
 	if warning := d.view.ResetWarning(string(d.node)); movesTraffic && warning != "" {
@@ -254,19 +256,14 @@ func (d Drain) needsSuccessor(ips []netip.Addr) bool {
 	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !d.isOwnIP(ip) })
 }
 
-// ownIPWarning names the Services that use the node's own IPs, or returns "".
-func (d Drain) ownIPWarning() string {
-	var users []model.ServiceKey
+// usersOfOwnIPs returns the Services that use the node's own IPs.
+func (d Drain) usersOfOwnIPs() (users []model.ServiceKey) {
 	for i := range d.view.Snapshot.Services {
 		if svc := &d.view.Snapshot.Services[i]; slices.ContainsFunc(svc.Assigned, d.isOwnIP) {
 			users = append(users, svc.Key)
 		}
 	}
-	if len(users) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("node %q keeps receiving traffic for Service %s on its own IP, which cannot move. "+
-		"Remove that IP from DNS before you shut the node down", d.node, render.Enumerate(users, maxNamedServices))
+	return users
 }
 
 // checkCountsConnections returns an error unless a node's speaker can hand off connections, and report how many are
