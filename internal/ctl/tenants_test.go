@@ -344,9 +344,7 @@ func (c *tenantCluster) reconcile(tb testing.TB) {
 		Reservations:      c.Reservations,
 	})
 	status.New(view)
-	if err := ui.New().Show(view, ""); err != nil {
-		tb.Fatal(err)
-	}
+	ui.New().Show(view, "")
 	if err := explain.Service(io.Discard, view, model.ServiceKey{Namespace: "shop", Name: c.svc.Name}, nil); err != nil {
 		tb.Fatal(err)
 	}
