@@ -145,7 +145,12 @@ func attacks() []attack {
 		{name: "newer Service is announced from other nodes", initial: combine(label("far"), requestIP)},
 		{name: "newer Service uses the victim's port", initial: combine(port, requestIP)},
 		{name: "newer Service has the Local policy", initial: combine(setLocal, requestIP)},
-		{name: "the same selector in another namespace", victim: local, initial: combine(setLocal, requestIP)},
+		{name: "the same selector in another namespace, without a request", victim: local, initial: setLocal},
+		{
+			name:    "the same selector, where a pool allows sharing in one namespace only",
+			victim:  func(s *corev1.Service) { local(s); strict(s) },
+			initial: combine(setLocal, requestIP),
+		},
 		{
 			name:    "no selector",
 			victim:  func(s *corev1.Service) { local(s); s.Spec.Selector = nil },
