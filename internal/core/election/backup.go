@@ -71,9 +71,8 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	index := max(0, slices.Index(backups, e.cfg.Self))
 	turn := f.at.Add(e.skewTime(index))
 	// Proxying directs clients to the owner, so it only helps if the owner's node may be forwarding traffic while its
-	// speaker is down. If probeFirst is false, the owner is known to have failed, or must give up the group anyway. An
-	// owner that has just won a conflict has a running speaker, even if its heartbeats have not arrived yet.
-	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown && g.conflicts.winner != c.Owner
+	// speaker is down. If probeFirst is false, the owner is known to have failed, or must give up the group anyway.
+	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown
 	if e.now.Before(turn) {
 		e.scheduler.schedule(g, turn)
 		if index == 0 && ownerMayServe {
