@@ -239,13 +239,14 @@ func (s *synchronizer) reprobe(affected func(clientInterfaces []string) bool) {
 	}
 }
 
-// stage returns the stage that this speaker publishes.
+// stage returns the stage that this speaker publishes. One that leaves before it has the table cannot switch its groups
+// over. It does not publish StageStopped, which its backups would take for a restart.
 func (s *synchronizer) stage() replication.Stage {
 	switch {
+	case s.state == joining && s.local.lifecycle != restarting:
+		return replication.StageJoining
 	case s.local.lifecycle != operating:
 		return replication.StageStopped
-	case s.state == joining:
-		return replication.StageJoining
 	}
 	return replication.StageReady
 }
