@@ -76,6 +76,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves), h.followsMoveDuringPortFault(move, earlierMoves):
 		return missedUpdate
+	case move.VIP == h.offSubnetVIP && h.followsRecoveryDuringOutage(move):
+		return missedUpdate
 	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
 	case h.lossy && followsOtherBackup(move, earlierMoves, claimSpreadTime):
@@ -184,6 +186,22 @@ func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.M
 		})
 		return i.failsLANPort() && actedOnMissedMove && move.At <= i.end+settleTime
 	})
+}
+
+// followsRecoveryDuringOutage reports whether a VIP returns to a node whose port recovered while the switch was down.
+// That node has not learnt of its successor, and announces the VIP on the second segment. The successor is off the
+// cluster network by then, so it cedes (docs/development/protocol.md, section 6.9).
+func (h *history) followsRecoveryDuringOutage(move sim.Move) bool {
+	for _, outage := range h.incidents {
+		recoveredMeanwhile := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.node == move.To && i.failsLANPort() && i.begin < outage.begin && i.overlaps(outage)
+		})
+		justEnded := outage.end <= move.At && move.At <= outage.end+settleTime
+		if outage.effects.has(stopsLAN) && recoveredMeanwhile && justEnded {
+			return true
+		}
+	}
+	return false
 }
 
 // followsUnnoticedOutage reports whether a VIP returns to a node whose port failed while no other node answered its

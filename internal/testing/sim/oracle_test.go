@@ -29,9 +29,12 @@ const (
 // without service for noticeably longer, nor lose more connections.
 func TestComparisonWithMetalLB(t *testing.T) {
 	t.Parallel()
-	kinds := append(eventKinds(), eventKind{name: "pause", begin: (*trial).pause})
-	history := func(seed uint64) (string, limitation) { return runTrial(seed, kinds) }
-	runHistories(t, history, *seedCount, 5+*seedCount/75)
+	runHistories(t, compareWithMetalLB, *seedCount, 5+*seedCount/75)
+}
+
+// compareWithMetalLB runs one history of TestComparisonWithMetalLB.
+func compareWithMetalLB(seed uint64) (failure string, met limitation) {
+	return runTrial(seed, append(eventKinds(), eventKind{name: "pause", begin: (*trial).pause}))
 }
 
 // TestRegressionTrials runs the histories in which Herald was once worse than MetalLB.
@@ -47,6 +50,16 @@ func TestRegressionTrials(t *testing.T) {
 	} {
 		if failure, met := runTrial(seed, eventKinds()); failure != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, failure, met)
+		}
+	}
+	for _, seed := range []uint64{
+		// The same as 30886, on a node whose earlier speaker had written a claim.
+		8361,
+		// A backup yielded to an owner whose speaker had crashed, and did not proxy for it.
+		14474,
+	} {
+		if failure, _ := compareWithMetalLB(seed); failure != "" {
+			t.Errorf("seed %d: %s", seed, failure)
 		}
 	}
 }
@@ -87,7 +100,7 @@ func newTrial(cfg sim.Config, fail func(format string, args ...any)) *trial {
 	return t
 }
 
-// runTrial runs one history of TestComparisonWithMetalLB: up to three faults, which begin within seconds.
+// runTrial runs one history: up to three faults, which begin within seconds.
 func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cfg := sim.Config{
@@ -149,7 +162,7 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 // last two cases consider only the size of the excess, not its cause.
 func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
 	switch {
-	case len(t.events) == 1:
+	case len(t.events) == 1 && !t.events[0].kind.severalFaults:
 		return ""
 	case !moreResets && t.hitsNodeWithoutSpeaker():
 		return faultWithoutSpeaker
@@ -217,6 +230,8 @@ type eventKind struct {
 	begin func(t *trial, node model.NodeName, duration time.Duration)
 	// allNodes means that it hits all nodes.
 	allNodes bool
+	// severalFaults means that it delays a different component on each node.
+	severalFaults bool
 	// keepsSpeakerDown means that it stops the speaker, or keeps it from starting, while kube-proxy runs on.
 	keepsSpeakerDown bool
 }
@@ -228,7 +243,7 @@ func eventKinds() []eventKind {
 		{name: "blocked port", begin: failLink(sim.Blocked)},
 		{name: "hang", begin: (*trial).hang},
 		{name: "power cut", begin: (*trial).cutPower},
-		{name: "cold start", begin: (*trial).coldStart, allNodes: true},
+		{name: "cold start", begin: (*trial).coldStart, allNodes: true, severalFaults: true},
 		{name: "reboot", begin: (*trial).reboot},
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
 		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
@@ -238,9 +253,13 @@ func eventKinds() []eventKind {
 		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, keepsSpeakerDown: true},
 	}
 	for component := sim.IP; component <= sim.Pod; component++ {
+		begin := stopComponent(component, sim.Killed)
+		if component == sim.IP {
+			begin = (*trial).loseIP
+		}
 		kinds = append(kinds, eventKind{
 			name:             "lost " + component.String(),
-			begin:            stopComponent(component, sim.Killed),
+			begin:            begin,
 			keepsSpeakerDown: component == sim.Speaker || component == sim.Kubelet || component == sim.Runtime,
 		})
 	}
@@ -266,6 +285,14 @@ func failLink(state sim.Port) func(*trial, model.NodeName, time.Duration) {
 			}
 		})
 	}
+}
+
+// loseIP removes the IP of a node, which silences its speaker like a failed link.
+func (t *trial) loseIP(node model.NodeName, duration time.Duration) {
+	if duration >= liveness.DefaultDeadInterval {
+		t.unreachable = append(t.unreachable, node)
+	}
+	t.stop(0, node, sim.IP, sim.Killed, duration)
 }
 
 // stopRuntime returns an event in which the container runtime ends with its containers, while the kubelet runs on.
