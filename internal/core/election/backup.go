@@ -72,7 +72,7 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	turn := f.at.Add(e.skewTime(index))
 	// Proxying directs clients to the owner, so it only helps if the owner's node may be forwarding traffic while its
 	// speaker is down. If probeFirst is false, the owner is known to have failed, or must give up the group anyway.
-	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown
+	ownerMayServe := f.probeFirst && g.monitor.status == ownerSpeakerDown && !e.winnerFailsProbes(g, c)
 	if e.now.Before(turn) {
 		e.scheduler.schedule(g, turn)
 		if index == 0 && ownerMayServe {
@@ -99,6 +99,13 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 	case !ownerMayServe:
 		e.scheduler.schedule(g, deadline)
 	}
+}
+
+// winnerFailsProbes reports whether the owner has just won a conflict, and does not answer probes. That causes no
+// failover during the hold-down, but it is no reason to direct clients to the owner either.
+func (e *elector) winnerFailsProbes(g *group, c replication.Claim) bool {
+	_, probesFail := e.peers.FailedSince(c.Owner, e.cluster.localClientInterfaces(g))
+	return probesFail && g.conflicts.winner == c.Owner
 }
 
 // findFailover returns the first reason to take a group from its owner (section 6.6), and reports false if there is
@@ -225,8 +232,7 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 func (e *elector) needsEvidence(g *group, c replication.Claim) bool {
 	// If no check has ever found the owner's kube-proxy healthy, for example because its port is closed, evidence is
 	// unobtainable. A graceful shutdown is then accepted instead, so that a rolling update moves no VIPs. This does not
-	// apply at epoch 0: that speaker stopped before it wrote a claim, so it never served the group and had no chance to
-	// switch it over.
+	// apply at epoch 0: that speaker stopped before it wrote a claim, so it never served the group.
 	trustRestart := e.cluster.hasStopped(c.Owner) && e.peers.LastServed(c.Owner).IsZero() && c.Epoch > 0
 	// An early takeover only helps if this node can reach the clients. If no host has ever answered on its client
 	// interfaces, it may be the one that is cut off. A proxyOnly node normally has no client interfaces at all.
