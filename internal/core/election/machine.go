@@ -269,6 +269,7 @@ func (m *Machine) SetMember(node model.NodeName, member bool) {
 
 // Stop begins the shutdown of this speaker; keep stepping until Done. If the node is leaving the cluster, the speaker
 // switches over its groups first. Otherwise they stay with the node, and the backups proxy until a new speaker runs.
+// A speaker that leaves while it is joining has no table to switch over from, and its backups treat it as crashed.
 func (m *Machine) Stop(leaving bool) {
 	if leaving {
 		m.local.lifecycle = leavingCluster

@@ -73,7 +73,7 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 type Accepted map[ObjectID]v1beta1.AcceptedVersion
 
 // Build is like the Build function, but also returns the versions that it accepts, which the controller records. now
-// only determines when c discards its conversions.
+// only determines when c discards its conversions. opt.LBClass must be the same in each call.
 func (c *Converter) Build(o Objects, opt Options, now time.Time) (model.Snapshot, []Problem, Accepted) {
 	b := &builder{opt: opt, facts: nodeFactsOf(o), accepted: Accepted{}, fellBack: map[ObjectID]bool{}}
 	pools := inNamespace(o.Pools, opt.Namespace)
