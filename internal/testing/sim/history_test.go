@@ -116,6 +116,16 @@ func TestSlowSwitchoverHistories(t *testing.T) {
 	}
 }
 
+// TestRecoveryDuringOutageHistories runs histories that only followsRecoveryDuringOutage explains.
+func TestRecoveryDuringOutageHistories(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{420001805, 420010747} {
+		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != missedUpdate {
+			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, missedUpdate)
+		}
+	}
+}
+
 // historyRun shares the seeds of runHistories among its workers.
 type historyRun struct {
 	t         *testing.T

@@ -76,7 +76,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves), h.followsMoveDuringPortFault(move, earlierMoves):
 		return missedUpdate
-	case move.VIP == h.offSubnetVIP && h.followsRecoveryDuringOutage(move):
+	case move.VIP == h.offSubnetVIP && h.followsRecoveryDuringOutage(move, earlierMoves):
 		return missedUpdate
 	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
@@ -191,13 +191,16 @@ func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.M
 // followsRecoveryDuringOutage reports whether a VIP returns to a node whose port recovered while the switch was down.
 // That node has not learnt of its successor, and announces the VIP on the second segment. The successor is off the
 // cluster network by then, so it cedes (docs/development/protocol.md, section 6.9).
-func (h *history) followsRecoveryDuringOutage(move sim.Move) bool {
-	for _, outage := range h.incidents {
-		recoveredMeanwhile := slices.ContainsFunc(h.incidents, func(i incident) bool {
-			return i.node == move.To && i.failsLANPort() && i.begin < outage.begin && i.overlaps(outage)
+func (h *history) followsRecoveryDuringOutage(move sim.Move, earlierMoves []sim.Move) bool {
+	for _, own := range h.incidents {
+		lostVIP := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+			return earlier.VIP == move.VIP && earlier.From == own.node && own.begin <= earlier.At && earlier.At <= own.end
 		})
-		justEnded := outage.end <= move.At && move.At <= outage.end+settleTime
-		if outage.effects.has(stopsLAN) && recoveredMeanwhile && justEnded {
+		recoveredDuringOutage := slices.ContainsFunc(h.incidents, func(outage incident) bool {
+			justEnded := outage.end <= move.At && move.At <= outage.end+settleTime
+			return outage.effects.has(stopsLAN) && outage.begin <= own.end && own.end <= outage.end && justEnded
+		})
+		if own.node == move.To && own.failsLANPort() && lostVIP && recoveredDuringOutage {
 			return true
 		}
 	}

@@ -52,14 +52,14 @@ func TestRegressionTrials(t *testing.T) {
 			t.Errorf("seed %d: %s%s", seed, failure, met)
 		}
 	}
-	for _, seed := range []uint64{
+	for seed, want := range map[uint64]limitation{
 		// The same as 30886, on a node whose earlier speaker had written a claim.
-		8361,
+		8361: slowRelearning,
 		// A backup yielded to an owner whose speaker had crashed, and did not proxy for it.
-		14474,
+		14474: "",
 	} {
-		if failure, _ := compareWithMetalLB(seed); failure != "" {
-			t.Errorf("seed %d: %s", seed, failure)
+		if failure, met := compareWithMetalLB(seed); failure != "" || met != want {
+			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 func (t *trial) checkNoWorse(comparison *sim.Comparison) limitation {
 	herald := comparison.Herald()
 	metalLB := comparison.MetalLB()
-	if len(t.events) > 1 {
+	if t.hasSeveralFaults() {
 		metalLB = comparison.UnluckyMetalLB()
 	}
 	excess := max(herald.NewClients-metalLB.NewClients, herald.KnownClients-metalLB.KnownClients)
@@ -143,6 +143,8 @@ func (t *trial) checkNoWorse(comparison *sim.Comparison) limitation {
 	}
 	return excuse
 }
+
+func (t *trial) hasSeveralFaults() bool { return len(t.events) > 1 || t.events[0].kind.severalFaults }
 
 // fastFailovers counts the moves that are the accepted price of failing over sooner than MetalLB. For example, an
 // outage of 3 s moves the VIP and resets its connections with Herald, whereas MetalLB waits it out. Each outage or hang
@@ -162,7 +164,7 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 // last two cases consider only the size of the excess, not its cause.
 func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
 	switch {
-	case len(t.events) == 1 && !t.events[0].kind.severalFaults:
+	case !t.hasSeveralFaults():
 		return ""
 	case !moreResets && t.hitsNodeWithoutSpeaker():
 		return faultWithoutSpeaker
