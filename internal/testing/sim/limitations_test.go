@@ -39,6 +39,7 @@ const (
 	faultWithoutSpeaker limitation = "A node that breaks while its speaker is down can keep its VIPs for longer."
 	slowRelearning      limitation = "A speaker that was itself out of touch needs up to 6 seconds more to take over."
 	noFailback          limitation = "A VIP does not return to a node that has recovered, although its connections would."
+	movesToBrokenNode   limitation = "A VIP that has moved stays on its new node even if that loses its Service rules."
 )
 
 // TestLimitationsAreDocumented checks that every limitation that the simulation tolerates is documented for users.
@@ -52,7 +53,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
-		faultWithoutSpeaker, slowRelearning, noFailback,
+		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
 			t.Errorf("%s lacks the sentence %q", path, sentence)

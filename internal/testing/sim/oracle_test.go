@@ -168,6 +168,8 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 		return ""
 	case !moreResets && t.hitsNodeWithoutSpeaker():
 		return faultWithoutSpeaker
+	case !moreResets && t.hasMovedToNodeWithoutRules(comparison):
+		return movesToBrokenNode
 	case !moreResets && excess <= maxRelearningTime:
 		return slowRelearning
 	case excess <= maxRelearningTime && t.Owner(comparison.VIP) != comparison.FirstOwner:
@@ -176,6 +178,14 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 		return missedUpdate
 	}
 	return ""
+}
+
+// hasMovedToNodeWithoutRules reports whether a VIP has moved to a node that has lost its rules during the trial.
+func (t *trial) hasMovedToNodeWithoutRules(comparison *sim.Comparison) bool {
+	return slices.ContainsFunc(t.Moves, func(move sim.Move) bool {
+		lostRules := func(e event) bool { return e.node == move.To && e.kind.losesRules }
+		return move.VIP == comparison.VIP && slices.ContainsFunc(t.events, lostRules)
+	})
 }
 
 // hasReturned reports whether a VIP has gone back to its first owner.
@@ -236,6 +246,8 @@ type eventKind struct {
 	severalFaults bool
 	// keepsSpeakerDown means that it stops the speaker, or keeps it from starting, while kube-proxy runs on.
 	keepsSpeakerDown bool
+	// losesRules means that it removes the Service rules of a node that keeps running.
+	losesRules bool
 }
 
 // eventKinds returns the events that a trial picks from. The seeds of TestRegressionTrials depend on this list.
@@ -263,6 +275,7 @@ func eventKinds() []eventKind {
 			name:             "lost " + component.String(),
 			begin:            begin,
 			keepsSpeakerDown: component == sim.Speaker || component == sim.Kubelet || component == sim.Runtime,
+			losesRules:       component == sim.Rules,
 		})
 	}
 	return kinds
