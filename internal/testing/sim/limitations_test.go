@@ -81,7 +81,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return missedUpdate
 	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
-	case h.lossy && followsOtherBackup(move, earlierMoves, claimSpreadTime):
+	case (h.lossy || h.followsOutage(move)) && followsOtherBackup(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
 	case h.slow && h.followsStartBeforeOutage(move):
 		return startBeforeOutage
@@ -206,6 +206,13 @@ func (h *history) followsRecoveryDuringOutage(move sim.Move, earlierMoves []sim.
 		}
 	}
 	return false
+}
+
+// followsOutage reports whether the switch has only just come back, so that the speakers are still finding each other.
+func (h *history) followsOutage(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		return i.effects.has(stopsLAN) && i.end <= move.At && move.At <= i.end+claimSpreadTime
+	})
 }
 
 // followsUnnoticedOutage reports whether a VIP returns to a node whose port failed while no other node answered its
