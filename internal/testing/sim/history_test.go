@@ -116,10 +116,10 @@ func TestSlowSwitchoverHistories(t *testing.T) {
 	}
 }
 
-// TestRecoveryDuringOutageHistories runs histories that only followsRecoveryDuringOutage explains.
-func TestRecoveryDuringOutageHistories(t *testing.T) {
+// TestIsolatedSuccessorHistories runs histories that only returnsFromIsolatedSuccessor explains.
+func TestIsolatedSuccessorHistories(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{420001805, 420010747} {
+	for _, seed := range []uint64{34504, 420001805, 420010747} {
 		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != missedUpdate {
 			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, missedUpdate)
 		}

@@ -77,7 +77,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves), h.followsMoveDuringPortFault(move, earlierMoves):
 		return missedUpdate
-	case move.VIP == h.offSubnetVIP && h.followsRecoveryDuringOutage(move, earlierMoves):
+	case h.returnsFromIsolatedSuccessor(move, earlierMoves):
 		return missedUpdate
 	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
@@ -189,19 +189,32 @@ func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.M
 	})
 }
 
-// followsRecoveryDuringOutage reports whether a VIP returns to a node whose port recovered while the switch was down.
-// That node has not learnt of its successor, and announces the VIP on the second segment. The successor is off the
-// cluster network by then, so it cedes (docs/development/protocol.md, section 6.9).
-func (h *history) followsRecoveryDuringOutage(move sim.Move, earlierMoves []sim.Move) bool {
+// returnsFromIsolatedSuccessor reports whether a VIP returns to the node that lost it to a port fault, because its
+// successor then received no messages either:
+//
+//   - If the switch fails, the old owner still announces offSubnetVIP on the second segment. The successor is off the
+//     cluster network by then, so it cedes (docs/development/protocol.md, section 6.9).
+//   - If the ports of all other nodes fail, the successor probes the VIP first. An old owner that can still receive
+//     defends it against that unannounced claim, and its defence arrives when its port has recovered.
+func (h *history) returnsFromIsolatedSuccessor(move sim.Move, earlierMoves []sim.Move) bool {
 	for _, own := range h.incidents {
 		lostVIP := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 			return earlier.VIP == move.VIP && earlier.From == own.node && own.begin <= earlier.At && earlier.At <= own.end
 		})
-		recoveredDuringOutage := slices.ContainsFunc(h.incidents, func(outage incident) bool {
-			justEnded := outage.end <= move.At && move.At <= outage.end+settleTime
-			return outage.effects.has(stopsLAN) && outage.begin <= own.end && own.end <= outage.end && justEnded
+		if own.node != move.To || !own.failsLANPort() || !lostVIP || move.At > h.noticedBy(own)+settleTime {
+			continue
+		}
+		switchFailed := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.effects.has(stopsLAN) && i.overlaps(own)
 		})
-		if own.node == move.To && own.failsLANPort() && lostVIP && recoveredDuringOutage {
+		keptPort := func(node model.NodeName) bool {
+			return !slices.ContainsFunc(h.incidents, func(i incident) bool {
+				return i.node == node && i.failsLANPort() && i.overlaps(own)
+			})
+		}
+		others := h.allExcept(move.From)
+		otherPortsFailed := len(others) > 1 && !slices.ContainsFunc(others, keptPort)
+		if (switchFailed && move.VIP == h.offSubnetVIP) || otherPortsFailed {
 			return true
 		}
 	}
