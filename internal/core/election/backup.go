@@ -104,8 +104,11 @@ func (e *elector) actAsBackup(g *group, c replication.Claim) {
 // winnerFailsProbes reports whether the owner has just won a conflict, and does not answer probes. That causes no
 // failover during the hold-down, but it is no reason to direct clients to the owner either.
 func (e *elector) winnerFailsProbes(g *group, c replication.Claim) bool {
+	if g.conflicts.winner != c.Owner {
+		return false
+	}
 	_, probesFail := e.peers.FailedSince(c.Owner, e.cluster.localClientInterfaces(g))
-	return probesFail && g.conflicts.winner == c.Owner
+	return probesFail
 }
 
 // findFailover returns the first reason to take a group from its owner (section 6.6), and reports false if there is
