@@ -111,15 +111,27 @@ func TestRestoresRoutingRule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Delete one rule at a time: the Reconciler can restore the first before the second is deleted.
+	var deleted int
 	for _, rule := range before {
-		if rule.Priority == 32001 {
-			err = errors.Join(err, ns.Handle.RuleDel(&rule))
+		if rule.Priority != 32001 {
+			continue
+		}
+		if err := ns.Handle.RuleDel(&rule); err != nil {
+			t.Fatal(err)
+		}
+		deleted++
+		awaitWrite(t, r, "deleting "+rule.String())
+		after, err := ns.Handle.RuleList(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(after) != len(before) {
+			t.Fatalf("before: %v\nafter: %v", before, after)
 		}
 	}
-	awaitWrite(t, r, "deleting a routing rule")
-	after, listErr := ns.Handle.RuleList(0)
-	if len(after) != len(before) || errors.Join(err, listErr) != nil {
-		t.Errorf("before: %v\nafter: %v\n%v", before, after, errors.Join(err, listErr))
+	if deleted == 0 {
+		t.Errorf("no rule has priority 32001: %v", before)
 	}
 }
 
