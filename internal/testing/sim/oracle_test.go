@@ -57,6 +57,8 @@ func TestRegressionTrials(t *testing.T) {
 		8361: slowRelearning,
 		// A backup yielded to an owner whose speaker had crashed, and did not proxy for it.
 		14474: "",
+		// A switchover went to a node that had lost its rules a moment before.
+		49653: movesToBrokenNode,
 	} {
 		if failure, met := compareWithMetalLB(seed); failure != "" || met != want {
 			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
@@ -81,6 +83,8 @@ type trial struct {
 type event struct {
 	kind eventKind
 	node model.NodeName
+
+	begin, duration time.Duration
 }
 
 // newTrial returns a trial in which both load balancers serve both VIPs.
@@ -168,7 +172,7 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 		return ""
 	case !moreResets && t.hitsNodeWithoutSpeaker():
 		return faultWithoutSpeaker
-	case !moreResets && t.hasMovedToNodeWithoutRules(comparison):
+	case !moreResets && excess <= t.timeOnNodeWithoutRules(comparison)+sim.Noticeable:
 		return movesToBrokenNode
 	case !moreResets && excess <= maxRelearningTime:
 		return slowRelearning
@@ -180,12 +184,15 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 	return ""
 }
 
-// hasMovedToNodeWithoutRules reports whether a VIP has moved to a node that has lost its rules during the trial.
-func (t *trial) hasMovedToNodeWithoutRules(comparison *sim.Comparison) bool {
-	return slices.ContainsFunc(t.Moves, func(move sim.Move) bool {
-		lostRules := func(e event) bool { return e.node == move.To && e.kind.losesRules }
-		return move.VIP == comparison.VIP && slices.ContainsFunc(t.events, lostRules)
-	})
+// timeOnNodeWithoutRules returns for how long the nodes to which a VIP has moved were without their rules after that.
+func (t *trial) timeOnNodeWithoutRules(comparison *sim.Comparison) (total time.Duration) {
+	for _, e := range t.events {
+		i := slices.IndexFunc(t.Moves, func(move sim.Move) bool { return move.VIP == comparison.VIP && move.To == e.node })
+		if e.kind.losesRules && i >= 0 {
+			total += max(0, e.begin+e.duration-max(e.begin, t.Moves[i].At))
+		}
+	}
+	return total
 }
 
 // hasReturned reports whether a VIP has gone back to its first owner.
@@ -215,7 +222,7 @@ func (t *trial) upTo(limit time.Duration) time.Duration {
 
 // begin begins an event that lasts for a time.
 func (t *trial) begin(kind eventKind, node model.NodeName, duration time.Duration) {
-	t.events = append(t.events, event{kind: kind, node: node})
+	t.events = append(t.events, event{kind: kind, node: node, begin: t.Now(), duration: duration})
 	kind.begin(t, node, duration)
 }
 
