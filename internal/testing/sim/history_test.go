@@ -116,12 +116,17 @@ func TestSlowSwitchoverHistories(t *testing.T) {
 	}
 }
 
-// TestIsolatedSuccessorHistories runs histories that only returnsFromIsolatedSuccessor explains.
-func TestIsolatedSuccessorHistories(t *testing.T) {
+// TestLimitedHistories runs histories whose limitations are too rare for the usual seeds.
+func TestLimitedHistories(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{34504, 420001805, 420010747} {
-		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != missedUpdate {
-			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, missedUpdate)
+	for seed, want := range map[uint64]limitation{
+		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
+		420001805: missedUpdate,
+		420010747: missedUpdate,
+		530026396: claimInFlight, // right after a switch outage
+	} {
+		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != want {
+			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
 		}
 	}
 }
@@ -315,6 +320,10 @@ const (
 	portFault                         // its port fails
 	partitioned                       // it is on the side of a partition that has neither the client nor the gateway
 	stallsSpeaker                     // its speaker is paused
+	firewalled                        // a firewall blocks its speaker's port
+	onlySends                         // its failed port still sends
+	onlyReceives                      // its failed port still receives
+	hangs                             // all its processes are paused
 )
 
 // has reports whether the two sets have any effect in common.
@@ -346,7 +355,7 @@ func (i incident) failsLANPort() bool {
 }
 
 func (i incident) String() string {
-	return fmt.Sprintf("%s %09b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %013b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -364,7 +373,7 @@ func shortFaults() []fault {
 		restartAfter(0, (*history).Kill),
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
 		{effects: losesMessages | stallsSpeaker, set: (*history).PauseSpeaker},
-		{effects: losesMessages, set: (*history).SetFirewalled},
+		{effects: losesMessages | firewalled, set: (*history).SetFirewalled},
 		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
 		{effects: stopsLAN, set: func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) }},

@@ -26,12 +26,23 @@ const (
 	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
 	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
-	longSilence        limitation = "An overlapping outage of the whole network can count toward that time."
+	longSilence        limitation = "An overlapping outage of the backup or of the network can count toward that time."
 	startsAlone        limitation = "A speaker that starts and finds no other one does not wait for those 5 seconds."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
-	silentInPartition  limitation = "A partition can move a VIP on another network if its speaker stalls or restarts."
+	silentInPartition  limitation = "A partition can move a VIP on another network if its owner has a second fault."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
-	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
+	missedAnnouncement limitation = "An idle client can keep using the previous owner if that had one of the faults."
+	blockedPort        limitation = "A second fault can then move a VIP off a healthy node."
+	oneWayPort         limitation = "A VIP can return to a node whose port could receive but not send."
+	hangInOutage       limitation = "A short hang can move a VIP if the whole network fails before the hang has ended."
+)
+
+// The ways in which a VIP can be unreachable for longer than after a single fault.
+const (
+	slowFailover     limitation = "If speakers are short of CPU, failover takes longer."
+	backupsCutOff    limitation = "If the owner and all its backups are cut off, failover waits for memberlist."
+	farSideAnswers   limitation = "A VIP outside the nodes' subnets can end up on the side that has no clients."
+	unmonitoredOwner limitation = "If all other speakers restart during a fault of the owner, its VLANs can go unserved."
 )
 
 // The ways in which several faults at once can cost more than with MetalLB.
@@ -53,6 +64,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
+		blockedPort, oneWayPort, hangInOutage, slowFailover, backupsCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
@@ -65,6 +77,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limitation {
 	singleFault := h.faultCount() < 2 && !h.lossy
 	switch {
+	case h.slow && h.returnsToSlowOwner(move, earlierMoves):
+		return slowClaims
 	case singleFault && len(h.incidents) == 1 && move.At < h.lastFaultEnd:
 		return "" // while just one node is out, the others agree on its successor, however slow they are
 	case h.slow && h.followsSlowClaim(move, earlierMoves):
@@ -95,16 +109,73 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return successiveFlaps
 	case move.VIP == h.secondVIP && h.followsSilenceInPartition(move):
 		return silentInPartition
+	case h.followsFaultBehindFirewall(move):
+		return blockedPort
+	case h.returnsToOneWayPort(move):
+		return oneWayPort
+	case h.followsHangInOutage(move):
+		return hangInOutage
+	case move.VIP == h.offSubnetVIP && len(h.farSide(move.At)) > 0:
+		return farSideAnswers
 	}
 	return ""
 }
 
+// returnsToSlowOwner reports whether the VIP on the second segment returns for a moment to a node that is off the LAN.
+// Such a node learns of a takeover only from the new owner's announcement, and answers until its next step.
+func (h *history) returnsToSlowOwner(move sim.Move, earlierMoves []sim.Move) bool {
+	offLAN := slices.ContainsFunc(h.incidents, func(i incident) bool {
+		return i.node == move.To && i.failsLANPort() && i.begin <= move.At && move.At <= i.end
+	})
+	return move.VIP == h.secondVIP && offLAN && followsFreshTakeover(move, earlierMoves, h.slowStepsTime())
+}
+
+// followsFaultBehindFirewall reports whether a VIP moved because its owner stopped answering for a moment while its
+// speaker, or the backup's, was firewalled. Without heartbeats, the backup relies on user space checks and VIP probes.
+// After a firewall that rejected the checks, the next one may be a routine interval away.
+func (h *history) followsFaultBehindFirewall(move sim.Move) bool {
+	const routineCheckInterval = 10 * time.Second
+	ownerWasSilent := slices.ContainsFunc(h.incidents, func(i incident) bool {
+		silencesOwner := i.node == move.From && i.effects.has(portFault|stallsSpeaker|losesTable)
+		return (silencesOwner || i.effects.has(stopsLAN)) && i.begin <= move.At && move.At <= i.end+settleTime
+	})
+	return ownerWasSilent && slices.ContainsFunc(h.incidents, func(i incident) bool {
+		involved := i.node == move.From || i.node == move.To
+		return involved && i.effects.has(firewalled) && i.begin <= move.At && move.At <= i.end+routineCheckInterval
+	})
+}
+
+// returnsToOneWayPort reports whether a VIP goes to a node whose port has just recovered from a one-way fault. If
+// another fault made the takeover look like the result of a partition, the node defended the VIP before it noticed that
+// it could not send. Its claim arrives when the port recovers.
+func (h *history) returnsToOneWayPort(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		justRecovered := i.end <= move.At && move.At <= i.end+settleTime
+		involved := i.node == move.To || move.From == move.To // the latter was undone at once
+		return involved && i.effects.has(onlyReceives) && i.failsLANPort() && justRecovered
+	})
+}
+
+// followsHangInOutage reports whether a VIP leaves a node that hung when the switch failed. The backups' last checks
+// show a hang, and no later check or heartbeat gets through to correct that.
+func (h *history) followsHangInOutage(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(hang incident) bool {
+		hidesEnd := func(outage incident) bool {
+			inTime := hang.begin <= move.At && move.At <= outage.end+settleTime
+			return outage.effects.has(stopsLAN) && outage.overlaps(hang) && inTime
+		}
+		return hang.node == move.From && hang.effects.has(hangs) && slices.ContainsFunc(h.incidents, hidesEnd)
+	})
+}
+
 // followsSilenceInPartition reports whether a VIP has moved across a partition of the LAN because its owner's speaker
-// stalled or restarted. Neither heartbeats nor user space checks pass the partition, so the backup's only evidence is
-// that speaker's replies to link probes and VIP probes (docs/development/protocol.md, sections 4.7 and 6.9).
+// stalled, restarted or was off the LAN. Neither heartbeats nor user space checks pass the partition, so the backup's
+// only evidence is that speaker's replies to link probes and VIP probes (docs/development/protocol.md, sections 4.7 and
+// 6.9).
 func (h *history) followsSilenceInPartition(move sim.Move) bool {
 	for _, silence := range h.incidents {
-		ownerWasSilent := silence.node == move.From && silence.effects.has(stallsSpeaker|losesTable)
+		lostPort := silence.failsLANPort() && !silence.effects.has(partitioned)
+		ownerWasSilent := silence.node == move.From && (lostPort || silence.effects.has(stallsSpeaker|losesTable))
 		movedMeanwhile := silence.begin <= move.At && move.At <= silence.end+settleTime
 		backupWasCutOff := slices.ContainsFunc(h.incidents, func(i incident) bool {
 			return i.node == move.To && i.effects.has(partitioned) && i.overlaps(silence)
@@ -125,18 +196,14 @@ func (h *history) guessesSides(duration time.Duration) bool {
 	return duration < h.timing.FailoverTime(0)+h.timing.HeartbeatInterval()+75*ms
 }
 
-// failedDuringPartition reports whether a node had another fault during a partition.
-func (h *history) failedDuringPartition(node model.NodeName) bool {
-	for _, own := range h.incidents {
-		if own.node != node || own.effects.has(partitioned) {
-			continue
-		}
-		overlaps := func(i incident) bool { return i.effects.has(partitioned) && i.overlaps(own) }
-		if slices.ContainsFunc(h.incidents, overlaps) {
-			return true
-		}
-	}
-	return false
+// hadOverlappingFault reports whether a fault of a node overlapped with another fault. A previous owner normally asks
+// for a new announcement when it is back. After overlapping faults, it may be gone, may not reach the owner, or may
+// have forgotten the move.
+func (h *history) hadOverlappingFault(node model.NodeName) bool {
+	return slices.ContainsFunc(h.incidents, func(own incident) bool {
+		overlaps := func(i incident) bool { return i.begin != own.begin && i.overlaps(own) }
+		return own.node == node && slices.ContainsFunc(h.incidents, overlaps)
+	})
 }
 
 // noOtherNodeCouldCarry reports whether all nodes but the one that has lost a VIP were unable to carry it.
@@ -249,7 +316,7 @@ func (h *history) followsUnnoticedOutage(move sim.Move) bool {
 }
 
 // followsLongSilence reports whether the VIP on the second segment leaves a node that was off the LAN for longer than
-// toleratedSilence, partly because of its port and partly because of the switch.
+// toleratedSilence, partly because of its port and partly because of the switch or the backup's port.
 func (h *history) followsLongSilence(move sim.Move) bool {
 	if move.VIP != h.secondVIP {
 		return false
@@ -259,7 +326,8 @@ func (h *history) followsLongSilence(move sim.Move) bool {
 			silence := min(move.At, max(own.end, outage.end)) - min(own.begin, outage.begin)
 			inTime := move.At <= max(own.end, outage.end)+settleTime
 			extended := outage.overlaps(own) && (own.begin < outage.begin || own.end > outage.end)
-			return outage.effects.has(stopsLAN) && extended && silence >= toleratedSilence && inTime
+			cutsOffBackup := outage.effects.has(stopsLAN) || (outage.node == move.To && outage.failsLANPort())
+			return cutsOffBackup && extended && silence >= toleratedSilence && inTime
 		}
 		if own.node == move.From && own.failsLANPort() && slices.ContainsFunc(h.incidents, addsUp) {
 			return true
@@ -286,10 +354,13 @@ func (h *history) followsStartAlone(move sim.Move) bool {
 	})
 }
 
-// followsSlowClaim reports whether a VIP moves again while slow speakers are still exchanging their claims. A claim
-// waits for the end of one step, and takes effect at the end of the next. Each can last for a heartbeat interval.
+// slowStepsTime returns how long a slow speaker may need to act on an input. That waits for the end of one step, and
+// takes effect at the end of the next. Each can last for a heartbeat interval.
+func (h *history) slowStepsTime() time.Duration { return 2 * h.timing.HeartbeatInterval() }
+
+// followsSlowClaim reports whether a VIP moves again while slow speakers are still exchanging their claims.
 func (h *history) followsSlowClaim(move sim.Move, earlierMoves []sim.Move) bool {
-	spreadTime := claimSpreadTime + 2*h.timing.HeartbeatInterval()
+	spreadTime := claimSpreadTime + h.slowStepsTime()
 	return followsFreshTakeover(move, earlierMoves, spreadTime) || followsOtherBackup(move, earlierMoves, spreadTime)
 }
 

@@ -5,6 +5,7 @@ package sim_test
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -30,6 +31,31 @@ func TestLongHistories(t *testing.T) {
 	t.Parallel()
 	count := max(1, *seedCount/10)
 	runHistories(t, runLongHistory, count, 5+count/50)
+}
+
+// TestLimitedLongHistories runs one history for each of the limitations that are too rare for the usual seeds.
+func TestLimitedLongHistories(t *testing.T) {
+	t.Parallel()
+	for seed, want := range map[uint64]limitation{
+		3921:  missedUpdate,
+		5788:  hangInOutage,
+		9425:  slowClaims, // an owner that is off the LAN draws clients back
+		10569: blockedPort,
+		11196: slowFailover, // of a hung node
+		13386: unmonitoredOwner,
+		20372: oneWayPort,
+		22980: backupsCutOff,
+		31274: "", // the switch is down when a partition ends
+		31563: farSideAnswers,
+		35195: silentInPartition,
+		51663: slowFailover, // of a node that only sends
+		56693: missedAnnouncement,
+		57006: longSilence,
+	} {
+		if failure, met := runLongHistory(seed); failure != "" || met != want {
+			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
+		}
+	}
 }
 
 // runLongHistory is the historyFunc of the long histories.
@@ -71,17 +97,17 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 // longFaults returns the faults that only long histories have, apart from partitions.
 func longFaults() []fault {
 	return []fault{
-		failPort(losesLAN|losesMessages, sim.LAN, sim.SendOnly),
-		failPort(losesLAN|losesMessages, sim.LAN, sim.ReceiveOnly),
-		failPort(losesSecond, sim.Second, sim.SendOnly),
-		failPort(losesSecond, sim.Second, sim.ReceiveOnly),
+		failPort(losesLAN|losesMessages|onlySends, sim.LAN, sim.SendOnly),
+		failPort(losesLAN|losesMessages|onlyReceives, sim.LAN, sim.ReceiveOnly),
+		failPort(losesSecond|onlySends, sim.Second, sim.SendOnly),
+		failPort(losesSecond|onlyReceives, sim.Second, sim.ReceiveOnly),
 		{
-			effects:    losesLAN | losesSecond | losesMessages | stallsSpeaker,
+			effects:    losesLAN | losesSecond | losesMessages | stallsSpeaker | hangs,
 			tolerated:  toleratedHang,
 			leftWithin: hungFailoverTime,
 			set:        (*history).HangNode,
 		},
-		{effects: losesMessages, set: (*history).SetRejecting},
+		{effects: losesMessages | firewalled, set: (*history).SetRejecting},
 	}
 }
 
@@ -123,10 +149,22 @@ func (h *history) undisturbed(begin time.Duration) bool {
 // Both sides had an owner. wantLargerSideToWin checks which of them stays.
 func (h *history) endsPartition(move sim.Move) bool {
 	return move.VIP != h.secondVIP && slices.ContainsFunc(h.incidents, func(i incident) bool {
-		justHealed := i.end <= move.At && move.At <= i.end+settleTime
+		justHealed := i.end <= move.At && move.At <= h.reconnectedAt(i)+settleTime
 		toFarSide := i.node == move.To || move.From == move.To // the latter was undone at once
 		return i.effects.has(partitioned) && justHealed && toFarSide
 	})
+}
+
+// reconnectedAt returns when the sides of a partition reach each other again. That is later than its end if the switch
+// is down by then.
+func (h *history) reconnectedAt(partition incident) time.Duration {
+	end := partition.end
+	for _, i := range h.incidents { // in the order of their beginnings
+		if i.effects.has(stopsLAN) && i.begin <= end {
+			end = max(end, i.end)
+		}
+	}
+	return end
 }
 
 // wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
@@ -165,9 +203,19 @@ func (h *history) wantVIPsLeft(i incident) {
 		return
 	}
 	for _, g := range h.Groups() {
-		if i.effects.has(h.disabling(g.Key)) {
-			h.wantMovedFrom(g.Key, i.node)
+		if !i.effects.has(h.disabling(g.Key)) {
+			continue
 		}
+		if !h.slow || h.Owner(g.Key) != i.node {
+			h.wantMovedFrom(g.Key, i.node)
+			continue
+		}
+		h.met = cmp.Or(h.met, slowFailover)
+		h.After(h.slowStepsTime(), func() {
+			if h.Now() < i.end && h.undisturbed(i.begin) {
+				h.wantMovedFrom(g.Key, i.node)
+			}
+		})
 	}
 }
 
@@ -177,11 +225,23 @@ func (h *history) runServed(until time.Duration) {
 		h.Run(time.Second)
 		for _, g := range h.Groups() {
 			if h.canServe() {
-				h.wantServedWithin(0, g.Key)
+				h.checkServed(g.Key)
 			}
 		}
 	}
 	h.Run(max(0, until-h.Now()))
+}
+
+// checkServed checks that a new client can use a VIP, unless a known limitation explains why not.
+func (h *history) checkServed(vip netip.Addr) {
+	if h.Served(vip) {
+		return
+	}
+	excuse := h.outageLimitation(vip)
+	if excuse == "" {
+		h.fail("at %v, %v is not served", h.Now(), vip)
+	}
+	h.met = cmp.Or(h.met, excuse)
 }
 
 // canServe reports whether the switch and some node work, and no fault has begun or ended within recoveryTime.
@@ -203,7 +263,7 @@ func (h *history) canServe() bool {
 func (h *history) checkIdleClients() {
 	for _, g := range h.Groups() {
 		previousOwners := without(h.IdleOwners(g.Key), h.Owner(g.Key))
-		if slices.ContainsFunc(previousOwners, h.failedDuringPartition) {
+		if slices.ContainsFunc(previousOwners, h.hadOverlappingFault) {
 			h.met = cmp.Or(h.met, missedAnnouncement)
 			h.Run(l2.DefaultConfig().Refresh)
 		}
