@@ -120,6 +120,7 @@ func TestSlowSwitchoverHistories(t *testing.T) {
 func TestLimitedHistories(t *testing.T) {
 	t.Parallel()
 	for seed, want := range map[uint64]limitation{
+		117435:    "",           // a switchover is announced late
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,
 		420010747: missedUpdate,
@@ -252,7 +253,7 @@ func (h *history) settle() {
 // checkMoves checks that no VIP has left a healthy owner, unless a known limitation explains that.
 func (h *history) checkMoves() {
 	for i, move := range h.Moves {
-		if h.couldNotCarry(move.From, move) || h.endsPartition(move) {
+		if h.couldNotCarry(move.From, move) || h.announcedLate(move) || h.endsPartition(move) {
 			continue
 		}
 		excuse := h.knownLimitation(move, h.Moves[:i])
@@ -321,6 +322,7 @@ const (
 	partitioned                       // it is on the side of a partition that has neither the client nor the gateway
 	stallsSpeaker                     // its speaker is paused
 	firewalled                        // a firewall blocks its speaker's port
+	rejectsChecks                     // that firewall also rejects the user space checks
 	onlySends                         // its failed port still sends
 	onlyReceives                      // its failed port still receives
 	hangs                             // all its processes are paused
@@ -349,13 +351,15 @@ type incident struct {
 
 func (i incident) overlaps(other incident) bool { return i.begin <= other.end && other.begin <= i.end }
 
+func (i incident) covers(at time.Duration) bool { return i.begin <= at && at <= i.end }
+
 // failsLANPort reports whether the incident is a fault of the port that carries the speaker's messages.
 func (i incident) failsLANPort() bool {
 	return i.effects.has(portFault) && i.effects.has(losesMessages)
 }
 
 func (i incident) String() string {
-	return fmt.Sprintf("%s %013b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %014b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -434,6 +438,19 @@ func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
 		inTime := i.begin <= move.At && move.At <= h.noticedBy(i)+settleTime
 		return i.node == node && i.effects.has(h.disabling(move.VIP)) && inTime
+	})
+}
+
+// announcedLate reports whether the client sees a justified move only now, because the new owner's port failed before
+// it could announce the VIP.
+func (h *history) announcedLate(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		lostPort := i.node == move.To && i.effects.has(portFault) && i.effects.has(h.disabling(move.VIP))
+		justRecovered := i.end <= move.At && move.At <= i.end+settleTime
+		firstMove := !slices.ContainsFunc(h.Moves, func(earlier sim.Move) bool {
+			return earlier.VIP == move.VIP && i.begin <= earlier.At && earlier.At < move.At
+		})
+		return lostPort && justRecovered && firstMove && h.couldNotCarry(move.From, sim.Move{VIP: move.VIP, At: i.begin})
 	})
 }
 

@@ -3,6 +3,7 @@
 package sim_test
 
 import (
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -26,23 +27,25 @@ const (
 	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
 	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
-	longSilence        limitation = "An overlapping outage of the backup or of the network can count toward that time."
+	longSilence        limitation = "Those 5 seconds include an overlapping outage of the backup's port or of the switch."
 	startsAlone        limitation = "A speaker that starts and finds no other one does not wait for those 5 seconds."
 	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its owner has a second fault."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
-	missedAnnouncement limitation = "An idle client can keep using the previous owner if that had one of the faults."
-	blockedPort        limitation = "A second fault can then move a VIP off a healthy node."
-	oneWayPort         limitation = "A VIP can return to a node whose port could receive but not send."
-	hangInOutage       limitation = "A short hang can move a VIP if the whole network fails before the hang has ended."
+	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
+	lostAnnouncement   limitation = "An idle client can miss a failover that overlaps with a fault of the new owner."
+	slowOwner          limitation = "A slow owner that has lost the cluster network can draw clients back for a moment."
+	blockedPort        limitation = "While port 7946 is blocked, a brief second fault can move a VIP off a healthy node."
+	oneWayPort         limitation = "A VIP can move back when its old owner's port, which could only receive, recovers."
+	hangInOutage       limitation = "A hang too short for a failover can still move a VIP if the switch fails during it."
 )
 
-// The ways in which a VIP can be unreachable for longer than after a single fault.
+// The ways in which a VIP can be down for longer than a failover normally takes.
 const (
 	slowFailover     limitation = "If speakers are short of CPU, failover takes longer."
-	backupsCutOff    limitation = "If the owner and all its backups are cut off, failover waits for memberlist."
-	farSideAnswers   limitation = "A VIP outside the nodes' subnets can end up on the side that has no clients."
-	unmonitoredOwner limitation = "If all other speakers restart during a fault of the owner, its VLANs can go unserved."
+	neighboursCutOff limitation = "If an owner and its 16 neighbours are cut off, failover can take about 10 seconds."
+	farSideAnswers   limitation = "A VIP outside the nodes' subnets can move again, or be down until the partition ends."
+	unmonitoredOwner limitation = "With two nodes, a VIP on another network can stay down if the backup restarts."
 )
 
 // The ways in which several faults at once can cost more than with MetalLB.
@@ -64,7 +67,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
-		blockedPort, oneWayPort, hangInOutage, slowFailover, backupsCutOff, farSideAnswers, unmonitoredOwner,
+		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner,
+		slowFailover, neighboursCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
 		if !strings.Contains(string(page), string(sentence)) {
@@ -78,7 +82,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 	singleFault := h.faultCount() < 2 && !h.lossy
 	switch {
 	case h.slow && h.returnsToSlowOwner(move, earlierMoves):
-		return slowClaims
+		return slowOwner
 	case singleFault && len(h.incidents) == 1 && move.At < h.lastFaultEnd:
 		return "" // while just one node is out, the others agree on its successor, however slow they are
 	case h.slow && h.followsSlowClaim(move, earlierMoves):
@@ -111,48 +115,61 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return silentInPartition
 	case h.followsFaultBehindFirewall(move):
 		return blockedPort
-	case h.returnsToOneWayPort(move):
+	case h.faultCount() > 1 && h.returnsToOneWayPort(move, earlierMoves):
 		return oneWayPort
 	case h.followsHangInOutage(move):
 		return hangInOutage
-	case move.VIP == h.offSubnetVIP && len(h.farSide(move.At)) > 0:
+	case move.VIP == h.offSubnetVIP && h.followsFaultInPartition(move):
 		return farSideAnswers
 	}
 	return ""
 }
 
-// returnsToSlowOwner reports whether the VIP on the second segment returns for a moment to a node that is off the LAN.
-// Such a node learns of a takeover only from the new owner's announcement, and answers until its next step.
+// returnsToSlowOwner reports whether the VIP on the second segment returns to a node that is off the LAN, and leaves it
+// again within a second. Such a node learns of a takeover only from the new owner's announcement, and answers until its
+// next step.
 func (h *history) returnsToSlowOwner(move sim.Move, earlierMoves []sim.Move) bool {
 	offLAN := slices.ContainsFunc(h.incidents, func(i incident) bool {
-		return i.node == move.To && i.failsLANPort() && i.begin <= move.At && move.At <= i.end
+		return i.node == move.To && i.failsLANPort() && i.covers(move.At)
 	})
-	return move.VIP == h.secondVIP && offLAN && followsFreshTakeover(move, earlierMoves, h.slowStepsTime())
+	leavesAgain := slices.ContainsFunc(h.Moves, func(later sim.Move) bool {
+		soon := move.At < later.At && later.At <= move.At+time.Second
+		return later.VIP == move.VIP && later.From == move.To && soon
+	})
+	justTaken := followsFreshTakeover(move, earlierMoves, h.slowStepsTime())
+	return move.VIP == h.secondVIP && offLAN && justTaken && leavesAgain
 }
 
 // followsFaultBehindFirewall reports whether a VIP moved because its owner stopped answering for a moment while its
 // speaker, or the backup's, was firewalled. Without heartbeats, the backup relies on user space checks and VIP probes.
-// After a firewall that rejected the checks, the next one may be a routine interval away.
 func (h *history) followsFaultBehindFirewall(move sim.Move) bool {
-	const routineCheckInterval = 10 * time.Second
 	ownerWasSilent := slices.ContainsFunc(h.incidents, func(i incident) bool {
-		silencesOwner := i.node == move.From && i.effects.has(portFault|stallsSpeaker|losesTable)
+		silencesOwner := i.node == move.From && (i.failsLANPort() || i.effects.has(stallsSpeaker|losesTable))
 		return (silencesOwner || i.effects.has(stopsLAN)) && i.begin <= move.At && move.At <= i.end+settleTime
 	})
 	return ownerWasSilent && slices.ContainsFunc(h.incidents, func(i incident) bool {
+		aftermath := settleTime
+		if i.effects.has(rejectsChecks) {
+			aftermath = 10 * time.Second // the backup distrusts its checks until the next routine one has passed
+		}
 		involved := i.node == move.From || i.node == move.To
-		return involved && i.effects.has(firewalled) && i.begin <= move.At && move.At <= i.end+routineCheckInterval
+		return involved && i.effects.has(firewalled) && i.begin <= move.At && move.At <= i.end+aftermath
 	})
 }
 
-// returnsToOneWayPort reports whether a VIP goes to a node whose port has just recovered from a one-way fault. If
+// returnsToOneWayPort reports whether a VIP returns to a node whose port has just recovered from a one-way fault. If
 // another fault made the takeover look like the result of a partition, the node defended the VIP before it noticed that
-// it could not send. Its claim arrives when the port recovers.
-func (h *history) returnsToOneWayPort(move sim.Move) bool {
+// it could not send. Its claim arrives when the port recovers. If it has taken the VIP unseen instead, it announces it
+// then, and the rightful owner corrects that at once.
+func (h *history) returnsToOneWayPort(move sim.Move, earlierMoves []sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		movedMeanwhile := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+			returns := earlier.From == i.node && move.To == i.node
+			undone := move.From == move.To
+			return earlier.VIP == move.VIP && i.covers(earlier.At) && (returns || undone)
+		})
 		justRecovered := i.end <= move.At && move.At <= i.end+settleTime
-		involved := i.node == move.To || move.From == move.To // the latter was undone at once
-		return involved && i.effects.has(onlyReceives) && i.failsLANPort() && justRecovered
+		return i.effects.has(onlyReceives) && i.failsLANPort() && movedMeanwhile && justRecovered
 	})
 }
 
@@ -161,11 +178,22 @@ func (h *history) returnsToOneWayPort(move sim.Move) bool {
 func (h *history) followsHangInOutage(move sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(hang incident) bool {
 		hidesEnd := func(outage incident) bool {
-			inTime := hang.begin <= move.At && move.At <= outage.end+settleTime
-			return outage.effects.has(stopsLAN) && outage.overlaps(hang) && inTime
+			inTime := outage.begin <= move.At && move.At <= outage.end+settleTime
+			return outage.effects.has(stopsLAN) && hang.covers(outage.begin) && inTime
 		}
 		return hang.node == move.From && hang.effects.has(hangs) && slices.ContainsFunc(h.incidents, hidesEnd)
 	})
+}
+
+// followsFaultInPartition reports whether offSubnetVIP moves during a partition, just after its owner was cut off from
+// the other speakers of its side. Each side announces that VIP on the second segment too, so a node that has lost sight
+// of the owner can cede it to the far side.
+func (h *history) followsFaultInPartition(move sim.Move) bool {
+	ownerWasCutOff := slices.ContainsFunc(h.incidents, func(i incident) bool {
+		cutsOff := i.effects.has(stopsLAN) || (i.node == move.From && i.effects.has(firewalled))
+		return cutsOff && i.begin <= move.At && move.At <= i.end+settleTime
+	})
+	return ownerWasCutOff && len(h.partitionAt(move.At)) > 0
 }
 
 // followsSilenceInPartition reports whether a VIP has moved across a partition of the LAN because its owner's speaker
@@ -196,13 +224,31 @@ func (h *history) guessesSides(duration time.Duration) bool {
 	return duration < h.timing.FailoverTime(0)+h.timing.HeartbeatInterval()+75*ms
 }
 
-// hadOverlappingFault reports whether a fault of a node overlapped with another fault. A previous owner normally asks
-// for a new announcement when it is back. After overlapping faults, it may be gone, may not reach the owner, or may
-// have forgotten the move.
-func (h *history) hadOverlappingFault(node model.NodeName) bool {
-	return slices.ContainsFunc(h.incidents, func(own incident) bool {
-		overlaps := func(i incident) bool { return i.begin != own.begin && i.overlaps(own) }
-		return own.node == node && slices.ContainsFunc(h.incidents, overlaps)
+// failedDuringPartition reports whether a node had another fault during a partition.
+func (h *history) failedDuringPartition(node model.NodeName) bool {
+	for _, own := range h.incidents {
+		if own.node != node || own.effects.has(partitioned) {
+			continue
+		}
+		overlaps := func(i incident) bool { return i.effects.has(partitioned) && i.overlaps(own) }
+		if slices.ContainsFunc(h.incidents, overlaps) {
+			return true
+		}
+	}
+	return false
+}
+
+// failedTogether reports whether two nodes had overlapping faults, at least one of which kept its node from carrying a
+// VIP. The announcement of a move between them can then be lost, and so can the request to repeat it.
+func (h *history) failedTogether(a, b model.NodeName, vip netip.Addr) bool {
+	disabling := h.disabling(vip)
+	matters := disabling | losesMessages
+	return slices.ContainsFunc(h.incidents, func(first incident) bool {
+		overlaps := func(second incident) bool {
+			distinct := second.node == b && second.begin != first.begin && second.effects.has(matters)
+			return distinct && second.overlaps(first) && (first.effects | second.effects).has(disabling)
+		}
+		return first.node == a && first.effects.has(matters) && slices.ContainsFunc(h.incidents, overlaps)
 	})
 }
 
@@ -340,8 +386,9 @@ func (h *history) followsLongSilence(move sim.Move) bool {
 // while no other one could send it the table. Such an owner does not answer VIP probes (docs/development/protocol.md,
 // section 6.9).
 func (h *history) followsStartAlone(move sim.Move) bool {
+	const resyncTime = time.Second // a port that has recovered still counts as down until the owner has the table
 	ownerIsOffLAN := slices.ContainsFunc(h.incidents, func(i incident) bool {
-		return i.node == move.From && i.failsLANPort() && i.begin <= move.At && move.At <= i.end
+		return i.node == move.From && i.failsLANPort() && i.begin <= move.At && move.At <= i.end+resyncTime
 	})
 	return ownerIsOffLAN && slices.ContainsFunc(h.incidents, func(restart incident) bool {
 		justStarted := restart.effects.has(losesTable) && restart.end <= move.At && move.At <= restart.end+settleTime

@@ -39,17 +39,17 @@ func TestLimitedLongHistories(t *testing.T) {
 	for seed, want := range map[uint64]limitation{
 		3921:  missedUpdate,
 		5788:  hangInOutage,
-		9425:  slowClaims, // an owner that is off the LAN draws clients back
+		9425:  slowOwner,
 		10569: blockedPort,
 		11196: slowFailover, // of a hung node
 		13386: unmonitoredOwner,
 		20372: oneWayPort,
-		22980: backupsCutOff,
+		22980: neighboursCutOff,
 		31274: "", // the switch is down when a partition ends
 		31563: farSideAnswers,
 		35195: silentInPartition,
 		51663: slowFailover, // of a node that only sends
-		56693: missedAnnouncement,
+		56693: lostAnnouncement,
 		57006: longSilence,
 	} {
 		if failure, met := runLongHistory(seed); failure != "" || met != want {
@@ -107,7 +107,7 @@ func longFaults() []fault {
 			leftWithin: hungFailoverTime,
 			set:        (*history).HangNode,
 		},
-		{effects: losesMessages | firewalled, set: (*history).SetRejecting},
+		{effects: losesMessages | firewalled | rejectsChecks, set: (*history).SetRejecting},
 	}
 }
 
@@ -146,7 +146,7 @@ func (h *history) undisturbed(begin time.Duration) bool {
 }
 
 // endsPartition reports whether a VIP goes to a node that was on the far side of a partition which has just healed.
-// Both sides had an owner. wantLargerSideToWin checks which of them stays.
+// Both sides had an owner. If there was no other fault, wantLargerSideToWin checks which of them stays.
 func (h *history) endsPartition(move sim.Move) bool {
 	return move.VIP != h.secondVIP && slices.ContainsFunc(h.incidents, func(i incident) bool {
 		justHealed := i.end <= move.At && move.At <= h.reconnectedAt(i)+settleTime
@@ -263,10 +263,16 @@ func (h *history) canServe() bool {
 func (h *history) checkIdleClients() {
 	for _, g := range h.Groups() {
 		previousOwners := without(h.IdleOwners(g.Key), h.Owner(g.Key))
-		if slices.ContainsFunc(previousOwners, h.hadOverlappingFault) {
+		failedWithOwner := func(node model.NodeName) bool { return h.failedTogether(node, h.Owner(g.Key), g.Key) }
+		switch {
+		case slices.ContainsFunc(previousOwners, h.failedDuringPartition):
 			h.met = cmp.Or(h.met, missedAnnouncement)
-			h.Run(l2.DefaultConfig().Refresh)
+		case slices.ContainsFunc(previousOwners, failedWithOwner):
+			h.met = cmp.Or(h.met, lostAnnouncement)
+		default:
+			continue
 		}
+		h.Run(l2.DefaultConfig().Refresh)
 	}
 	h.wantIdleClientsUpdated()
 }
