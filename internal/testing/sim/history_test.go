@@ -120,7 +120,10 @@ func TestSlowSwitchoverHistories(t *testing.T) {
 func TestLimitedHistories(t *testing.T) {
 	t.Parallel()
 	for seed, want := range map[uint64]limitation{
-		117435:    "",           // a switchover is announced late
+		117435:    "", // a switchover is announced late
+		138701:    probingOwner,
+		208931:    successiveFlaps, // while the switch is down
+		211998:    pausedAtStart,
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,
 		420010747: missedUpdate,
@@ -325,6 +328,7 @@ const (
 	rejectsChecks                     // that firewall also rejects the user space checks
 	onlySends                         // its failed port still sends
 	onlyReceives                      // its failed port still receives
+	stallsNode                        // its virtual machine is paused
 	hangs                             // all its processes are paused
 )
 
@@ -359,7 +363,7 @@ func (i incident) failsLANPort() bool {
 }
 
 func (i incident) String() string {
-	return fmt.Sprintf("%s %014b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %015b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -372,7 +376,7 @@ func shortFaults() []fault {
 		failPort(losesSecond, sim.Second, sim.Unplugged),
 		restartAfter(losesLAN|losesSecond, (*history).PowerOff),
 		restartAfter(losesLAN|losesSecond, func(h *history, node model.NodeName) { h.Stop(node, true) }),
-		{effects: losesLAN | losesSecond | losesMessages, set: (*history).PauseNode},
+		{effects: losesLAN | losesSecond | losesMessages | stallsNode, set: (*history).PauseNode},
 		{effects: losesVIP, set: (*history).setEndpointsLost},
 		restartAfter(0, (*history).Kill),
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),

@@ -29,11 +29,13 @@ const (
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
 	longSilence        limitation = "Those 5 seconds include an overlapping outage of the backup's port or of the switch."
 	startsAlone        limitation = "A speaker that starts and finds no other one does not wait for those 5 seconds."
-	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup's port has just flapped."
+	successiveFlaps    limitation = "A 100 ms port flap can move a VIP if the backup has just lost a port or the switch."
 	silentInPartition  limitation = "A partition can move a VIP on another network if its owner has a second fault."
 	sidesGuessed       limitation = "The smaller side can win a partition that heals before the sides are counted."
 	missedAnnouncement limitation = "An idle client can keep using a node that failed during a partition."
 	lostAnnouncement   limitation = "An idle client can miss a failover that overlaps with a fault of the new owner."
+	pausedAtStart      limitation = "A speaker that is paused just after its start can briefly take back a moved VIP."
+	probingOwner       limitation = "A VIP moves after 2 seconds if its speaker stops again right after an outage."
 	slowOwner          limitation = "A slow owner that has lost the cluster network can draw clients back for a moment."
 	blockedPort        limitation = "While port 7946 is blocked, a brief second fault can move a VIP off a healthy node."
 	oneWayPort         limitation = "A VIP can move back when its old owner's port, which could only receive, recovers."
@@ -51,9 +53,9 @@ const (
 // The ways in which several faults at once can cost more than with MetalLB.
 const (
 	faultWithoutSpeaker limitation = "A node that breaks while its speaker is down can keep its VIPs for longer."
-	slowRelearning      limitation = "A speaker that was itself out of touch needs up to 6 seconds more to take over."
+	slowRelearning      limitation = "A speaker that was itself out of touch needs up to 7 seconds more to take over."
 	noFailback          limitation = "A VIP does not return to a node that has recovered, although its connections would."
-	movesToBrokenNode   limitation = "A VIP that has moved stays on its new node even if that loses its Service rules."
+	movesToBrokenNode   limitation = "A VIP stays on a node that loses its Service rules after a move or a speaker restart."
 )
 
 // TestLimitationsAreDocumented checks that every limitation that the simulation tolerates is documented for users.
@@ -67,7 +69,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 	for _, sentence := range []limitation{
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
-		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner,
+		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner, pausedAtStart, probingOwner,
 		slowFailover, neighboursCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
@@ -119,6 +121,10 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return oneWayPort
 	case h.followsHangInOutage(move):
 		return hangInOutage
+	case h.followsPauseAtStart(move):
+		return pausedAtStart
+	case h.followsStopWhileProbing(move):
+		return probingOwner
 	case move.VIP == h.offSubnetVIP && h.followsFaultInPartition(move):
 		return farSideAnswers
 	}
@@ -182,6 +188,40 @@ func (h *history) followsHangInOutage(move sim.Move) bool {
 			return outage.effects.has(stopsLAN) && hang.covers(outage.begin) && inTime
 		}
 		return hang.node == move.From && hang.effects.has(hangs) && slices.ContainsFunc(h.incidents, hidesEnd)
+	})
+}
+
+// followsPauseAtStart reports whether a node has just resumed from a pause that began while its speaker was joining.
+// The wait for the table has timed out meanwhile, so the speaker acts on the owner in the Service's status until it
+// meets the real one.
+func (h *history) followsPauseAtStart(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(pause incident) bool {
+		justStarted := slices.ContainsFunc(h.incidents, func(restart incident) bool {
+			uptime := pause.begin - restart.end
+			wasJoining := 0 <= uptime && uptime <= h.firstProbeTime()
+			return restart.node == pause.node && restart.effects.has(losesTable) && wasJoining
+		})
+		justResumed := pause.end <= move.At && move.At <= pause.end+time.Second
+		involved := pause.node == move.To || pause.node == move.From || move.From == move.To
+		return pause.effects.has(stallsSpeaker|stallsNode) && justStarted && justResumed && involved
+	})
+}
+
+// followsStopWhileProbing reports whether a VIP leaves an owner whose speaker started during an outage of the switch,
+// and stalled or stopped right after it. Such a speaker probes its VIPs again, and a backup waits only 2 s for an
+// owner whose claim is not announced (docs/development/protocol.md, sections 5.1 and 6.6).
+func (h *history) followsStopWhileProbing(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(outage incident) bool {
+		start := slices.IndexFunc(h.incidents, func(i incident) bool {
+			joinedAlone := outage.begin <= i.end+h.firstProbeTime() && i.end <= outage.end
+			return i.node == move.From && i.effects.has(losesTable) && joinedAlone
+		})
+		stoppedAgain := slices.ContainsFunc(h.incidents[start+1:], func(i incident) bool {
+			stillProbing := outage.begin <= i.begin && i.begin <= outage.end+settleTime
+			inTime := i.begin <= move.At && move.At <= i.end+settleTime
+			return i.node == move.From && i.effects.has(stallsSpeaker|losesTable) && stillProbing && inTime
+		})
+		return outage.effects.has(stopsLAN) && start >= 0 && stoppedAgain
 	})
 }
 
@@ -451,6 +491,7 @@ func followsOtherBackup(move sim.Move, earlierMoves []sim.Move, spreadTime time.
 // followsSuccessiveFlaps reports whether a VIP moved because its owner's port went down just as the backup's port came
 // back. The backup's own outage loses the first of its six probes, but it does not notice, because the reference host
 // that it probes a moment later answers. A flap of 100 ms on the owner is then enough to lose the other five.
+// The same flap on the second segment is enough while the switch is down, because the probes are fast already.
 func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
 	for _, flap := range h.incidents {
 		ownerFlapped := flap.node == move.From && flap.effects.has(portFault) && flap.end-flap.begin >= 100*ms
@@ -458,6 +499,13 @@ func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
 		backupFlappedBefore := slices.ContainsFunc(h.incidents, func(i incident) bool {
 			return i.node == move.To && i.effects.has(portFault) && (flap.begin-i.end).Abs() <= 50*ms
 		})
+		switchWasDown := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			inTime := flap.begin <= move.At && move.At <= i.end+settleTime
+			return i.effects.has(stopsLAN) && i.covers(flap.begin) && inTime
+		})
+		if ownerFlapped && switchWasDown && move.VIP == h.secondVIP && !flap.failsLANPort() {
+			return true
+		}
 		if ownerFlapped && movedMeanwhile && backupFlappedBefore {
 			return true
 		}

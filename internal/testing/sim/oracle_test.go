@@ -22,7 +22,8 @@ const (
 	// and the VIPs to settle.
 	bootTime = 12 * time.Second
 	// maxRelearningTime is how long a speaker that was out of touch itself may need to give up on a silent owner.
-	maxRelearningTime = 6 * time.Second
+	// If it has had just one heartbeat, it waits 2.35 s for the table, then 3.5 s for evidence, and probes for 1 s.
+	maxRelearningTime = 7 * time.Second
 )
 
 // TestComparisonWithMetalLB runs random histories against Herald and a model of MetalLB. Herald's clients must not be
@@ -59,6 +60,10 @@ func TestRegressionTrials(t *testing.T) {
 		14474: "",
 		// A switchover went to a node that had lost its rules a moment before.
 		49653: movesToBrokenNode,
+		// The owner lost its rules just after its speaker had restarted.
+		139455: movesToBrokenNode,
+		// The owner crashed just after the only backup had started.
+		135510: slowRelearning,
 	} {
 		if failure, met := compareWithMetalLB(seed); failure != "" || met != want {
 			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
@@ -184,12 +189,23 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 	return ""
 }
 
-// timeOnNodeWithoutRules returns for how long the nodes to which a VIP has moved were without their rules after that.
+// timeOnNodeWithoutRules returns for how long a VIP was on nodes without rules that MetalLB would not have used: those
+// to which it has moved, and a first owner that had another fault before. MetalLB's restarted speaker needs the rules
+// to reach the API server.
 func (t *trial) timeOnNodeWithoutRules(comparison *sim.Comparison) (total time.Duration) {
-	for _, e := range t.events {
-		i := slices.IndexFunc(t.Moves, func(move sim.Move) bool { return move.VIP == comparison.VIP && move.To == e.node })
-		if e.kind.losesRules && i >= 0 {
-			total += max(0, e.begin+e.duration-max(e.begin, t.Moves[i].At))
+	for i, e := range t.events {
+		if !e.kind.losesRules {
+			continue
+		}
+		failedBefore := slices.ContainsFunc(t.events[:i], func(earlier event) bool { return earlier.node == e.node })
+		arrival := slices.IndexFunc(t.Moves, func(move sim.Move) bool {
+			return move.VIP == comparison.VIP && move.To == e.node
+		})
+		switch {
+		case e.node == comparison.FirstOwner && failedBefore:
+			total += e.duration
+		case arrival >= 0:
+			total += max(0, e.begin+e.duration-max(e.begin, t.Moves[arrival].At))
 		}
 	}
 	return total
