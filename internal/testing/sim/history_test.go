@@ -123,6 +123,9 @@ func TestLimitedHistories(t *testing.T) {
 		117435:    "", // a switchover is announced late
 		138701:    probingOwner,
 		208931:    successiveFlaps, // while the switch is down
+		327519:    unnoticedOutage, // of a slow speaker that has just started
+		347142:    stopAtNetworkFault,
+		399326:    missedUpdate, // of a node that was paused
 		211998:    pausedAtStart,
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,

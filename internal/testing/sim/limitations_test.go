@@ -36,6 +36,7 @@ const (
 	lostAnnouncement   limitation = "An idle client can miss a failover that overlaps with a fault of the new owner."
 	pausedAtStart      limitation = "A speaker that is paused just after its start can briefly take back a moved VIP."
 	probingOwner       limitation = "A VIP moves after 2 seconds if its speaker stops again right after an outage."
+	stopAtNetworkFault limitation = "A VIP on another network can move if its speaker stops just as a link fails."
 	slowOwner          limitation = "A slow owner that has lost the cluster network can draw clients back for a moment."
 	blockedPort        limitation = "While port 7946 is blocked, a brief second fault can move a VIP off a healthy node."
 	oneWayPort         limitation = "A VIP can move back when its old owner's port, which could only receive, recovers."
@@ -54,6 +55,7 @@ const (
 const (
 	faultWithoutSpeaker limitation = "A node that breaks while its speaker is down can keep its VIPs for longer."
 	slowRelearning      limitation = "A speaker that was itself out of touch needs up to 7 seconds more to take over."
+	bothNodesFail       limitation = "If both of two nodes fail, the VIP can be stuck on the one that does not forward."
 	noFailback          limitation = "A VIP does not return to a node that has recovered, although its connections would."
 	movesToBrokenNode   limitation = "A VIP stays on a node that loses its Service rules after a move or a speaker restart."
 )
@@ -70,6 +72,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
 		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner, pausedAtStart, probingOwner,
+		stopAtNetworkFault, bothNodesFail,
 		slowFailover, neighboursCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
@@ -97,7 +100,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves), h.followsMoveDuringPortFault(move, earlierMoves):
 		return missedUpdate
-	case h.returnsFromIsolatedSuccessor(move, earlierMoves):
+	case h.returnsFromIsolatedSuccessor(move, earlierMoves), h.resumesWithUnseenClaim(move, earlierMoves):
 		return missedUpdate
 	case followsFreshTakeover(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
@@ -125,6 +128,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return pausedAtStart
 	case h.followsStopWhileProbing(move):
 		return probingOwner
+	case move.VIP == h.secondVIP && h.followsStopAtNetworkFault(move):
+		return stopAtNetworkFault
 	case move.VIP == h.offSubnetVIP && h.followsFaultInPartition(move):
 		return farSideAnswers
 	}
@@ -196,11 +201,7 @@ func (h *history) followsHangInOutage(move sim.Move) bool {
 // meets the real one.
 func (h *history) followsPauseAtStart(move sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(pause incident) bool {
-		justStarted := slices.ContainsFunc(h.incidents, func(restart incident) bool {
-			uptime := pause.begin - restart.end
-			wasJoining := 0 <= uptime && uptime <= h.firstProbeTime()
-			return restart.node == pause.node && restart.effects.has(losesTable) && wasJoining
-		})
+		justStarted := h.hadJustStarted(pause.node, pause.begin)
 		justResumed := pause.end <= move.At && move.At <= pause.end+time.Second
 		involved := pause.node == move.To || pause.node == move.From || move.From == move.To
 		return pause.effects.has(stallsSpeaker|stallsNode) && justStarted && justResumed && involved
@@ -222,6 +223,38 @@ func (h *history) followsStopWhileProbing(move sim.Move) bool {
 			return i.node == move.From && i.effects.has(stallsSpeaker|losesTable) && stillProbing && inTime
 		})
 		return outage.effects.has(stopsLAN) && start >= 0 && stoppedAgain
+	})
+}
+
+// followsStopAtNetworkFault reports whether the owner's speaker stopped within a second after a flap of its port on the
+// second segment, or just before the switch failed. In the first case, its last record says that the port is down. In
+// the second, the backup's kernel probes on the LAN are lost. Either way, unanswered link probes on the second segment
+// then count as a failure of the node (docs/development/protocol.md, sections 4.3 and 4.7).
+func (h *history) followsStopAtNetworkFault(move sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(stop incident) bool {
+		coincides := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			ownFlap := i.node == stop.node && i.effects.has(portFault) && !i.failsLANPort()
+			justFlapped := ownFlap && i.end <= stop.begin && stop.begin <= i.end+time.Second
+			aboutToFail := i.effects.has(stopsLAN) && stop.begin <= i.begin && i.begin <= stop.begin+claimSpreadTime
+			return justFlapped || aboutToFail
+		})
+		inTime := stop.begin <= move.At && move.At <= stop.end+settleTime
+		return stop.node == move.From && stop.effects.has(losesTable|stallsSpeaker) && coincides && inTime
+	})
+}
+
+// resumesWithUnseenClaim reports whether a VIP goes to a node that has just resumed, and has missed its last move. The
+// node took over as the switch failed, and was paused before anyone knew. It still has announcements to send.
+func (h *history) resumesWithUnseenClaim(move sim.Move, earlierMoves []sim.Move) bool {
+	return slices.ContainsFunc(h.incidents, func(pause incident) bool {
+		switchWasDown := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.effects.has(stopsLAN) && i.covers(pause.begin)
+		})
+		missedMove := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+			return earlier.VIP == move.VIP && pause.covers(earlier.At)
+		})
+		justResumed := pause.end <= move.At && move.At <= pause.end+claimSpreadTime
+		return pause.node == move.To && pause.effects.has(stallsNode) && switchWasDown && missedMove && justResumed
 	})
 }
 
@@ -394,7 +427,9 @@ func (h *history) followsUnnoticedOutage(move sim.Move) bool {
 			})
 		}
 		wasAlone := !slices.ContainsFunc(h.allExcept(own.node), answered)
-		if own.node == move.To && own.failsLANPort() && justRecovered && wasAlone {
+		hadNotProbed := h.slow && h.hadJustStarted(own.node, own.begin)
+		returns := own.node == move.To || (hadNotProbed && move.From == move.To) // the latter was undone at once
+		if returns && own.failsLANPort() && justRecovered && (wasAlone || hadNotProbed) {
 			return true
 		}
 	}
@@ -457,15 +492,19 @@ func (h *history) followsSlowClaim(move sim.Move, earlierMoves []sim.Move) bool 
 func (h *history) followsStartBeforeOutage(move sim.Move) bool {
 	for _, outage := range h.incidents {
 		movedMeanwhile := outage.begin <= move.At && move.At <= outage.end+settleTime
-		justStarted := slices.ContainsFunc(h.incidents, func(i incident) bool {
-			uptime := outage.begin - i.end
-			return i.node == move.To && i.effects.has(losesTable) && 0 <= uptime && uptime <= h.firstProbeTime()
-		})
-		if outage.effects.has(stopsLAN) && movedMeanwhile && justStarted {
+		if outage.effects.has(stopsLAN) && movedMeanwhile && h.hadJustStarted(move.To, outage.begin) {
 			return true
 		}
 	}
 	return false
+}
+
+// hadJustStarted reports whether a node's speaker had been running for no longer than firstProbeTime.
+func (h *history) hadJustStarted(node model.NodeName, at time.Duration) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		uptime := at - i.end
+		return i.node == node && i.effects.has(losesTable) && 0 <= uptime && uptime <= h.firstProbeTime()
+	})
 }
 
 // firstProbeTime returns how long a slow speaker may need to get the table and to probe its peers: a few steps.
@@ -501,7 +540,7 @@ func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
 		})
 		switchWasDown := slices.ContainsFunc(h.incidents, func(i incident) bool {
 			inTime := flap.begin <= move.At && move.At <= i.end+settleTime
-			return i.effects.has(stopsLAN) && i.covers(flap.begin) && inTime
+			return i.effects.has(stopsLAN) && (i.covers(flap.begin) || i.covers(flap.end+50*ms)) && inTime
 		})
 		if ownerFlapped && switchWasDown && move.VIP == h.secondVIP && !flap.failsLANPort() {
 			return true

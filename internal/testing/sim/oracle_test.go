@@ -64,6 +64,8 @@ func TestRegressionTrials(t *testing.T) {
 		139455: movesToBrokenNode,
 		// The owner crashed just after the only backup had started.
 		135510: slowRelearning,
+		// The VIP failed over from a hung node just before its successor lost power.
+		398090: bothNodesFail,
 	} {
 		if failure, met := compareWithMetalLB(seed); failure != "" || met != want {
 			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
@@ -170,7 +172,7 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 }
 
 // knownLimitation returns the limitation that could explain why Herald was worse. None applies to a single fault. The
-// last two cases consider only the size of the excess, not its cause.
+// cases with maxRelearningTime consider only the size of the excess, not its cause.
 func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
 	switch {
 	case !t.hasSeveralFaults():
@@ -185,6 +187,8 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 		return noFailback
 	case excess <= maxRelearningTime && t.hasReturned(comparison):
 		return missedUpdate
+	case !moreResets && excess <= t.timeWithBothNodesOut()+sim.Noticeable:
+		return bothNodesFail
 	}
 	return ""
 }
@@ -209,6 +213,20 @@ func (t *trial) timeOnNodeWithoutRules(comparison *sim.Comparison) (total time.D
 		}
 	}
 	return total
+}
+
+// timeWithBothNodesOut returns for how long one of two nodes forwarded nothing, while the other could have forwarded
+// but had no speaker to take over.
+func (t *trial) timeWithBothNodesOut() (longest time.Duration) {
+	for _, a := range t.events {
+		for _, b := range t.events {
+			if len(t.Nodes()) == 2 && a.node != b.node && a.kind.stopsForwarding && b.kind.onlyKernelRuns {
+				overlap := min(a.begin+a.duration, b.begin+b.duration) - max(a.begin, b.begin)
+				longest = max(longest, overlap)
+			}
+		}
+	}
+	return longest
 }
 
 // hasReturned reports whether a VIP has gone back to its first owner.
@@ -271,17 +289,19 @@ type eventKind struct {
 	keepsSpeakerDown bool
 	// losesRules means that it removes the Service rules of a node that keeps running.
 	losesRules bool
+	// stopsForwarding means that no traffic passes the node. onlyKernelRuns means that it does, without a speaker.
+	stopsForwarding, onlyKernelRuns bool
 }
 
 // eventKinds returns the events that a trial picks from. The seeds of TestRegressionTrials depend on this list.
 func eventKinds() []eventKind {
 	kinds := []eventKind{
-		{name: "cut cable", begin: failLink(sim.Unplugged)},
-		{name: "blocked port", begin: failLink(sim.Blocked)},
-		{name: "hang", begin: (*trial).hang},
-		{name: "power cut", begin: (*trial).cutPower},
+		{name: "cut cable", begin: failLink(sim.Unplugged), stopsForwarding: true},
+		{name: "blocked port", begin: failLink(sim.Blocked), stopsForwarding: true},
+		{name: "hang", begin: (*trial).hang, onlyKernelRuns: true},
+		{name: "power cut", begin: (*trial).cutPower, stopsForwarding: true},
 		{name: "cold start", begin: (*trial).coldStart, allNodes: true, severalFaults: true},
-		{name: "reboot", begin: (*trial).reboot},
+		{name: "reboot", begin: (*trial).reboot, onlyKernelRuns: true},
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
 		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
 		{name: "terminated speaker", begin: stopComponent(sim.Speaker, sim.Terminated)},
