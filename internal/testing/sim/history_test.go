@@ -126,6 +126,8 @@ func TestLimitedHistories(t *testing.T) {
 		327519:    unnoticedOutage, // of a slow speaker that has just started
 		347142:    stopAtNetworkFault,
 		399326:    missedUpdate, // of a node that was paused
+		445396:    carrierFlap,
+		511841:    startBeforeOutage,
 		211998:    pausedAtStart,
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,

@@ -25,7 +25,7 @@ const (
 	missedUpdate       limitation = "A VIP can move again if a speaker received no messages during its last move."
 	claimInFlight      limitation = "A VIP can move twice within 200 ms, before its new claim has spread."
 	slowClaims         limitation = "If speakers are short of CPU, a VIP can move again before its new claim has spread."
-	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from a slow one."
+	startBeforeOutage  limitation = "A speaker that starts just before its switch fails can take a VIP from its owner."
 	unnoticedOutage    limitation = "A VIP can return to a node whose port failed while it reached no other node."
 	longSilence        limitation = "Those 5 seconds include an overlapping outage of the backup's port or of the switch."
 	startsAlone        limitation = "A speaker that starts and finds no other one does not wait for those 5 seconds."
@@ -37,6 +37,7 @@ const (
 	pausedAtStart      limitation = "A speaker that is paused just after its start can briefly take back a moved VIP."
 	probingOwner       limitation = "A VIP moves after 2 seconds if its speaker stops again right after an outage."
 	stopAtNetworkFault limitation = "A VIP on another network can move if its speaker stops just as a link fails."
+	carrierFlap        limitation = "With the 250 ms dead interval, a carrier loss of 115 ms can move a VIP."
 	slowOwner          limitation = "A slow owner that has lost the cluster network can draw clients back for a moment."
 	blockedPort        limitation = "While port 7946 is blocked, a brief second fault can move a VIP off a healthy node."
 	oneWayPort         limitation = "A VIP can move back when its old owner's port, which could only receive, recovers."
@@ -72,7 +73,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
 		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner, pausedAtStart, probingOwner,
-		stopAtNetworkFault, bothNodesFail,
+		stopAtNetworkFault, bothNodesFail, carrierFlap,
 		slowFailover, neighboursCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
@@ -86,6 +87,8 @@ func TestLimitationsAreDocumented(t *testing.T) {
 func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limitation {
 	singleFault := h.faultCount() < 2 && !h.lossy
 	switch {
+	case move.VIP == h.secondVIP && h.followsCarrierFlap(move):
+		return carrierFlap
 	case h.slow && h.returnsToSlowOwner(move, earlierMoves):
 		return slowOwner
 	case singleFault && len(h.incidents) == 1 && move.At < h.lastFaultEnd:
@@ -106,7 +109,7 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return claimInFlight
 	case (h.lossy || h.followsOutage(move)) && followsOtherBackup(move, earlierMoves, claimSpreadTime):
 		return claimInFlight
-	case h.slow && h.followsStartBeforeOutage(move):
+	case (h.slow || move.VIP == h.secondVIP) && h.followsStartBeforeOutage(move):
 		return startBeforeOutage
 	case h.followsUnnoticedOutage(move):
 		return unnoticedOutage
@@ -134,6 +137,15 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return farSideAnswers
 	}
 	return ""
+}
+
+// followsCarrierFlap reports whether a VIP leaves an owner whose port on the second segment was down for just under
+// toleratedFlap. The owner reports a lost carrier over the LAN, so the backup's six probes begin without any delay.
+func (h *history) followsCarrierFlap(move sim.Move) bool {
+	return h.timing.DeadInterval == liveness.MinDeadInterval && slices.ContainsFunc(h.incidents, func(i incident) bool {
+		onSecond := i.node == move.From && i.effects.has(portFault) && !i.failsLANPort()
+		return onSecond && i.end-i.begin >= 115*ms && i.end <= move.At && move.At <= i.end+50*ms
+	})
 }
 
 // returnsToSlowOwner reports whether the VIP on the second segment returns to a node that is off the LAN, and leaves it
@@ -359,17 +371,18 @@ func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bo
 }
 
 // followsMoveDuringPortFault reports whether a node has missed a move because its port on the LAN was down, and could
-// act on the owner that it still knew. On the LAN, it can take over once the port has recovered. On the second segment,
-// it can take over or proxy at any time.
+// act on the owner that it still knew. It can take over or proxy: on the LAN once the port has recovered, and on the
+// second segment at any time.
 func (h *history) followsMoveDuringPortFault(move sim.Move, earlierMoves []sim.Move) bool {
 	return slices.ContainsFunc(h.incidents, func(i incident) bool {
 		actedOnMissedMove := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
 			meanwhile := i.begin <= earlier.At && earlier.At <= i.end
 			missed := earlier.VIP == move.VIP && earlier.From != i.node && meanwhile
-			tookOver := move.To == i.node && (i.end <= move.At || move.VIP == h.secondVIP)
+			reachesClient := i.end <= move.At || move.VIP == h.secondVIP
+			tookOver := move.To == i.node
 			undone := move.To == move.From // the owner's reply came right after the proxy's
-			proxied := (move.To == earlier.From || undone) && move.VIP == h.secondVIP
-			return missed && (tookOver || proxied)
+			proxied := undone || (move.To == earlier.From && move.VIP == h.secondVIP)
+			return missed && reachesClient && (tookOver || proxied)
 		})
 		return i.failsLANPort() && actedOnMissedMove && move.At <= i.end+settleTime
 	})
@@ -540,7 +553,7 @@ func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
 		})
 		switchWasDown := slices.ContainsFunc(h.incidents, func(i incident) bool {
 			inTime := flap.begin <= move.At && move.At <= i.end+settleTime
-			return i.effects.has(stopsLAN) && (i.covers(flap.begin) || i.covers(flap.end+50*ms)) && inTime
+			return i.effects.has(stopsLAN) && i.covers(flap.begin) && inTime
 		})
 		if ownerFlapped && switchWasDown && move.VIP == h.secondVIP && !flap.failsLANPort() {
 			return true

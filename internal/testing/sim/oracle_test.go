@@ -181,7 +181,7 @@ func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration
 		return faultWithoutSpeaker
 	case !moreResets && excess <= t.timeOnNodeWithoutRules(comparison)+sim.Noticeable:
 		return movesToBrokenNode
-	case !moreResets && excess <= maxRelearningTime:
+	case !moreResets && excess <= maxRelearningTime+t.coldStartTolerance():
 		return slowRelearning
 	case excess <= maxRelearningTime && t.Owner(comparison.VIP) != comparison.FirstOwner:
 		return noFailback
@@ -213,6 +213,14 @@ func (t *trial) timeOnNodeWithoutRules(comparison *sim.Comparison) (total time.D
 		}
 	}
 	return total
+}
+
+// coldStartTolerance returns the excess that a cold start may cause by itself, before a later fault adds to it.
+func (t *trial) coldStartTolerance() time.Duration {
+	if len(t.events) > 1 && t.events[0].kind.severalFaults {
+		return sim.Noticeable
+	}
+	return 0
 }
 
 // timeWithBothNodesOut returns for how long one of two nodes forwarded nothing, while the other could have forwarded
