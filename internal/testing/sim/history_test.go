@@ -128,6 +128,7 @@ func TestLimitedHistories(t *testing.T) {
 		399326:    missedUpdate, // of a node that was paused
 		445396:    carrierFlap,
 		511841:    startBeforeOutage,
+		551442:    startInOutage,
 		211998:    pausedAtStart,
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,

@@ -38,6 +38,7 @@ const (
 	probingOwner       limitation = "A VIP moves after 2 seconds if its speaker stops again right after an outage."
 	stopAtNetworkFault limitation = "A VIP on another network can move if its speaker stops just as a link fails."
 	carrierFlap        limitation = "With the 250 ms dead interval, a carrier loss of 115 ms can move a VIP."
+	startInOutage      limitation = "A speaker that starts during a switch outage can take a VIP back from a slow one."
 	slowOwner          limitation = "A slow owner that has lost the cluster network can draw clients back for a moment."
 	blockedPort        limitation = "While port 7946 is blocked, a brief second fault can move a VIP off a healthy node."
 	oneWayPort         limitation = "A VIP can move back when its old owner's port, which could only receive, recovers."
@@ -73,7 +74,7 @@ func TestLimitationsAreDocumented(t *testing.T) {
 		ownerForgotten, noReferenceHost, missedUpdate, claimInFlight, successiveFlaps, sidesGuessed, missedAnnouncement,
 		silentInPartition, slowClaims, startBeforeOutage, unnoticedOutage, longSilence, startsAlone,
 		blockedPort, oneWayPort, hangInOutage, lostAnnouncement, slowOwner, pausedAtStart, probingOwner,
-		stopAtNetworkFault, bothNodesFail, carrierFlap,
+		stopAtNetworkFault, bothNodesFail, carrierFlap, startInOutage,
 		slowFailover, neighboursCutOff, farSideAnswers, unmonitoredOwner,
 		faultWithoutSpeaker, slowRelearning, noFailback, movesToBrokenNode,
 	} {
@@ -127,6 +128,8 @@ func (h *history) knownLimitation(move sim.Move, earlierMoves []sim.Move) limita
 		return oneWayPort
 	case h.followsHangInOutage(move):
 		return hangInOutage
+	case h.slow && h.returnsAfterStartInOutage(move, earlierMoves):
+		return startInOutage
 	case h.followsPauseAtStart(move):
 		return pausedAtStart
 	case h.followsStopWhileProbing(move):
@@ -205,6 +208,21 @@ func (h *history) followsHangInOutage(move sim.Move) bool {
 			return outage.effects.has(stopsLAN) && hang.covers(outage.begin) && inTime
 		}
 		return hang.node == move.From && hang.effects.has(hangs) && slices.ContainsFunc(h.incidents, hidesEnd)
+	})
+}
+
+// returnsAfterStartInOutage reports whether a VIP returns to a node whose speaker started while the switch was down. If
+// slow peers do not answer it in time afterward, it acts on the Service's status, which still names it as the owner.
+func (h *history) returnsAfterStartInOutage(move sim.Move, earlierMoves []sim.Move) bool {
+	returns := slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+		return earlier.VIP == move.VIP && earlier.From == move.To
+	})
+	return returns && slices.ContainsFunc(h.incidents, func(outage incident) bool {
+		startedMeanwhile := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.node == move.To && i.effects.has(losesTable) && outage.covers(i.end)
+		})
+		justEnded := outage.end <= move.At && move.At <= outage.end+settleTime
+		return outage.effects.has(stopsLAN) && startedMeanwhile && justEnded
 	})
 }
 
@@ -482,7 +500,8 @@ func (h *history) followsStartAlone(move sim.Move) bool {
 		justStarted := restart.effects.has(losesTable) && restart.end <= move.At && move.At <= restart.end+settleTime
 		hadTable := func(node model.NodeName) bool {
 			return !slices.ContainsFunc(h.incidents, func(i incident) bool {
-				return i.node == node && i.effects.has(losesLAN|losesTable) && i.overlaps(restart)
+				whileJoining := i.overlaps(restart) || i.covers(restart.end+h.slowStepsTime())
+				return i.node == node && i.effects.has(losesLAN|losesTable) && whileJoining
 			})
 		}
 		return restart.node == move.To && justStarted && !slices.ContainsFunc(h.allExcept(move.To), hadTable)
