@@ -468,9 +468,14 @@ func (h *history) announcedLate(move sim.Move) bool {
 // fault, extended by any overlapping faults that block messages. For example, a client cannot see a failover while the
 // switch is down.
 func (h *history) noticedBy(fault incident) time.Duration {
+	return h.extendedEnd(fault, stopsLAN|losesMessages)
+}
+
+// extendedEnd returns the end of a fault, extended by any overlapping faults that have one of these effects.
+func (h *history) extendedEnd(fault incident, by effects) time.Duration {
 	end := fault.end
 	for _, i := range h.incidents { // in the order of their beginnings
-		if i.effects.has(stopsLAN|losesMessages) && i.begin <= end {
+		if i.effects.has(by) && i.begin <= end {
 			end = max(end, i.end)
 		}
 	}

@@ -149,22 +149,11 @@ func (h *history) undisturbed(begin time.Duration) bool {
 // Both sides had an owner. If there was no other fault, wantLargerSideToWin checks which of them stays.
 func (h *history) endsPartition(move sim.Move) bool {
 	return move.VIP != h.secondVIP && slices.ContainsFunc(h.incidents, func(i incident) bool {
-		justHealed := i.end <= move.At && move.At <= h.reconnectedAt(i)+settleTime
+		reconnectedAt := h.extendedEnd(i, stopsLAN) // the switch may be down when the partition ends
+		justHealed := i.end <= move.At && move.At <= reconnectedAt+settleTime
 		toFarSide := i.node == move.To || move.From == move.To // the latter was undone at once
 		return i.effects.has(partitioned) && justHealed && toFarSide
 	})
-}
-
-// reconnectedAt returns when the sides of a partition reach each other again. That is later than its end if the switch
-// is down by then.
-func (h *history) reconnectedAt(partition incident) time.Duration {
-	end := partition.end
-	for _, i := range h.incidents { // in the order of their beginnings
-		if i.effects.has(stopsLAN) && i.begin <= end {
-			end = max(end, i.end)
-		}
-	}
-	return end
 }
 
 // wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
