@@ -241,6 +241,9 @@ func (t *trial) awaitBoot(node string) {
 
 // allPodsDeleted: all speakers and controllers are deleted at the same time.
 func allPodsDeleted(t *trial) {
+	// For a moment, the router has no path to the VIPs. Without a discard route, it would send a few rate-limited ICMP
+	// errors, and chance would decide whether one of them aborts a new connection.
+	t.change(router, "ip route add blackhole "+routedRange, "ip route delete blackhole "+routedRange)
 	t.serve()
 	t.kubectl("delete pods --all -n " + namespace)
 	t.await(func() error { return t.podsReady(namespace) })

@@ -40,6 +40,8 @@ const (
 
 	router    = "tor"
 	namespace = "metallb-system"
+	// routedRange is the range of the pool that is advertised to the router.
+	routedRange = "198.18.0.0/28"
 )
 
 const routerConfig = `router bgp 64600
@@ -114,7 +116,7 @@ func nodes() []string { return []string{"node1", "node2", "node3"} }
 
 func (v vip) addr() netip.Addr     { return netip.MustParseAddr(string(v)) }
 func (v vip) http() netip.AddrPort { return netip.AddrPortFrom(v.addr(), 80) }
-func (v vip) routed() bool         { return netip.MustParsePrefix("198.18.0.0/28").Contains(v.addr()) }
+func (v vip) routed() bool         { return netip.MustParsePrefix(routedRange).Contains(v.addr()) }
 
 // client returns the host that connects to the VIP.
 func (v vip) client() string {
