@@ -26,6 +26,10 @@ func main() {
 	flag.StringVar(&o.Root, "root", "", "repository root; default: found from the working directory")
 	flag.BoolVar(&o.VIP, "vip", false, "show the address of the control plane instead")
 	flag.Parse()
+	if flag.NArg() > 0 {
+		fmt.Fprintf(os.Stderr, "demo: unexpected argument %q; options start with a dash, see -help\n", flag.Arg(0))
+		os.Exit(2)
+	}
 	os.Exit(run(o))
 }
 
@@ -44,7 +48,7 @@ func run(o demo.Options) int {
 	o.Root = root
 	switch err := demo.Run(ctx, o); {
 	case ctx.Err() != nil:
-		fmt.Fprintln(os.Stderr, "\ndemo: interrupted; the lab is gone")
+		fmt.Fprintln(os.Stderr, "\ndemo: interrupted")
 		return 130
 	case err != nil:
 		fmt.Fprintf(os.Stderr, "\ndemo: %v\n\n", err)
