@@ -433,11 +433,15 @@ func TestRewriteIsAtomic(t *testing.T) {
 	r := newRack(t, netip.MustParseAddr("198.51.100.1"))
 	r.routeTo(2)
 	r.nodes[2].NFT(t, "table ip sink { chain c { type filter hook output priority 0; drop; }; }")
+	// This chain has the priority of Herald's. Once recreated, it runs after a chain that the next rewrite adds, and
+	// before one that it deletes. It delays a packet there, as an interrupt occasionally does.
+	slow := "table ip slow; delete table ip slow; table ip slow { chain c { type filter hook prerouting priority -160; " +
+		strings.Repeat("jump delay; ", 50) + "}; chain delay { " + strings.Repeat("counter; ", 100) + "}; }"
 	passed := r.count(r.nodes[2], "prerouting priority -100", "tcp dport 80")
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.sendStrays(500_000)
+		r.sendStrays(50_000)
 	}()
 	for rewrites := 0; ; rewrites++ {
 		select {
@@ -448,6 +452,7 @@ func TestRewriteIsAtomic(t *testing.T) {
 			t.Log(rewrites, "rewrites")
 			return
 		default:
+			r.nodes[2].NFT(t, slow)
 			r.write(2, true)
 		}
 	}

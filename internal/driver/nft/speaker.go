@@ -65,14 +65,14 @@ func newSpeakerTables() (tables []*speakerTable) {
 	return tables
 }
 
-// Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. If the
-// kernel does not support one rule, none is written: see Probe.
+// Write recreates the tables of the speaker in one transaction. Their rules stop matching when the lease has passed. If
+// the kernel does not support one rule, none is written: see Probe.
 func Write(desired *ruleset.Desired, settings Settings) (Written, error) {
 	return Written{}.replace(desired, settings)
 }
 
-// Update is like Write, but preserves the elements of dynamic sets, such as the forwarded flows, if the tables are
-// intact.
+// Update is like Write, but if the tables are intact, it preserves the elements of dynamic sets, such as the forwarded
+// flows, and no packet misses the rules: see queueRemoval.
 func (w Written) Update(desired *ruleset.Desired, settings Settings) (Written, error) {
 	if w.Intact() {
 		if written, err := w.replace(desired, settings); err == nil {
@@ -108,8 +108,9 @@ func (w Written) replace(desired *ruleset.Desired, settings Settings) (written W
 	return written, explain(errors.Join(errs...), "Linux 5.4 with nf_tables")
 }
 
-// queueRemoval queues the deletion of the rules, nftables chains and sets that next replaces. It keeps the dynamic sets
-// of w that next still uses.
+// queueRemoval queues the deletion of the rules and sets that next replaces. It keeps the nftables chains and dynamic
+// sets of w that next still uses. Recreating a base chain is not atomic: a packet can pass the new hook just before the
+// commit, and the old one just after it, and so miss the rules of both.
 func (w Written) queueRemoval(conn *nftables.Conn, next *speakerTable) {
 	i := slices.IndexFunc(w.tables, func(t writtenTable) bool { return t.family == next.family() })
 	if i < 0 || len(next.rules) == 0 {
@@ -118,7 +119,10 @@ func (w Written) queueRemoval(conn *nftables.Conn, next *speakerTable) {
 	}
 	conn.FlushTable(next.table)
 	for _, c := range w.tables[i].chains {
-		conn.DelChain(c)
+		stillUsed := slices.ContainsFunc(next.chains, func(n *nftables.Chain) bool { return n.Name == c.Name })
+		if !stillUsed {
+			conn.DelChain(c)
+		}
 	}
 	for _, set := range w.tables[i].sets {
 		stillUsed := slices.ContainsFunc(next.sets, func(s setWithElements) bool { return s.set.Name == set.Name })

@@ -91,3 +91,19 @@ func TestRulesExpire(t *testing.T) {
 		t.Errorf("only %d rules act:\n%s", len(acts), all)
 	}
 }
+
+func TestUpdateDeletesUnusedChains(t *testing.T) {
+	t.Parallel()
+	ns := netns.New(t)
+	all := everything(1)
+	written := write(t, ns, all, 2)
+	ns.NFT(t, "add chain ip herald-speaker marker") // it disappears if Update has to recreate the table
+	ns.Do(t, func() error {
+		_, err := written.Update(&ruleset.Desired{DropUntranslated: all.DropUntranslated}, nft.Settings{Lease: time.Hour})
+		return err
+	})
+	got := regexp.MustCompile(`chain \S+`).FindAllString(ns.NFT(t, "list table ip herald-speaker"), -1)
+	if want := []string{"chain herald-untranslated", "chain marker"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
