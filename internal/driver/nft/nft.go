@@ -6,7 +6,7 @@
 // ARPTable), and "herald-speaker" for the VIPs of Services (Write). It also briefly creates "herald-probe" to test what
 // the kernel supports. It never touches other tables.
 //
-// A table outlives its process, so that a restart breaks no connection. Its rules match only IPs in sets whose
+// A table outlives its process, so that traffic keeps flowing during a restart. Its rules match only IPs in sets whose
 // elements expire (a lease), so they stop working by themselves after an uninstallation. The package needs
 // CAP_NET_ADMIN and Linux 5.4.
 package nft
@@ -60,6 +60,9 @@ func (t *transaction) addChain(
 		return chain{tx: t, chain: t.chains[i]}
 	}
 	c := &nftables.Chain{Table: t.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority}
+	if hook != nil {
+		c.Policy = new(nftables.ChainPolicyAccept) // otherwise an existing chain would keep a changed policy
+	}
 	t.chains = append(t.chains, c)
 	return chain{tx: t, chain: c}
 }

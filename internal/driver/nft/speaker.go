@@ -71,8 +71,8 @@ func Write(desired *ruleset.Desired, settings Settings) (Written, error) {
 	return Written{}.replace(desired, settings)
 }
 
-// Update is like Write, but if the tables are intact, it preserves the elements of dynamic sets, such as the forwarded
-// flows, and no packet misses the rules: see queueRemoval.
+// Update is like Write, but preserves the nftables chains and the elements of dynamic sets, such as the forwarded
+// flows: see queueRemoval. It falls back to Write if the tables are not intact, or the kernel rejects the change.
 func (w Written) Update(desired *ruleset.Desired, settings Settings) (Written, error) {
 	if w.Intact() {
 		if written, err := w.replace(desired, settings); err == nil {

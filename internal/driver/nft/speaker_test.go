@@ -92,18 +92,33 @@ func TestRulesExpire(t *testing.T) {
 	}
 }
 
-func TestUpdateDeletesUnusedChains(t *testing.T) {
+// TestUpdateKeepsChains: nft lists chains in the order of their creation, so a recreated one would follow the marker.
+func TestUpdateKeepsChains(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)
 	all := everything(1)
 	written := write(t, ns, all, 2)
-	ns.NFT(t, "add chain ip herald-speaker marker") // it disappears if Update has to recreate the table
-	ns.Do(t, func() error {
-		_, err := written.Update(&ruleset.Desired{DropUntranslated: all.DropUntranslated}, nft.Settings{Lease: time.Hour})
-		return err
-	})
-	got := regexp.MustCompile(`chain \S+`).FindAllString(ns.NFT(t, "list table ip herald-speaker"), -1)
-	if want := []string{"chain herald-untranslated", "chain marker"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	update := func(desired *ruleset.Desired) {
+		ns.Do(t, func() (err error) {
+			written, err = written.Update(desired, nft.Settings{Lease: time.Hour, ForwardRate: 1000})
+			return err
+		})
+	}
+	listChains := func() []string {
+		return regexp.MustCompile(`chain \S+|policy drop`).FindAllString(ns.NFT(t, "list table ip herald-speaker"), -1)
+	}
+	ns.NFT(t, "add chain ip herald-speaker marker")
+	before := listChains()
+
+	ns.NFT(t, "add chain ip herald-speaker herald-untranslated { policy drop; }")
+	update(all)
+	if got := listChains(); !slices.Equal(got, before) {
+		t.Errorf("with the same rules: got %q, want %q", got, before)
+	}
+
+	update(&ruleset.Desired{DropUntranslated: all.DropUntranslated})
+	want := []string{"chain herald-untranslated", "chain marker"}
+	if got := listChains(); !slices.Equal(got, want) {
+		t.Errorf("with fewer rules: got %q, want %q", got, want)
 	}
 }
