@@ -13,7 +13,6 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -23,20 +22,15 @@ const pollInterval = 15 * time.Second
 
 // allocationKinds are the kinds that the assignment of IPs depends on. Each needs an entry in kube.ControllerSelection.
 func allocationKinds() []client.Object {
-	return []client.Object{
+	kinds := []client.Object{
 		&corev1.Service{},
 		&corev1.Node{},
 		&corev1.Namespace{},
 		&corev1.ResourceQuota{},
 		&v1beta1.IPAddressPool{},
-		&v1beta1.L2Advertisement{},
-		&v1beta1.BGPAdvertisement{},
-		&v1beta2.BGPPeer{},
-		&v1beta1.BFDProfile{},
-		&v1beta1.Community{},
-		&v1beta1.ConfigurationState{},
-		&v1alpha1.IPReservation{},
 	}
+	kinds = append(kinds, kube.ConfigurationKinds()...)
+	return append(kinds, &v1beta1.ConfigurationState{}, &v1alpha1.IPReservation{})
 }
 
 // readinessKinds are the kinds that a replica must be able to read before it can assign IPs. Of the EndpointSlices, it

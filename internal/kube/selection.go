@@ -123,13 +123,22 @@ func ViewSelection(namespace, searched string) Selection {
 	})
 }
 
-// withConfiguration adds the configuration kinds other than pools, which all components read in the same way.
+// ConfigurationKinds returns the configuration kinds other than pools, which all components read in the same way.
+func ConfigurationKinds() []client.Object {
+	return []client.Object{
+		&v1beta1.L2Advertisement{},
+		&v1beta1.BGPAdvertisement{},
+		&v1beta2.BGPPeer{},
+		&v1beta1.BFDProfile{},
+		&v1beta1.Community{},
+	}
+}
+
+// withConfiguration adds the ConfigurationKinds to a selection.
 func withConfiguration(own cache.ByObject, s Selection) Selection {
-	s[&v1beta1.L2Advertisement{}] = own
-	s[&v1beta1.BGPAdvertisement{}] = own
-	s[&v1beta2.BGPPeer{}] = own
-	s[&v1beta1.BFDProfile{}] = own
-	s[&v1beta1.Community{}] = own
+	for _, kind := range ConfigurationKinds() {
+		s[kind] = own
+	}
 	return s
 }
 

@@ -15,8 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -26,14 +24,7 @@ import (
 // Pools do not need them: speakers keep announcing the IPs of a deleted pool, and the controller handles missing pools
 // itself (see controller/guard.go).
 func (c *Cache) keepTombstones(definitions Definitions) {
-	for _, obj := range []client.Object{
-		&v1beta1.L2Advertisement{},
-		&v1beta1.BGPAdvertisement{},
-		&v1beta2.BGPPeer{},
-		&v1beta1.BFDProfile{},
-		&v1beta1.Community{},
-		&v1alpha1.IPReservation{},
-	} {
+	for _, obj := range append(ConfigurationKinds(), &v1alpha1.IPReservation{}) {
 		kind, err := c.kindOf(obj)
 		if err != nil {
 			continue // this component does not cache it
