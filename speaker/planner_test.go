@@ -5,6 +5,8 @@
 package speaker
 
 import (
+	"maps"
+	"net/netip"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 )
 
@@ -31,6 +34,22 @@ func TestOnlyConditionUpdatesWait(t *testing.T) {
 	}
 	if waits.Create(event.CreateEvent{Object: after}) || waits.Delete(event.DeleteEvent{Object: after}) {
 		t.Error("a new or deleted Service waits")
+	}
+}
+
+func TestElectionPlanHasNodeIPs(t *testing.T) {
+	t.Parallel()
+	ip := netip.MustParseAddr
+	external := []netip.Addr{ip("203.0.113.1")}
+	nodes := []model.Node{
+		{Name: "dual", Addresses: []netip.Addr{ip("2001:db8::1"), ip("192.0.2.1")}, ExternalAddresses: external},
+		{Name: "external", ExternalAddresses: external},
+		{Name: "none"},
+	}
+	got := electionPlan(&planned{snapshot: &model.Snapshot{Nodes: nodes}}).NodeIPs
+	want := map[model.NodeName]netip.Addr{"dual": ip("2001:db8::1"), "external": ip("203.0.113.1")}
+	if !maps.Equal(got, want) {
+		t.Errorf("NodeIPs = %v, want %v", got, want)
 	}
 }
 

@@ -312,7 +312,7 @@ func (e *Engine) execute(r *election.Ready) {
 		e.cfg.Gossip.Send(r.Send[i].To, &r.Send[i].Message)
 	}
 	for _, node := range r.UserSpaceChecks {
-		if addr := e.plan.Speakers[node].Addr(); addr.IsValid() {
+		if addr := e.machine.NodeAddr(node); addr.IsValid() {
 			e.cfg.UserSpace.Check(node, addr)
 		}
 	}

@@ -24,9 +24,10 @@ type cluster struct {
 
 	self ring.Position
 
-	// nodes and speakerAddrs are Plan.Nodes and Plan.Speakers.
+	// nodes, speakerAddrs and nodeIPs are Plan.Nodes, Plan.Speakers and Plan.NodeIPs.
 	nodes        []model.NodeName
 	speakerAddrs map[model.NodeName]netip.AddrPort
+	nodeIPs      map[model.NodeName]netip.Addr
 	// speakers is the ring of the nodes that should run a speaker, including this one. A ring orders nodes by the
 	// hashes of their names.
 	speakers ring.Ring
@@ -44,7 +45,9 @@ type cluster struct {
 func (c *cluster) Record(node model.NodeName) replication.NodeRecord { return c.table.Record(node) }
 
 // SpeakerAddr implements liveness.Directory.
-func (c *cluster) SpeakerAddr(node model.NodeName) netip.Addr { return c.speakerAddrs[node].Addr() }
+func (c *cluster) SpeakerAddr(node model.NodeName) netip.Addr {
+	return cmp.Or(c.speakerAddrs[node].Addr(), c.nodeIPs[node])
+}
 
 // hasSpeaker reports whether a node should run a speaker, according to the plan.
 func (c *cluster) hasSpeaker(node model.NodeName) bool {
@@ -72,11 +75,13 @@ func (c *cluster) hasUnknownSpeaker() bool {
 // setNodes stores the nodes and speakers of a plan, and reports whether they have changed.
 func (c *cluster) setNodes(now time.Time, p Plan) (changed bool) {
 	first := c.speakers == nil
-	if !first && maps.Equal(p.Speakers, c.speakerAddrs) && slices.Equal(p.Nodes, c.nodes) {
+	sameAddrs := maps.Equal(p.Speakers, c.speakerAddrs) && maps.Equal(p.NodeIPs, c.nodeIPs)
+	if !first && sameAddrs && slices.Equal(p.Nodes, c.nodes) {
 		return false
 	}
 	c.nodes = p.Nodes
 	c.speakerAddrs = p.Speakers
+	c.nodeIPs = p.NodeIPs
 	if slices.ContainsFunc(c.speakers, func(old ring.Position) bool { return !c.hasSpeaker(old.Node) }) {
 		c.lastDeparture = now
 	}

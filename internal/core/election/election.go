@@ -86,6 +86,9 @@ type Plan struct {
 	// Speakers maps each other node that should run a speaker to its gossip address. The address is invalid until the
 	// Pod has an IP.
 	Speakers map[model.NodeName]netip.AddrPort
+	// NodeIPs has the IP that a speaker's Pod would get on each node. A node is probed and checked there while Speakers
+	// has no address for it, as when its Pod is being replaced.
+	NodeIPs map[model.NodeName]netip.Addr
 }
 
 // LocalNIC is a NIC on which this node may answer ARP and NDP.
@@ -114,8 +117,8 @@ type Ready struct {
 	Probes []l2.Packet
 	// Send are the messages for other speakers.
 	Send []replication.Envelope
-	// UserSpaceChecks are the nodes to check for a responding process, such as kube-proxy. The results go to
-	// ReceiveUserSpaceResult.
+	// UserSpaceChecks are the nodes to check for a responding process, such as kube-proxy, at their
+	// Machine.NodeAddr. The results go to ReceiveUserSpaceResult.
 	UserSpaceChecks []model.NodeName
 	// Takeovers are the announced groups that this node has taken from other nodes, for logs and metrics.
 	Takeovers []Takeover

@@ -4,6 +4,7 @@ package election
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -287,6 +288,9 @@ func (m *Machine) Done() bool {
 	}
 	return !slices.ContainsFunc(m.plan.groups, func(g *group) bool { return g.state == Offering })
 }
+
+// NodeAddr returns the IP at which another node is probed and checked. It is not valid if the plan has none.
+func (m *Machine) NodeAddr(node model.NodeName) netip.Addr { return m.cluster.SpeakerAddr(node) }
 
 // ReceiveUserSpaceResult records the result of a check requested in Ready.UserSpaceChecks.
 func (m *Machine) ReceiveUserSpaceResult(node model.NodeName, result liveness.UserSpaceResult) {

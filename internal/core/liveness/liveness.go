@@ -54,7 +54,8 @@ type Config struct {
 type Directory interface {
 	// Record returns what a node has published about itself, or the zero record.
 	Record(node model.NodeName) replication.NodeRecord
-	// SpeakerAddr returns the IP to which heartbeats for a node go. It is not valid if that is unknown.
+	// SpeakerAddr returns the IP of a node's speaker, or the IP that its next speaker will have. It is not valid if
+	// that is unknown.
 	SpeakerAddr(node model.NodeName) netip.Addr
 }
 

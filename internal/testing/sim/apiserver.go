@@ -21,6 +21,22 @@ const (
 	gossipPort = 7946
 )
 
+// PodState is what the API server has of a node's speaker Pod.
+type PodState uint8
+
+// When a Pod is replaced, its node goes through these in reverse order.
+const (
+	PodHasIP   PodState = iota // the kubelet has reported the Pod's IP
+	PodPending                 // the Pod is scheduled, but has no IP yet
+	NoPod                      // no Pod is scheduled on the node
+)
+
+// SetPod sets the state of a node's speaker Pod, until the next Start.
+func (c *Cluster) SetPod(name model.NodeName, state PodState) {
+	c.byName[name].pod = state
+	c.distributePlans()
+}
+
 // NewGroup returns the VIP group of a new Service, for SetGroups. The VIP is the given host number in the segment's
 // subnet. All nodes are candidates. Groups share the Candidates slice, so clone it before modifying it.
 func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
@@ -106,10 +122,15 @@ func (c *Cluster) deliverPlan(n *node) {
 		Groups:   c.groups,
 		Nodes:    c.sortedNames,
 		Speakers: make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
+		NodeIPs:  c.nodeIPs,
 	}
 	for _, peer := range c.nodes {
-		if peer != n && peer.hasPod {
+		switch {
+		case peer == n:
+		case peer.pod == PodHasIP:
 			plan.Speakers[peer.name] = netip.AddrPortFrom(c.address(LAN, peer.host), gossipPort)
+		case peer.pod == PodPending:
+			plan.Speakers[peer.name] = netip.AddrPort{}
 		}
 	}
 	c.step(n, func(m *election.Machine) { m.SetPlan(plan) })

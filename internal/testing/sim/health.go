@@ -32,6 +32,9 @@ func (c *Cluster) SetRejecting(name model.NodeName, rejecting bool) {
 // sendUserSpaceChecks carries out the user space checks of a step.
 func (c *Cluster) sendUserSpaceChecks(n *node, ready *election.Ready) {
 	for _, name := range ready.UserSpaceChecks {
+		if !n.speaker.election.NodeAddr(name).IsValid() {
+			continue
+		}
 		result, took := c.checkUserSpace(n, c.byName[name])
 		c.inputAfter(took, n, func(m *election.Machine) { m.ReceiveUserSpaceResult(name, result) })
 	}

@@ -45,7 +45,7 @@ type node struct {
 
 	otherLB map[netip.Addr]OtherLB // the VIPs that another load balancer on it answers for
 
-	hasPod       bool     // the API server has a speaker Pod for it
+	pod          PodState // of its speaker
 	planInFlight bool     // deliverPlan is scheduled
 	speaker      *speaker // nil if none runs
 	alarms       int      // how often election.Ready.Alarm was set, by all its speakers
@@ -64,7 +64,7 @@ func (c *Cluster) Start(names ...model.NodeName) {
 		c.removeSpeaker(n)
 		n.kernelDown = false
 		n.paused = false
-		n.hasPod = true
+		n.pod = PodHasIP
 		n.clockSkew = c.upTo(maxClockSkew)
 		n.speaker = c.newSpeaker(n)
 		n.rebooted = false
@@ -78,7 +78,9 @@ func (c *Cluster) Start(names ...model.NodeName) {
 func (c *Cluster) Stop(name model.NodeName, leaving bool) {
 	c.trace("stop %s, leaving: %v", name, leaving)
 	n := c.byName[name]
-	n.hasPod = !leaving
+	if leaving {
+		n.pod = NoPod
+	}
 	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
 	c.distributePlans()
 }

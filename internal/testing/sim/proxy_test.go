@@ -67,6 +67,50 @@ func TestAllSpeakersReplaced(t *testing.T) {
 	})
 }
 
+// The other speakers run, while the owner's new Pod is not scheduled yet or has no IP. They check its kube-proxy at the
+// IP of its Node.
+func TestOwnersPodIsLate(t *testing.T) {
+	t.Parallel()
+	for name, pod := range map[string]sim.PodState{"pending": sim.PodPending, "no Pod": sim.NoPod} {
+		t.Run(name+", one speaker replaced", func(t *testing.T) {
+			runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+				w.Stop(owner, false)
+				w.SetPod(owner, pod)
+				w.Run(8 * time.Second)
+				w.Start(owner)
+				return nil
+			})
+		})
+		t.Run(name+", all speakers replaced", func(t *testing.T) {
+			runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+				for _, node := range w.Nodes() {
+					w.Kill(node)
+				}
+				w.SetPod(owner, pod)
+				w.Start(w.allExcept(owner)...)
+				w.Run(3 * time.Second)
+				w.wantServedFor(5*time.Second, w.vip)
+				w.Start(owner)
+				return nil
+			})
+		})
+	}
+}
+
+// Without a Pod, a node that has failed loses its VIPs as quickly as any other.
+func TestNodeWithoutPodFails(t *testing.T) {
+	t.Parallel()
+	runHealthScenario(t, sim.Config{}, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Stop(owner, false)
+		w.SetPod(owner, sim.NoPod)
+		w.Run(2 * time.Second)
+		w.wantNoMoves()
+		w.PowerOff(owner)
+		w.wantServedWithin(failoverTime, w.vip)
+		return nodeList{owner}
+	})
+}
+
 func TestNodeFailsWhileProxied(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {

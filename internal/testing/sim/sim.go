@@ -144,7 +144,8 @@ type Cluster struct {
 	nodes       []*node // n1 first
 	byName      map[model.NodeName]*node
 	sortedNames []model.NodeName
-	segments    []segment // indexed by Segment
+	nodeIPs     map[model.NodeName]netip.Addr // plans share the map
+	segments    []segment                     // indexed by Segment
 
 	groups        []announce.Group     // in the API server, sorted by key
 	allCandidates []announce.Candidate // one for each node; groups share the slice
@@ -159,14 +160,16 @@ func New(cfg Config) *Cluster {
 		cfg:          cfg,
 		rng:          random(cfg.Seed),
 		byName:       map[model.NodeName]*node{},
+		nodeIPs:      map[model.NodeName]netip.Addr{},
 		segments:     make([]segment, VLAN(cfg.VLANs)),
 		everAnswered: map[netip.Addr][]*node{},
 		forgotten:    map[netip.Addr]bool{},
 	}
 	for i := range cfg.Nodes {
-		n := &node{name: model.NodeName(fmt.Sprint("n", i+1)), host: firstNodeHost + uint16(i), hasPod: true}
+		n := &node{name: model.NodeName(fmt.Sprint("n", i+1)), host: firstNodeHost + uint16(i)}
 		c.nodes = append(c.nodes, n)
 		c.byName[n.name] = n
+		c.nodeIPs[n.name] = c.address(LAN, n.host)
 	}
 	c.sortedNames = slices.Sorted(slices.Values(c.Nodes()))
 	for _, name := range c.sortedNames {
