@@ -88,7 +88,7 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	if _, err := s.startComponent("kube-controller-manager", ns, manager...); err != nil {
 		return err
 	}
-	_, err = s.startComponent("kube-scheduler", ns, s.program("kube-scheduler"),
+	s.scheduler, err = s.startComponent("kube-scheduler", ns, s.program("kube-scheduler"),
 		"--kubeconfig="+creds.Kubeconfig("kube-scheduler"), "--leader-elect=false", "--bind-address=127.0.0.1",
 		"--kube-api-qps=500", "--kube-api-burst=500", "--cert-dir="+filepath.Join(s.private, "scheduler"))
 	return err

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -54,11 +55,15 @@ func (s *Supervisor) repopulate(ctx context.Context, o lab.Options) error {
 	return s.populate(ctx)
 }
 
-// repair undoes what act has done, and removes the firewalls of the switch and the control plane.
+// repair undoes what act has done, removes the firewalls of the switch and the control plane, and resumes the scheduler
+// in case a scenario has failed while it was stopped.
 func (s *Supervisor) repair(ctx context.Context) error {
 	errs := []error{
 		s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"),
 		s.tool(ctx, "reset", "nft", "flush ruleset"),
+	}
+	if s.scheduler != nil {
+		errs = append(errs, s.scheduler.cmd.Process.Signal(syscall.SIGCONT))
 	}
 	for _, h := range newPlan(s.opts).nodes {
 		n := s.nodes[h.name]

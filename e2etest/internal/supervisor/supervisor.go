@@ -50,11 +50,12 @@ type Supervisor struct {
 	log     *slog.Logger
 	report  *json.Encoder // to whoever started us
 
-	registry *registry.Registry
-	images   map[string]string // what the registry has of Options.Images
-	daemons  []*component      // of the routers
-	crds     string            // listCRDs, after the last installation
-	baseline map[string]string // by place: its state at the start
+	registry  *registry.Registry
+	images    map[string]string // what the registry has of Options.Images
+	daemons   []*component      // of the routers
+	scheduler *component        // nil with kubeadm
+	crds      string            // listCRDs, after the last installation
+	baseline  map[string]string // by place: its state at the start
 
 	mu      sync.Mutex       // guards the following
 	nodes   map[string]*node // by name
