@@ -128,7 +128,13 @@ func (r *responderLink) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 
 // proxy answers for the announced VIPs of a group with the MAC addresses of its owner, as far as they are known.
 func (r *responderLink) proxy(g *group, owner model.NodeName) {
-	var answers []l2.VIP
+	if answers := r.proxyAnswers(g, owner); len(answers) > 0 {
+		g.becomeProxying(answers)
+	}
+}
+
+// proxyAnswers returns what this node would answer on behalf of the owner of a group.
+func (r *responderLink) proxyAnswers(g *group, owner model.NodeName) (answers []l2.VIP) {
 	for i, vip := range g.Addresses {
 		if !r.wasAnnounced(g, vip) {
 			continue
@@ -139,9 +145,7 @@ func (r *responderLink) proxy(g *group, owner model.NodeName) {
 			}
 		}
 	}
-	if len(answers) > 0 {
-		g.becomeProxying(answers)
-	}
+	return answers
 }
 
 // ownerMAC returns the MAC address with which the owner would answer for the i-th VIP of a group, on the segment of a

@@ -208,6 +208,11 @@ func (e *elector) speakerDown(g *group, c replication.Claim) failover {
 	timeout := e.cfg.ProxyTimeout
 	if e.needsEvidence(g, c) {
 		timeout = min(timeout, e.evidenceExpiry(g, c).Sub(downSince))
+		// After all speakers have restarted, the owner's MAC address is known only on the network of its node's IP. On
+		// any other, new clients get no answer, however healthy the node is.
+		if !e.cluster.hasRecord(c.Owner) && len(e.responder.proxyAnswers(g, c.Owner)) == 0 {
+			timeout = min(timeout, silenceTimeout)
+		}
 	}
 	if !e.cluster.hasSpeaker(c.Owner) {
 		// The node has no speaker Pod. Give the DaemonSet podReplacementTimeout to create one, starting when the

@@ -84,7 +84,7 @@ type Node struct {
 	Drained bool `json:",omitempty"`
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
-	// ExternalAddresses are the node's ExternalIPs.
+	// ExternalAddresses are the node's ExternalIPs, in the order of its status.
 	ExternalAddresses []netip.Addr `json:",omitempty"`
 	// PodCIDRs is the node's spec.podCIDRs.
 	PodCIDRs []netip.Prefix `json:",omitempty"`

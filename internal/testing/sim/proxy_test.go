@@ -63,6 +63,7 @@ func TestAllSpeakersReplaced(t *testing.T) {
 		w.wantServedFor(10*time.Second, w.vip)
 		w.Start(late)
 		w.Run(10 * time.Second)
+		w.ignoreUnproxiedMove(late)
 		return nodeList{owner}
 	})
 }
@@ -73,6 +74,7 @@ func TestOwnersPodIsLate(t *testing.T) {
 	t.Parallel()
 	for name, pod := range map[string]sim.PodState{"pending": sim.PodPending, "no Pod": sim.NoPod} {
 		t.Run(name+", one speaker replaced", func(t *testing.T) {
+			t.Parallel()
 			runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
 				w.Stop(owner, false)
 				w.SetPod(owner, pod)
@@ -82,6 +84,7 @@ func TestOwnersPodIsLate(t *testing.T) {
 			})
 		})
 		t.Run(name+", all speakers replaced", func(t *testing.T) {
+			t.Parallel()
 			runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
 				for _, node := range w.Nodes() {
 					w.Kill(node)
@@ -91,10 +94,54 @@ func TestOwnersPodIsLate(t *testing.T) {
 				w.Run(3 * time.Second)
 				w.wantServedFor(5*time.Second, w.vip)
 				w.Start(owner)
+				w.Run(5 * time.Second)
+				w.ignoreUnproxiedMove(owner)
 				return nil
 			})
 		})
 	}
+}
+
+// After all speakers have restarted, no backup knows the owner's MAC address on the second network. The VIP there waits
+// for the owner's speaker only as long as MetalLB waits for a silent one.
+func TestOwnerCannotBeProxied(t *testing.T) {
+	t.Parallel()
+	restartOthers := func(w *world) (owner model.NodeName) {
+		owner = w.Owner(w.secondVIP)
+		for _, node := range w.Nodes() {
+			w.Kill(node)
+		}
+		w.SetPod(owner, sim.PodPending)
+		w.Start(w.allExcept(owner)...)
+		return owner
+	}
+	t.Run("the speaker returns in time", func(t *testing.T) {
+		t.Parallel()
+		runHealthScenario(t, defaults, []int{3, 7}, func(w *world, _ model.NodeName) nodeList {
+			owner := restartOthers(w)
+			w.Run(4 * time.Second)
+			w.Start(owner)
+			return nil
+		})
+	})
+	t.Run("the speaker stays away", func(t *testing.T) {
+		t.Parallel()
+		runHealthScenario(t, defaults, []int{3, 7}, func(w *world, _ model.NodeName) nodeList {
+			owner := restartOthers(w)
+			w.Run(6 * time.Second)
+			w.wantMovedFrom(w.secondVIP, owner)
+			w.wantServedFor(time.Second, w.secondVIP)
+			w.Start(owner)
+			return nodeList{owner}
+		})
+	})
+}
+
+// ignoreUnproxiedMove forgets the move that TestOwnerCannotBeProxied is about, if it has happened.
+func (w *world) ignoreUnproxiedMove(owner model.NodeName) {
+	w.Moves = slices.DeleteFunc(w.Moves, func(move sim.Move) bool {
+		return move.VIP == w.secondVIP && move.From == owner
+	})
 }
 
 // Without a Pod, a node that has failed loses its VIPs as quickly as any other.
