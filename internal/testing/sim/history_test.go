@@ -128,7 +128,6 @@ func TestLimitedHistories(t *testing.T) {
 		399326:    missedUpdate, // of a node that was paused
 		445396:    carrierFlap,
 		511841:    startBeforeOutage,
-		551442:    startInOutage,
 		211998:    pausedAtStart,
 		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
 		420001805: missedUpdate,
@@ -138,6 +137,38 @@ func TestLimitedHistories(t *testing.T) {
 		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != want {
 			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
 		}
+	}
+}
+
+// TestStartInOutage restarts a slow speaker during an outage of the switch. Random histories meet that limitation so
+// rarely that a seed for it does not survive a change of the timing.
+func TestStartInOutage(t *testing.T) {
+	t.Parallel()
+	leave := restartAfter(losesLAN|losesSecond, func(h *history, node model.NodeName) { h.Stop(node, true) })
+	outage := fault{
+		effects: stopsLAN,
+		set:     func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) },
+	}
+	limited := 0
+	for seed := range uint64(200) {
+		h := newHistory(seed, liveness.DefaultDeadInterval, 3)
+		h.start()
+		h.limitCPUs()
+		owner := h.Owner(h.vip)
+		h.begin(leave, owner, time.Second)
+		h.Run(500 * ms)
+		h.begin(outage, h.other(owner), 4*time.Second+h.upTo(time.Second))
+		h.settle()
+		h.checkMoves()
+		if h.failure != "" {
+			t.Errorf("seed %d: %s", seed, h.failure)
+		}
+		if h.met == startInOutage {
+			limited++
+		}
+	}
+	if limited == 0 {
+		t.Errorf("no history has met the limitation %q", startInOutage)
 	}
 }
 
@@ -243,9 +274,13 @@ func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history 
 // slowDownSpeakers limits the CPU of all speakers in every seventh history. An idle step then takes up to a fifth of a
 // heartbeat interval, and a busy one several times as long.
 func (h *history) slowDownSpeakers(seed uint64) {
-	if seed%7 != 3 {
-		return
+	if seed%7 == 3 {
+		h.limitCPUs()
 	}
+}
+
+// limitCPUs gives each speaker a random CPU limit.
+func (h *history) limitCPUs() {
 	h.slow = true
 	scale := float64(liveness.MinHeartbeatInterval) / float64(h.timing.HeartbeatInterval())
 	for _, node := range h.Nodes() {
