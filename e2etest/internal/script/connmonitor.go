@@ -142,7 +142,7 @@ func (m *connMonitor) stayConnected(ctx context.Context, c *monitoredConn, to ne
 			continue
 		}
 		at := time.Now().Format("15:04:05.000")
-		if m.podDeleted(ctx, pod) || ctx.Err() != nil {
+		if m.podDeleted(ctx, pod) || m.vipReleased(ctx, to.Addr()) || ctx.Err() != nil {
 			continue
 		}
 		err = fmt.Errorf("the connection to %v broke at %s, and no allow-disconnect covers it: %w", to, at, err)
@@ -159,6 +159,23 @@ func (m *connMonitor) podDeleted(ctx context.Context, name string) bool {
 		return apierrors.IsNotFound(err)
 	}
 	return pod.DeletionTimestamp != nil
+}
+
+// vipReleased reports whether it is known that no Service has the VIP any more. It asks the API server, because
+// kube-proxy may have removed its rules before reconcile has noticed.
+func (m *connMonitor) vipReleased(ctx context.Context, vip netip.Addr) bool {
+	services, err := m.kube.CoreV1().Services(m.namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return false
+	}
+	for _, svc := range services.Items {
+		for _, ingress := range svc.Status.LoadBalancer.Ingress {
+			if ip, _ := netip.ParseAddr(ingress.IP); ip == vip {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // useConnection sends requests on one connection until it ends, and returns the Pod that has responded, if any. There
