@@ -144,20 +144,15 @@ func TestLimitedHistories(t *testing.T) {
 // rarely that a seed for it does not survive a change of the timing.
 func TestStartInOutage(t *testing.T) {
 	t.Parallel()
-	leave := restartAfter(losesLAN|losesSecond, func(h *history, node model.NodeName) { h.Stop(node, true) })
-	outage := fault{
-		effects: stopsLAN,
-		set:     func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) },
-	}
 	limited := 0
 	for seed := range uint64(200) {
 		h := newHistory(seed, liveness.DefaultDeadInterval, 3)
 		h.start()
 		h.limitCPUs()
 		owner := h.Owner(h.vip)
-		h.begin(leave, owner, time.Second)
+		h.begin(leaveAndReturn(), owner, time.Second)
 		h.Run(500 * ms)
-		h.begin(outage, h.other(owner), 4*time.Second+h.upTo(time.Second))
+		h.begin(failSwitch(), h.other(owner), 4*time.Second+h.upTo(time.Second))
 		h.settle()
 		h.checkMoves()
 		if h.failure != "" {
@@ -416,7 +411,7 @@ func shortFaults() []fault {
 		failPort(losesSecond, sim.Second, sim.Blocked),
 		failPort(losesSecond, sim.Second, sim.Unplugged),
 		restartAfter(losesLAN|losesSecond, (*history).PowerOff),
-		restartAfter(losesLAN|losesSecond, func(h *history, node model.NodeName) { h.Stop(node, true) }),
+		leaveAndReturn(),
 		{effects: losesLAN | losesSecond | losesMessages | stallsNode, set: (*history).PauseNode},
 		{effects: losesVIP, set: (*history).setEndpointsLost},
 		restartAfter(0, (*history).Kill),
@@ -425,8 +420,19 @@ func shortFaults() []fault {
 		{effects: losesMessages | firewalled, set: (*history).SetFirewalled},
 		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
-		{effects: stopsLAN, set: func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) }},
+		failSwitch(),
 	}
+}
+
+// leaveAndReturn returns a fault in which a node leaves the cluster, and joins it again.
+func leaveAndReturn() fault {
+	return restartAfter(losesLAN|losesSecond, func(h *history, node model.NodeName) { h.Stop(node, true) })
+}
+
+// failSwitch returns a fault in which the switch of the LAN forwards nothing.
+func failSwitch() fault {
+	set := func(h *history, _ model.NodeName, active bool) { h.SetSwitch(sim.LAN, !active) }
+	return fault{effects: stopsLAN, set: set}
 }
 
 // failPort returns a fault that puts a port into a state.

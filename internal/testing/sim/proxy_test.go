@@ -86,11 +86,7 @@ func TestOwnersPodIsLate(t *testing.T) {
 		t.Run(name+", all speakers replaced", func(t *testing.T) {
 			t.Parallel()
 			runHealthScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
-				for _, node := range w.Nodes() {
-					w.Kill(node)
-				}
-				w.SetPod(owner, pod)
-				w.Start(w.allExcept(owner)...)
+				w.replaceSpeakers(owner, pod)
 				w.Run(3 * time.Second)
 				w.wantServedFor(5*time.Second, w.vip)
 				w.Start(owner)
@@ -106,19 +102,11 @@ func TestOwnersPodIsLate(t *testing.T) {
 // for the owner's speaker only as long as MetalLB waits for a silent one.
 func TestOwnerCannotBeProxied(t *testing.T) {
 	t.Parallel()
-	restartOthers := func(w *world) (owner model.NodeName) {
-		owner = w.Owner(w.secondVIP)
-		for _, node := range w.Nodes() {
-			w.Kill(node)
-		}
-		w.SetPod(owner, sim.PodPending)
-		w.Start(w.allExcept(owner)...)
-		return owner
-	}
 	t.Run("the speaker returns in time", func(t *testing.T) {
 		t.Parallel()
 		runHealthScenario(t, defaults, []int{3, 7}, func(w *world, _ model.NodeName) nodeList {
-			owner := restartOthers(w)
+			owner := w.Owner(w.secondVIP)
+			w.replaceSpeakers(owner, sim.PodPending)
 			w.Run(4 * time.Second)
 			w.Start(owner)
 			return nil
@@ -127,7 +115,8 @@ func TestOwnerCannotBeProxied(t *testing.T) {
 	t.Run("the speaker stays away", func(t *testing.T) {
 		t.Parallel()
 		runHealthScenario(t, defaults, []int{3, 7}, func(w *world, _ model.NodeName) nodeList {
-			owner := restartOthers(w)
+			owner := w.Owner(w.secondVIP)
+			w.replaceSpeakers(owner, sim.PodPending)
 			w.Run(6 * time.Second)
 			w.wantMovedFrom(w.secondVIP, owner)
 			w.wantServedFor(time.Second, w.secondVIP)
@@ -135,6 +124,15 @@ func TestOwnerCannotBeProxied(t *testing.T) {
 			return nodeList{owner}
 		})
 	})
+}
+
+// replaceSpeakers kills all speakers, and starts new ones except on the late node, whose Pod stays in the given state.
+func (w *world) replaceSpeakers(late model.NodeName, pod sim.PodState) {
+	for _, node := range w.Nodes() {
+		w.Kill(node)
+	}
+	w.SetPod(late, pod)
+	w.Start(w.allExcept(late)...)
 }
 
 // ignoreUnproxiedMove forgets the move that TestOwnerCannotBeProxied is about, if it has happened.
