@@ -41,6 +41,9 @@ type peer struct {
 	timing Timing
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
+	// silent means that the speaker is not Up, and that no heartbeat has arrived since its state changed, not even a
+	// stale one. Speakers with long steps send stale heartbeats, and need each other's keepalives to be Up again.
+	silent bool
 	// inSync means that the peer's last heartbeat was fresh, and showed that both nodes have the same replicated table.
 	// A heartbeat is fresh if it echoes a recent value of this node's clock, so it is not an old replay.
 	inSync bool

@@ -95,6 +95,36 @@ func TestSlowSpeakerWaitsForTheTable(t *testing.T) {
 	})
 }
 
+// Keepalives do not hide a slow owner whose port can only send.
+func TestSlowOwnerThatCannotReceive(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		w.SetCPU(owner, 0.2) // an idle step takes 250 ms
+		w.Run(2 * time.Second)
+		w.SetPort(owner, sim.LAN, sim.SendOnly)
+		w.wantServedWithin(4500*ms, w.vip)
+		w.SetCPU(owner, 0)
+		w.Run(time.Second)
+		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		return nodeList{owner}
+	})
+}
+
+// After a cut cable, all heartbeats of very slow speakers are stale. Only keepalives can show them each other again.
+func TestSlowSpeakersFindEachOtherAgain(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		for _, node := range w.Nodes() {
+			w.SetCPU(node, 0.04) // an idle step takes over a second
+		}
+		w.Run(5 * time.Second)
+		w.interrupt(owner, portOutage(sim.LAN, sim.Unplugged), 10*time.Second)
+		w.Run(time.Minute)
+		w.wantAtRest()
+		return anyMoves
+	})
+}
+
 // Keepalives do not hide a speaker whose step never ends.
 func TestStuckSpeakerLosesItsVIPs(t *testing.T) {
 	t.Parallel()
