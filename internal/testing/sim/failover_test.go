@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
@@ -191,6 +193,30 @@ func TestStatus(t *testing.T) {
 		if got := w.Status(owner).DownInterfaces; got != nil {
 			w.fail("%v are still down", got)
 		}
+		return nodeList{owner}
+	})
+}
+
+// A node reboots, and is paused while its speaker waits for the table. The Service's status still names it as the
+// owner. The pause does not count as waiting, so it learns of the failover before it acts.
+func TestPauseWhileJoining(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, smallSizes, func(w *world, owner model.NodeName) nodeList {
+		for _, node := range w.allExcept(owner) {
+			w.SetAPIReachable(node, false) // so that the status stays as it is
+		}
+		w.PowerOff(owner)
+		w.Run(3 * time.Second)
+		w.DropMessage = func(model.NodeName, model.NodeName, *replication.Message) bool { return true }
+		w.Start(owner)
+		w.Run(100 * ms) // it has its plan, but no table yet
+		w.PauseNode(owner, true)
+		w.DropMessage = nil
+		w.Run(4 * time.Second)
+		log := w.logStates(w.vip)
+		w.PauseNode(owner, false)
+		w.Run(2 * time.Second)
+		log.want(owner, election.Inactive, election.Backup)
 		return nodeList{owner}
 	})
 }
