@@ -161,6 +161,22 @@ func TestOwnerThatCannotSendDoesNotDefend(t *testing.T) {
 	})
 }
 
+// The other nodes were silent a moment ago. A takeover since then is not the result of a partition, so the
+// owner that could only receive must not take its VIPs back when its port recovers.
+func TestOwnerThatCouldOnlyReceiveStaysBackup(t *testing.T) {
+	t.Parallel()
+	runScenario(t, defaults, []int{3, 4}, func(w *world, owner model.NodeName) nodeList {
+		for _, node := range w.allExcept(owner) {
+			w.PauseSpeaker(node, true)
+			w.After(3*time.Second, func() { w.PauseSpeaker(node, false) })
+		}
+		w.Run(3300 * ms)
+		w.interrupt(owner, portOutage(sim.LAN, sim.ReceiveOnly), 3500*ms)
+		w.wantMovedFrom(w.vip, owner)
+		return nodeList{owner}
+	})
+}
+
 // All packets between the owner and its only backup are lost, and they are not neighbours in the ring. They soon stop
 // taking the VIP from each other.
 func TestOwnerAndBackupCannotReachEachOther(t *testing.T) {
