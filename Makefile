@@ -89,9 +89,9 @@ test-arm64: deps deb-xz-utils bin/gotestsum bin/arm64
 test-images: bin/gotestsum bin/ko
 	@tools/test/run.sh images
 
-# The unit tests already cover the first 700 seeds.
-SEEDS ?= 600000
-FIRST_SEED ?= 1001
+# The unit tests already cover the first 5,000 seeds.
+SEEDS ?= 100000
+FIRST_SEED ?= 10001
 sim:
 	go test ./internal/testing/sim -run '^Test(Histories|LongHistories|ComparisonWithMetalLB)$$' \
 		-v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)

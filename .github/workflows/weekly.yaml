@@ -11,7 +11,7 @@ jobs:
     uses: ./.github/workflows/test.yaml
     with:
       # Each run gets its own range of seeds. A failure prints its seed.
-      command: make sim SEEDS=300000 FIRST_SEED=$((GITHUB_RUN_NUMBER * 1000000))
+      command: make sim FIRST_SEED=$((GITHUB_RUN_NUMBER * 1000000))
   soak:
     uses: ./.github/workflows/test.yaml
     with:

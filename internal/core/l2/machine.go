@@ -231,6 +231,19 @@ func (m *Machine) Announces(ip netip.Addr, index int) bool {
 	return t != nil && t.answersAsOwner()
 }
 
+// AnswersWith returns the MAC address that a client's request for an IP gets on the interface with this index: the
+// node's own, or that of the node for which it proxies. It reports false if the request gets no reply.
+func (m *Machine) AnswersWith(ip netip.Addr, index int) (MAC, bool) {
+	t := m.target(ip, index)
+	if t == nil {
+		return MAC{}, false
+	}
+	if mac := t.proxiedMAC(); !mac.isZero() {
+		return mac, true
+	}
+	return t.Interface.MAC, t.answersAsOwner()
+}
+
 // ShouldSend reports whether a packet that Tick returned must still be sent. A Set since then may have removed its VIP.
 func (m *Machine) ShouldSend(p *Packet) bool {
 	t := m.target(p.TargetIP, p.Interface)

@@ -64,12 +64,14 @@ func (c *Cluster) Groups() []announce.Group { return slices.Clone(c.groups) }
 
 // SetGroups replaces the VIP groups in the API server.
 func (c *Cluster) SetGroups(groups ...announce.Group) {
+	c.noteChange("the Services change")
 	c.groups = slices.SortedFunc(slices.Values(groups), func(a, b announce.Group) int { return a.Key.Compare(b.Key) })
 	c.distributePlans()
 }
 
 // SetAPIReachable sets whether a node can reach the API server, provided that its port on the LAN works.
 func (c *Cluster) SetAPIReachable(name model.NodeName, reachable bool) {
+	c.noteChange("%s reaches the API server: %v", name, reachable)
 	c.byName[name].apiBlocked = !reachable
 	c.distributePlans()
 }
@@ -98,7 +100,8 @@ func (c *Cluster) runController() {
 		}
 	}
 	if changed {
-		c.SetGroups(groups...)
+		c.groups = groups
+		c.distributePlans()
 	}
 }
 

@@ -21,10 +21,6 @@ type Move struct {
 	At       time.Duration
 	VIP      netip.Addr
 	From, To model.NodeName
-	// Forgotten means that the cluster lost track of the VIP's owner at some point before this move. For example, B
-	// takes over from A, and its speaker restarts before anyone else has learned of that. The Service's status and the
-	// other speakers still name A, so the VIP may move back.
-	Forgotten bool
 }
 
 // Owner returns the node to which the client sends the traffic for a VIP. It is empty if the client knows none.
@@ -87,7 +83,7 @@ func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
 		}
 		return
 	}
-	move := Move{At: c.now, VIP: ip, From: c.nodeWithMAC(old), To: c.nodeWithMAC(mac), Forgotten: c.forgotten[ip]}
+	move := Move{At: c.now, VIP: ip, From: c.nodeWithMAC(old), To: c.nodeWithMAC(mac)}
 	c.recordMove(move)
 	c.trace("%v moves from %s to %s", ip, move.From, move.To)
 }

@@ -112,7 +112,7 @@ func (c *Cluster) RunKubernetes() {
 // StopComponent stops a component of a node, and keeps it from starting for a time. All other components stop with the
 // kernel.
 func (c *Cluster) StopComponent(name model.NodeName, component Component, how Ending, hold time.Duration) {
-	c.trace("%v of %s stops (ending %d) for %v", component, name, how, hold)
+	c.noteChange("%v of %s stops (ending %d) for %v", component, name, how, hold)
 	n := c.byName[name]
 	n.components[component].holds++
 	c.After(hold, func() { n.components[component].holds-- })
@@ -153,7 +153,7 @@ func (c *Cluster) stopSpeaker(n *node, how Ending) {
 		return
 	}
 	leaving := how != Deleted || !c.reachesAPIServer(n)
-	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
+	c.terminate(n, leaving)
 }
 
 // startComponents starts each stopped component of a node, with a random delay after its prerequisites are met.
@@ -186,7 +186,7 @@ func (c *Cluster) canStart(n *node, component Component) bool {
 }
 
 func (c *Cluster) startComponent(n *node, component Component) {
-	c.trace("%v of %s starts", component, n.name)
+	c.noteChange("%v of %s starts", component, n.name)
 	n.components[component].stopped = false
 	n.components[component].startAt = 0
 	switch component {

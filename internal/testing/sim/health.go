@@ -16,7 +16,7 @@ const checkLatency = time.Millisecond
 
 // HangNode hangs or resumes all processes of a node, as a dead disk does. Its kernel keeps running.
 func (c *Cluster) HangNode(name model.NodeName, hung bool) {
-	c.trace("user space of %s hangs: %v", name, hung)
+	c.noteChange("user space of %s hangs: %v", name, hung)
 	n := c.byName[name]
 	n.hung = hung
 	c.setPaused(n, hung)

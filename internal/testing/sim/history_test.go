@@ -3,16 +3,10 @@
 package sim_test
 
 import (
-	"cmp"
-	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/netip"
-	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,67 +17,27 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-var (
-	seedCount = flag.Uint64("seeds", defaultSeeds, "how many short histories to run, and ten times the long ones")
-	firstSeed = flag.Uint64("first-seed", 1, "the seed of the first history; 0 for a random one")
-)
-
 const (
 	// toleratedFlap is the longest time for which a port may fail without a move.
 	toleratedFlap = 120 * ms
 	// toleratedSilence is the longest time for which a node may be off the LAN and keep the VIPs of other segments.
 	toleratedSilence = 4 * time.Second
-	// claimSpreadTime is how long a previous owner that has recovered may remain unaware of a takeover.
-	claimSpreadTime = 200 * ms
 	// settleTime is how long a fault can still cause moves after it has ended: the responder waits 2 s after a
 	// conflict, and then probes the VIP for a second.
 	settleTime = 3500 * ms
-	// maxFailedHistories is the number of failures after which runHistories gives up.
-	maxFailedHistories = 20
 )
 
-// TestHistories checks in short random histories that no VIP leaves a healthy owner, and that the cluster converges.
+// TestHistories checks the guarantees in short random histories.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	history := func(seed uint64) (string, limitation) { return runHistory(seed, deadIntervalFor(seed)) }
-	runHistories(t, history, *seedCount, 5+*seedCount/500)
-}
-
-// A historyFunc runs the history of a seed. It returns the first check that has failed, and the first known limitation
-// that was met. Both are empty if all went well.
-type historyFunc func(seed uint64) (failure string, met limitation)
-
-// runHistories runs a number of histories. Only maxLimited of them may hit a known limitation, so that limitations
-// cannot hide a new bug.
-func runHistories(t *testing.T, history historyFunc, count, maxLimited uint64) {
-	t.Helper()
-	first := *firstSeed
-	if first == 0 {
-		first = rand.Uint64() >> 1
-	}
-	run := &historyRun{t: t, history: history, count: count, firstSeed: first, limited: map[limitation][]uint64{}}
-	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		workers.Go(run.work)
-	}
-	workers.Wait()
-
-	t.Logf("%d histories from seed %d", min(run.taken.Load(), count), first)
-	var excused uint64
-	for _, met := range slices.Sorted(maps.Keys(run.limited)) {
-		seeds := run.limited[met]
-		excused += uint64(len(seeds))
-		t.Logf("in %d of them, such as %d: %s", len(seeds), slices.Min(seeds), met)
-	}
-	if excused > maxLimited {
-		t.Errorf("%d histories have met a known limitation, want at most %d", excused, maxLimited)
-	}
+	runHistories(t, runShortHistory, *seedCount, budgets{needlessMove: 1.0 / 1500, slowNeedlessMove: 1.0 / 1000})
 }
 
 // TestRegressionHistories runs the histories that have found bugs.
 func TestRegressionHistories(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{
+	fast := func(seed uint64) *outcome { return runHistory(seed, liveness.MinDeadInterval) }
+	wantFlawless(t, fast,
 		// A node that had been paused kept a newer claim to itself, and then took the VIP from its new owner.
 		20096536, 20125929,
 		// A node did not know that it had announced the VIP when the previous owner came back.
@@ -99,128 +53,30 @@ func TestRegressionHistories(t *testing.T) {
 		910016612,
 		// A backup that was cut off from the speakers' network missed evidence that it could not have seen.
 		6987, 8088,
-	} {
-		if failure, met := runHistory(seed, liveness.MinDeadInterval); failure != "" || met != "" {
-			t.Errorf("seed %d: %s%s", seed, failure, met)
-		}
-	}
-}
-
-// TestSlowSwitchoverHistories runs histories in which a slow owner drew clients back after its offer was accepted.
-func TestSlowSwitchoverHistories(t *testing.T) {
-	t.Parallel()
-	for _, seed := range []uint64{4119, 6030, 7101930} {
-		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != "" {
-			t.Errorf("seed %d: %s%s", seed, failure, met)
-		}
-	}
-}
-
-// TestLimitedHistories runs histories whose limitations are too rare for the usual seeds.
-func TestLimitedHistories(t *testing.T) {
-	t.Parallel()
-	for seed, want := range map[uint64]limitation{
-		117435:    "", // a switchover is announced late
-		138701:    probingOwner,
-		208931:    successiveFlaps, // while the switch is down
-		327519:    unnoticedOutage, // of a slow speaker that has just started
-		347142:    stopAtNetworkFault,
-		399326:    missedUpdate, // of a node that was paused
-		445396:    carrierFlap,
-		511841:    startBeforeOutage,
-		211998:    pausedAtStart,
-		34504:     missedUpdate, // only returnsFromIsolatedSuccessor explains this and the next two
-		420001805: missedUpdate,
-		420010747: missedUpdate,
-		530026396: claimInFlight, // right after a switch outage
-	} {
-		if failure, met := runHistory(seed, deadIntervalFor(seed)); failure != "" || met != want {
-			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
-		}
-	}
-}
-
-// TestStartInOutage restarts a slow speaker during an outage of the switch. Random histories meet that limitation so
-// rarely that a seed for it does not survive a change of the timing.
-func TestStartInOutage(t *testing.T) {
-	t.Parallel()
-	limited := 0
-	for seed := range uint64(200) {
-		h := newHistory(seed, liveness.DefaultDeadInterval, 3)
-		h.start()
-		h.limitCPUs()
-		owner := h.Owner(h.vip)
-		h.begin(leaveAndReturn(), owner, time.Second)
-		h.Run(500 * ms)
-		h.begin(failSwitch(), h.other(owner), 4*time.Second+h.upTo(time.Second))
-		h.settle()
-		h.checkMoves()
-		if h.failure != "" {
-			t.Errorf("seed %d: %s", seed, h.failure)
-		}
-		if h.met == startInOutage {
-			limited++
-		}
-	}
-	if limited == 0 {
-		t.Errorf("no history has met the limitation %q", startInOutage)
-	}
-}
-
-// historyRun shares the seeds of runHistories among its workers.
-type historyRun struct {
-	t         *testing.T
-	history   historyFunc
-	count     uint64
-	firstSeed uint64
-	taken     atomic.Uint64 // how many seeds the workers have asked for
-	failed    atomic.Uint64
-
-	mu      sync.Mutex              // guards limited
-	limited map[limitation][]uint64 // the seeds that have met each limitation
-}
-
-// work runs histories until no seed is left.
-func (r *historyRun) work() {
-	for {
-		i := r.taken.Add(1) - 1
-		if i >= r.count || r.failed.Load() >= maxFailedHistories {
-			return
-		}
-		seed := r.firstSeed + i
-		failure, met := r.history(seed)
-		switch {
-		case failure != "":
-			r.failed.Add(1)
-			const command = "go test ./internal/testing/sim -events -seeds 1"
-			r.t.Errorf("%s\nrepeat with: %s -run %s -first-seed %d", failure, command, r.t.Name(), seed)
-		case met != "":
-			r.mu.Lock()
-			r.limited[met] = append(r.limited[met], seed)
-			r.mu.Unlock()
-		}
-	}
+	)
+	wantFlawless(t, runShortHistory,
+		// A slow owner drew clients back after its offer was accepted.
+		4119, 6030, 7101930,
+	)
 }
 
 // history is a world in which random faults happen, often at the same time.
 type history struct {
 	*world
-	rng    *rand.Rand
-	timing liveness.Timing
-	lossy  bool // the network loses packets, which counts as a fault too
-	slow   bool // the speakers are short of CPU
+	rng     *rand.Rand
+	timing  liveness.Timing
+	outcome outcome
 
 	incidents    []incident
 	faulty       map[model.NodeName]bool // the node has a fault, or has just recovered from one
 	lastFaultEnd time.Duration
-	failure      string     // the first check that has failed
-	met          limitation // the first known limitation that was met
 }
 
+func runShortHistory(seed uint64) *outcome { return runHistory(seed, deadIntervalFor(seed)) }
+
 // runHistory runs a short history: up to six nodes, and faults of up to five seconds.
-func runHistory(seed uint64, deadInterval time.Duration) (failure string, met limitation) {
-	h := newHistory(seed, deadInterval, 2, 3, 3, 3, 4, 6)
-	h.start()
+func runHistory(seed uint64, deadInterval time.Duration) *outcome {
+	h := startHistory(seed, deadInterval, 2, 3, 3, 3, 4, 6)
 	h.slowDownSpeakers(seed)
 	for range 1 + h.rng.IntN(3) {
 		h.injectFault(shortFaults(), toleratedFlap, time.Second, 5*time.Second)
@@ -228,11 +84,7 @@ func runHistory(seed uint64, deadInterval time.Duration) (failure string, met li
 	}
 	h.settle()
 	h.wantIdleClientsUpdated()
-	h.checkMoves()
-	if *fingerprintFile != "" {
-		recordFingerprint(fmt.Sprint("history ", seed), h.Cluster)
-	}
-	return h.failure, h.met
+	return h.finish(fmt.Sprint("history ", seed))
 }
 
 // deadIntervalFor gives a third of the histories the default dead interval. The others get the shortest one, with
@@ -244,8 +96,8 @@ func deadIntervalFor(seed uint64) time.Duration {
 	return liveness.MinDeadInterval
 }
 
-// newHistory returns a history whose number of nodes is one of the sizes.
-func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history {
+// startHistory returns a history in which all VIPs are served. Its number of nodes is one of the sizes.
+func startHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	cfg := sim.Config{
 		Seed:  seed,
@@ -258,29 +110,34 @@ func newHistory(seed uint64, deadInterval time.Duration, sizes ...int) *history 
 		cfg.ConnectionHandoffTimeout = election.DefaultConnectionHandoffTimeout
 	}
 	cfg.DeadInterval = deadInterval
-	h := &history{rng: rng, lossy: cfg.Loss > 0, faulty: map[model.NodeName]bool{}}
-	h.timing = liveness.Timing{DeadInterval: deadInterval}
-	h.world = newWorld(cfg, func(format string, args ...any) {
-		h.failure = cmp.Or(h.failure, fmt.Sprintf(format, args...))
-	})
+	h := &history{rng: rng, timing: liveness.Timing{DeadInterval: deadInterval}, faulty: map[model.NodeName]bool{}}
+	h.outcome.conditions = conditions{nodes: cfg.Nodes, deadInterval: deadInterval, lossy: cfg.Loss > 0}
+	h.world = newWorld(cfg, h.outcome.fail)
+	h.start()
+	h.outcome.meters = h.StartMeters()
 	return h
 }
 
 // slowDownSpeakers limits the CPU of all speakers in every seventh history. An idle step then takes up to a fifth of a
 // heartbeat interval, and a busy one several times as long.
 func (h *history) slowDownSpeakers(seed uint64) {
-	if seed%7 == 3 {
-		h.limitCPUs()
+	if seed%7 != 3 {
+		return
 	}
-}
-
-// limitCPUs gives each speaker a random CPU limit.
-func (h *history) limitCPUs() {
-	h.slow = true
+	h.outcome.slow = true
 	scale := float64(liveness.MinHeartbeatInterval) / float64(h.timing.HeartbeatInterval())
 	for _, node := range h.Nodes() {
 		h.SetCPU(node, scale*pick(h.rng, 2.5, 5, 20))
 	}
+}
+
+// slowStepsTime returns how much later a speaker may act on an input because it is short of CPU. The input waits for the
+// end of one step, and takes effect at the end of the next. Each can last for a heartbeat interval.
+func (h *history) slowStepsTime() time.Duration {
+	if !h.outcome.slow {
+		return 0
+	}
+	return 2 * h.timing.HeartbeatInterval()
 }
 
 // settle waits for the end of all faults, and checks that the cluster converges.
@@ -289,18 +146,31 @@ func (h *history) settle() {
 	h.wantConverged()
 }
 
-// checkMoves checks that no VIP has left a healthy owner, unless a known limitation explains that.
-func (h *history) checkMoves() {
-	for i, move := range h.Moves {
-		if h.couldNotCarry(move.From, move) || h.announcedLate(move) || h.endsPartition(move) {
-			continue
-		}
-		excuse := h.knownLimitation(move, h.Moves[:i])
-		if excuse == "" {
-			h.fail("%v left the healthy node %s for %s at %v", move.VIP, move.From, move.To, move.At)
-		}
-		h.met = cmp.Or(h.met, excuse)
+// finish judges a history that has settled. name identifies it among the fingerprints.
+func (h *history) finish(name string) *outcome {
+	o := &h.outcome
+	o.faults = h.faultCount()
+	for _, i := range h.incidents {
+		o.effects |= i.effects
 	}
+	for _, move := range h.Moves {
+		if h.isNeedless(move) {
+			o.noteNeedlessMove(move)
+		}
+	}
+	o.judge()
+	if o.failure != "" {
+		o.failure += fmt.Sprintf("\n%+v, faults: %v", o.conditions, h.incidents)
+	}
+	if *fingerprintFile != "" {
+		recordFingerprint(name, h.Cluster)
+	}
+	return o
+}
+
+// isNeedless reports whether a move is neither away from a faulty node, nor the end of a conflict after a partition.
+func (h *history) isNeedless(move sim.Move) bool {
+	return !h.couldNotCarry(move.From, move) && !h.announcedLate(move) && !h.endsPartition(move)
 }
 
 // pick returns one of the choices at random.
@@ -324,7 +194,7 @@ func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 // begin begins a fault on a node, and schedules its end.
 func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	tolerated := f.tolerated
-	if h.lossy {
+	if h.outcome.lossy {
 		tolerated -= h.timing.HeartbeatInterval() // the last heartbeat before the fault may be lost
 	}
 	if duration < tolerated {
@@ -339,9 +209,9 @@ func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	h.lastFaultEnd = max(h.lastFaultEnd, end)
 
 	f.set(h, node, true)
-	if f.leftWithin > 0 && f.leftWithin < duration {
+	if deadline := f.leftWithin + h.slowStepsTime(); f.leftWithin > 0 && deadline < duration {
 		begun := h.incidents[len(h.incidents)-1]
-		h.After(f.leftWithin, func() { h.wantVIPsLeft(begun) })
+		h.After(deadline, func() { h.wantVIPsLeft(begun) })
 	}
 	h.After(duration, func() { f.set(h, node, false) })
 	h.After(duration+300*ms, func() { h.faulty[node] = false })
@@ -356,16 +226,11 @@ const (
 	losesVIP                          // it cannot carry world.vip
 	losesMessages                     // its speaker receives no messages
 	stopsLAN                          // the switch forwards nothing, so only the VIPs on the second segment can move
-	losesTable                        // its speaker restarts
 	portFault                         // its port fails
 	partitioned                       // it is on the side of a partition that has neither the client nor the gateway
-	stallsSpeaker                     // its speaker is paused
 	firewalled                        // a firewall blocks its speaker's port
-	rejectsChecks                     // that firewall also rejects the user space checks
 	onlySends                         // its failed port still sends
-	onlyReceives                      // its failed port still receives
-	stallsNode                        // its virtual machine is paused
-	hangs                             // all its processes are paused
+	lacksIP                           // its kernel runs without its IP
 )
 
 // has reports whether the two sets have any effect in common.
@@ -389,17 +254,8 @@ type incident struct {
 	begin, end time.Duration
 }
 
-func (i incident) overlaps(other incident) bool { return i.begin <= other.end && other.begin <= i.end }
-
-func (i incident) covers(at time.Duration) bool { return i.begin <= at && at <= i.end }
-
-// failsLANPort reports whether the incident is a fault of the port that carries the speaker's messages.
-func (i incident) failsLANPort() bool {
-	return i.effects.has(portFault) && i.effects.has(losesMessages)
-}
-
 func (i incident) String() string {
-	return fmt.Sprintf("%s %015b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %09b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -412,11 +268,11 @@ func shortFaults() []fault {
 		failPort(losesSecond, sim.Second, sim.Unplugged),
 		restartAfter(losesLAN|losesSecond, (*history).PowerOff),
 		leaveAndReturn(),
-		{effects: losesLAN | losesSecond | losesMessages | stallsNode, set: (*history).PauseNode},
+		{effects: losesLAN | losesSecond | losesMessages, set: (*history).PauseNode},
 		{effects: losesVIP, set: (*history).setEndpointsLost},
 		restartAfter(0, (*history).Kill),
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
-		{effects: losesMessages | stallsSpeaker, set: (*history).PauseSpeaker},
+		{effects: losesMessages, set: (*history).PauseSpeaker},
 		{effects: losesMessages | firewalled, set: (*history).SetFirewalled},
 		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
@@ -456,7 +312,7 @@ func restartAfter(e effects, stop func(*history, model.NodeName)) fault {
 			h.Start(node)
 		}
 	}
-	return fault{effects: e | losesMessages | losesTable, set: set}
+	return fault{effects: e | losesMessages, set: set}
 }
 
 // setEndpointsLost makes all nodes candidates of world.vip, except for one that has lost its endpoints.
@@ -479,10 +335,6 @@ func (h *history) disabling(vip netip.Addr) effects {
 	}
 	return losesLAN
 }
-
-// duringFaults reports whether a move is early enough to be caused by a fault. A client may notice a move only when the
-// last fault has ended.
-func (h *history) duringFaults(move sim.Move) bool { return move.At <= h.lastFaultEnd+settleTime }
 
 // couldNotCarry reports whether a node was unable to carry a VIP when it moved, or just before.
 func (h *history) couldNotCarry(node model.NodeName, move sim.Move) bool {

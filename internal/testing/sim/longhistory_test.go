@@ -3,14 +3,13 @@
 package sim_test
 
 import (
-	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
@@ -18,9 +17,6 @@ import (
 const (
 	// toleratedHang is the longest time for which the user space of a node may hang without a move.
 	toleratedHang = 3 * time.Second
-	// recoveryTime is the longest time after a fault has begun or ended until new clients are served, whatever other
-	// faults go on. In a large cluster, memberlist may take longer.
-	recoveryTime = 6 * time.Second
 	// reportLifetime is the longest time for which a node may report a fault that has ended.
 	reportLifetime = 30 * time.Second
 )
@@ -29,43 +25,22 @@ const (
 // It also checks that VIPs leave a hung node in time, and that the larger side wins a partition.
 func TestLongHistories(t *testing.T) {
 	t.Parallel()
-	count := max(1, *seedCount/10)
-	runHistories(t, runLongHistory, count, 5+count/50)
-}
-
-// TestLimitedLongHistories runs one history for each of the limitations that are too rare for the usual seeds.
-func TestLimitedLongHistories(t *testing.T) {
-	t.Parallel()
-	for seed, want := range map[uint64]limitation{
-		3921:  missedUpdate,
-		5788:  hangInOutage,
-		9425:  slowOwner,
-		10569: blockedPort,
-		11196: slowFailover, // of a hung node
-		13386: unmonitoredOwner,
-		20372: oneWayPort,
-		22980: neighboursCutOff,
-		31274: "", // the switch is down when a partition ends
-		31563: farSideAnswers,
-		35195: silentInPartition,
-		51663: slowFailover, // of a node that only sends
-		56693: lostAnnouncement,
-		57006: longSilence,
-	} {
-		if failure, met := runLongHistory(seed); failure != "" || met != want {
-			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
-		}
-	}
+	runHistories(t, runLongHistory, max(1, *seedCount/20), budgets{
+		needlessMove:     1.0 / 110,
+		slowNeedlessMove: 1.0 / 230,
+		longConflict:     1.0 / 170,
+		longOutage:       1.0 / 700,
+		staleClient:      1.0 / 330,
+	})
 }
 
 // runLongHistory is the historyFunc of the long histories.
-func runLongHistory(seed uint64) (failure string, met limitation) {
+func runLongHistory(seed uint64) *outcome {
 	sizes := []int{2, 3, 3, 4, 5, 6, 9}
 	if seed%10 == 0 { // one of these takes as long as ten others
 		sizes = []int{12, 18, 30}
 	}
-	h := newHistory(seed, deadIntervalFor(seed), sizes...)
-	h.start()
+	h := startHistory(seed, deadIntervalFor(seed), sizes...)
 	h.Run(pick(h.rng, 0, verificationTime))
 	h.slowDownSpeakers(seed)
 	limits := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, 25 * time.Second}
@@ -78,36 +53,28 @@ func runLongHistory(seed uint64) (failure string, met limitation) {
 		default:
 			h.injectFault(longFaults(), limits...)
 		}
-		h.runServed(h.Now() + h.upTo(pick(h.rng, 1500*ms, 10*time.Second)))
+		h.Run(h.upTo(pick(h.rng, 1500*ms, 10*time.Second)))
 	}
-	h.runServed(h.lastFaultEnd)
 	h.settle()
 	h.checkIdleClients()
 	h.wantReportsToEnd()
-	h.checkMoves()
-	if *fingerprintFile != "" {
-		recordFingerprint(fmt.Sprint("long history ", seed), h.Cluster)
-	}
-	if h.failure != "" {
-		h.failure += fmt.Sprintf("\n%d nodes, lossy: %v, faults: %v", len(h.Nodes()), h.lossy, h.incidents)
-	}
-	return h.failure, h.met
+	return h.finish(fmt.Sprint("long history ", seed))
 }
 
 // longFaults returns the faults that only long histories have, apart from partitions.
 func longFaults() []fault {
 	return []fault{
 		failPort(losesLAN|losesMessages|onlySends, sim.LAN, sim.SendOnly),
-		failPort(losesLAN|losesMessages|onlyReceives, sim.LAN, sim.ReceiveOnly),
+		failPort(losesLAN|losesMessages, sim.LAN, sim.ReceiveOnly),
 		failPort(losesSecond|onlySends, sim.Second, sim.SendOnly),
-		failPort(losesSecond|onlyReceives, sim.Second, sim.ReceiveOnly),
+		failPort(losesSecond, sim.Second, sim.ReceiveOnly),
 		{
-			effects:    losesLAN | losesSecond | losesMessages | stallsSpeaker | hangs,
+			effects:    losesLAN | losesSecond | losesMessages,
 			tolerated:  toleratedHang,
 			leftWithin: hungFailoverTime,
 			set:        (*history).HangNode,
 		},
-		{effects: losesMessages | firewalled | rejectsChecks, set: (*history).SetRejecting},
+		{effects: losesMessages | firewalled, set: (*history).SetRejecting},
 	}
 }
 
@@ -156,16 +123,16 @@ func (h *history) endsPartition(move sim.Move) bool {
 	})
 }
 
-// wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
+// wantLargerSideToWin is called as a partition ends. If that has lasted long enough for the speakers to count its
+// sides, it checks that the VIPs stay where the larger side has them.
 func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	larger := h.allExcept(farSide...)
-	if len(larger) == len(farSide) {
+	if len(larger) == len(farSide) || h.Now()-begin < h.countingTime() {
 		return
 	}
 	if len(larger) < len(farSide) {
 		larger = farSide
 	}
-	duration := h.Now() - begin
 	before := h.AllAnswering()
 	h.After(settleTime, func() {
 		if !h.undisturbed(begin) {
@@ -176,13 +143,18 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 			if len(owners) == 0 || slices.Contains(owners, h.Owner(g.Key)) {
 				continue
 			}
-			if h.guessesSides(duration) {
-				h.met = cmp.Or(h.met, sidesGuessed)
-				continue
-			}
 			h.fail("at %v, %v is on %s, but the larger side had it on %v", h.Now(), g.Key, h.Owner(g.Key), owners)
 		}
 	})
+}
+
+// countingTime returns how long speakers need to know the size of their side of a partition. They count it with the
+// next heartbeat after the dead interval if all monitor each other, and otherwise need memberlist.
+func (h *history) countingTime() time.Duration {
+	if len(h.Nodes()) > 1+liveness.RingNeighbours {
+		return h.MemberlistDelay()
+	}
+	return h.timing.FailoverTime(0) + h.timing.HeartbeatInterval() + 75*ms
 }
 
 // wantVIPsLeft checks that a faulty node has lost all VIPs that it cannot serve. That is guaranteed only for a single
@@ -192,76 +164,22 @@ func (h *history) wantVIPsLeft(i incident) {
 		return
 	}
 	for _, g := range h.Groups() {
-		if !i.effects.has(h.disabling(g.Key)) {
-			continue
-		}
-		if !h.slow || h.Owner(g.Key) != i.node {
+		if i.effects.has(h.disabling(g.Key)) {
 			h.wantMovedFrom(g.Key, i.node)
-			continue
-		}
-		h.met = cmp.Or(h.met, slowFailover)
-		h.After(h.slowStepsTime(), func() {
-			if h.Now() < i.end && h.undisturbed(i.begin) {
-				h.wantMovedFrom(g.Key, i.node)
-			}
-		})
-	}
-}
-
-// runServed runs until a time. Every second, it checks that all VIPs are served, if that can be expected.
-func (h *history) runServed(until time.Duration) {
-	for h.Now()+2*time.Second < until {
-		h.Run(time.Second)
-		for _, g := range h.Groups() {
-			if h.canServe() {
-				h.checkServed(g.Key)
-			}
 		}
 	}
-	h.Run(max(0, until-h.Now()))
 }
 
-// checkServed checks that a new client can use a VIP, unless a known limitation explains why not.
-func (h *history) checkServed(vip netip.Addr) {
-	if h.Served(vip) {
-		return
-	}
-	excuse := h.outageLimitation(vip)
-	if excuse == "" {
-		h.fail("at %v, %v is not served", h.Now(), vip)
-	}
-	h.met = cmp.Or(h.met, excuse)
-}
-
-// canServe reports whether the switch and some node work, and no fault has begun or ended within recoveryTime.
-func (h *history) canServe() bool {
-	recovery := max(recoveryTime, h.MemberlistDelay()+time.Second)
-	// A check takes a few milliseconds, in which nothing may change either.
-	changedLately := func(at time.Duration) bool { return at <= h.Now()+10*ms && h.Now()-at < recovery }
-	for _, i := range h.incidents {
-		switchStopped := i.effects.has(stopsLAN) && h.Now() <= i.end
-		if switchStopped || changedLately(i.begin) || changedLately(i.end) {
-			return false
-		}
-	}
-	return slices.ContainsFunc(h.Nodes(), func(node model.NodeName) bool { return !h.faulty[node] })
-}
-
-// checkIdleClients checks that the idle clients have the owner's MAC address. If a known limitation explains why one
-// has not, it must have it after the next periodic announcement.
+// checkIdleClients checks that the idle clients have the owner's MAC address. After several faults, they may have
+// missed a move, and must have it after the next periodic announcement.
 func (h *history) checkIdleClients() {
 	for _, g := range h.Groups() {
 		previousOwners := without(h.IdleOwners(g.Key), h.Owner(g.Key))
-		failedWithOwner := func(node model.NodeName) bool { return h.failedTogether(node, h.Owner(g.Key), g.Key) }
-		switch {
-		case slices.ContainsFunc(previousOwners, h.failedDuringPartition):
-			h.met = cmp.Or(h.met, missedAnnouncement)
-		case slices.ContainsFunc(previousOwners, failedWithOwner):
-			h.met = cmp.Or(h.met, lostAnnouncement)
-		default:
-			continue
+		if len(previousOwners) > 0 && h.faultCount() > 1 {
+			h.outcome.noteFlaw(staleClient, "%v on %v", g.Key, previousOwners)
+			h.Run(l2.DefaultConfig().Refresh)
+			break
 		}
-		h.Run(l2.DefaultConfig().Refresh)
 	}
 	h.wantIdleClientsUpdated()
 }

@@ -122,7 +122,7 @@ func hostOfMAC(mac l2.MAC) uint16 { return binary.BigEndian.Uint16(mac[4:]) }
 
 // SetPort changes the state of a node's port on the switch of LAN or Second.
 func (c *Cluster) SetPort(name model.NodeName, seg Segment, state Port) {
-	c.trace("port of %s on segment %d: state %d", name, seg, state)
+	c.noteChange("port of %s on segment %d: state %d", name, seg, state)
 	n := c.byName[name]
 	n.ports[seg] = state
 	c.After(c.upTo(maxCarrierDelay), func() {
@@ -133,7 +133,7 @@ func (c *Cluster) SetPort(name model.NodeName, seg Segment, state Port) {
 
 // SetSubnets replaces the IPs of a node's NIC on seg. The NIC gets one IP in each of the given subnets.
 func (c *Cluster) SetSubnets(name model.NodeName, seg Segment, subnets ...Segment) {
-	c.trace("subnets of %s on segment %d: %v", name, seg, subnets)
+	c.noteChange("subnets of %s on segment %d: %v", name, seg, subnets)
 	n := c.byName[name]
 	if n.subnets == nil {
 		n.subnets = map[Segment][]Segment{}
@@ -169,7 +169,7 @@ func (c *Cluster) SetBond(name model.NodeName, b bond.Bond) {
 
 // SetSwitch sets whether the switch of LAN or Second forwards packets. Its ports keep their carriers.
 func (c *Cluster) SetSwitch(seg Segment, forwards bool) {
-	c.trace("switch of segment %d forwards: %v", seg, forwards)
+	c.noteChange("switch of segment %d forwards: %v", seg, forwards)
 	c.segments[seg].switchStopped = !forwards
 	c.distributePlans()
 }

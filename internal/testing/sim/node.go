@@ -59,9 +59,8 @@ func (c *Cluster) clock(n *node) time.Time { return c.Time().Add(n.clockSkew) }
 // Start powers nodes on, and starts their speakers. A speaker that still runs is killed first.
 func (c *Cluster) Start(names ...model.NodeName) {
 	for _, name := range names {
-		c.trace("start %s", name)
+		c.noteChange("start %s", name)
 		n := c.byName[name]
-		c.removeSpeaker(n)
 		n.kernelDown = false
 		n.paused = false
 		n.pod = PodHasIP
@@ -76,56 +75,42 @@ func (c *Cluster) Start(names ...model.NodeName) {
 // Stop shuts a speaker down as SIGTERM does; see election.Machine.Stop. If the node is leaving the cluster, it has no
 // speaker Pod afterwards. Otherwise the speaker is restarting, and the test calls Start when the new one is to run.
 func (c *Cluster) Stop(name model.NodeName, leaving bool) {
-	c.trace("stop %s, leaving: %v", name, leaving)
+	c.noteChange("stop %s, leaving: %v", name, leaving)
 	n := c.byName[name]
 	if leaving {
 		n.pod = NoPod
 	}
-	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
+	c.terminate(n, leaving)
 	c.distributePlans()
+}
+
+// terminate sends SIGTERM to the speaker of a node, if one runs.
+func (c *Cluster) terminate(n *node, leaving bool) {
+	if n.speaker != nil {
+		n.speaker.stopping = true
+	}
+	c.step(n, func(m *election.Machine) { m.Stop(leaving) })
 }
 
 // Kill ends a speaker as SIGKILL does. The kernel of its node keeps running.
 func (c *Cluster) Kill(name model.NodeName) {
-	c.trace("kill %s", name)
-	c.removeSpeaker(c.byName[name])
+	c.noteChange("kill %s", name)
+	c.byName[name].speaker = nil
 }
 
 // PowerOff ends the speaker and the kernel of a node.
 func (c *Cluster) PowerOff(name model.NodeName) {
-	c.trace("power off %s", name)
+	c.noteChange("power off %s", name)
 	n := c.byName[name]
-	c.removeSpeaker(n)
+	n.speaker = nil
 	n.kernelDown = true
 	n.rebooted = true
 	n.roles = nil
 }
 
-// removeSpeaker removes a node's speaker, if any. If no other speaker knows the true owner of a VIP, it records that
-// for Move.Forgotten.
-func (c *Cluster) removeSpeaker(n *node) {
-	removed := n.speaker
-	n.speaker = nil
-	if c.cfg.Large {
-		return
-	}
-	for _, g := range c.groups {
-		owner := c.Owner(g.Key)
-		knowsOwner := func(peer *node) bool { return peer.speaker.claim(g.Key).Owner == owner }
-		if removed.claim(g.Key).Owner != owner || slices.ContainsFunc(c.nodes, knowsOwner) {
-			continue
-		}
-		// No table has the true owner any more, so any claim that is left is stale.
-		hasClaim := func(peer *node) bool { return peer.speaker.claim(g.Key).Owner != "" }
-		if g.Owner != owner || slices.ContainsFunc(c.nodes, hasClaim) {
-			c.forgotten[g.Key] = true
-		}
-	}
-}
-
 // PauseSpeaker pauses or resumes the speaker of a node, as SIGSTOP and SIGCONT do. The kernel keeps answering probes.
 func (c *Cluster) PauseSpeaker(name model.NodeName, paused bool) {
-	c.trace("speaker of %s is paused: %v", name, paused)
+	c.noteChange("speaker of %s is paused: %v", name, paused)
 	n := c.byName[name]
 	n.kernelDown = !n.runs(Kernel)
 	c.setPaused(n, paused)
@@ -133,7 +118,7 @@ func (c *Cluster) PauseSpeaker(name model.NodeName, paused bool) {
 
 // PauseNode pauses or resumes a node with its kernel, as a hypervisor does with a virtual machine.
 func (c *Cluster) PauseNode(name model.NodeName, paused bool) {
-	c.trace("node %s is paused: %v", name, paused)
+	c.noteChange("node %s is paused: %v", name, paused)
 	n := c.byName[name]
 	n.kernelDown = paused
 	c.setPaused(n, paused)
@@ -156,7 +141,7 @@ func (c *Cluster) setPaused(n *node, paused bool) {
 
 // SetFirewalled sets whether a firewall on a node blocks the gossip port, in both directions. ARP and NDP still pass.
 func (c *Cluster) SetFirewalled(name model.NodeName, firewalled bool) {
-	c.trace("gossip port of %s is firewalled: %v", name, firewalled)
+	c.noteChange("gossip port of %s is firewalled: %v", name, firewalled)
 	c.byName[name].firewalled = firewalled
 }
 

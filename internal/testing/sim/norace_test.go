@@ -6,7 +6,7 @@ package sim_test
 
 // The defaults of the flags -seeds, -nodes and -vips.
 const (
-	defaultSeeds = 700
+	defaultSeeds = 5000
 	defaultNodes = 30
 	defaultVIPs  = 300
 )

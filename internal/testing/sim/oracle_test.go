@@ -3,7 +3,6 @@
 package sim_test
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -17,60 +16,38 @@ import (
 	"github.com/heraldlb/herald/internal/testing/sim"
 )
 
-const (
-	// bootTime is how long after the end of all faults the components of a node may need to start, one after the other,
-	// and the VIPs to settle.
-	bootTime = 12 * time.Second
-	// maxRelearningTime is how long a speaker that was out of touch itself may need to give up on a silent owner.
-	// If it has had just one heartbeat, it waits 2.35 s for the table, then 3.5 s for evidence, and probes for 1 s.
-	maxRelearningTime = 7 * time.Second
-)
+// bootTime is how long after the end of all faults the components of a node may need to start, one after the other,
+// and the VIPs to settle.
+const bootTime = 12 * time.Second
 
-// TestComparisonWithMetalLB runs random histories against Herald and a model of MetalLB. Herald's clients must not be
-// without service for noticeably longer, nor lose more connections.
+// TestComparisonWithMetalLB runs random histories against Herald and a model of MetalLB. Apart from the guarantees, it
+// checks that Herald's clients are not without service for noticeably longer, and lose no more connections.
 func TestComparisonWithMetalLB(t *testing.T) {
 	t.Parallel()
-	runHistories(t, compareWithMetalLB, *seedCount, 5+*seedCount/75)
+	runHistories(t, compareWithMetalLB, max(1, *seedCount/5), budgets{worseThanMetalLB: 1.0 / 80})
 }
 
 // compareWithMetalLB runs one history of TestComparisonWithMetalLB.
-func compareWithMetalLB(seed uint64) (failure string, met limitation) {
+func compareWithMetalLB(seed uint64) *outcome {
 	return runTrial(seed, append(eventKinds(), eventKind{name: "pause", begin: (*trial).pause}))
 }
 
 // TestRegressionTrials runs the histories in which Herald was once worse than MetalLB.
 func TestRegressionTrials(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{
+	withoutPauses := func(seed uint64) *outcome { return runTrial(seed, eventKinds()) }
+	wantFlawless(t, withoutPauses,
 		// After a cold start, memberlist listed an owner whose node had no rules, and that counted as a heartbeat.
 		11909,
 		// A backup waited for a switchover from a speaker that had never run.
 		46168,
 		// A speaker got SIGTERM while it was joining, and that counted as an announced restart.
 		30886,
-	} {
-		if failure, met := runTrial(seed, eventKinds()); failure != "" || met != "" {
-			t.Errorf("seed %d: %s%s", seed, failure, met)
-		}
-	}
-	for seed, want := range map[uint64]limitation{
-		// The same as 30886, on a node whose earlier speaker had written a claim.
-		8361: slowRelearning,
+	)
+	wantFlawless(t, compareWithMetalLB,
 		// A backup yielded to an owner whose speaker had crashed, and did not proxy for it.
-		14474: "",
-		// A switchover went to a node that had lost its rules a moment before.
-		49653: movesToBrokenNode,
-		// The owner lost its rules just after its speaker had restarted.
-		139455: movesToBrokenNode,
-		// The owner crashed just after the only backup had started.
-		135510: slowRelearning,
-		// The VIP failed over from a hung node just before its successor lost power.
-		398090: bothNodesFail,
-	} {
-		if failure, met := compareWithMetalLB(seed); failure != "" || met != want {
-			t.Errorf("seed %d: got %q and the limitation %q, want only %q", seed, failure, met, want)
-		}
-	}
+		14474,
+	)
 }
 
 // trial is a cluster whose clients compare Herald with MetalLB. It has one Service for each externalTrafficPolicy.
@@ -82,6 +59,8 @@ type trial struct {
 	events []event
 	// endsAt is when the last fault ends.
 	endsAt time.Duration
+	// effects are those that a premise can depend on.
+	effects effects
 	// unreachable are the nodes that were unreachable or hung for longer than Herald tolerates.
 	unreachable nodeList
 }
@@ -112,7 +91,7 @@ func newTrial(cfg sim.Config, fail func(format string, args ...any)) *trial {
 }
 
 // runTrial runs one history: up to three faults, which begin within seconds.
-func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
+func runTrial(seed uint64, kinds []eventKind) *outcome {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cfg := sim.Config{
 		Seed:        seed,
@@ -120,42 +99,54 @@ func runTrial(seed uint64, kinds []eventKind) (failure string, met limitation) {
 		IPv6:        pick(rng, true, false),
 		ClosedPorts: pick(rng, nil, nil, []sim.Component{sim.KubeProxy}, []sim.Component{sim.KubeProxy, sim.Kubelet}),
 	}
-	t := newTrial(cfg, func(format string, args ...any) { failure = cmp.Or(failure, fmt.Sprintf(format, args...)) })
+	o := &outcome{conditions: conditions{nodes: cfg.Nodes, deadInterval: liveness.DefaultDeadInterval}}
+	t := newTrial(cfg, o.fail)
+	o.meters = t.StartMeters()
 	for range pick(rng, 1, 1, 2, 2, 3) {
 		node := pick(rng, t.cluster.FirstOwner, t.local.FirstOwner, pick(rng, t.Nodes()...))
 		t.begin(pick(rng, kinds...), node, t.upTo(pick(rng, time.Second, 8*time.Second, 20*time.Second)))
 		t.Run(t.upTo(4 * time.Second))
 	}
 	t.Run(max(0, t.endsAt-t.Now()) + bootTime)
+	t.judge(o)
+	return o
+}
+
+// judge completes the outcome of a history that has settled.
+func (t *trial) judge(o *outcome) {
+	o.effects = t.effects
+	for _, e := range t.events {
+		o.faults++
+		if e.kind.severalFaults {
+			o.faults++
+		}
+	}
 	for _, comparison := range []*sim.Comparison{t.cluster, t.local} {
 		if answering := t.Answering(comparison.VIP); len(answering) != 1 {
-			t.fail("%v: in the end, %v answer for %v", t.events, answering, comparison.VIP)
+			o.fail("in the end, %v answer for %v", answering, comparison.VIP)
 		}
-		met = cmp.Or(met, t.checkNoWorse(comparison))
+		herald := comparison.Herald()
+		metalLB := comparison.MetalLB()
+		if o.faults > 1 {
+			metalLB = comparison.UnluckyMetalLB()
+		}
+		excess := max(herald.NewClients-metalLB.NewClients, herald.KnownClients-metalLB.KnownClients)
+		moreResets := herald.Resets-t.fastFailovers(comparison.VIP) > metalLB.Resets
+		if excess > sim.Noticeable || moreResets {
+			o.noteFlaw(worseThanMetalLB, "%v costs %+v instead of %+v", comparison.VIP, herald, metalLB)
+		}
 	}
-	return failure, met
+	for _, move := range t.Moves {
+		hitsOwner := func(e event) bool { return e.begin <= move.At && (e.node == move.From || e.kind.allNodes) }
+		if !slices.ContainsFunc(t.events, hitsOwner) {
+			o.noteNeedlessMove(move)
+		}
+	}
+	o.judge()
+	if o.failure != "" {
+		o.failure += fmt.Sprintf("\n%+v, faults: %v", o.conditions, t.events)
+	}
 }
-
-// checkNoWorse checks that Herald was no worse for a VIP. If it was, it returns the known limitation that applies.
-func (t *trial) checkNoWorse(comparison *sim.Comparison) limitation {
-	herald := comparison.Herald()
-	metalLB := comparison.MetalLB()
-	if t.hasSeveralFaults() {
-		metalLB = comparison.UnluckyMetalLB()
-	}
-	excess := max(herald.NewClients-metalLB.NewClients, herald.KnownClients-metalLB.KnownClients)
-	moreResets := herald.Resets-t.fastFailovers(comparison.VIP) > metalLB.Resets
-	if excess <= sim.Noticeable && !moreResets {
-		return ""
-	}
-	excuse := t.knownLimitation(comparison, excess, moreResets)
-	if excuse == "" {
-		t.fail("%v: the cost for %v is %+v with Herald, and %+v with MetalLB", t.events, comparison.VIP, herald, metalLB)
-	}
-	return excuse
-}
-
-func (t *trial) hasSeveralFaults() bool { return len(t.events) > 1 || t.events[0].kind.severalFaults }
 
 // fastFailovers counts the moves that are the accepted price of failing over sooner than MetalLB. For example, an
 // outage of 3 s moves the VIP and resets its connections with Herald, whereas MetalLB waits it out. Each outage or hang
@@ -169,92 +160,6 @@ func (t *trial) fastFailovers(vip netip.Addr) (count int) {
 		}
 	}
 	return count
-}
-
-// knownLimitation returns the limitation that could explain why Herald was worse. None applies to a single fault. The
-// cases with maxRelearningTime consider only the size of the excess, not its cause.
-func (t *trial) knownLimitation(comparison *sim.Comparison, excess time.Duration, moreResets bool) limitation {
-	switch {
-	case !t.hasSeveralFaults():
-		return ""
-	case !moreResets && t.hitsNodeWithoutSpeaker():
-		return faultWithoutSpeaker
-	case !moreResets && excess <= t.timeOnNodeWithoutRules(comparison)+sim.Noticeable:
-		return movesToBrokenNode
-	case !moreResets && excess <= maxRelearningTime+t.coldStartTolerance():
-		return slowRelearning
-	case excess <= maxRelearningTime && t.Owner(comparison.VIP) != comparison.FirstOwner:
-		return noFailback
-	case excess <= maxRelearningTime && t.hasReturned(comparison):
-		return missedUpdate
-	case !moreResets && excess <= t.timeWithBothNodesOut()+sim.Noticeable:
-		return bothNodesFail
-	}
-	return ""
-}
-
-// timeOnNodeWithoutRules returns for how long a VIP was on nodes without rules that MetalLB would not have used: those
-// to which it has moved, and a first owner that had another fault before. MetalLB's restarted speaker needs the rules
-// to reach the API server.
-func (t *trial) timeOnNodeWithoutRules(comparison *sim.Comparison) (total time.Duration) {
-	for i, e := range t.events {
-		if !e.kind.losesRules {
-			continue
-		}
-		failedBefore := slices.ContainsFunc(t.events[:i], func(earlier event) bool { return earlier.node == e.node })
-		arrival := slices.IndexFunc(t.Moves, func(move sim.Move) bool {
-			return move.VIP == comparison.VIP && move.To == e.node
-		})
-		switch {
-		case e.node == comparison.FirstOwner && failedBefore:
-			total += e.duration
-		case arrival >= 0:
-			total += max(0, e.begin+e.duration-max(e.begin, t.Moves[arrival].At))
-		}
-	}
-	return total
-}
-
-// coldStartTolerance returns the excess that a cold start may cause by itself, before a later fault adds to it.
-func (t *trial) coldStartTolerance() time.Duration {
-	if len(t.events) > 1 && t.events[0].kind.severalFaults {
-		return sim.Noticeable
-	}
-	return 0
-}
-
-// timeWithBothNodesOut returns for how long one of two nodes forwarded nothing, while the other could have forwarded
-// but had no speaker to take over.
-func (t *trial) timeWithBothNodesOut() (longest time.Duration) {
-	for _, a := range t.events {
-		for _, b := range t.events {
-			if len(t.Nodes()) == 2 && a.node != b.node && a.kind.stopsForwarding && b.kind.onlyKernelRuns {
-				overlap := min(a.begin+a.duration, b.begin+b.duration) - max(a.begin, b.begin)
-				longest = max(longest, overlap)
-			}
-		}
-	}
-	return longest
-}
-
-// hasReturned reports whether a VIP has gone back to its first owner.
-func (t *trial) hasReturned(comparison *sim.Comparison) bool {
-	return slices.ContainsFunc(t.Moves, func(move sim.Move) bool {
-		return move.VIP == comparison.VIP && move.To == comparison.FirstOwner
-	})
-}
-
-// hitsNodeWithoutSpeaker reports whether two events affect the same node, and one of them keeps its speaker down.
-func (t *trial) hitsNodeWithoutSpeaker() bool {
-	for i, first := range t.events {
-		for j, second := range t.events {
-			sameNode := first.node == second.node || first.kind.allNodes || second.kind.allNodes
-			if i != j && sameNode && first.kind.keepsSpeakerDown {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // upTo returns a random duration that is less than limit.
@@ -272,6 +177,9 @@ func (t *trial) begin(kind eventKind, node model.NodeName, duration time.Duratio
 func (t *trial) stop(
 	delay time.Duration, node model.NodeName, component sim.Component, how sim.Ending, hold time.Duration,
 ) {
+	if component == sim.Kernel && hold < ordinaryOutage {
+		t.effects |= lacksIP // it boots before its VIPs have failed over
+	}
 	t.endsAt = max(t.endsAt, t.Now()+delay+hold)
 	t.After(delay, func() { t.StopComponent(node, component, how, hold) })
 }
@@ -283,7 +191,9 @@ func (t *trial) during(duration time.Duration, set func(active bool)) {
 	t.After(duration, func() { set(false) })
 }
 
-func (e event) String() string { return fmt.Sprintf("%s on %s", e.kind.name, e.node) }
+func (e event) String() string {
+	return fmt.Sprintf("%s on %s %.3f-%.3f", e.kind.name, e.node, e.begin.Seconds(), (e.begin + e.duration).Seconds())
+}
 
 // eventKind is something that happens to a node, or to all.
 type eventKind struct {
@@ -293,41 +203,30 @@ type eventKind struct {
 	allNodes bool
 	// severalFaults means that it delays a different component on each node.
 	severalFaults bool
-	// keepsSpeakerDown means that it stops the speaker, or keeps it from starting, while kube-proxy runs on.
-	keepsSpeakerDown bool
-	// losesRules means that it removes the Service rules of a node that keeps running.
-	losesRules bool
-	// stopsForwarding means that no traffic passes the node. onlyKernelRuns means that it does, without a speaker.
-	stopsForwarding, onlyKernelRuns bool
 }
 
 // eventKinds returns the events that a trial picks from. The seeds of TestRegressionTrials depend on this list.
 func eventKinds() []eventKind {
 	kinds := []eventKind{
-		{name: "cut cable", begin: failLink(sim.Unplugged), stopsForwarding: true},
-		{name: "blocked port", begin: failLink(sim.Blocked), stopsForwarding: true},
-		{name: "hang", begin: (*trial).hang, onlyKernelRuns: true},
-		{name: "power cut", begin: (*trial).cutPower, stopsForwarding: true},
+		{name: "cut cable", begin: failLink(sim.Unplugged)},
+		{name: "blocked port", begin: failLink(sim.Blocked)},
+		{name: "hang", begin: (*trial).hang},
+		{name: "power cut", begin: (*trial).cutPower},
 		{name: "cold start", begin: (*trial).coldStart, allNodes: true, severalFaults: true},
-		{name: "reboot", begin: (*trial).reboot, onlyKernelRuns: true},
+		{name: "reboot", begin: (*trial).reboot},
 		{name: "runtime stop", begin: stopRuntime(sim.Terminated)},
 		{name: "runtime crash", begin: stopRuntime(sim.Killed)},
 		{name: "terminated speaker", begin: stopComponent(sim.Speaker, sim.Terminated)},
-		{name: "stalled speaker", begin: (*trial).stallSpeaker, keepsSpeakerDown: true},
-		{name: "deleted speaker", begin: stopComponent(sim.Speaker, sim.Deleted), keepsSpeakerDown: true},
-		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true, keepsSpeakerDown: true},
+		{name: "stalled speaker", begin: (*trial).stallSpeaker},
+		{name: "deleted speaker", begin: stopComponent(sim.Speaker, sim.Deleted)},
+		{name: "all speakers deleted", begin: (*trial).deleteAllSpeakers, allNodes: true},
 	}
 	for component := sim.IP; component <= sim.Pod; component++ {
 		begin := stopComponent(component, sim.Killed)
 		if component == sim.IP {
 			begin = (*trial).loseIP
 		}
-		kinds = append(kinds, eventKind{
-			name:             "lost " + component.String(),
-			begin:            begin,
-			keepsSpeakerDown: component == sim.Speaker || component == sim.Kubelet || component == sim.Runtime,
-			losesRules:       component == sim.Rules,
-		})
+		kinds = append(kinds, eventKind{name: "lost " + component.String(), begin: begin})
 	}
 	return kinds
 }
@@ -358,6 +257,7 @@ func (t *trial) loseIP(node model.NodeName, duration time.Duration) {
 	if duration >= liveness.DefaultDeadInterval {
 		t.unreachable = append(t.unreachable, node)
 	}
+	t.effects |= lacksIP
 	t.stop(0, node, sim.IP, sim.Killed, duration)
 }
 

@@ -29,6 +29,7 @@
 //	network.go            switches and kernels
 //	client.go             the clients, and the moves that they see
 //	idleclient.go         clients that send no requests, one for each side of a partition
+//	meter.go              for how long the clients get no answer, or two
 //	health.go             hung nodes, and the checks that find them
 //	otherlb.go            another load balancer on the nodes, as during a migration
 //	connectionhandoff.go  the nftables rules for connection handoff
@@ -72,7 +73,7 @@ type Config struct {
 	// NoIPOnSecond leaves the nodes without any IP on the second segment. Groups for it name the interface.
 	NoIPOnSecond bool
 	// Large trades detail for speed, to simulate up to a thousand nodes. Clients send requests only in Cluster.Served,
-	// broadcasts reach only the nodes that may react, invariants are not checked, and Move.Forgotten is never set.
+	// broadcasts reach only the nodes that may react, and invariants are not checked.
 	Large bool
 	// Loss is the fraction of the packets between nodes that is lost, from 0 to 1.
 	Loss float64
@@ -138,6 +139,7 @@ type Cluster struct {
 	cfg         Config
 	rng         random
 	now         time.Duration
+	changedAt   time.Duration // when a fault last began or ended
 	events      pace.TimerHeap[func()]
 	fingerprint fingerprint
 
@@ -151,7 +153,6 @@ type Cluster struct {
 	allCandidates []announce.Candidate // one for each node; groups share the slice
 
 	everAnswered map[netip.Addr][]*node // the nodes that have ever answered for a VIP; only with Config.Large
-	forgotten    map[netip.Addr]bool    // see Move.Forgotten
 }
 
 // New returns a cluster without running speakers and without Services.
@@ -163,7 +164,6 @@ func New(cfg Config) *Cluster {
 		nodeIPs:      map[model.NodeName]netip.Addr{},
 		segments:     make([]segment, VLAN(cfg.VLANs)),
 		everAnswered: map[netip.Addr][]*node{},
-		forgotten:    map[netip.Addr]bool{},
 	}
 	for i := range cfg.Nodes {
 		n := &node{name: model.NodeName(fmt.Sprint("n", i+1)), host: firstNodeHost + uint16(i)}
@@ -235,6 +235,12 @@ func (c *Cluster) upTo(limit time.Duration) time.Duration {
 		return limit / 3
 	}
 	return time.Duration(c.rng.next() % uint64(limit))
+}
+
+// noteChange records that a fault begins or ends now, and traces it.
+func (c *Cluster) noteChange(format string, args ...any) {
+	c.changedAt = c.now
+	c.trace(format, args...)
 }
 
 func (c *Cluster) trace(format string, args ...any) {

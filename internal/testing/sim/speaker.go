@@ -31,6 +31,7 @@ type speaker struct {
 	routine []routineHeartbeat // heartbeats to deliver at the next step
 	members []member           // in the order of Cluster.nodes
 
+	stopping       bool // it has got SIGTERM
 	busy           bool // a step has begun, and takes time; see Cluster.SetCPU
 	claimsReceived int  // in the current step
 
@@ -125,7 +126,7 @@ func (c *Cluster) finishStep(n *node, ready *election.Ready) {
 	s.nextStep = s.election.Next()
 	c.carryOut(n, ready)
 	if s.election.Done() {
-		c.removeSpeaker(n)
+		n.speaker = nil
 		return
 	}
 	c.tickResponder(n)
