@@ -18,7 +18,7 @@ import (
 // premise. If a seed breaks one, fix Herald, or change the guarantee for all histories, here and in
 // docs/reference/l2.md. Never add a case that fits the seed.
 
-// ordinaryOutage is the longest time for which one ordinary fault may leave a VIP on the LAN unanswered.
+// ordinaryOutage is the longest time that the failover of a VIP on the LAN may take after one ordinary fault.
 const ordinaryOutage = 2500 * ms
 
 // outcome is what a history has measured, and under which conditions.
@@ -45,6 +45,18 @@ func (c conditions) oneOrdinaryFault() bool {
 	return c.faults == 1 && !c.slow && !c.lossy && !c.effects.has(partitioned)
 }
 
+// failsOverQuickly reports whether the clients of a VIP in this subnet are on the LAN, and the only fault is ordinary.
+// An owner that still sends heartbeats or answers probes needs longer to fail.
+func (c conditions) failsOverQuickly(vip sim.Segment) bool {
+	return c.oneOrdinaryFault() && !c.effects.has(onlySends|lacksIP) && vip != sim.Second
+}
+
+// sharesSubnet reports whether a VIP is in the subnet of the nodes' IPs, and every node that is up has its IP. A node
+// that loses it while its speaker is down can keep its VIPs for election.Config.ProxyTimeout.
+func (c conditions) sharesSubnet(vip sim.Segment) bool {
+	return vip == sim.LAN && !c.effects.has(lacksIP)
+}
+
 // isSmall reports whether every node can monitor all others. In a larger cluster, a failover may need memberlist.
 func (c conditions) isSmall() bool { return c.nodes <= 1+liveness.MaxMonitored }
 
@@ -69,12 +81,16 @@ func guarantees() []guarantee {
 		measure: func(m *sim.Meter) time.Duration { return m.TwoOwners.Longest },
 		bound:   3 * time.Second,
 	}, {
-		name: "unanswered on the LAN after one ordinary fault",
-		premise: func(c conditions, vip sim.Segment) bool {
-			return c.oneOrdinaryFault() && !c.effects.has(onlySends|lacksIP) && vip != sim.Second
-		},
-		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.Longest },
+		name:    "failover on the LAN after one ordinary fault",
+		premise: conditions.failsOverQuickly,
+		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
 		bound:   ordinaryOutage,
+	}, {
+		// An owner that returns just before the failover waits for the table, for up to a second.
+		name:    "unanswered on the LAN after one ordinary fault",
+		premise: conditions.failsOverQuickly,
+		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.Longest },
+		bound:   ordinaryOutage + time.Second,
 	}, {
 		name:    "unanswered after any one fault",
 		premise: func(c conditions, _ sim.Segment) bool { return c.faults == 1 && c.isSmall() },
@@ -82,13 +98,13 @@ func guarantees() []guarantee {
 		bound:   6 * time.Second,
 	}, {
 		name:    "unanswered in the nodes' subnet after the last change",
-		premise: func(c conditions, vip sim.Segment) bool { return vip == sim.LAN && c.isSmall() },
+		premise: func(c conditions, vip sim.Segment) bool { return c.sharesSubnet(vip) && c.isSmall() },
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
 		bound:   11 * time.Second,
 	}, {
 		// memberlist needs up to 8.25 s. The fourth backup then waits for 5.8 s, and probes the VIP for 1 s.
 		name:    "the same in a large cluster",
-		premise: func(c conditions, vip sim.Segment) bool { return vip == sim.LAN && !c.isSmall() },
+		premise: func(c conditions, vip sim.Segment) bool { return c.sharesSubnet(vip) && !c.isSmall() },
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
 		bound:   16 * time.Second,
 	}}
