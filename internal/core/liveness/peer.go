@@ -41,12 +41,14 @@ type peer struct {
 	timing Timing
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
-	// silent means that the speaker is not Up, and that no heartbeat has arrived since its state changed, not even a
+	// silent means that the speaker has become Suspect or Down, and that no heartbeat has arrived since, not even a
 	// stale one. Speakers with long steps send stale heartbeats, and need each other's keepalives to be Up again.
 	silent bool
 	// inSync means that the peer's last heartbeat was fresh, and showed that both nodes have the same replicated table.
 	// A heartbeat is fresh if it echoes a recent value of this node's clock, so it is not an old replay.
 	inSync bool
+	// caughtUpAt is when inSync was first set since the speaker was last Down, or zero.
+	caughtUpAt time.Time
 	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
 	lastHeartbeat time.Time
 	// provenAliveAt is the local time that the peer's last fresh heartbeat echoed. The peer must have been alive after

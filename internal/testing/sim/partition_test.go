@@ -177,6 +177,24 @@ func TestOwnerThatCouldOnlyReceiveStaysBackup(t *testing.T) {
 	})
 }
 
+// With thousands of VIPs, claims need longer than the dead interval to cross after a partition. The larger side still
+// keeps its VIPs.
+func TestLateClaimsAfterPartition(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, []int{5}, func(w *world, owner model.NodeName) nodeList {
+		smallSide := w.allExcept(owner)[:2]
+		setPorts(w.Cluster, smallSide, sim.LAN, sim.Partitioned)
+		w.Run(5 * time.Second)
+		w.DropMessage = func(_, _ model.NodeName, msg *replication.Message) bool { return len(msg.Claims) > 0 }
+		setPorts(w.Cluster, smallSide, sim.LAN, sim.Forwarding)
+		w.Run(time.Second)
+		w.DropMessage = nil
+		w.Run(3 * time.Second)
+		w.wantOwner(w.vip, owner)
+		return anyMoves
+	})
+}
+
 // All packets between the owner and its only backup are lost, and they are not neighbours in the ring. They soon stop
 // taking the VIP from each other.
 func TestOwnerAndBackupCannotReachEachOther(t *testing.T) {
