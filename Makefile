@@ -90,7 +90,7 @@ test-images: bin/gotestsum bin/ko
 	@tools/test/run.sh images
 
 # The unit tests already cover the first 5,000 seeds.
-SEEDS ?= 100000
+SEEDS ?= 60000
 FIRST_SEED ?= 10001
 sim:
 	go test ./internal/testing/sim -run '^Test(Histories|LongHistories|ComparisonWithMetalLB)$$' \

@@ -18,9 +18,6 @@ import (
 // premise. If a seed breaks one, fix Herald, or change the guarantee for all histories, here and in
 // docs/reference/l2.md. Never add a case that fits the seed.
 
-// ordinaryOutage is the longest time that the failover of a VIP on the LAN may take after one ordinary fault.
-const ordinaryOutage = 2500 * ms
-
 // outcome is what a history has measured, and under which conditions.
 type outcome struct {
 	conditions
@@ -45,17 +42,15 @@ func (c conditions) oneOrdinaryFault() bool {
 	return c.faults == 1 && !c.slow && !c.lossy && !c.effects.has(partitioned)
 }
 
-// failsOverQuickly reports whether the clients of a VIP in this subnet are on the LAN, and the only fault is ordinary.
+// failsOverQuickly reports whether the clients of a VIP are on the LAN, and the only fault is ordinary.
 // An owner that still sends heartbeats or answers probes needs longer to fail.
-func (c conditions) failsOverQuickly(vip sim.Segment) bool {
-	return c.oneOrdinaryFault() && !c.effects.has(onlySends|lacksIP) && vip != sim.Second
+func (c conditions) failsOverQuickly(m *sim.Meter) bool {
+	return c.oneOrdinaryFault() && !c.effects.has(onlySends) && !m.OwnerLackedIP && m.Subnet != sim.Second
 }
 
-// sharesSubnet reports whether a VIP is in the subnet of the nodes' IPs, and every node that is up has its IP. A node
-// that loses it while its speaker is down can keep its VIPs for election.Config.ProxyTimeout.
-func (c conditions) sharesSubnet(vip sim.Segment) bool {
-	return vip == sim.LAN && !c.effects.has(lacksIP)
-}
+// sharesSubnet reports whether a VIP is in the subnet of the nodes' IPs, and its owners have had theirs. A node that
+// loses its IP while its speaker is down can keep its VIPs for election.Config.ProxyTimeout.
+func sharesSubnet(m *sim.Meter) bool { return m.Subnet == sim.LAN && !m.OwnerLackedIP }
 
 // isSmall reports whether every node can monitor all others. In a larger cluster, a failover may need memberlist.
 func (c conditions) isSmall() bool { return c.nodes <= 1+liveness.MaxMonitored }
@@ -63,7 +58,7 @@ func (c conditions) isSmall() bool { return c.nodes <= 1+liveness.MaxMonitored }
 // A guarantee is a bound on what the clients of a VIP see.
 type guarantee struct {
 	name    string
-	premise func(c conditions, vip sim.Segment) bool
+	premise func(c conditions, m *sim.Meter) bool
 	measure func(*sim.Meter) time.Duration
 	bound   time.Duration
 }
@@ -72,39 +67,39 @@ type guarantee struct {
 func guarantees() []guarantee {
 	return []guarantee{{
 		name:    "recovery after any faults",
-		premise: func(conditions, sim.Segment) bool { return true },
+		premise: func(conditions, *sim.Meter) bool { return true },
 		measure: func(m *sim.Meter) time.Duration { return m.Recovery },
 		bound:   3 * time.Second,
 	}, {
 		name:    "two owners without a partition or a firewall",
-		premise: func(c conditions, _ sim.Segment) bool { return !c.effects.has(partitioned | firewalled) },
+		premise: func(c conditions, _ *sim.Meter) bool { return !c.effects.has(partitioned | firewalled) },
 		measure: func(m *sim.Meter) time.Duration { return m.TwoOwners.Longest },
 		bound:   3 * time.Second,
 	}, {
 		name:    "failover on the LAN after one ordinary fault",
 		premise: conditions.failsOverQuickly,
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
-		bound:   ordinaryOutage,
+		bound:   2500 * ms,
 	}, {
 		// An owner that returns just before the failover waits for the table, for up to a second.
 		name:    "unanswered on the LAN after one ordinary fault",
 		premise: conditions.failsOverQuickly,
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.Longest },
-		bound:   ordinaryOutage + time.Second,
+		bound:   3500 * ms,
 	}, {
 		name:    "unanswered after any one fault",
-		premise: func(c conditions, _ sim.Segment) bool { return c.faults == 1 && c.isSmall() },
+		premise: func(c conditions, _ *sim.Meter) bool { return c.faults == 1 && c.isSmall() },
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.Longest },
 		bound:   6 * time.Second,
 	}, {
 		name:    "unanswered in the nodes' subnet after the last change",
-		premise: func(c conditions, vip sim.Segment) bool { return c.sharesSubnet(vip) && c.isSmall() },
+		premise: func(c conditions, m *sim.Meter) bool { return sharesSubnet(m) && c.isSmall() },
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
 		bound:   11 * time.Second,
 	}, {
 		// memberlist needs up to 8.25 s. The fourth backup then waits for 5.8 s, and probes the VIP for 1 s.
-		name:    "the same in a large cluster",
-		premise: func(c conditions, vip sim.Segment) bool { return c.sharesSubnet(vip) && !c.isSmall() },
+		name:    "unanswered in the subnet of a large cluster after the last change",
+		premise: func(c conditions, m *sim.Meter) bool { return sharesSubnet(m) && !c.isSmall() },
 		measure: func(m *sim.Meter) time.Duration { return m.Unanswered.LongestSinceChange },
 		bound:   16 * time.Second,
 	}}
@@ -119,6 +114,7 @@ const (
 	worseThanMetalLB flaw = "clients are worse off than with MetalLB"
 	longOutage       flaw = "a VIP is unanswered for more than 6 s after the last change"
 	longConflict     flaw = "a VIP has two owners for more than 3 s"
+	smallerSideWins  flaw = "the smaller side wins a short partition"
 	staleClient      flaw = "an idle client waits for the periodic announcement"
 )
 
@@ -128,7 +124,7 @@ type budgets map[flaw]float64
 const (
 	// rare is the share of a flaw that has no budget of its own.
 	rare = 1.0 / 20_000
-	// falseAlarmRate is the probability with which a run exceeds a budget by chance.
+	// falseAlarmRate is the probability with which a run exceeds one budget by chance.
 	falseAlarmRate = 1.0 / 10_000
 )
 
@@ -177,11 +173,11 @@ func (o *outcome) noteNeedlessMove(move sim.Move) {
 	o.noteFlaw(f, "%v from %s to %s at %v", move.VIP, move.From, move.To, move.At)
 }
 
-// measured returns the worst value among the VIPs that meet a guarantee's premise, and that VIP. It is invalid if there
-// is none.
+// measured returns the worst value among the VIPs that meet a guarantee's premise, and that VIP. The VIP is invalid
+// if there is none.
 func (o *outcome) measured(g guarantee) (worst time.Duration, vip netip.Addr) {
 	for _, m := range o.meters {
-		if g.premise(o.conditions, m.Subnet) && g.measure(m) >= worst {
+		if g.premise(o.conditions, m) && g.measure(m) >= worst {
 			worst = g.measure(m)
 			vip = m.VIP
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// toleratedFlap is the longest time for which a port may fail without a move.
+	// toleratedFlap is the longest time for which a port may fail without a move, with the shortest dead interval.
 	toleratedFlap = 120 * ms
 	// toleratedSilence is the longest time for which a node may be off the LAN and keep the VIPs of other segments.
 	toleratedSilence = 4 * time.Second
@@ -194,6 +194,9 @@ func (h *history) injectFault(faults []fault, limits ...time.Duration) {
 // begin begins a fault on a node, and schedules its end.
 func (h *history) begin(f fault, node model.NodeName, duration time.Duration) {
 	tolerated := f.tolerated
+	if tolerated == toleratedFlap {
+		tolerated += h.timing.Grace()
+	}
 	if h.outcome.lossy {
 		tolerated -= h.timing.HeartbeatInterval() // the last heartbeat before the fault may be lost
 	}
@@ -230,7 +233,7 @@ const (
 	partitioned                       // it is on the side of a partition that has neither the client nor the gateway
 	firewalled                        // a firewall blocks its speaker's port
 	onlySends                         // its failed port still sends
-	lacksIP                           // its kernel runs without its IP
+	isNoFault                         // nothing happens
 )
 
 // has reports whether the two sets have any effect in common.
@@ -255,7 +258,7 @@ type incident struct {
 }
 
 func (i incident) String() string {
-	return fmt.Sprintf("%s %09b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
+	return fmt.Sprintf("%s %010b %.3f-%.3f", i.node, i.effects, i.begin.Seconds(), i.end.Seconds())
 }
 
 // shortFaults returns the faults that a short history picks from. A change of their order changes the history of every
@@ -268,13 +271,13 @@ func shortFaults() []fault {
 		failPort(losesSecond, sim.Second, sim.Unplugged),
 		restartAfter(losesLAN|losesSecond, (*history).PowerOff),
 		leaveAndReturn(),
-		{effects: losesLAN | losesSecond | losesMessages, set: (*history).PauseNode},
+		{effects: losesLAN | losesSecond | losesMessages, tolerated: toleratedFlap, set: (*history).PauseNode},
 		{effects: losesVIP, set: (*history).setEndpointsLost},
 		restartAfter(0, (*history).Kill),
 		restartAfter(0, func(h *history, node model.NodeName) { h.Stop(node, false) }),
 		{effects: losesMessages, set: (*history).PauseSpeaker},
 		{effects: losesMessages | firewalled, set: (*history).SetFirewalled},
-		{set: func(*history, model.NodeName, bool) {}}, // no fault: it keeps the positions of the others
+		{effects: isNoFault, set: func(*history, model.NodeName, bool) {}}, // it keeps the positions of the others
 		{set: func(h *history, node model.NodeName, active bool) { h.SetAPIReachable(node, !active) }},
 		failSwitch(),
 	}

@@ -30,6 +30,7 @@ func TestLongHistories(t *testing.T) {
 		slowNeedlessMove: 1.0 / 230,
 		longConflict:     1.0 / 170,
 		longOutage:       1.0 / 700,
+		smallerSideWins:  1.0 / 300,
 		staleClient:      1.0 / 330,
 	})
 }
@@ -102,7 +103,8 @@ func (h *history) faultCount() int {
 	samePartition := func(a, b incident) bool {
 		return a.begin == b.begin && (a.effects & b.effects).has(partitioned)
 	}
-	return len(slices.CompactFunc(slices.Clone(h.incidents), samePartition))
+	faults := slices.DeleteFunc(slices.Clone(h.incidents), func(i incident) bool { return i.effects.has(isNoFault) })
+	return len(slices.CompactFunc(faults, samePartition))
 }
 
 // undisturbed reports whether the fault that started at begin is the only one since verificationTime before it.
@@ -123,16 +125,17 @@ func (h *history) endsPartition(move sim.Move) bool {
 	})
 }
 
-// wantLargerSideToWin is called as a partition ends. If that has lasted long enough for the speakers to count its
-// sides, it checks that the VIPs stay where the larger side has them.
+// wantLargerSideToWin is called as a partition ends. It checks that the VIPs stay where the larger side has them.
+// That is guaranteed only if the partition has lasted long enough for the speakers to count its sides.
 func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 	larger := h.allExcept(farSide...)
-	if len(larger) == len(farSide) || h.Now()-begin < h.countingTime() {
+	if len(larger) == len(farSide) {
 		return
 	}
 	if len(larger) < len(farSide) {
 		larger = farSide
 	}
+	isShort := h.Now()-begin < h.countingTime()
 	before := h.AllAnswering()
 	h.After(settleTime, func() {
 		if !h.undisturbed(begin) {
@@ -143,7 +146,12 @@ func (h *history) wantLargerSideToWin(farSide nodeList, begin time.Duration) {
 			if len(owners) == 0 || slices.Contains(owners, h.Owner(g.Key)) {
 				continue
 			}
-			h.fail("at %v, %v is on %s, but the larger side had it on %v", h.Now(), g.Key, h.Owner(g.Key), owners)
+			text := fmt.Sprintf("at %v, %v is on %s, but the larger side had it on %v", h.Now(), g.Key, h.Owner(g.Key), owners)
+			if isShort {
+				h.outcome.noteFlaw(smallerSideWins, "%s", text)
+			} else {
+				h.fail("%s", text)
+			}
 		}
 	})
 }

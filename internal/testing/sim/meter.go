@@ -26,6 +26,8 @@ type Meter struct {
 	TwoOwners Periods
 	// Recovery is the longest time from the end of all faults until the VIP had one owner, was served, and stayed.
 	Recovery time.Duration
+	// OwnerLackedIP means that the client was at some time sent to a node that was up without its IP.
+	OwnerLackedIP bool
 
 	cluster *Cluster
 	owner   *node // in the client's cache, at the last sample
@@ -77,12 +79,15 @@ func (m *Meter) sample(g *announce.Group) {
 
 	unreachable := func(n *node) bool { return !c.reachesClient(n, seg) || !n.runs(IP) }
 	unanswered := len(named) == 0 || slices.ContainsFunc(named, unreachable)
-	m.Unanswered.sample(unanswered && c.canBeServed(g), sinceChange)
+	m.Unanswered.sample(unanswered && c.canBeServed(g, seg), sinceChange)
 	m.TwoOwners.sample(len(named) > 1, sinceChange)
 
 	owner := c.byName[c.Owner(m.VIP)]
 	settled := owners == 1 && len(named) == 1 && owner == m.owner
 	m.owner = owner
+	if !owner.kernelDown && !owner.runs(IP) {
+		m.OwnerLackedIP = true
+	}
 	if !settled && c.hasNoFault() {
 		m.Recovery = max(m.Recovery, sinceChange)
 	}
@@ -110,15 +115,15 @@ func (c *Cluster) replies(vip netip.Addr, seg Segment) (named []*node, owners in
 	return named, owners
 }
 
-// canBeServed reports whether the switch works, and some candidate of a group has no fault.
-func (c *Cluster) canBeServed(g *announce.Group) bool {
+// canBeServed reports whether the switch of a segment works, and some candidate of a group has no fault.
+func (c *Cluster) canBeServed(g *announce.Group, seg Segment) bool {
 	healthy := func(candidate announce.Candidate) bool { return c.byName[candidate.Node].healthy() }
-	return !c.segments[LAN].switchStopped && slices.ContainsFunc(g.Candidates, healthy)
+	return !c.segments[seg].switchStopped && slices.ContainsFunc(g.Candidates, healthy)
 }
 
 // hasNoFault reports whether the switch and all nodes work, and every node is a candidate of every group.
 func (c *Cluster) hasNoFault() bool {
-	faulty := func(n *node) bool { return !n.healthy() }
+	faulty := func(n *node) bool { return !n.healthy() || n.apiBlocked }
 	lacksCandidate := func(g announce.Group) bool { return len(g.Candidates) < len(c.nodes) }
 	return !c.segments[LAN].switchStopped &&
 		!slices.ContainsFunc(c.nodes, faulty) &&
@@ -126,8 +131,9 @@ func (c *Cluster) hasNoFault() bool {
 }
 
 // healthy reports whether a node has no fault. Too little CPU and random packet loss do not count, as they never end.
+// Neither does the loss of the API server, which a failover does not need.
 func (n *node) healthy() bool {
 	speakerRuns := n.speaker != nil && !n.speaker.stopping && !n.paused && !n.hung
-	connected := n.ports == [2]Port{Forwarding, Forwarding} && !n.firewalled && !n.apiBlocked
+	connected := n.ports == [2]Port{Forwarding, Forwarding} && !n.firewalled
 	return speakerRuns && connected && n.runs(Kernel, IP, Kubelet, Runtime, KubeProxy, Rules, Speaker, Pod)
 }

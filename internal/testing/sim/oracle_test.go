@@ -59,8 +59,6 @@ type trial struct {
 	events []event
 	// endsAt is when the last fault ends.
 	endsAt time.Duration
-	// effects are those that a premise can depend on.
-	effects effects
 	// unreachable are the nodes that were unreachable or hung for longer than Herald tolerates.
 	unreachable nodeList
 }
@@ -114,7 +112,6 @@ func runTrial(seed uint64, kinds []eventKind) *outcome {
 
 // judge completes the outcome of a history that has settled.
 func (t *trial) judge(o *outcome) {
-	o.effects = t.effects
 	for _, e := range t.events {
 		o.faults++
 		if e.kind.severalFaults {
@@ -177,9 +174,6 @@ func (t *trial) begin(kind eventKind, node model.NodeName, duration time.Duratio
 func (t *trial) stop(
 	delay time.Duration, node model.NodeName, component sim.Component, how sim.Ending, hold time.Duration,
 ) {
-	if component == sim.Kernel && hold < ordinaryOutage {
-		t.effects |= lacksIP // it boots before its VIPs have failed over
-	}
 	t.endsAt = max(t.endsAt, t.Now()+delay+hold)
 	t.After(delay, func() { t.StopComponent(node, component, how, hold) })
 }
@@ -257,7 +251,6 @@ func (t *trial) loseIP(node model.NodeName, duration time.Duration) {
 	if duration >= liveness.DefaultDeadInterval {
 		t.unreachable = append(t.unreachable, node)
 	}
-	t.effects |= lacksIP
 	t.stop(0, node, sim.IP, sim.Killed, duration)
 }
 
