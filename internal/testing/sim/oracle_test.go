@@ -24,7 +24,7 @@ const bootTime = 12 * time.Second
 // checks that Herald's clients are not without service for noticeably longer, and lose no more connections.
 func TestComparisonWithMetalLB(t *testing.T) {
 	t.Parallel()
-	runHistories(t, compareWithMetalLB, max(1, *seedCount/5), budgets{worseThanMetalLB: 1.0 / 80})
+	runHistories(t, compareWithMetalLB, max(1, *seedCount/5), budgets{worseThanMetalLB: 1.0 / 80, longOutage: 1.0 / 3000})
 }
 
 // compareWithMetalLB runs one history of TestComparisonWithMetalLB.
