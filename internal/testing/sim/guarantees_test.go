@@ -111,6 +111,7 @@ type flaw string
 const (
 	needlessMove     flaw = "a VIP leaves a healthy node"
 	slowNeedlessMove flaw = "a VIP leaves a healthy node while the speakers are short of CPU"
+	doubleTakeover   flaw = "two backups take a VIP over at once"
 	worseThanMetalLB flaw = "clients are worse off than with MetalLB"
 	longOutage       flaw = "a VIP is unanswered for more than 6 s after the last change"
 	longConflict     flaw = "a VIP has two owners for more than 3 s"

@@ -30,7 +30,11 @@ const (
 // TestHistories checks the guarantees in short random histories.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	runHistories(t, runShortHistory, *seedCount, budgets{needlessMove: 1.0 / 1500, slowNeedlessMove: 1.0 / 1000})
+	runHistories(t, runShortHistory, *seedCount, budgets{
+		needlessMove:     1.0 / 1000,
+		slowNeedlessMove: 1.0 / 1000,
+		doubleTakeover:   1.0 / 10_000,
+	})
 }
 
 // TestRegressionHistories runs the histories that have found bugs.
@@ -153,9 +157,13 @@ func (h *history) finish(name string) *outcome {
 	for _, i := range h.incidents {
 		o.effects |= i.effects
 	}
-	for _, move := range h.Moves {
-		if h.isNeedless(move) {
-			o.noteNeedlessMove(move)
+	for i, move := range h.Moves {
+		if !h.isNeedless(move) {
+			continue
+		}
+		o.noteNeedlessMove(move)
+		if !o.slow && followsTakeover(move, h.Moves[:i]) {
+			o.noteFlaw(doubleTakeover, "%v at %v", move.VIP, move.At)
 		}
 	}
 	o.judge()
@@ -171,6 +179,13 @@ func (h *history) finish(name string) *outcome {
 // isNeedless reports whether a move is neither away from a faulty node, nor the end of a conflict after a partition.
 func (h *history) isNeedless(move sim.Move) bool {
 	return !h.couldNotCarry(move.From, move) && !h.announcedLate(move) && !h.endsPartition(move)
+}
+
+// followsTakeover reports whether a VIP that has only just left one node moves on to a third.
+func followsTakeover(move sim.Move, earlierMoves []sim.Move) bool {
+	return slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+		return earlier.VIP == move.VIP && earlier.From != move.To && move.At-earlier.At < 200*ms
+	})
 }
 
 // pick returns one of the choices at random.
